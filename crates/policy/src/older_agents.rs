@@ -20,8 +20,7 @@ pub fn annotation(hello: &Hello) -> Option<(String, String)> {
 
 /// The format of a node's agent, if it is older than the server.
 pub fn older_format(state: &State, node: &str) -> Option<u32> {
-    let node = state.get::<Node>(&ObjectKey::cluster(node))?;
-    node.metadata.annotations.get(ANNOTATION)?.parse().ok()
+    state.get::<Node>(&ObjectKey::cluster(node))?.older_agent_format()
 }
 
 /// False if the node's agent is older than the kind.

@@ -74,11 +74,7 @@ impl Machine {
             away: (!node.is_ready()).then(|| now.since(since)),
             ..Self::new(upgrade, Role::Node, &meta.name, node.status.upgrade.as_ref())
         };
-        let agent_format = meta
-            .annotations
-            .get(well_known::AGENT_FORMAT)
-            .and_then(|text| text.parse::<u32>().ok());
-        if agent_format.is_some_and(|known| known < Kind::Upgrade.since()) {
+        if !node.supports_format(Kind::Upgrade.since()) {
             machine.step = UpgradeStep::Manual;
             machine.message = format!("its release cannot upgrade itself: {MANUAL_INSTALL}");
         }

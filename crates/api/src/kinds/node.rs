@@ -12,7 +12,7 @@ use crate::{
     kind::{Rules, Selectable},
     open_enum::open_enum,
     path::Path,
-    validate,
+    validate, well_known,
 };
 
 /// Amounts of resources by name: `cpu`, `memory`, `ephemeral-storage`, `pods`, extended resources.
@@ -363,6 +363,20 @@ impl Node {
     /// True if the condition Ready holds.
     pub fn is_ready(&self) -> bool {
         NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)
+    }
+
+    /// The newest format of its agent, if that is older than the server.
+    pub fn older_agent_format(&self) -> Option<u32> {
+        self.metadata
+            .annotations
+            .get(well_known::AGENT_FORMAT)?
+            .parse()
+            .ok()
+    }
+
+    /// False if its agent is older than this format.
+    pub fn supports_format(&self, format: u32) -> bool {
+        self.older_agent_format().is_none_or(|own| own >= format)
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use skep_api::{
     ClaimPhase, Kind, Node, ObjectKey, PersistentVolumeClaim, StorageClass,
     format::VOLUME_CHANGES_SINCE,
-    well_known::{AGENT_FORMAT, FROM_BACKUP, SELECTED_NODE},
+    well_known::{FROM_BACKUP, SELECTED_NODE},
 };
 use skep_backup::{
     Backup, Part, Repository,
@@ -137,14 +137,7 @@ async fn place_claims(
     has_bases: bool,
 ) -> anyhow::Result<()> {
     let mut nodes = live::list_as::<Node>(ctx, "", "").await?;
-    let is_too_old = |node: &Node| {
-        let format = node
-            .metadata
-            .annotations
-            .get(AGENT_FORMAT)
-            .and_then(|text| text.parse().ok());
-        has_bases && format.is_some_and(|format: u32| format < VOLUME_CHANGES_SINCE)
-    };
+    let is_too_old = |node: &Node| has_bases && !node.supports_format(VOLUME_CHANGES_SINCE);
     nodes.retain(|node| node.serves_volumes() && !node.spec.unschedulable && !is_too_old(node));
     let names = Vec::from_iter(nodes.iter().map(|node| node.metadata.name.as_str()));
     let old: BTreeSet<String> = plan
