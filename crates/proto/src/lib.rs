@@ -16,3 +16,6 @@ pub use generated::*;
 
 /// Encoded descriptors of every skep service, for gRPC reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/skep.v1.bin"));
+
+/// The longest listing of a base, see [`ArchiveForm::Base`].
+pub const LISTING_BYTES_MAX: usize = 32_000_000;

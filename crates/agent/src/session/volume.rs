@@ -5,7 +5,8 @@ use std::sync::Arc;
 use futures::{Stream, TryStreamExt, stream};
 use skep_api::{PersistentVolume, convert};
 use skep_proto::{
-    ArchiveForm, VolumeOperation, VolumeTask, tunnel_down::Message as Down, tunnel_up::Message as Up,
+    ArchiveForm, LISTING_BYTES_MAX, VolumeOperation, VolumeTask, tunnel_down::Message as Down,
+    tunnel_up::Message as Up,
 };
 use tokio::sync::mpsc;
 
@@ -88,10 +89,9 @@ async fn listing(tunnel: &mut Tunnel) -> Result<Listing, StorageError> {
     let (mut pieces, mut bytes) = (std::pin::pin!(received(tunnel)), Vec::new());
     while let Some(Piece::Data(data)) = pieces.try_next().await? {
         bytes.extend(data);
-        if bytes.len() > Listing::BYTES_MAX {
-            let limit = Listing::BYTES_MAX;
+        if bytes.len() > LISTING_BYTES_MAX {
             return Err(StorageError::NotNow(format!(
-                "the listing of a base has at most {limit} bytes"
+                "the listing of a base has at most {LISTING_BYTES_MAX} bytes"
             )));
         }
     }

@@ -11,15 +11,13 @@ use super::{unchanged::Unchanged, walk::Entry};
 use crate::storage::{Result, error::At};
 
 /// Further files always count as changed.
-const FILES_MAX: usize = 4_000_000;
+const FILES_MAX: usize = skep_proto::LISTING_BYTES_MAX / size_of::<u64>();
 
 /// The fingerprints of files and folders, sorted. Stored in backups as 8 bytes each, little-endian.
 #[derive(Debug, Default)]
 pub(crate) struct Listing(Vec<u64>);
 
 impl Listing {
-    pub(crate) const BYTES_MAX: usize = FILES_MAX * size_of::<u64>();
-
     /// The first step of a base, while its pods are paused: a write sets the file's times when it begins, not when it ends.
     pub(in crate::storage) fn of(data: &Path) -> Result<Self> {
         // tmpfs sets no times for writes to mapped files.

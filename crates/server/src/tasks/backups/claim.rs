@@ -6,7 +6,9 @@ use futures::{Stream, StreamExt, TryStreamExt, stream, stream::BoxStream};
 use skep_api::{BackupSchedule, ObjectKey, Pod, Time, format};
 use skep_backup::{Backup, Label, Part};
 use skep_policy::older_agents;
-use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
+use skep_proto::{
+    ArchiveForm, LISTING_BYTES_MAX, VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output,
+};
 
 use super::{hooks, run::Writer};
 use crate::streams::{self, Streams};
@@ -17,8 +19,6 @@ const SILENCE_MAX: Duration = Duration::from_hours(2);
 /// A base expires this much early, as backups of the same hour do not begin at the same second.
 const BASE_AGE_SLACK: Duration = Duration::from_hours(1);
 
-/// Nodes make no larger listings.
-const LISTING_BYTES_MAX: usize = 32 << 20;
 const MESSAGE_BYTES: usize = 64 << 10;
 
 type Outputs = BoxStream<'static, Result<Output, String>>;
