@@ -66,6 +66,13 @@ pub enum Error {
     Source(String),
 }
 
+impl Error {
+    /// True if restic has done nothing, as another process has locked the repository.
+    pub fn is_locked(&self) -> bool {
+        matches!(self, Self::Failed { said, .. } if said.contains("repository is already locked"))
+    }
+}
+
 /// The summary of `restic backup --json`.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 pub struct Saved {
@@ -282,5 +289,36 @@ fn failed(command: &str, said: &str) -> Error {
     Error::Failed {
         command: command.to_owned(),
         said: said.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_check_tells_a_foreign_lock_from_damage() {
+        let folder = tempfile::tempdir().unwrap();
+        let password = |key: &str| (key == PASSWORD).then(|| "secret".to_owned());
+        // It is never opened, and so does not wait for locks.
+        let repository = Repository::new(folder.path().to_str().unwrap(), password);
+        repository.run(&["init"]).await.unwrap();
+        let check = async {
+            let is_whole = |lock: io::Result<fs::DirEntry>| lock.unwrap().file_name().len() == 64;
+            while !fs::read_dir(folder.path().join("locks")).unwrap().any(is_whole) {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+            let error = repository.check(0).await.unwrap_err();
+            assert!(error.is_locked(), "{error}");
+            Ok(b"data".to_vec())
+        };
+        repository.save(&[], stream::once(check)).await.unwrap();
+        repository.check(0).await.unwrap();
+
+        fs::remove_dir_all(folder.path().join("index")).unwrap();
+        fs::create_dir(folder.path().join("index")).unwrap();
+        assert!(!repository.check(0).await.unwrap_err().is_locked());
     }
 }

@@ -26,7 +26,7 @@ pub struct Backup {
     pub label: Label,
     /// False if a claim could not be saved, the check has failed, or a base is missing.
     pub is_complete: bool,
-    /// True if the check has failed.
+    /// True if the check has found the repository damaged.
     is_damaged: bool,
     /// Snapshot ids by the path of their file, with the bases of earlier backups that it needs.
     files: BTreeMap<String, String>,
@@ -39,7 +39,7 @@ pub struct Backup {
 pub struct Outcome<'a> {
     /// Any error makes it partial.
     pub errors: &'a [String],
-    /// True if the repository's check has failed.
+    /// True if the check has found the repository damaged.
     pub is_damaged: bool,
 }
 

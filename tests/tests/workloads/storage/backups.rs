@@ -116,6 +116,17 @@ fn restic(repository: &Path, script: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
+/// Starts the server with this script in the place of restic.
+fn start_with_restic(cluster: &mut Cluster, script: &str) {
+    let bin = cluster.path("bin");
+    fs::create_dir_all(&bin).unwrap();
+    fs::write(bin.join("restic"), script).unwrap();
+    fs::set_permissions(bin.join("restic"), fs::Permissions::from_mode(0o755)).unwrap();
+    let mut command = cluster.engine.command(skep_binary());
+    command.env("PATH", format!("{}:{}", bin.display(), env::var("PATH").unwrap()));
+    cluster.spawn(command);
+}
+
 fn states(table: &str) -> Vec<&str> {
     table
         .lines()
@@ -189,6 +200,9 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
     fs::write(&password, "another").unwrap();
     assert_fails(&new.skep(&restore), "wrong password");
     fs::write(&password, "a long password\n").unwrap();
+    new.ok(&["annotate", "node", new.node(), "skep.io/agent-format=15"]);
+    assert_fails(&new.skep(&restore), "without an older agent");
+    new.ok(&["annotate", "node", new.node(), "skep.io/agent-format-"]);
     assert_contains(&new.ok(&restore), "1 claims filled");
     assert_eq!(sh(&new, "db-0", "echo $word").stdout, "sesame\n");
     assert_eq!(content(&new), saved);
@@ -286,6 +300,41 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
     assert_eq!(content(&cluster), saved);
 }
 
+#[test]
+fn no_pod_is_paused_for_a_full_repository_and_a_new_volume_gets_a_new_base() {
+    let mut cluster = Cluster::start();
+    let (folder, full, now) = (
+        cluster.path("repository"),
+        cluster.path("full"),
+        words("backup now nightly"),
+    );
+    [&folder, &full].into_iter().try_for_each(fs::create_dir).unwrap();
+    cluster.kill();
+    let script = format!(
+        "#!/bin/sh\ncase \" $* \" in *' backup '*) [ ! -e {} ] || {{ echo no space left >&2; exit 1; }} ;; esac\nexec /usr/bin/restic \"$@\"\n",
+        full.display()
+    );
+    start_with_restic(&mut cluster, &script);
+    cluster.wait_for_node();
+    start_shop(&cluster, 4);
+    schedule(&cluster, folder.to_str().unwrap());
+    assert_fails(&cluster.skep(&now), "no space left");
+    assert!(!cluster.ok(&["events"]).contains("Paused"));
+
+    fs::remove_dir(full).unwrap();
+    let reads_all = || {
+        cluster.ok(&now);
+        last_success(&cluster)["bytes"].as_i64() > Some(4 << 20)
+    };
+    assert_eq!([reads_all(), reads_all()], [true, false]);
+    shows(&cluster, &["events"], "Paused");
+    cluster.ok(&words("volume move data-db-0 --class=local --size=2Gi"));
+    assert_eq!(sh(&cluster, "db-0", "true").code, 0);
+    assert!(reads_all());
+    let by_hand = without_skep(&folder, last_success(&cluster)["backup"].as_str().unwrap());
+    assert_eq!(content_of(by_hand.path()), content(&cluster));
+}
+
 /// Before each run of restic in turn, the server is killed. Its restics go on, and so save files that are cut short.
 #[test]
 fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
@@ -306,8 +355,6 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
          kill -9 $PPID; /usr/bin/restic \"$@\" >/dev/null 2>&1; flock 9; touch killed\n",
         bin.display()
     );
-    fs::write(bin.join("restic"), script).unwrap();
-    fs::set_permissions(bin.join("restic"), fs::Permissions::from_mode(0o755)).unwrap();
     cluster.ok(&words(
         "annotate --overwrite backupschedule nightly backup.skep.io/request=last",
     ));
@@ -315,9 +362,7 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
     for step in 1.. {
         cluster.kill();
         fs::write(bin.join("left"), step.to_string()).unwrap();
-        let mut command = cluster.engine.command(skep_binary());
-        command.env("PATH", format!("{}:{}", bin.display(), env::var("PATH").unwrap()));
-        cluster.spawn(command);
+        start_with_restic(&mut cluster, &script);
         let has_ended = eventually("the backup ends, or its server", SOON, || {
             let status = cluster.skep(&words(
                 "get backupschedule nightly -o jsonpath={.status.lastSuccess.request}",

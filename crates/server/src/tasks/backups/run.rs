@@ -94,7 +94,7 @@ impl<'a> Run<'a> {
         (self.refused(errors.join("; ")), is_good)
     }
 
-    /// A claim that fails does not stop the others. Returns the repository unless it is damaged, as nothing may be removed from it then.
+    /// A claim that fails does not stop the others. Returns the repository unless its check has failed, as nothing may be removed from it then.
     async fn save_all(&mut self, errors: &mut Vec<String>) -> Result<Option<Repository>, String> {
         let (replica, spec) = (&self.streams.replica, &self.schedule.spec);
         self.report("saving the cluster's state").await;
@@ -108,15 +108,12 @@ impl<'a> Run<'a> {
         let previous = backups
             .iter()
             .rfind(|one| one.label.is_of_same_series(&self.label));
-        // No more than two of restic at a time: each holds the repository's index in memory.
-        let (own, claims) = tokio::join!(
-            self.save_state(&writer, state.clone()),
-            self.save_claims(&writer, state, previous, errors)
-        );
+        // First, so that no pod is paused for a repository that takes nothing.
+        self.save_state(&writer, state.clone()).await?;
+        let claims = self.save_claims(&writer, state, previous, errors).await;
         let total = *writer.total.locked();
         (self.attempt.claims, self.attempt.bytes, self.attempt.new_bytes) =
             (claims, total.bytes, total.new_bytes);
-        own?;
         self.report("checking the repository").await;
         if !errors.is_empty() {
             // A restic that was killed has left its lock.
@@ -126,7 +123,7 @@ impl<'a> Run<'a> {
             .check(spec.check_percent.unwrap_or(CHECK_PERCENT))
             .await;
         errors.extend(checked.as_ref().err().map(ToString::to_string));
-        let is_damaged = checked.is_err();
+        let is_damaged = checked.as_ref().is_err_and(|error| !error.is_locked());
         repository
             .commit(&self.label, Outcome { errors, is_damaged })
             .await
@@ -160,8 +157,12 @@ impl<'a> Run<'a> {
                 .map(|piece| piece.data)
                 .map_err(|status| status.message().to_owned())
         });
-        writer.add(&Part::State, pieces).await?;
-        writer.add(&Part::Objects, objects).await
+        // No more than two of restic at a time: each holds the repository's index in memory. Neither is killed, or its lock would stay.
+        let (state, objects) = tokio::join!(
+            writer.add(&Part::State, pieces),
+            writer.add(&Part::Objects, objects)
+        );
+        state.and(objects)
     }
 
     /// Returns the number of saved claims.
