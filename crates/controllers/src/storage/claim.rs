@@ -108,6 +108,15 @@ impl Controller for ClaimController {
             return result;
         };
         let volume = ctx.state.volume_of(claim);
+        // A claim that has given up its volume is `Pending` before it gets another: clients take `Bound` to mean that its data is there.
+        if claim.spec.volume_name.is_empty() && claim.status.phase == ClaimPhase::Bound {
+            let status = status(claim, None);
+            result.changes.push(status_change(PersistentVolumeClaim {
+                status,
+                ..claim.clone()
+            }));
+            return result;
+        }
         let step = match volume {
             _ if claim.metadata.is_deleting() => deleted(ctx.state, claim, volume),
             Some(volume) => bound(ctx.state, claim, volume),
