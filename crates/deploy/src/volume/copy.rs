@@ -1,5 +1,6 @@
 //! Streams the volume that a claim has given up into its new one, and replaces its pods on the way.
 
+use anyhow::ensure;
 use futures::{Stream, TryStreamExt, stream};
 use serde_json::Value;
 use skep_api::{Kind, PersistentVolumeClaim, Pod, PodPhase, format::VOLUME_CHANGES_SINCE};
@@ -14,6 +15,7 @@ use super::{
     abandon::{replace, replaceable_pods},
     cluster_format,
     fill::{Uploader, upload},
+    relocate::awaits_copy,
     start,
 };
 
@@ -62,7 +64,9 @@ async fn send_base_and_changes(ctx: &Context, id: &ResourceId, node: &Uploader<'
 
 /// Returns once nothing writes to the old volume any more; the successors wait for the new one.
 async fn stop_pods(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
-    let pods = replaceable_pods(ctx, &live::get_as::<PersistentVolumeClaim>(ctx, id).await?).await?;
+    let claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
+    ensure!(awaits_copy(&claim), "another command has ended the move");
+    let pods = replaceable_pods(ctx, &claim).await?;
     replace(ctx, &pods).await?;
     for pod in pods {
         let key = ResourceId::new(Kind::Pod, &id.namespace, &pod.metadata.name);

@@ -122,11 +122,11 @@ async fn class(
     Ok(Some(found.metadata.name.clone()))
 }
 
-async fn wait(
+pub(super) async fn wait(
     ctx: &Context,
     id: &ResourceId,
     is_done: fn(&PersistentVolumeClaim) -> bool,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<PersistentVolumeClaim> {
     let mut told = None;
     live::follow(ctx, id, async |document| {
         let Some(document) = document else {
@@ -141,7 +141,7 @@ async fn wait(
             ctx.note(format_args!("Waiting for claim {}: {why}", id.name));
             told = Some(why);
         }
-        Ok(is_done(&claim).then_some(()))
+        Ok(Some(claim).filter(is_done))
     })
     .await
 }

@@ -1,6 +1,7 @@
 //! Copies a claim's data into a new volume, on another node or of another class.
 
 use anyhow::{bail, ensure};
+use serde_json::Value;
 use skep_api::{
     ClaimPhase, Node, PersistentVolume, PersistentVolumeClaim, PodPhase, STORAGE, StorageClass,
     StorageDriver, VolumeReplication,
@@ -26,8 +27,10 @@ use super::{
 /// If the target cannot take the data, or the copy fails; the old volume is whole in either case.
 pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow::Result<()> {
     let claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
+    let old = claim.abandoned().filter(|_| claim.is_moving());
+    let old = old.unwrap_or(&claim.spec.volume_name).to_owned();
     let pods = match (claim.is_moving(), claim.status.phase) {
-        (true, ClaimPhase::Bound) => return finish(ctx, id).await,
+        (true, _) if !awaits_copy(&claim) => return finish(ctx, id, &old).await,
         (true, _) => {
             let node = claim.metadata.annotations.get(SELECTED_NODE);
             ensure!(
@@ -45,17 +48,41 @@ pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow
         (false, ClaimPhase::Bound) if is_there(target, &claim, ctx).await? => {
             return ctx.print(&format!("claim {} is there already\n", id.name));
         }
-        (false, ClaimPhase::Bound) => give_up(ctx, moved(target, id, claim, ctx).await?).await?,
+        (false, ClaimPhase::Bound) => {
+            let pods = give_up(ctx, moved(target, id, claim, ctx).await?).await?;
+            // Older servers leave it `Bound` for a moment after it has got its new volume.
+            fill::wait(ctx, id, |claim| {
+                !claim.is_moving() || claim.status.phase != ClaimPhase::Bound
+            })
+            .await?;
+            pods
+        }
         (false, _) => bail!("claim {} is not bound, so it has no data to move", id.name),
     };
-    let waits = format!(
-        "new pods of claim {} wait, and its old volume is whole (repeat the command, or pass --undo)",
-        id.name
-    );
-    copy(ctx, id, &pods)
-        .await
-        .map_err(|error| errors::after(waits, &error))?;
-    finish(ctx, id).await
+    let has_ended = async |claim: Option<&Value>| {
+        let claim = claim.cloned().map(live::typed).transpose()?;
+        Ok((!claim.as_ref().is_some_and(awaits_copy)).then_some(()))
+    };
+    // Another command may undo or finish the move.
+    let copied = tokio::select! {
+        copied = copy(ctx, id, &pods) => copied,
+        Ok(()) = live::follow(ctx, id, has_ended) => Ok(()),
+    };
+    if let Err(error) = copied
+        && live::get_as(ctx, id).await.ok().as_ref().is_none_or(awaits_copy)
+    {
+        let waits = format!(
+            "new pods of claim {} wait, and its old volume is whole (repeat the command, or pass --undo)",
+            id.name
+        );
+        return Err(errors::after(waits, &error));
+    }
+    finish(ctx, id, &old).await
+}
+
+/// True from the start of a move until its new volume has the data, or it is undone.
+pub(super) fn awaits_copy(claim: &PersistentVolumeClaim) -> bool {
+    claim.is_moving() && (claim.status.phase != ClaimPhase::Bound || claim.spec.volume_name.is_empty())
 }
 
 /// False if the user may not read the volume to see its node.
@@ -134,7 +161,13 @@ pub(super) async fn check_replicable(ctx: &Context, class: &str, node: Option<&s
     Ok(())
 }
 
-async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
+async fn finish(ctx: &Context, id: &ResourceId, old_volume: &str) -> anyhow::Result<()> {
+    let claim = fill::wait(ctx, id, |claim| !awaits_copy(claim)).await?;
+    ensure!(
+        claim.is_moving() || ![old_volume, ""].contains(&&*claim.spec.volume_name),
+        "the move of claim {} was undone meanwhile",
+        id.name
+    );
     fill::finish(ctx, id).await?;
     ctx.print(&format!(
         "claim {} moved; `skep volume ls -n {}` shows the old volume, which is kept\n",
@@ -148,11 +181,7 @@ async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
 /// If it has no unfinished move.
 pub async fn undo_move(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     let mut claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
-    ensure!(
-        claim.is_moving() && claim.status.phase != ClaimPhase::Bound,
-        "claim {} has no unfinished move",
-        id.name
-    );
+    ensure!(awaits_copy(&claim), "claim {} has no unfinished move", id.name);
     let mut pods = replaceable_pods(ctx, &claim).await?;
     // The others still have the old volume.
     pods.retain(|pod| pod.status.phase == PodPhase::Pending);

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use skep_api::{
     BackupSchedule, Certificate, Condition, ConditionStatus, DaemonSet, Deployment, Ingress, Namespace,
-    NetworkPolicy, Node, NodeCondition, NodeConditionType, NodePool, ObjectKey, PersistentVolume, Pod,
-    PodPhase, PolicyType, Resource, ResourceList, Service, StatefulSet, Time, well_known,
+    NetworkPolicy, Node, NodeCondition, NodeConditionType, NodePool, ObjectKey, PersistentVolume,
+    PersistentVolumeClaim, Pod, PodPhase, PolicyType, Resource, ResourceList, Service, StatefulSet, Time,
+    well_known,
 };
 use skep_state::State;
 
@@ -80,6 +81,7 @@ impl Summary {
                 set.status.number_available >= set.status.desired_number_scheduled
             }),
             replicated_volumes: replicated_volumes(state),
+            claims: health(state, |claim: &PersistentVolumeClaim| !claim.is_moving()),
             backups: state.list(None).map(|schedule| backups(schedule, now)).collect(),
             services: counts(state, |service: &Service| format!("{:?}", service.spec.r#type)),
             ingresses: health(state, has_tls),

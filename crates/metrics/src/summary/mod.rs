@@ -45,6 +45,8 @@ pub struct Summary {
     pub daemon_sets: Health,
     /// Healthy with two current copies; named after their claims.
     pub replicated_volumes: Health,
+    /// Failing while `skep volume move` has not ended.
+    pub claims: Health,
     /// One for each BackupSchedule.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<Backups>,

@@ -47,6 +47,10 @@ impl Display for Summary {
                 .line("with two current copies", "with one current copy");
             writeln!(f, "Replicated volumes: {line}")?;
         }
+        if self.claims.failing > 0 {
+            let moving = self.claims.failures("in an unfinished `skep volume move`");
+            writeln!(f, "Claims: {moving}")?;
+        }
         writeln!(
             f,
             "Services: {}",

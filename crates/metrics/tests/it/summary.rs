@@ -3,8 +3,8 @@
 use expect_test::expect;
 use serde_json::json;
 use skep_api::{
-    Certificate, ImagePolicy, Ingress, NetworkPolicy, NodePool, Object, ScanReport, ServiceType,
-    well_known::POOL,
+    Certificate, ImagePolicy, Ingress, NetworkPolicy, NodePool, Object, PersistentVolumeClaim, ScanReport,
+    ServiceType, well_known::POOL,
 };
 use skep_metrics::{Summary, Window};
 use skep_testkit::{at, deployment, namespace, node, pod, service};
@@ -137,5 +137,20 @@ fn network_policies_are_called_enforced_only_if_every_node_can() {
     assert!(
         text(node("c").annotation("skep.io/pod-network", "engine").object())
             .contains("NOT enforced on 1 node")
+    );
+}
+
+#[test]
+fn a_claim_is_named_until_its_move_has_ended() {
+    let text = |annotations| {
+        let claim =
+            object::<PersistentVolumeClaim>("data", json!({ "metadata": { "annotations": annotations } }));
+        Summary::of(&state([claim]), &Window::default(), at(0)).to_string()
+    };
+    assert!(!text(json!({})).contains("Claims:"));
+    let moving = text(json!({ "skep.io/moving-from": "local/1Gi" }));
+    assert!(
+        moving.contains("Claims: 1 in an unfinished `skep volume move`: default/data\n"),
+        "{moving}"
     );
 }

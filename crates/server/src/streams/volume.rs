@@ -112,3 +112,57 @@ fn reader<'a>(
         .map(|node| node.metadata.name.as_str())
         .ok_or("no node that reaches its volume is ready")
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use skep_api::{Object, Time};
+    use skep_state::{Change, Entry, Format, Verb};
+    use skep_testkit::{PodBuilder, namespace, pod};
+
+    use super::*;
+
+    /// The node that takes an archive for a moving claim of this pod, or the refusal.
+    fn restore(user: PodBuilder, form: ArchiveForm) -> String {
+        let mut user = user.node("a").object().to_value();
+        user["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+        let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": {"volumeName": "new"},
+            "metadata": {"namespace": "default", "name": "data", "uid": "c", "annotations": {well_known::MOVING_FROM: "local/1Gi"}}});
+        let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume",
+            "metadata": {"name": "new", "uid": "v", "annotations": {well_known::FROM_BACKUP: "true", well_known::VOLUME_NODE: "b"}},
+            "spec": {"claimRef": {"namespace": "default", "name": "data", "uid": "c"}, "csi": {"driver": "skep.io/local", "volumeHandle": "new"}}});
+        let objects = [user, claim, volume].map(|document| Object::from_value(document).unwrap());
+        let mut changes = vec![
+            Change::new(Verb::Raise(Format::newest("test"))),
+            Change::create(namespace("default").object()),
+        ];
+        changes.extend(objects.map(Change::create));
+        let mut state = State::default();
+        let outcomes = state.apply(&Entry {
+            request_id: String::new(),
+            sent: None,
+            now: Time::from_secs(0),
+            changes,
+        });
+        assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
+        let start = VolumeStart {
+            namespace: "default".to_owned(),
+            claim: "data".to_owned(),
+            operation: VolumeOperation::Restore.into(),
+            form: form.into(),
+            ..VolumeStart::default()
+        };
+        match task(&state, &start) {
+            Ok((target, _)) => target.node,
+            Err(failure) => tonic::Status::from(failure).message().to_owned(),
+        }
+    }
+
+    #[test]
+    fn a_moving_claim_takes_a_whole_archive_only_once_its_pods_have_stopped() {
+        let refusal = restore(pod("db").running(), ArchiveForm::Whole);
+        assert!(refusal.contains("pods still use its old volume"), "{refusal}");
+        assert_eq!(restore(pod("db").running(), ArchiveForm::Changes), "b");
+        assert_eq!(restore(pod("db"), ArchiveForm::Whole), "b");
+    }
+}

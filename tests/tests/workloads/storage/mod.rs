@@ -4,11 +4,12 @@
 mod backups;
 mod csi;
 mod database;
+mod moves;
 
 use std::{fs, path::PathBuf, time::Duration};
 
 use skep_sys::file::{self, Durability};
-use skep_tests::{Cluster, Engine, Outcome, SLEEPER, assert_fails, eventually, manifest};
+use skep_tests::{Cluster, Engine, Outcome, SLEEPER, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(180);
 
@@ -145,91 +146,6 @@ fn the_role_edit_lists_backs_up_and_restores_the_volumes_of_its_namespace() {
     }
     cluster.apply(&user("reader", &["copy"]));
     assert_eq!(sh(&cluster, "reader", "cat /copy/day").stdout, "monday\n");
-}
-
-#[test]
-fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
-    let cluster = Cluster::start();
-    cluster.ok(&["create", "rolebinding", "dev", "--clusterrole=edit", "--user=dev"]);
-    let class = |name: &str, parameters: &str| {
-        format!(
-            "{{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {{name: {name}}}, provisioner: skep.io/local, parameters: {{{parameters}}}}}"
-        )
-    };
-    let disk = cluster.path("disk");
-    cluster.apply(&class("disk", &format!("path: {}", disk.display())));
-    cluster.apply(&example("kind: StatefulSet").replace(
-        "securityContext",
-        "terminationGracePeriodSeconds: 1\n      securityContext",
-    ));
-    sh(&cluster, "db-0", "echo monday >/data/day");
-    let (old, moving) = (
-        volume_of(&cluster, "data-db-0"),
-        ["--as=dev", "volume", "move", "data-db-0"],
-    );
-    let fails = |args: &[&str], why: &str| assert_fails(&cluster.skep(args), why);
-    fails(
-        &["volume", "move", "data-db-0", "--class=replicated"],
-        "needs two nodes with DRBD",
-    );
-    fails(
-        &[&moving[..], &["--class=disk", "--size=1"]].concat(),
-        "pass a larger --size",
-    );
-
-    let pod = cluster.object("pod/db-0")["metadata"]["uid"].take();
-    let backup = cluster.path("db.tar.gz").display().to_string();
-    cluster.ok(&["volume", "backup", "data-db-0", &backup]);
-    fails(
-        &[&moving[..], &["--class=disk", "--size=2Gi"]].concat(),
-        "repeat the command, or pass --undo",
-    );
-    fails(
-        &["volume", "restore", &backup, "data-db-0"],
-        "is being moved: repeat",
-    );
-    fails(
-        &[&moving[..], &["--class=local"]].concat(),
-        "is being moved to class disk with 2Gi",
-    );
-    shows(&cluster, &["volume", "ls"], "the only data is here");
-    cluster.ok(&[&moving[..], &["--undo"]].concat());
-    assert_eq!(volume_of(&cluster, "data-db-0"), old);
-    assert_eq!(
-        cluster.object("pvc/data-db-0")["spec"]["resources"]["requests"]["storage"],
-        "1Gi"
-    );
-    assert_eq!(
-        cluster.object("pod/db-0")["metadata"]["uid"],
-        pod,
-        "it has never stopped"
-    );
-
-    fails(
-        &[&moving[..], &["--class=disk"]].concat(),
-        "its old volume is whole",
-    );
-    assert_eq!(sh(&cluster, "db-0", "echo tuesday >>/data/day").code, 0);
-    fs::create_dir(&disk).unwrap();
-    cluster.ok(&[&moving[..], &["--class=disk"]].concat());
-    assert_eq!(sh(&cluster, "db-0", "cat /data/day").stdout, "monday\ntuesday\n");
-    assert!(
-        cluster
-            .ok(&[&moving[..], &["--class=disk"]].concat())
-            .contains("there already")
-    );
-    assert!(
-        disk.join(volume_of(&cluster, "data-db-0"))
-            .join("data/day")
-            .exists()
-    );
-    assert!(
-        cluster
-            .path("data/agent/volumes")
-            .join(old)
-            .join("data/day")
-            .exists()
-    );
 }
 
 #[test]
