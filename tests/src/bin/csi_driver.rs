@@ -2,6 +2,7 @@
 //!
 //! A volume is a folder or a loop file in STORE. Each call that changes something adds a line to `STORE/calls`. A file
 //! `STORE/METHOD` makes that method misbehave: it holds `lie`, `hang`, `stumble` for an error after the work, or the number of a gRPC status.
+//! While there is a file `STORE/mount-group`, the driver says that it applies a pod's `fsGroup` itself.
 
 use std::{
     convert::Infallible,
@@ -236,12 +237,12 @@ fn abilities() -> Abilities {
         ability::EXPAND,
         ability::COUNT_WRITERS,
     ];
+    let group = store("mount-group").exists().then_some(ability::MOUNT_GROUP);
+    let entry = |kind| AbilityEntry {
+        rpc: Some(Ability { kind }),
+    };
     Abilities {
-        entries: kinds
-            .map(|kind| AbilityEntry {
-                rpc: Some(Ability { kind }),
-            })
-            .into(),
+        entries: kinds.into_iter().chain(group).map(entry).collect(),
     }
 }
 

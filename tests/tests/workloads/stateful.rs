@@ -155,7 +155,21 @@ fn a_pod_on_a_machine_that_is_cut_off_is_replaced_once_somebody_says_that_it_is_
     assert_eq!(same["metadata"]["uid"], pod["metadata"]["uid"]);
     assert_eq!(containers(), before, "it runs on where nobody sees it");
 
+    // Until this list is empty, the volumes of CSI drivers stay attached.
+    let in_use = r#"{"status": {"volumesInUse": ["kubernetes.io/csi/disk.example.com^data"]}}"#;
+    cluster.ok(&[
+        "patch",
+        "node",
+        &lost,
+        "--subresource=status",
+        "--type=merge",
+        "-p",
+        in_use,
+    ]);
+    let volumes_in_use = || cluster.object(&format!("node/{lost}"))["status"]["volumesInUse"].take();
+    assert!(volumes_in_use().is_array());
     cluster.ok(&["node", "lost", &lost]);
+    assert_eq!(volumes_in_use(), Value::Null);
     cluster.ok(&["rollout", "status", "statefulset/web", "--timeout=120s"]);
     let other = cluster.object(&format!("pod/{name}"));
     assert_eq!(other["spec"]["nodeName"], *cluster.agents[0].name);

@@ -224,3 +224,21 @@ fn a_pod_past_its_deadline_keeps_its_volume_until_its_containers_have_stopped() 
     let calls = fs::read_to_string(driven.0.path("store/calls")).unwrap();
     assert_contains(&calls, "stopped\nNodeUnpublishVolume");
 }
+
+#[test]
+fn a_reset_unmounts_the_volumes_of_a_driver_and_erases_none() {
+    let mut driven = Driven::with_claim();
+    driven.0.apply(&user("db", &["data"]));
+    assert_eq!(sh(&driven.0, "db", "echo kept >/data/file").code, 0);
+    assert_eq!(driven.mounts(), 2, "staged and published");
+    driven.0.kill();
+    let (engine, data) = (driven.0.engine.host(), driven.path("data"));
+    driven
+        .0
+        .ok(&["reset", "--yes", "--docker-host", &engine, "--data-dir", &data]);
+    assert_eq!(driven.mounts(), 0);
+    assert_eq!(
+        fs::read_to_string(driven.0.path("store/data/file")).unwrap(),
+        "kept\n"
+    );
+}
