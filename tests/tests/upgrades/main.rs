@@ -2,4 +2,5 @@
 
 mod compatibility;
 mod mixed_versions;
+mod released_clients;
 mod self_upgrade;
