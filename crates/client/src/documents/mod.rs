@@ -51,6 +51,20 @@ pub fn explain_foreign(origin: &str, document: &Value) -> Option<anyhow::Error> 
     foreign::errors(origin, std::slice::from_ref(document)).pop()
 }
 
+/// # Errors
+/// If the name or namespace is no string, as YAML reads `no` and `2024`. It must not count as absent.
+pub fn check_names(origin: &str, kind: Kind, document: &Value) -> anyhow::Result<()> {
+    for field in ["name", "generateName", "namespace"] {
+        let value = &document["metadata"][field];
+        if !value.is_string() && !value.is_null() {
+            bail!(
+                "{origin}: metadata.{field} of a {kind} is read as {value}, not as a string: put it in quotes"
+            );
+        }
+    }
+    Ok(())
+}
+
 impl Document {
     fn new(origin: &str, kind: Kind, value: Value, ctx: &Context) -> anyhow::Result<Self> {
         let asked = ctx.namespace_is_given().then(|| ctx.namespace());
@@ -65,6 +79,7 @@ impl Document {
         default: &str,
         asked: Option<&str>,
     ) -> anyhow::Result<Self> {
+        check_names(origin, kind, &value)?;
         if kind.namespaced() {
             fill_namespace(&mut value, default, asked).with_context(|| origin.to_owned())?;
         } else if kind.is_custom()
@@ -144,6 +159,22 @@ mod tests {
             error.contains("\"other\" does not match the namespace \"asked\""),
             "{error}"
         );
+    }
+
+    #[test]
+    fn a_name_or_namespace_that_is_no_string_is_refused() {
+        for (field, value) in [
+            ("namespace", json!(2024)),
+            ("namespace", json!(false)),
+            ("name", json!(true)),
+        ] {
+            let mut document = pod("shop");
+            document["metadata"][field] = value.clone();
+            let why = format!(
+                "a.yaml: metadata.{field} of a Pod is read as {value}, not as a string: put it in quotes"
+            );
+            assert_eq!(namespace_of(document, None), Err(why));
+        }
     }
 
     #[test]

@@ -8,7 +8,11 @@ use skep_api::{
     Kind, Object,
     admit::{self, Validation},
 };
-use skep_client::{Context, documents::explain_foreign, format::object_name};
+use skep_client::{
+    Context,
+    documents::{check_names, explain_foreign},
+    format::object_name,
+};
 
 use crate::{commands::stack::ProjectArgs, failures::Failures, manifests::FileArgs};
 
@@ -68,6 +72,7 @@ pub(super) fn warn_of_secrets(objects: &[Value]) {
 
 fn checked(origin: &str, document: Value, ctx: &Context) -> anyhow::Result<Value> {
     let kind = kind_of(origin, &document)?;
+    check_names(origin, kind, &document)?;
     ensure!(
         document["metadata"]["name"].is_string(),
         "{origin}: a {kind} lacks metadata.name"
