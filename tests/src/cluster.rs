@@ -18,6 +18,7 @@ use tempfile::TempDir;
 
 use crate::{
     Clock, Engine, Host, Outcome, control_plane::free_port, eventually, kubernetes::Tool, log_file, pod_cidr,
+    process::crash,
 };
 
 /// A running `skep up`. Dropping it stops the process and removes its containers, network and data.
@@ -165,9 +166,8 @@ impl Cluster {
 
     /// Kills the process, as in a crash.
     pub fn kill(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            process.kill().expect("the process runs");
-            process.wait().expect("its end");
+        if let Some(process) = self.process.take() {
+            crash(process);
         }
     }
 

@@ -23,6 +23,7 @@ use crate::{
     cluster::{end_proxies, reset, skep_binary, unmount_below},
     engine::remove_node,
     eventually, log_file, pod_cidr,
+    process::crash,
 };
 
 /// Timeout for all waits: long enough for a slow machine.
@@ -527,9 +528,8 @@ impl Daemon {
 
     /// Kills the process, as in a crash.
     pub fn kill(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            process.kill().expect("the process runs");
-            process.wait().expect("its end");
+        if let Some(process) = self.process.take() {
+            crash(process);
         }
     }
 

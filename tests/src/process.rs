@@ -1,10 +1,13 @@
 //! Command lines, the outcomes of commands, and processes in the background.
 
 use std::{
-    fs::File,
-    path::Path,
+    fs::{self, File},
+    path::{Path, PathBuf},
     process::{Child, Output},
+    time::Duration,
 };
+
+use crate::as_soon_as;
 
 /// The output and exit code of a command.
 #[derive(Debug)]
@@ -36,6 +39,27 @@ impl Drop for Background {
         drop(self.0.kill());
         drop(self.0.wait());
     }
+}
+
+/// Kills a daemon, and waits until its sockets and locks are free: a child that it has just forked holds them until its `exec`.
+pub(crate) fn crash(mut daemon: Child) {
+    let command_line = |process: PathBuf| {
+        fs::read(process.join("cmdline"))
+            .ok()
+            .filter(|line| !line.is_empty())
+    };
+    let own = command_line(format!("/proc/{}", daemon.id()).into());
+    daemon.kill().expect("the process runs");
+    daemon.wait().expect("its end");
+    as_soon_as(
+        "no fork of the killed daemon is left",
+        Duration::from_secs(30),
+        || {
+            let processes = fs::read_dir("/proc").expect("it is mounted").flatten();
+            let mut lines = processes.filter_map(|process| command_line(process.path()));
+            lines.all(|line| Some(&line) != own.as_ref()).then_some(())
+        },
+    );
 }
 
 /// Splits a command line at whitespace, without quoting.
