@@ -47,7 +47,7 @@ async fn accept(replica: &Replica, request: Request<Incoming>) -> Result<(), Api
     let key = ObjectKey::new(namespace, name);
     let token = token(&replica.view(), &key);
     // The same answer for an unknown application: the caller has no credentials.
-    if !matches!(&token, Some(token) if is_signed(token, &head, body).await) {
+    if !is_signed(token.as_deref(), &head, body).await {
         let why =
             "the application's Secret has no key `webhook` that fits X-Hub-Signature-256 or X-Gitlab-Token";
         return Err(ApiError::new(StatusCode::FORBIDDEN, why));
@@ -82,8 +82,12 @@ fn token(state: &State, key: &ObjectKey) -> Option<Vec<u8>> {
 }
 
 /// GitHub, Gitea and Forgejo sign the body; GitLab sends the token itself. Both are compared in constant time.
-async fn is_signed(token: &[u8], head: &Parts, body: Incoming) -> bool {
-    let mut mac = Hmac::<Sha256>::new_from_slice(token).expect("HMAC takes keys of any length");
+async fn is_signed(token: Option<&[u8]>, head: &Parts, body: Incoming) -> bool {
+    let mac =
+        Hmac::<Sha256>::new_from_slice(token.unwrap_or_default()).expect("HMAC takes keys of any length");
+    // Read in any case: a client that is answered while it still sends may report a reset stream instead of the answer.
+    let of_body = digest(mac.clone(), body).await;
+    let Some(token) = token else { return false };
     if let Some(sent) = head.headers.get("x-gitlab-token") {
         let expected = mac.clone().chain_update(token).finalize().into_bytes();
         return mac.chain_update(sent.as_bytes()).verify(&expected).is_ok();
@@ -91,14 +95,17 @@ async fn is_signed(token: &[u8], head: &Parts, body: Incoming) -> bool {
     let stated = head
         .headers
         .get("x-hub-signature-256")
-        .and_then(|value| value.to_str().ok()?.strip_prefix("sha256="));
-    let Some(Ok(signature)) = stated.map(Digest::from_hex) else {
-        return false;
-    };
+        .and_then(|value| Digest::from_hex(value.to_str().ok()?.strip_prefix("sha256=")?).ok());
+    of_body
+        .zip(stated)
+        .is_some_and(|(mac, signature)| mac.verify_slice(&signature.0).is_ok())
+}
+
+/// `None` if the body is cut short or too long.
+async fn digest(mut mac: Hmac<Sha256>, body: Incoming) -> Option<Hmac<Sha256>> {
     let mut body = Limited::new(body, BODY_BYTES_MAX);
     while let Some(frame) = body.frame().await {
-        let Ok(frame) = frame else { return false };
-        mac.update(&frame.into_data().unwrap_or_default());
+        mac.update(&frame.ok()?.into_data().unwrap_or_default());
     }
-    mac.verify_slice(&signature.0).is_ok()
+    Some(mac)
 }
