@@ -269,9 +269,8 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
         last["bytes"].as_i64() > Some(32 << 20) && last["newBytes"].as_i64() < Some(17 << 20),
         "{last}"
     );
-    cluster.ok(&now);
-    assert_eq!(states(&cluster.ok(&words("backup ls nightly"))), ["good", "good"]);
 
+    // Nothing was pruned yet, so the largest pack has only data of the claim.
     let (saved, restore) = (content(&cluster), words("backup restore nightly -n default"));
     cluster.ok(&words("delete sts/db secret/key pvc/data-db-0"));
     let hidden = cluster.path("hidden");
@@ -298,6 +297,8 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
     cluster.ok(&restore);
     assert_eq!(sh(&cluster, "db-0", "echo $word").stdout, "sesame\n");
     assert_eq!(content(&cluster), saved);
+    cluster.ok(&now);
+    assert_eq!(states(&cluster.ok(&words("backup ls nightly"))), ["good", "good"]);
 }
 
 #[test]
