@@ -2,13 +2,7 @@
 
 pub(crate) mod leftovers;
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt;
 use skep_api::Time;
@@ -45,7 +39,6 @@ pub(crate) struct EngineWatch {
     pub(crate) inventory: Arc<Inventory>,
     pub(crate) volumes: Volumes,
     pub(crate) leftovers: Arc<Leftovers>,
-    pub(crate) has_slow_network_setup: Arc<AtomicBool>,
 }
 
 /// News from the engine.
@@ -127,9 +120,6 @@ pub(crate) async fn containers(
 /// the right one would run twice.
 pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeError> {
     let info = engine.runtime.info().await?;
-    engine
-        .has_slow_network_setup
-        .store(info.has_slow_network_setup, Ordering::Relaxed);
     let accepted = engine.config.accept_engine.as_deref();
     let mut checked = engine
         .identity

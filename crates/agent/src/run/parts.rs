@@ -77,8 +77,6 @@ pub(super) struct Parts {
     pub(super) prober: Arc<Prober>,
     pub(super) alerts: Arc<Alerts>,
     pub(super) log_settings: LogSettings,
-    /// See [`crate::runtime::EngineInfo::has_slow_network_setup`].
-    pub(super) has_slow_network_setup: Arc<AtomicBool>,
     gate: PathBuf,
 }
 
@@ -130,7 +128,6 @@ impl Parts {
             prober: Arc::new(prober),
             alerts: Arc::default(),
             log_settings: LogSettings::default(),
-            has_slow_network_setup: Arc::default(),
             config,
             identity,
             health,
@@ -167,7 +164,7 @@ impl Parts {
 
     pub(super) fn engine_watch(&self) -> Arc<EngineWatch> {
         handles!(self => EngineWatch {
-            config, identity, health, outbox, roster, runtime, inventory, volumes, has_slow_network_setup;
+            config, identity, health, outbox, roster, runtime, inventory, volumes;
             leftovers: self.leftovers(),
         })
     }
@@ -243,7 +240,7 @@ impl Parts {
     fn executor(&self) -> Arc<Executor> {
         handles!(self => Executor {
             config, identity, machine, addresses, events, link, objects, runtime, volumes, storage, images,
-            exchange, devices, network, has_slow_network_setup;
+            exchange, devices, network;
             connector: self.connector(),
             starts: Semaphore::new(self.config.parallel_starts.max(1)),
             oom_score_refused: AtomicBool::new(false),

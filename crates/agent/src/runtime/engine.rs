@@ -25,8 +25,6 @@ pub struct EngineInfo {
     pub has_selinux: bool,
     /// True if it honours [`super::ContainerSpec::recursive_read_only`].
     pub has_recursive_read_only: bool,
-    /// True if containers start much faster with [`super::ContainerSpec::network_disabled`].
-    pub has_slow_network_setup: bool,
 }
 
 impl EngineInfo {

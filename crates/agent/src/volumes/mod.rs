@@ -208,7 +208,7 @@ impl Volumes {
         make_dir(&path).map(|()| path)
     }
 
-    /// The folder for the pod's `hosts` and `resolv.conf`; it may not exist.
+    /// The folder for the pod's `hosts`, `hostname` and `resolv.conf`; it may not exist.
     pub(crate) fn name_files(&self, pod_uid: &str) -> Result<PathBuf, VolumeError> {
         Ok(self.place.pod(pod_uid)?.join("etc"))
     }

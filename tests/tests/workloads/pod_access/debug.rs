@@ -91,11 +91,10 @@ fn it_shares_the_pods_names_whoever_has_written_them() {
     assert_eq!(debug(&cluster, &format!("web --attach -- {files}")).stdout, text);
 
     let docker = |line: &str| cluster.engine.docker_lines(&words(line)).concat();
-    let is_before_28 = docker("version --format={{.Server.Version}}").as_str() < "28";
     let id = cluster.object("pod/web")["status"]["containerStatuses"][0]["containerID"].take();
     let id = id.as_str().unwrap().trim_start_matches("docker://");
     let is_disabled = docker(&format!("inspect --format={{{{.Config.NetworkDisabled}}}} {id}"));
-    assert_eq!(is_disabled, is_before_28.to_string());
+    assert_eq!(is_disabled, "true");
 }
 
 #[test]

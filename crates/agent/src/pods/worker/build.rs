@@ -1,6 +1,6 @@
 //! Builds the specifications of a pod's containers: gathers the node's inputs for [`crate::spec`], which does no I/O.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
 use skep_network::names::ResolvConf;
@@ -130,8 +130,7 @@ async fn with_name_files(
     let folder = folder.map_err(|error| error.to_string())?;
     let is_holder = kind == ContainerKind::Holder;
     let is_owner = is_holder || (job.holder.is_none() && kind != ContainerKind::Ephemeral);
-    let is_slow = job.executor.has_slow_network_setup.load(Ordering::Relaxed);
-    let skips_setup = is_slow && !is_holder && spec.network == NetworkMode::None;
+    let skips_setup = !is_holder && spec.network == NetworkMode::None;
     let ipv6 = job.facts().ipv6;
     let node_aliases = spec::node_aliases(&pod, &ipv6.host_ip(&job.desired.host_ip));
     let complete = move || {
@@ -150,7 +149,7 @@ async fn with_name_files(
             if let Err(error) =
                 name_files::provide(&mut spec, &folder, &hosts, dns.as_ref().filter(|_| skips_setup))
             {
-                tracing::warn!(%error, folder = %folder.display(), "cannot write a pod's hosts and resolv.conf; the engine does");
+                tracing::warn!(%error, folder = %folder.display(), "cannot write a pod's files in /etc; the engine does");
                 return spec;
             }
         }

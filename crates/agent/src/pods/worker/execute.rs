@@ -49,7 +49,6 @@ pub(crate) struct Executor {
     pub(crate) devices: Arc<Devices>,
     pub(crate) network: Arc<Network>,
     pub(crate) connector: Arc<Connector>,
-    pub(crate) has_slow_network_setup: Arc<AtomicBool>,
     /// Limits how many containers are created and started concurrently.
     pub(crate) starts: Semaphore,
     /// Set if the engine may not lower OOM scores on this machine; trying again costs a failed start each time.

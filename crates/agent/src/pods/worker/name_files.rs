@@ -1,4 +1,4 @@
-//! Writes a pod's `/etc/hosts`, and its `/etc/resolv.conf` where the engine can then skip its network set-up:
+//! Writes a pod's `/etc/hosts`, and its `/etc/hostname` and `/etc/resolv.conf` where the engine can then skip its network set-up:
 //! docs/decisions/0019-pods-are-connected-by-the-agent.md
 
 use std::{
@@ -13,6 +13,7 @@ use skep_sys::file::{Draft, Durability, Mode};
 use crate::runtime::{ContainerSpec, Mount};
 
 const HOSTS: &str = "hosts";
+const HOSTNAME: &str = "hostname";
 const RESOLV_CONF: &str = "resolv.conf";
 
 /// Writes the files that all containers of the pod mount; with `dns`, the engine has nothing left to write. After an error, the
@@ -25,16 +26,19 @@ pub(super) fn provide(
 ) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     write(&folder.join(HOSTS), hosts)?;
-    if let Some(dns) = dns.filter(|_| !is_mounted(spec, RESOLV_CONF)) {
-        write(&folder.join(RESOLV_CONF), &dns.to_string())?;
+    if let Some(dns) = dns {
+        write(&folder.join(HOSTNAME), &format!("{}\n", spec.hostname))?;
+        if !is_mounted(spec, RESOLV_CONF) {
+            write(&folder.join(RESOLV_CONF), &dns.to_string())?;
+        }
+        spec.network_disabled = true;
     }
-    spec.network_disabled = dns.is_some();
     Ok(())
 }
 
 /// Mounts the files that the folder has, except where the container has a mount of its own.
 pub(super) fn mount(spec: &mut ContainerSpec, folder: &Path) {
-    for name in [HOSTS, RESOLV_CONF] {
+    for name in [HOSTS, HOSTNAME, RESOLV_CONF] {
         let source = folder.join(name);
         if !is_mounted(spec, name) && source.exists() {
             spec.mounts.push(Mount {
@@ -78,15 +82,20 @@ mod tests {
         fs::write(path.join(HOSTS), "changed by the previous run").unwrap();
         let mut spec = ContainerSpec {
             read_only_root: true,
+            hostname: "web-0".to_owned(),
             ..ContainerSpec::default()
         };
         provide(&mut spec, path, "new", Some(&dns)).unwrap();
         mount(&mut spec, path);
         assert!(spec.network_disabled && spec.mounts.iter().all(|mount| mount.read_only));
-        assert_eq!(targets(&spec), ["/etc/hosts", "/etc/resolv.conf"]);
+        assert_eq!(
+            targets(&spec),
+            ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"]
+        );
         let text = |index: usize| fs::read_to_string(&spec.mounts[index].source).unwrap();
         assert_eq!(text(0), "new");
-        assert_eq!(text(1), "nameserver 10.96.0.10\n");
+        assert_eq!(text(1), "web-0\n");
+        assert_eq!(text(2), "nameserver 10.96.0.10\n");
     }
 
     #[test]
@@ -101,9 +110,15 @@ mod tests {
         });
         provide(&mut spec, folder.path(), "", Some(&ResolvConf::default())).unwrap();
         mount(&mut spec, folder.path());
-        assert_eq!(targets(&spec), ["/etc//hosts", "/etc/resolv.conf"]);
+        assert_eq!(
+            targets(&spec),
+            ["/etc//hosts", "/etc/hostname", "/etc/resolv.conf"]
+        );
         mount(&mut joining, folder.path());
-        assert_eq!(targets(&joining), ["/etc/hosts", "/etc/resolv.conf"]);
+        assert_eq!(
+            targets(&joining),
+            ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"]
+        );
     }
 
     #[test]

@@ -101,7 +101,6 @@ impl Runtime for Docker {
         runtimes.sort_unstable();
         Ok(EngineInfo {
             id: info.id.unwrap_or_default(),
-            has_slow_network_setup: network::has_slow_setup(&version),
             version,
             root,
             image_root: image_root.filter(|folder| folder.is_dir()),

@@ -18,15 +18,6 @@ const INTERFACE_NAME_MAX: usize = 15;
 /// What the engine says of a container that is on other networks, or on none.
 const NOT_ON_IT: &str = "is not connected to";
 
-/// Before Docker 28, the engine runs its own program as a hook for each container that has a namespace to set up.
-pub(super) fn has_slow_setup(version: &str) -> bool {
-    let major = version
-        .split('.')
-        .next()
-        .and_then(|major| major.parse::<u32>().ok());
-    major.is_some_and(|major| (20..28).contains(&major))
-}
-
 /// Takes a container off a network.
 pub(super) async fn leave(client: &Client, network: &str, id: &str) -> Result<(), RuntimeError> {
     let request = NetworkDisconnectRequest {
@@ -237,12 +228,6 @@ fn interface_name(network: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_known_engines_count_as_slow() {
-        assert!(["20.10.24+dfsg1", "27.5.1"].into_iter().all(has_slow_setup));
-        assert!(!["28.0.0", "5.4.2", "dev", ""].into_iter().any(has_slow_setup));
-    }
 
     #[test]
     fn blocks_overlap_where_one_holds_the_other() {
