@@ -1,12 +1,12 @@
 //! Benchmark: time to deploy and delete replicas with skep, Swarm, and the engine alone.
 
 use std::{
-    io::{self, Write},
+    io::{self, BufRead, BufReader, Write},
     os::unix::net::UnixStream,
-    process::Command,
+    process::{Command, Stdio},
     sync::atomic::{AtomicUsize, Ordering},
     thread,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use skep_tests::{Cluster, Engine, SLEEPER, as_soon_as, manifest, words};
@@ -137,31 +137,53 @@ fn raw_engine(cluster: &Cluster, replicas: usize) -> [f64; 2] {
 
 /// Detached, because the client otherwise watches the running tasks for five more seconds.
 fn swarm(cluster: &Cluster, replicas: usize) -> [f64; 2] {
-    let deploy = timed(|| {
-        docker(
-            cluster,
-            &format!(
-                "service create --detach --no-resolve-image --name bench --replicas {replicas} {SLEEPER}"
-            ),
-        );
-        wait_for_containers(&cluster.engine, "--filter status=running", replicas);
-    });
-    let delete = timed(|| {
-        docker(cluster, "service rm bench");
-        wait_until_empty(cluster);
-    });
-    [deploy, delete]
+    let create =
+        format!("service create --detach --no-resolve-image --name bench --replicas {replicas} {SLEEPER}");
+    up_and_down(
+        cluster,
+        replicas,
+        || drop(docker(cluster, &create)),
+        || drop(docker(cluster, "service rm bench")),
+    )
 }
 
 fn skep(cluster: &Cluster, replicas: usize) -> [f64; 2] {
-    let deploy = timed(|| {
+    let deploy = || {
         cluster.apply(&manifest::sleepers("bench", replicas as u32));
-        wait_for_containers(&cluster.engine, "--filter status=running", replicas);
         cluster.ok(&["rollout", "status", "deployment/bench", "--timeout=600s"]);
-    });
-    let delete = timed(|| {
+    };
+    up_and_down(cluster, replicas, deploy, || {
         cluster.ok(&["delete", "deployment", "bench"]);
-        wait_until_empty(cluster);
+    })
+}
+
+/// The seconds until the engine has started all containers, and until it has removed them.
+fn up_and_down(cluster: &Cluster, replicas: usize, deploy: impl FnOnce(), delete: impl FnOnce()) -> [f64; 2] {
+    let up = timed_until(&cluster.engine, "start", replicas, deploy);
+    let running = docker(cluster, "ps -q --filter status=running");
+    assert_eq!(running.len(), replicas);
+    let down = timed_until(&cluster.engine, "destroy", replicas, delete);
+    wait_until_empty(cluster);
+    [up, down]
+}
+
+/// The seconds until the work has returned and the engine has reported `count` such events. Polling instead would take a tenth of
+/// two cores, which the contenders without an orchestrator do not pay.
+fn timed_until(engine: &Engine, event: &str, count: usize, work: impl FnOnce()) -> f64 {
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("a clock after 1970");
+    let (since, until) = (now.as_secs_f64(), (now + LIMIT).as_secs());
+    let events = format!("events --since {since:.6} --until {until} -f type=container -f event={event}");
+    let mut watch = Command::new("docker")
+        .args(words(&events))
+        .env("DOCKER_HOST", engine.host())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("docker is installed");
+    let lines = BufReader::new(watch.stdout.take().expect("it is piped")).lines();
+    let seconds = timed(|| {
+        work();
+        assert_eq!(lines.take(count).count(), count, "events `{event}`");
     });
-    [deploy, delete]
+    watch.kill().and_then(|()| watch.wait()).expect("our own child");
+    seconds
 }
