@@ -1,63 +1,34 @@
 //! Runs several servers and agents as processes, which tests can start, kill and disconnect.
 
+mod commands;
+mod daemon;
+
 use std::{
-    collections::BTreeSet,
     ffi::OsString,
     fs,
     net::TcpListener,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    sync::atomic::{AtomicBool, AtomicU32, Ordering},
+    process::Command,
+    sync::atomic::{AtomicU32, Ordering},
     time::Duration,
 };
 
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
 use serde_json::Value;
 use tempfile::TempDir;
 
+pub use self::{
+    commands::{Commands, Written},
+    daemon::{Daemon, Host, Loopback},
+};
 use crate::{
     Lan, Outcome, as_soon_as,
     cluster::{end_proxies, reset, skep_binary, unmount_below},
     engine::remove_node,
-    eventually, log_file, pod_cidr,
-    process::crash,
+    eventually, pod_cidr,
 };
 
 /// Timeout for all waits: long enough for a slow machine.
 const SOON: Duration = Duration::from_secs(60);
-
-/// A machine for a server or an agent.
-pub trait Host {
-    /// A command that runs on it.
-    fn command(&self, program: &Path) -> Command;
-    /// Its address for other machines.
-    fn address(&self) -> String;
-}
-
-/// This machine with its loopback address.
-pub struct Loopback;
-
-impl Host for Loopback {
-    fn command(&self, program: &Path) -> Command {
-        Command::new(program)
-    }
-
-    fn address(&self) -> String {
-        "127.0.0.1".to_owned()
-    }
-}
-
-/// A daemon of skep: its folder, its log, and its process while it runs.
-pub struct Daemon {
-    /// Name of the server or node.
-    pub name: String,
-    dir: PathBuf,
-    args: Vec<String>,
-    process: Option<Child>,
-}
 
 /// Several servers and agents. Dropping it stops the processes.
 pub struct ControlPlane {
@@ -77,71 +48,6 @@ pub struct ControlPlane {
     pub agents: Vec<Daemon>,
     /// The engine of each agent.
     engines: Vec<String>,
-}
-
-/// Runs client commands from another thread, while servers come and go.
-#[derive(Clone)]
-pub struct Commands {
-    /// The program and its prefix.
-    words: Vec<OsString>,
-    config: PathBuf,
-}
-
-/// The results of a client's writes.
-#[derive(Debug, Default)]
-pub struct Written {
-    /// The config maps whose creation was acknowledged.
-    pub acknowledged: Vec<String>,
-    /// The errors of the others.
-    pub failures: Vec<String>,
-}
-
-impl Commands {
-    /// A `skep` command.
-    pub fn command(&self, args: &[&str]) -> Command {
-        let mut command = Command::new(&self.words[0]);
-        command
-            .args(&self.words[1..])
-            .args(args)
-            .env("SKEP_CONFIG", &self.config)
-            .stdin(Stdio::null());
-        command
-    }
-
-    /// Creates config maps one after the other until stopped.
-    ///
-    /// # Panics
-    /// If `skep` cannot be started.
-    pub fn write_until(&self, done: &AtomicBool) -> Written {
-        let mut written = Written::default();
-        for number in 0.. {
-            if done.load(Ordering::Relaxed) {
-                break;
-            }
-            let name = format!("note-{number}");
-            let mut command = self.command(&["create", "configmap", &name, "--from-literal=a=b"]);
-            let outcome = Outcome::from(command.output().expect("skep is built"));
-            if outcome.code == 0 {
-                written.acknowledged.push(name);
-            } else {
-                written.failures.push(outcome.stderr);
-            }
-        }
-        written
-    }
-}
-
-impl Written {
-    /// The acknowledged config maps that no longer exist.
-    pub fn lost(&self, cluster: &ControlPlane) -> Vec<&str> {
-        let there = cluster.ok(&["get", "configmaps", "-o", "name"]);
-        let there: BTreeSet<&str> = there
-            .lines()
-            .map(|line| line.trim_start_matches("configmap/"))
-            .collect();
-        let names = self.acknowledged.iter().map(String::as_str);
-        names.filter(|name| !there.contains(name)).collect()
-    }
 }
 
 static NUMBER: AtomicU32 = AtomicU32::new(0);
@@ -479,104 +385,6 @@ impl Drop for ControlPlane {
         }
         unmount_below(self.dir.path());
         crate::cluster::assert_no_defect(&self.logs());
-    }
-}
-
-impl Daemon {
-    fn new(name: String, dir: PathBuf, args: Vec<String>) -> Self {
-        Self {
-            name,
-            dir,
-            args,
-            process: None,
-        }
-    }
-
-    fn start(&mut self, host: &dyn Host, skep: &Path, flags: &[String], config: &Path) {
-        fs::create_dir_all(&self.dir).expect("a folder");
-        let mut command = host.command(skep);
-        command
-            .args(&self.args)
-            .args(flags)
-            .arg("--data-dir")
-            .arg(self.data_dir())
-            .env("SKEP_CONFIG", config)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log_file(self.dir.join("log")));
-        self.process = Some(command.spawn().expect("skep is built"));
-    }
-
-    /// The process' id.
-    ///
-    /// # Panics
-    /// If it is not running.
-    pub fn pid(&self) -> u32 {
-        self.process.as_ref().expect("it runs").id()
-    }
-
-    /// Its data folder.
-    pub fn data_dir(&self) -> PathBuf {
-        self.dir.join("data")
-    }
-
-    /// Kills the process and those that would outlive it, as a power cut does.
-    pub fn kill_with_companions(&mut self) {
-        self.kill();
-        end_proxies(&self.dir);
-    }
-
-    /// Kills the process, as in a crash.
-    pub fn kill(&mut self) {
-        if let Some(process) = self.process.take() {
-            crash(process);
-        }
-    }
-
-    /// Stops the process gracefully; returns its exit code.
-    pub fn stop(&mut self) -> Option<i32> {
-        self.signal(Signal::SIGTERM);
-        self.process
-            .take()
-            .and_then(|mut process| process.wait().expect("its end").code())
-    }
-
-    /// Waits until the process ends by itself; returns its exit code.
-    pub fn wait(&mut self) -> Option<i32> {
-        let process = self.process.as_mut().expect("it runs");
-        let ended = eventually("the process ends", SOON, || {
-            process.try_wait().expect("it is ours")
-        });
-        self.process = None;
-        ended.code()
-    }
-
-    /// True if the process is running.
-    pub fn is_running(&mut self) -> bool {
-        let process = self.process.as_mut();
-        process.is_some_and(|process| process.try_wait().expect("it is ours").is_none())
-    }
-
-    /// Freezes the process (SIGSTOP).
-    pub fn freeze(&self) {
-        self.signal(Signal::SIGSTOP);
-    }
-
-    /// Continues a frozen process.
-    pub fn resume(&self) {
-        self.signal(Signal::SIGCONT);
-    }
-
-    /// Its log so far.
-    pub fn log(&self) -> String {
-        fs::read_to_string(self.dir.join("log")).unwrap_or_default()
-    }
-
-    fn signal(&self, signal: Signal) {
-        if let Some(process) = &self.process {
-            let pid = Pid::from_raw(i32::try_from(process.id()).expect("a pid"));
-            kill(pid, signal).expect("the process runs");
-        }
     }
 }
 
