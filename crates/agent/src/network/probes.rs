@@ -1,13 +1,18 @@
 //! Probes the other nodes, so that Services avoid the endpoints of an unreachable one long before the servers notice.
 
-use std::{collections::BTreeSet, net::Ipv4Addr, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, Ipv4Addr},
+    sync::Arc,
+};
 
+use skep_api::{Node, ObjectKey};
 use skep_dataplane::Echoes;
 use skep_network::liveness::{Liveness, ROUND};
 use skep_sys::Locked;
 use tokio::time::sleep;
 
-use super::{Command, Handles};
+use super::{Command, Handles, Network};
 
 /// The most nodes that an event names.
 const NAMED_MAX: usize = 5;
@@ -40,6 +45,7 @@ pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
         let unreachable = liveness.unreachable();
         if unreachable != avoided {
             network.command(Command::Avoid(unreachable.clone())).await;
+            handles.link.set_unreachable(addresses(network, &unreachable));
             report(&handles, &avoided, &unreachable);
             avoided = unreachable;
         }
@@ -48,6 +54,16 @@ pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
             None => sleep(ROUND).await,
         }
     }
+}
+
+fn addresses(network: &Network, nodes: &BTreeSet<String>) -> BTreeSet<IpAddr> {
+    network.look(|facts| {
+        let nodes = nodes
+            .iter()
+            .filter_map(|name| facts.get::<Node>(&ObjectKey::cluster(name)));
+        let addresses = nodes.flat_map(|node| &node.status.addresses);
+        addresses.filter_map(|one| one.address.parse().ok()).collect()
+    })
 }
 
 /// Takes in replies for a round.

@@ -1,6 +1,7 @@
 //! The state of the session with a server.
 
 use std::{
+    collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     sync::{Arc, Mutex},
     time::Duration,
@@ -26,6 +27,8 @@ pub(crate) struct Link {
     state: Mutex<LinkState>,
     upstream: watch::Sender<Upstream>,
     suspected: Notify,
+    /// The addresses of the nodes that have stopped answering probes.
+    unreachable: watch::Sender<BTreeSet<IpAddr>>,
 }
 
 /// The session's connection, for other calls to the same server.
@@ -93,6 +96,7 @@ impl Link {
             state,
             upstream: watch::Sender::default(),
             suspected: Notify::new(),
+            unreachable: watch::Sender::default(),
         }
     }
 
@@ -120,9 +124,7 @@ impl Link {
     /// Ends the session if its server is on this machine, which has stopped answering. Pings would take up to 15 s to show that.
     pub(crate) fn suspect(&self, machine: IpAddr) {
         if let LinkState::Up(server) = self.state()
-            && server
-                .parse()
-                .is_ok_and(|server: SocketAddr| server.ip() == machine)
+            && machine_of(&server) == Some(machine)
         {
             self.suspected.notify_waiters();
         }
@@ -131,6 +133,26 @@ impl Link {
     /// Waits until the session is to end.
     pub(crate) async fn suspected(&self) {
         self.suspected.notified().await;
+    }
+
+    /// Records the addresses of the nodes that have stopped answering probes.
+    pub(crate) fn set_unreachable(&self, machines: BTreeSet<IpAddr>) {
+        self.unreachable.send_replace(machines);
+    }
+
+    /// Waits until the node on `server`'s machine stops answering while one of `servers` may still be reached. If all are gone, the
+    /// fault is more likely this node's link, and the session may outlast it.
+    pub(crate) async fn overtaken(&self, server: &str, servers: impl Fn() -> Vec<String>) {
+        let is_in =
+            |lost: &BTreeSet<IpAddr>, server: &str| machine_of(server).is_some_and(|one| lost.contains(&one));
+        let mut lost = self.unreachable.subscribe();
+        let mut was_lost = is_in(&lost.borrow(), server);
+        let is_overtaken = |lost: &BTreeSet<IpAddr>| {
+            let is_lost = is_in(lost, server);
+            let is_news = !std::mem::replace(&mut was_lost, is_lost) && is_lost;
+            is_news && servers().iter().any(|other| !is_in(lost, other))
+        };
+        drop(lost.wait_for(is_overtaken).await);
     }
 
     /// Records the CAs of a welcome; empty means unchanged.
@@ -188,5 +210,48 @@ impl Link {
     fn set(&self, next: impl FnOnce(&LinkState) -> LinkState) {
         let mut state = self.state.locked();
         *state = next(&state);
+    }
+}
+
+/// `None` for a host name or a socket.
+fn machine_of(server: &str) -> Option<IpAddr> {
+    server.parse().ok().map(|server: SocketAddr| server.ip())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures::FutureExt;
+
+    use super::*;
+
+    /// Whether a session with server 1 of 2, begun at the first of these sets of lost machines, ends with the last.
+    fn ends(losses: &[&[u8]]) -> bool {
+        let link = Link::new(Time::from_secs(0));
+        let servers = || vec!["10.0.0.1:7443".to_owned(), "10.0.0.2:7443".to_owned()];
+        let mut overtaken = pin!(link.overtaken("10.0.0.1:7443", servers));
+        losses.iter().any(|lost| {
+            link.set_unreachable(lost.iter().map(|last| IpAddr::from([10, 0, 0, *last])).collect());
+            overtaken.as_mut().now_or_never().is_some()
+        })
+    }
+
+    #[test]
+    fn a_session_leaves_a_lost_machine_for_a_server_that_may_answer() {
+        assert!(ends(&[&[], &[1]]));
+        assert!(ends(&[&[], &[3], &[1, 3]]));
+        assert!(!ends(&[&[], &[2, 3]]));
+    }
+
+    #[test]
+    fn a_session_outlasts_the_loss_of_all_servers() {
+        assert!(!ends(&[&[], &[1, 2], &[1], &[]]));
+    }
+
+    #[test]
+    fn a_session_that_works_although_probes_fail_is_kept() {
+        assert!(!ends(&[&[1], &[1, 3]]));
+        assert!(ends(&[&[1], &[], &[1]]));
     }
 }

@@ -87,6 +87,8 @@ enum SessionError {
     Closed,
     #[error("a replicated volume has lost its connection to the server's machine")]
     Suspected,
+    #[error("the node on the server's machine has stopped answering")]
+    Unreachable,
     #[error("the server did not welcome the node within {} s", WELCOME_TIMEOUT.as_secs())]
     NoWelcome,
     #[error(
@@ -202,10 +204,11 @@ impl Session {
             sent: 0,
         };
         let mut tunnels = Tunnels::new(Arc::clone(&self.handles.tunnel), client);
-        let link = Arc::clone(&self.handles.link);
+        let (link, dialer) = (Arc::clone(&self.handles.link), self.dialer.clone());
         tokio::select! {
             error = writer.run(beats) => Err(error),
             () = link.suspected() => Err(SessionError::Suspected),
+            () = link.overtaken(&server, || dialer.servers()) => Err(SessionError::Unreachable),
             result = self.read(&mut down, &mut tunnels, &heartbeat) => result,
         }
     }

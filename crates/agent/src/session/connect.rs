@@ -140,6 +140,14 @@ impl Dialer {
         }
     }
 
+    /// The `host:port` of all servers; none where there is no choice.
+    pub(super) fn servers(&self) -> Vec<String> {
+        match &self.way {
+            Way::Tls(_, membership) => membership.servers().all(),
+            _ => Vec::new(),
+        }
+    }
+
     /// Another server is dialled next time, where there is one.
     pub(super) fn advance(&self) {
         if let Way::Tls(_, membership) = &self.way {
