@@ -46,12 +46,19 @@ enum Action {
 pub(crate) async fn run(args: WireguardArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     if let Some(action) = args.action {
         node_network::check_permission(ctx).await?;
+        let (before, _) = read(ctx).await?;
         change(ctx, action).await?;
-        wait(ctx).await?;
+        if let Err(error) = wait(ctx).await {
+            if before == Encryption::default() {
+                take_back_if_unable(ctx).await?;
+            }
+            return Err(error);
+        }
     }
     let (encryption, nodes) = read(ctx).await?;
     output::write(&format!("{}\n", encryption.describe(&nodes)))?;
-    for problem in problems(&nodes) {
+    // A node's report may be a moment behind.
+    for problem in problems(nodes.iter().filter(|_| encryption != Encryption::default())) {
         output::write(&format!("{problem}\n"))?;
     }
     Ok(ExitCode::SUCCESS)
@@ -81,6 +88,19 @@ async fn change(ctx: &Context, action: Action) -> anyhow::Result<()> {
         }
     };
     node_network::set(ctx, Encryption::WANTED, wanted).await
+}
+
+/// Switches off again, and fails, if a node cannot make its device: the cluster would stay partly encrypted.
+async fn take_back_if_unable(ctx: &Context) -> anyhow::Result<()> {
+    let (_, nodes) = read(ctx).await?;
+    let has_no_key = |node: &&Node| Tunnels::of(node).is_some_and(|report| report.wireguard.is_empty());
+    let problems = problems(nodes.iter().filter(|node| is_awaited(node)).filter(has_no_key));
+    if problems.is_empty() {
+        return Ok(());
+    }
+    change(ctx, Action::Off).await?;
+    wait(ctx).await?;
+    bail!("WireGuard stays off\n{}", problems.join("\n"))
 }
 
 async fn wait(ctx: &Context) -> anyhow::Result<()> {

@@ -251,7 +251,7 @@ fn explain(error: &Error) -> String {
     let words = with_causes(error);
     match error {
         Error::Missing { .. } => {
-            format!("{words}; install its module or another kernel, or run `skep wireguard off`")
+            format!("{words}; install its module or another kernel, or do without (`skep wireguard off`)")
         }
         _ => words,
     }
