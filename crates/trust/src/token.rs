@@ -81,6 +81,11 @@ impl FromStr for Token {
         let [version, ca, id, secret] = parts[..] else {
             return Err(TrustError::Token("it has four parts with dots between them"));
         };
+        if !version.starts_with("skep") {
+            return Err(TrustError::Token(
+                "something is before it, such as a quotation mark",
+            ));
+        }
         if version != VERSION {
             return Err(TrustError::Token(
                 "it is of a version that this program does not know",
@@ -128,6 +133,7 @@ mod tests {
         let problem = |text: &str| text.parse::<Token>().unwrap_err().to_string();
         assert!(problem(&text[..text.len() - 1]).contains("cut off"));
         assert!(problem(&text.replace("skep1", "skep9")).contains("version"));
+        assert!(problem(&format!("\u{201c}{text}\u{201d}")).contains("quotation mark"));
         assert!(problem("hello").contains("four parts"));
     }
 

@@ -85,7 +85,7 @@ pub(crate) async fn run(args: InviteArgs, ctx: &Context) -> anyhow::Result<ExitC
     );
     output::write(&format!("{line}\n"))?;
     if args.role != Role::Node && voters + request.uses as usize == 2 {
-        ctx.note("With two servers, each is needed. Add a third, or a witness, before you rely on them.");
+        ctx.note("With two votes, each is needed. Add a third before you rely on them, unless it is invited already.");
     }
     Ok(ExitCode::SUCCESS)
 }
