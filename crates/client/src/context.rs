@@ -243,7 +243,7 @@ impl Context {
         else {
             return Ok(());
         };
-        if given || servers.is_empty() || !cluster.set_servers(servers) {
+        if given || !cluster.set_servers(servers) {
             return Ok(());
         }
         config.save(&self.config_path)

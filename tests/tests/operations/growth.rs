@@ -63,6 +63,19 @@ impl Site {
         });
     }
 
+    /// The machines of an agent and of its server, where these differ.
+    fn remote_session(&self) -> Option<(usize, usize)> {
+        self.cluster.agents.iter().enumerate().find_map(|(own, agent)| {
+            let log = agent.log();
+            let line = log
+                .lines()
+                .rfind(|line| line.contains("session with the server established"))?;
+            let is_server = |machine: &Machine| line.contains(&format!("{}:7443", machine.address()));
+            let server = self.machines.iter().position(is_server)?;
+            (server != own).then_some((own, server))
+        })
+    }
+
     /// kubectl at the switch, with the config that skep has written.
     fn kubectl_lists_nodes(&self) {
         let kubectl =
@@ -123,6 +136,16 @@ fn three_commands_make_three_servers_that_outlast_a_loss_and_new_addresses() {
         );
     }
     site.kubectl_lists_nodes();
+    // Agents choose their servers at random.
+    if let Some((agent, server)) = site.remote_session() {
+        site.machines[server].cut();
+        eventually("the agent leaves its server before pings fail", SOON, || {
+            let log = site.cluster.agents[agent].log();
+            log.contains("the server's machine has stopped answering")
+                .then_some(())
+        });
+        site.machines[server].mend();
+    }
     for machine in &site.machines {
         machine.cut();
         site.kubectl_lists_nodes();
@@ -189,8 +212,11 @@ fn two_machines_and_a_witness_outlast_the_loss_of_a_machine() {
         );
         assert_contains(&site.cluster.skep(command).stderr, &warning);
     }
+    shell(&site.machines[1], "ip addr add 192.168.99.77/24 dev eth0");
     for (address, why) in [
         ("192.168.99.254", "is the address of server"),
+        ("192.168.99.255", "broadcast address of 192.168.99.0/24"),
+        ("192.168.99.77", "a machine answers at"),
         ("10.244.200.9", "is within --pod-cidr"),
         ("10.96.7.7", "is within --service-cidr"),
     ] {
@@ -254,4 +280,37 @@ fn free_ranges_are_chosen_and_a_bad_line_changes_nothing() {
         let known = std::fs::read_to_string(site.cluster.agents[1].data_dir().join("agent/identity/servers"));
         (known.ok()? == "192.168.99.77:7443\n").then_some(())
     });
+}
+
+#[test]
+fn a_single_machine_gets_its_config_back_and_stays_as_it_is_without_wireguard() {
+    let site = Site::start(1, "");
+    let server = || {
+        let kubectl = Tool::new("kubectl", &site.cluster.config());
+        let mut view = kubectl.command(&["config", "view", "-o=jsonpath={.clusters[0].cluster.server}"]);
+        Outcome::from(view.output().expect("kubectl is installed")).stdout
+    };
+    assert_eq!(server(), "https://127.0.0.1:7443");
+    site.cluster.ok(&["api-address", "192.168.99.200"]);
+    assert_eq!(server(), "https://192.168.99.200:443");
+    site.cluster.ok(&["member", "list"]);
+    site.cluster.ok(&["api-address", "none"]);
+    assert_eq!(server(), "https://127.0.0.1:7443");
+
+    let outside = site.cluster.skep(&["api-address", "192.0.2.10"]).stderr;
+    assert_contains(&outside, "outside the nodes' network 192.168.99.0/24");
+    assert_contains(&outside, "does not reach the address");
+    assert_eq!(server(), "https://127.0.0.1:7443");
+
+    let mut probe = site.machines[0].engine.command("ip");
+    let probe = probe.args(["link", "add", "probe", "type", "wireguard"]).output();
+    let on = site.cluster.skep(&["wireguard", "on"]);
+    let expected = if probe.expect("iproute2 is installed").status.success() {
+        "encrypted with WireGuard\n"
+    } else {
+        assert_contains(&on.stderr, "WireGuard stays off");
+        assert_contains(&on.stderr, "this kernel has no WireGuard");
+        "not encrypted\n"
+    };
+    assert_eq!(site.cluster.ok(&["wireguard"]), expected);
 }

@@ -1,6 +1,7 @@
 //! `skep api-address`: one address that leads to any server, as that of a load balancer for the Service `kubernetes`.
 
 use std::{
+    io,
     net::{IpAddr, SocketAddr},
     process::ExitCode,
     time::Duration,
@@ -12,10 +13,14 @@ use serde_json::json;
 use skep_api::{AddressPool, Cidr, Kind, Node, Service};
 use skep_client::{Context, ResourceId, live, reads, writes};
 use skep_proto::{DeleteRequest, ListMembersResponse, MemberInfo, Validation};
-use tokio::time::{Instant, sleep};
+use skep_server::MachineNetwork;
+use tokio::{
+    net::TcpStream,
+    time::{Instant, sleep, timeout},
+};
 
 use super::member::{list, remember};
-use crate::output;
+use crate::{output, up::networks};
 
 /// The pool for an address that no other pool has.
 const POOL: &str = "skep-api";
@@ -23,6 +28,12 @@ const POOL: &str = "skep-api";
 /// Timeout for the Service to get or lose its address.
 const TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// How long a machine on the link may take to answer a connection.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a node may go on answering for an address that it has just lost.
+const WITHDRAWAL: Duration = Duration::from_secs(3);
+const HTTPS_PORT: u16 = 443;
 
 /// Arguments of `skep api-address`.
 #[derive(Args, Debug)]
@@ -71,7 +82,9 @@ async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMember
     let before = list(ctx).await?;
     let spec = match wanted {
         Some(address) => {
-            check_unused(address, &reads::list::<Node>(ctx).await?, &before.members)?;
+            let nodes = reads::list::<Node>(ctx).await?;
+            check_unused(address, &nodes, &before.members)?;
+            check_link(ctx, address, &nodes, &networks::of_machine())?;
             provide(ctx, address, &pool).await?;
             json!({ "type": "LoadBalancer", "loadBalancerIP": address, "allocateLoadBalancerNodePorts": false })
         }
@@ -96,10 +109,15 @@ async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMember
             ..DeleteRequest::default()
         };
         writes::delete_if_present(ctx, request).await?;
-    } else {
+    } else if is_reached(listed.api_address.parse()?).await {
         // The config's first server stays the first while it is listed.
         ctx.remember_servers(vec![format!("https://{}", listed.api_address)])?;
         remember(&ctx.reloaded()?, &listed)?;
+    } else {
+        ctx.warn(
+            "this machine does not reach the address, so its config keeps its server; if the address is wrong, run \
+             `skep api-address none`",
+        );
     }
     Ok(listed)
 }
@@ -133,6 +151,59 @@ fn check_unused(address: IpAddr, nodes: &[Node], members: &[MemberInfo]) -> anyh
     Ok(())
 }
 
+/// Judges the address by this machine's networks, if the nodes are in one of them.
+fn check_link(ctx: &Context, address: IpAddr, nodes: &[Node], own: &[MachineNetwork]) -> anyhow::Result<()> {
+    let addresses = nodes.iter().flat_map(|node| &node.status.addresses);
+    let addresses = Vec::from_iter(addresses.filter_map(|one| one.address.parse::<IpAddr>().ok()));
+    let mut blocks = own.iter().map(|network| network.block);
+    let has_nodes = |block: &Cidr| block.prefix < 31 && addresses.iter().any(|one| block.contains(*one));
+    let Some(link) = blocks.clone().find(has_nodes).filter(|_| address.is_ipv4()) else {
+        return Ok(());
+    };
+    ensure!(
+        link.place(address)
+            .is_none_or(|place| 0 < place && place < link.blocks(32) - 1),
+        "{address} is the network or broadcast address of {link}: choose one between them that no machine has"
+    );
+    if !blocks.any(|block| block.contains(address)) {
+        ctx.warn(format!(
+            "{address} is outside the nodes' network {link}: other machines need a route for it to that link"
+        ));
+    }
+    Ok(())
+}
+
+/// True if some machine accepts or refuses connections at the address. One whose firewall drops them is not found.
+async fn is_answered(address: IpAddr) -> bool {
+    let end = Instant::now() + WITHDRAWAL;
+    while Instant::now() < end {
+        if !matches!(
+            connect((address, HTTPS_PORT).into()).await,
+            Ok(()) | Err(io::ErrorKind::ConnectionRefused)
+        ) {
+            return false;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    true
+}
+
+/// Waits until a connection to the address succeeds.
+async fn is_reached(address: SocketAddr) -> bool {
+    let tries = async {
+        while connect(address).await.is_err() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(TIMEOUT, tries).await.is_ok()
+}
+
+async fn connect(address: SocketAddr) -> Result<(), io::ErrorKind> {
+    let connected = timeout(ANSWER_TIMEOUT, TcpStream::connect(address)).await;
+    let connected = connected.map_err(|_| io::ErrorKind::TimedOut)?;
+    connected.map(drop).map_err(|error| error.kind())
+}
+
 /// Makes sure that a pool has the address.
 async fn provide(ctx: &Context, address: IpAddr, own: &ResourceId) -> anyhow::Result<()> {
     let key = Service::api_key();
@@ -147,6 +218,10 @@ async fn provide(ctx: &Context, address: IpAddr, own: &ResourceId) -> anyhow::Re
     if pools.iter().any(|pool| pool.spec.contains(address)) {
         return Ok(());
     }
+    ensure!(
+        !is_answered(address).await,
+        "a machine answers at {address}: choose an address that none has; if it is free all the same, add it to an AddressPool first"
+    );
     let spec = json!({ "addresses": [address], "autoAssign": false });
     if pools.iter().any(|pool| pool.metadata.name == POOL) {
         return live::merge(ctx, own, "", json!({ "spec": spec })).await.map(drop);

@@ -70,7 +70,8 @@ fn config(args: &NetworkArgs) -> ServerConfig {
     config
 }
 
-fn of_machine() -> Vec<MachineNetwork> {
+/// The IPv4 networks that this machine has a route to, other than its default route.
+pub(crate) fn of_machine() -> Vec<MachineNetwork> {
     networks(&fs::read_to_string("/proc/net/route").unwrap_or_default())
 }
 

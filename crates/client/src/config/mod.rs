@@ -152,8 +152,13 @@ fn or_default<'de, T: Deserialize<'de> + Default, D: Deserializer<'de>>(
 
 impl ClusterEntry {
     /// Replaces the server addresses; the first one stays first while it is valid. False if nothing changes.
+    ///
+    /// The entry of a `skep up` keeps its loopback address, which no server reports, as the last.
     pub fn set_servers(&mut self, mut servers: Vec<String>) -> bool {
         servers.sort_by_key(|server| *server != self.server);
+        let mut known = std::iter::once(&self.server).chain(&self.other_servers);
+        let loopback = known.find(|server| server.starts_with("https://127.") && !servers.contains(server));
+        servers.extend(loopback.filter(|_| self.socket().is_some()).cloned());
         let before = (self.server.clone(), self.other_servers.clone());
         let mut servers = servers.into_iter();
         if let Some(first) = servers.next() {
