@@ -1,6 +1,6 @@
 //! Handles requests from other servers.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use openraft::{Snapshot, errors::RaftError};
@@ -17,6 +17,9 @@ use crate::{
     raft::{Raft, Types},
     store::Inner,
 };
+
+/// Timeout for passing a new address on to the leader.
+const RELAY_LIMIT: Duration = Duration::from_secs(2);
 
 impl Inner {
     /// Handles a message; errors are part of the answer.
@@ -69,7 +72,7 @@ impl Inner {
             }
             Request::Manage(manage) => {
                 self.check_member(from)?;
-                Ok(Reply::Manage(self.answer_manage(manage).await))
+                Ok(Reply::Manage(self.answer_manage(from, manage).await))
             }
             Request::Greet(member) if member.id == from => {
                 self.check_member(from)?;
@@ -82,11 +85,24 @@ impl Inner {
 
     async fn answer_manage(
         self: &Arc<Self>,
+        from: u64,
         manage: Manage,
     ) -> Result<Vec<crate::MemberStatus>, crate::MembershipError> {
+        // A server that has moved cannot ask a leader that joined while it was away, and that leader cannot reach it. Only its own
+        // request is relayed, so none goes in a circle.
+        let is_own_address = matches!(&manage, Manage::Update(member) if member.id == from);
+        let leader = self.view.borrow().leader;
+        let relays =
+            is_own_address && leader.is_some_and(|leader| leader != self.config.member.id && leader != from);
         // Spawned, so that it completes even if the caller disconnects.
         let inner = self.clone();
-        let work = tokio::spawn(async move { inner.manage_here(manage).await });
+        let work = tokio::spawn(async move {
+            if relays {
+                inner.manage(manage, RELAY_LIMIT).await
+            } else {
+                inner.manage_here(manage).await
+            }
+        });
         work.await.unwrap_or(Err(crate::MembershipError::Stopped))
     }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::{
     has,
     net::{Net, Weather},
-    servers::Servers,
+    servers::{Servers, member},
     until, write,
 };
 
@@ -100,4 +100,18 @@ async fn servers_that_have_all_moved_meet_again_through_one_known_address() {
     })
     .await;
     write(&servers.store(3), "a", 10).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_has_moved_returns_to_a_leader_that_joined_meanwhile() {
+    let mut servers = Servers::start(3, Net::new(25)).await;
+    servers.store(1).transfer_leader(Some(1)).await.unwrap();
+    servers.crash(2);
+    servers.join(member(4)).await;
+    servers.store(1).transfer_leader(Some(4)).await.unwrap();
+    write(&servers.store(4), "a", 10).await.unwrap();
+    let moved = Member::new(2, "server-2", "new-2:7443");
+    let config = StoreConfig::new(servers.dir(2)).member(moved);
+    servers.run_with(config.transport(servers.net.wire(2))).await;
+    until("it has caught up", async || has(&servers.store(2).state(), "a")).await;
 }
