@@ -61,6 +61,13 @@ pub(crate) async fn run(root: &Path) -> String {
     let mut availability = Availability::new(ROLLED.map(|(_, name, least)| (name, least)));
     let (mut chaos, mut jobs) = (Chaos::default(), 0);
     let pods_seen = history::follow::<Pod>(&watcher, &sockets, |pods, pod, is_removed| {
+        let meta = &pod.metadata;
+        let (is_ready, is_deleting) = (pod.is_ready(), meta.is_deleting());
+        note!(
+            "pod {} at {}: ready {is_ready}, deleting {is_deleting}",
+            meta.name,
+            meta.revision()
+        );
         availability.see(pods, pod, is_removed);
         completions::see_pod(pods, pod);
     });

@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -40,6 +40,7 @@ const TRIES_MORE: usize = 2;
 
 pub(super) struct Clients {
     tasks: JoinSet<Vec<Call>>,
+    done: Arc<AtomicUsize>,
 }
 
 struct Client {
@@ -47,23 +48,32 @@ struct Client {
     servers: Shared,
     /// Each value is written only once, by one client.
     values: Arc<AtomicU64>,
+    /// The successful calls of all clients.
+    done: Arc<AtomicUsize>,
     calls: Vec<Call>,
 }
 
 impl Clients {
     pub(super) fn start(servers: &Shared, stop: &Arc<AtomicBool>) -> Self {
         let values = Arc::new(AtomicU64::new(1));
+        let done = Arc::new(AtomicUsize::new(0));
         let mut tasks = JoinSet::new();
         for number in 0..CLIENTS {
             let client = Client {
                 number,
                 servers: servers.clone(),
                 values: values.clone(),
+                done: done.clone(),
                 calls: Vec::new(),
             };
             tasks.spawn(client.run(stop.clone()));
         }
-        Self { tasks }
+        Self { tasks, done }
+    }
+
+    /// The number of successful calls so far.
+    pub(super) fn done(&self) -> usize {
+        self.done.load(Relaxed)
     }
 
     /// Waits for the requests in progress.
@@ -80,6 +90,8 @@ impl Client {
             if let Some(server) = random::choose(&running) {
                 drop(running);
                 let call = self.call(server).await;
+                let is_done = call.as_ref().is_some_and(|call| call.came == Came::Done);
+                self.done.fetch_add(is_done.into(), Relaxed);
                 self.calls.extend(call);
             }
             sleep(Duration::from_millis(random::range(1..25))).await;

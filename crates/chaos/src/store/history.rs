@@ -38,10 +38,6 @@ pub(super) struct History {
 }
 
 impl History {
-    pub(super) fn acknowledged(&self) -> usize {
-        self.count(Came::Done)
-    }
-
     /// Statistics.
     pub(super) fn told(&self) -> String {
         format!(

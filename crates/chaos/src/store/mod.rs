@@ -25,10 +25,16 @@ use skep_store::Store;
 use skep_testkit::config_map;
 use tokio::sync::RwLock;
 
-use crate::{hermetic, random, world::entry};
+use crate::{
+    hermetic, random,
+    world::{entry, until},
+};
 
 /// Duration of the phase with failures.
 const STORM: Duration = Duration::from_secs(20);
+
+/// The fewest successful calls of a run.
+const DONE_MIN: usize = 20;
 
 /// The servers, shared by clients and failures.
 type Shared = Arc<RwLock<Servers>>;
@@ -48,6 +54,8 @@ pub(crate) async fn run(root: &Path) -> String {
     let mut chaos = Chaos::new(servers.clone(), count);
     chaos.rage(STORM).await;
     chaos.calm().await;
+    // Some seeds leave no quorum for most of the storm, and a short history proves little.
+    until("enough calls have succeeded", async || clients.done() >= DONE_MIN).await;
     stop.store(true, Relaxed);
 
     let history = clients.finish().await;
@@ -60,7 +68,6 @@ pub(crate) async fn run(root: &Path) -> String {
         history.told(),
         chaos.told()
     );
-    assert!(history.acknowledged() > 20, "too little happened: {told}");
     one_leader_a_term::check(leaders.await.unwrap(), &told);
     for store in servers.stores() {
         no_write_lost::check(&history, store.server_id(), &store.state(), &told);

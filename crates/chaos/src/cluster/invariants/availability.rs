@@ -7,7 +7,7 @@ use skep_api::{Condition, Pod};
 
 use crate::cluster::history::Objects;
 
-/// A deletion may have been decided this many revisions before it is applied, unaware of a failure in between.
+/// A deletion may have been decided this many revisions before it is applied, unaware of a failure or recovery in between.
 const IN_FLIGHT: u64 = 30;
 
 /// Watches the deletions of ready pods.
@@ -16,6 +16,8 @@ pub(in crate::cluster) struct Availability {
     least: BTreeMap<&'static str, usize>,
     /// The app and revision of each pod that failed or was evicted while it was available.
     failures: Vec<(&'static str, u64)>,
+    /// The revision at which each pod last became available, by uid.
+    recoveries: BTreeMap<String, u64>,
     replaced: usize,
 }
 
@@ -24,6 +26,7 @@ impl Availability {
         Self {
             least: least.into(),
             failures: Vec::new(),
+            recoveries: BTreeMap::new(),
             replaced: 0,
         }
     }
@@ -31,14 +34,25 @@ impl Availability {
     /// # Panics
     /// If the change deletes a pod that was needed.
     pub(in crate::cluster) fn see(&mut self, before: &Objects<Pod>, pod: &Pod, is_removed: bool) {
-        let is_lost =
-            before.get(&pod.metadata.uid).is_some_and(is_available) && (is_removed || !is_available(pod));
+        let (uid, revision) = (&pod.metadata.uid, pod.metadata.revision());
+        let was_available = before.get(uid).is_some_and(is_available);
+        if !was_available && is_available(pod) {
+            self.recoveries.insert(uid.clone(), revision);
+        }
+        let is_lost = was_available && (is_removed || !is_available(pod));
         let Some((&name, &least)) = self.least.get_key_value(app(pod)).filter(|_| is_lost) else {
             return;
         };
-        let revision = pod.metadata.revision();
         if !pod.is_ready() || Condition::is_true(&pod.status.conditions, "DisruptionTarget") {
             return self.failures.push((name, revision));
+        }
+        // A rollout may delete a pod that is not available, whatever is left.
+        if self
+            .recoveries
+            .get(uid)
+            .is_some_and(|at| at + IN_FLIGHT >= revision)
+        {
+            return;
         }
         self.replaced += 1;
         let left = before
@@ -92,6 +106,28 @@ mod tests {
             false,
         );
         assert_eq!(availability.replaced(), 1);
+    }
+
+    /// The only pod becomes ready at revision 1, and is deleted.
+    fn delete_after_recovery(revision: u64) {
+        let web = || pod("a").uid("a").label("app", "web");
+        let only = |pod: Pod| Objects::from([("a".to_owned(), pod)]);
+        let mut availability = Availability::new([("web", 1)]);
+        availability.see(&only(web().build()), &web().ready().revision(1).build(), false);
+        let deleted = web().ready().deleting(start()).revision(revision).build();
+        availability.see(&only(web().ready().build()), &deleted, false);
+        assert_eq!(availability.replaced(), 0);
+    }
+
+    #[test]
+    fn a_recovery_may_overtake_a_deletion() {
+        delete_after_recovery(2);
+    }
+
+    #[test]
+    #[should_panic(expected = "leaves 0 pods available")]
+    fn a_pod_that_has_long_recovered_is_needed() {
+        delete_after_recovery(100);
     }
 
     #[test]
