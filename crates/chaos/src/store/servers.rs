@@ -208,15 +208,10 @@ impl Servers {
         until("all servers have the same state", async || {
             self.send_strangers_away().await;
             let states: Vec<_> = self.stores().iter().map(Store::state).collect();
-            states
-                .windows(2)
-                .all(|pair| pair[0].revision() == pair[1].revision())
+            // Not the revision alone: entries that change no object are still remembered.
+            states.windows(2).all(|pair| pair[0] == pair[1])
         })
         .await;
-        let states: Vec<_> = self.stores().iter().map(Store::state).collect();
-        for pair in states.windows(2) {
-            assert!(pair[0] == pair[1], "the same revision, and yet another state");
-        }
     }
 
     fn folder(&self, id: u64) -> PathBuf {
