@@ -161,6 +161,7 @@ impl Cluster {
     /// Checks the invariants that always hold, as far as a server answers.
     async fn look(&mut self) {
         self.volumes.look();
+        self.evictions.note_clocks(hermetic::ahead());
         self.evictions.note(self.can_take_pods(), now());
         let sockets = self.sockets();
         self.published.send_replace(sockets.clone());

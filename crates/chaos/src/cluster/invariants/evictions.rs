@@ -17,10 +17,19 @@ pub(in crate::cluster) struct Evictions {
     silent_since: Option<Time>,
     /// Earlier periods of this kind.
     silences: Vec<(Time, Time)>,
+    /// How far the wall clocks were ahead at the last look.
+    ahead: Duration,
     seen: BTreeSet<String>,
 }
 
 impl Evictions {
+    /// Events have the time of the wall clocks, so a silence is timed anew when those jump.
+    pub(in crate::cluster) fn note_clocks(&mut self, ahead: Duration) {
+        if std::mem::replace(&mut self.ahead, ahead) != ahead {
+            self.silent_since = None;
+        }
+    }
+
     /// Records whether any server can reach a node from now on.
     pub(in crate::cluster) fn note(&mut self, can_hear: bool, now: Time) {
         match self.silent_since {
@@ -106,6 +115,16 @@ mod tests {
     #[should_panic(expected = "pod web was evicted")]
     fn a_pod_that_goes_while_no_node_is_heard_of_is_noticed() {
         silence().see(&[eviction(170)], at(400));
+    }
+
+    #[test]
+    fn a_jump_of_the_clocks_is_no_long_silence() {
+        let mut evictions = Evictions::default();
+        evictions.note(false, at(100));
+        evictions.note_clocks(Duration::from_secs(8000));
+        evictions.note(false, at(8110));
+        evictions.see(&[eviction(8130)], at(8200));
+        assert_eq!(evictions.count(), 1);
     }
 
     #[test]
