@@ -27,7 +27,7 @@ pub struct Daemon {
 pub trait Host {
     /// A command that runs on it.
     fn command(&self, program: &Path) -> Command;
-    /// Its address for other machines.
+    /// The IP address at which other machines reach this host.
     fn address(&self) -> String;
 }
 
@@ -77,7 +77,7 @@ impl Daemon {
         self.process.as_ref().expect("it runs").id()
     }
 
-    /// Its data folder.
+    /// The daemon's `--data-dir`.
     pub fn data_dir(&self) -> PathBuf {
         self.dir.join("data")
     }
@@ -129,7 +129,7 @@ impl Daemon {
         self.signal(Signal::SIGCONT);
     }
 
-    /// Its log so far.
+    /// The standard error of all runs of the daemon.
     pub fn log(&self) -> String {
         fs::read_to_string(self.dir.join("log")).unwrap_or_default()
     }
