@@ -1,6 +1,44 @@
-//! JSON of the large types. `serde_json::to_vec` would compile their encoders again in each crate that calls it.
+//! JSON of the large types. The functions of `serde_json` would compile their encoders and decoders again in each crate that
+//! calls them.
 
-use crate::{Object, Pod, PodTemplateSpec};
+use serde_json::Value;
+
+use crate::{
+    ApplicationSpec, Container, Object, ObjectMeta, PersistentVolumeStatus, Pod, PodStatus, PodTemplateSpec,
+    Volume,
+};
+
+/// `serde_json::from_value`, compiled once in this crate. Every [`Resource`](crate::Resource) has it.
+pub trait FromValue: Sized {
+    /// Decodes without schema check, defaults or validation.
+    ///
+    /// # Errors
+    /// If a field does not fit.
+    fn from_value(value: Value) -> serde_json::Result<Self>;
+}
+
+macro_rules! from_value {
+    ($($type:ty),*) => {
+        $(impl crate::FromValue for $type {
+            #[inline(never)]
+            fn from_value(value: Value) -> serde_json::Result<Self> {
+                serde_json::from_value(value)
+            }
+        })*
+    };
+}
+
+pub(crate) use from_value;
+
+from_value!(
+    ApplicationSpec,
+    Container,
+    ObjectMeta,
+    PersistentVolumeStatus,
+    PodStatus,
+    PodTemplateSpec,
+    Volume
+);
 
 macro_rules! to_json {
     ($($type:ty),*) => {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Kind, ObjectKey, Time, is_default, merge::managed::ManagedFieldsEntry};
 
 /// Metadata of every object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ObjectMeta {
     /// Name, unique within kind and namespace.
@@ -46,11 +46,11 @@ pub struct ObjectMeta {
     pub annotations: BTreeMap<String, String>,
     /// Owners of this object: it is garbage-collected once all of them are gone.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "uid"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "uid")))]
     pub owner_references: Vec<OwnerReference>,
     /// The object is removed only after all finalizers have been removed.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-list-type" = "set"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-list-type" = "set")))]
     pub finalizers: Vec<String>,
     /// Which client manages which fields, for server-side apply. Set by the server.
     #[serde(skip_serializing_if = "is_default")]
@@ -126,9 +126,10 @@ impl ObjectMeta {
 }
 
 /// Names an owner of the object: in the same namespace, or cluster-scoped.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct OwnerReference {
     /// API version of the owner.
     pub api_version: String,

@@ -8,11 +8,20 @@ use serde::{
 };
 use serde_json::{Map, Value};
 
-use crate::{Kind, Object, ObjectKey, ObjectMeta};
+use crate::{FromValue, Kind, Object, ObjectKey, ObjectMeta};
 
 /// Implemented by every kind with a Rust type.
 pub trait Resource:
-    Clone + std::fmt::Debug + Default + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static
+    Clone
+    + std::fmt::Debug
+    + Default
+    + PartialEq
+    + Serialize
+    + DeserializeOwned
+    + FromValue
+    + Send
+    + Sync
+    + 'static
 {
     /// The kind.
     const KIND: Kind;

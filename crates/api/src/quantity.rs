@@ -1,8 +1,7 @@
 //! Resource quantities: `250m`, `1Gi`, `1e3`, `0.5`.
 
-use std::{borrow::Cow, fmt, str::FromStr};
+use std::{fmt, str::FromStr};
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 const NANOS: i128 = 1_000_000_000;
@@ -363,19 +362,5 @@ impl de::Visitor<'_> for QuantityVisitor {
 
     fn visit_f64<E: de::Error>(self, number: f64) -> Result<Quantity, E> {
         self.visit_str(&number.to_string())
-    }
-}
-
-impl JsonSchema for Quantity {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        "Quantity".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": ["string", "number"], "format": "quantity" })
     }
 }

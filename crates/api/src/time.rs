@@ -2,7 +2,6 @@
 
 use std::{borrow::Cow, fmt, str::FromStr, time::Duration};
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A timestamp in UTC, written as RFC 3339 (`2026-01-31T12:00:00Z`, with a fraction if there is one).
@@ -92,20 +91,6 @@ impl<'de> Deserialize<'de> for Time {
     }
 }
 
-impl JsonSchema for Time {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        "Time".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "string", "format": "date-time" })
-    }
-}
-
 /// A timestamp that is written with exactly six digits of fraction, the only form that Kubernetes' clients read in the fields
 /// of this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -129,19 +114,5 @@ impl<'de> Deserialize<'de> for MicroTime {
         let micros = Time::deserialize(deserializer)?.0.as_microsecond();
         let truncated = jiff::Timestamp::from_microsecond(micros).map_err(de::Error::custom)?;
         Ok(Self(Time(truncated)))
-    }
-}
-
-impl JsonSchema for MicroTime {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        "MicroTime".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        Time::json_schema(generator)
     }
 }

@@ -161,10 +161,7 @@ impl Listing {
 /// As [`Listing::objects`].
 pub async fn list<R: Resource>(ctx: &Context) -> anyhow::Result<Vec<R>> {
     let objects = Listing::new(R::KIND, "").objects(ctx).await?;
-    Ok(objects
-        .into_iter()
-        .map(serde_json::from_value)
-        .collect::<Result<_, _>>()?)
+    Ok(objects.into_iter().map(R::from_value).collect::<Result<_, _>>()?)
 }
 
 /// Reads an object.

@@ -296,7 +296,8 @@ async fn read<T: DeserializeOwned>(orders: &mut Orders) -> io::Result<Option<T>>
     let Ok(Some(line)) = orders.next_line().await else {
         return Ok(None);
     };
-    match serde_json::from_str(&line) {
+    // From bytes: that decoder of objects is compiled in `api` already.
+    match serde_json::from_slice(line.as_bytes()) {
         Err(error) if error.is_eof() => Ok(None),
         decoded => Ok(Some(decoded?)),
     }

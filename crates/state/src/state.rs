@@ -40,33 +40,7 @@ pub struct State {
     pub(crate) history: History,
 }
 
-// Left to the compiler, these are proved anew through imbl's recursive nodes for every async method that keeps a state across
-// an await: a third of a second each, and most of the server's build time.
-#[expect(unsafe_code, reason = "every field is Send and Sync, as checked below")]
-const _: () = {
-    // SAFETY: `fields` compiles only if it names every field, and each is `Send`.
-    unsafe impl Send for State {}
-    // SAFETY: likewise, each is `Sync`.
-    unsafe impl Sync for State {}
-
-    fn fields(state: State) -> impl Send + Sync {
-        let State {
-            format,
-            revision,
-            tables,
-            catalog,
-            indexes,
-            quotas,
-            requests,
-            senders,
-            history,
-        } = state;
-        (
-            format, revision, tables, catalog, indexes, quotas, requests, senders, history,
-        )
-    }
-    let _ = fields;
-};
+skep_api::declare_send_sync!(State);
 
 impl State {
     /// The format that all servers have agreed on: the state and new proposals contain nothing newer. Code whose behaviour

@@ -7,7 +7,7 @@ mod sources;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use skep_alerts::{EVENT_REASON, Finding, Limiter, selects};
-use skep_api::{AlertPolicy, Cidr, Container, Pod, convert};
+use skep_api::{AlertPolicy, Cidr, Container, FromValue, Pod, convert};
 use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_sys::Locked;
 use tokio::{sync::watch, time::Instant};
@@ -84,7 +84,7 @@ impl Alerts {
 impl From<&AlertSettings> for Settings {
     fn from(settings: &AlertSettings) -> Self {
         let policies = settings.policies.iter().filter_map(|document| {
-            serde_json::from_value(convert::value_from_struct(document.clone()))
+            AlertPolicy::from_value(convert::value_from_struct(document.clone()))
                 .inspect_err(|error| tracing::warn!(%error, "an AlertPolicy needs a newer agent"))
                 .ok()
         });

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message;
 use serde::{Deserialize, Serialize};
-use skep_api::{Kind, Object, ObjectKey, Pod, PodStatus};
+use skep_api::{FromValue, Kind, Object, ObjectKey, Pod, PodStatus};
 use skep_proto::NetworkSettings;
 
 /// The name of the document with the owner.
@@ -94,7 +94,7 @@ impl Saved {
 fn with_status(mut pod: Pod, documents: &BTreeMap<String, Vec<u8>>) -> Pod {
     let status: Option<PodStatus> = documents
         .get(&status_name(&pod.metadata.uid))
-        .and_then(|bytes| serde_json::from_slice(bytes).ok());
+        .and_then(|bytes| serde_json::from_slice(bytes).and_then(PodStatus::from_value).ok());
     pod.status = status.unwrap_or_default();
     pod
 }

@@ -5,7 +5,7 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use skep_api::{PodStatus, Struct, convert};
+use skep_api::{FromValue, PodStatus, Struct, convert};
 use skep_ingress::Traffic;
 use skep_proto::{
     AgentMessage, EventReport, EventReports, IngressTraffic, NetworkApplied, PodReport, PodReports,
@@ -83,7 +83,7 @@ impl Outbox {
     /// The pod's last reported status.
     pub(crate) fn status(&self, uid: &str) -> Option<PodStatus> {
         let document = self.lock().pods.get(uid)?.status.clone()?;
-        serde_json::from_value(convert::value_from_struct(document)).ok()
+        PodStatus::from_value(convert::value_from_struct(document)).ok()
     }
 
     /// Removes a pod that the server no longer tracks.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt, stream};
-use skep_api::{PersistentVolume, convert};
+use skep_api::{FromValue, PersistentVolume, convert};
 use skep_proto::{
     ArchiveForm, LISTING_BYTES_MAX, VolumeOperation, VolumeTask, tunnel_down::Message as Down,
     tunnel_up::Message as Up,
@@ -23,7 +23,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), R
     } else {
         Compression::Gzip
     };
-    let volume = serde_json::from_value(convert::value_from_struct(task.volume.unwrap_or_default()));
+    let volume = PersistentVolume::from_value(convert::value_from_struct(task.volume.unwrap_or_default()));
     let volume = volume.map_err(|error| {
         Refusal::new(
             "BadRequest",

@@ -1,6 +1,5 @@
 //! [`CustomObject`]: an object whose fields are known only at run time.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
@@ -20,7 +19,8 @@ pub struct CustomObject {
 }
 
 /// An object of a custom kind.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 struct CustomResource {
     /// Name, labels and the like.
     #[serde(default)]
@@ -44,6 +44,7 @@ impl CustomObject {
     }
 
     /// The schema of the fields that all custom kinds share.
+    #[cfg(test)]
     pub(crate) fn json_schema() -> schemars::Schema {
         schemars::schema_for!(CustomResource)
     }

@@ -6,7 +6,7 @@ mod reference;
 pub use digest::{Digest, ParseDigestError};
 pub use reference::{DEFAULT_REGISTRY, ParseReferenceError, Reference};
 
-/// Implements serde and the schema through `Display` and `FromStr`.
+/// Implements serde through `Display` and `FromStr`.
 macro_rules! as_string {
     ($type:ident) => {
         impl std::fmt::Debug for $type {
@@ -25,20 +25,6 @@ macro_rules! as_string {
             fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
                 let text = <String as serde::Deserialize>::deserialize(deserializer)?;
                 text.parse().map_err(serde::de::Error::custom)
-            }
-        }
-
-        impl schemars::JsonSchema for $type {
-            fn inline_schema() -> bool {
-                true
-            }
-
-            fn schema_name() -> std::borrow::Cow<'static, str> {
-                stringify!($type).into()
-            }
-
-            fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
-                <String as schemars::JsonSchema>::json_schema(generator)
             }
         }
     };

@@ -88,12 +88,10 @@ macro_rules! typed {
                 }
             }
 
-            /// The schema that is derived from the kind's Rust type.
-            pub(crate) fn derived_schema(self) -> schemars::Schema {
-                match self {
-                    $(Self::$kind => schemars::schema_for!($kind),)*
-                    _ => crate::CustomObject::json_schema(),
-                }
+            /// Derives the schema of each kind with a Rust type.
+            #[cfg(test)]
+            pub(crate) fn derive_schemas() -> Vec<(&'static str, schemars::Schema)> {
+                vec![$((stringify!($kind), schemars::schema_for!($kind)),)*]
             }
         }
 
@@ -227,6 +225,9 @@ macro_rules! typed {
                 }
             }
         }
+
+        crate::json::from_value!($($kind),*);
+        crate::declare_send_sync!(Object, $($kind),*);
 
         $(impl Resource for $kind {
             const KIND: Kind = Kind::$kind;

@@ -16,13 +16,12 @@
 
 use std::sync::OnceLock;
 
-use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use crate::{
-    Condition, CustomObject, CustomResourceColumnDefinition, Kind, LabelSelector, MicroTime, ObjectReference,
-    PersistentVolumeSpec, Quantity, Time, errors::Errors, names, path::Path, validate,
+    CustomResourceColumnDefinition, Kind, LabelSelector, MicroTime, Quantity, Time, errors::Errors, names,
+    path::Path, schema::derived, validate,
 };
 
 /// A part of the schema of a stored kind.
@@ -31,11 +30,6 @@ pub(crate) struct Schema {
     root: &'static Value,
     node: &'static Value,
 }
-
-/// The Rust types that schemas may refer to.
-#[derive(JsonSchema)]
-#[expect(dead_code, reason = "only its schema is used")]
-struct Borrowed(Condition, LabelSelector, ObjectReference, PersistentVolumeSpec);
 
 impl Kind {
     /// The columns between name and age that the schema of a stored kind declares; none for other kinds.
@@ -67,9 +61,7 @@ impl Schema {
     /// The whole schema, with the `metadata` that all kinds have.
     pub(crate) fn with_metadata(self) -> Value {
         let mut schema = self.root.clone();
-        for mut common in
-            [CustomObject::json_schema(), schemars::schema_for!(Borrowed)].map(schemars::Schema::to_value)
-        {
+        for mut common in [derived::CUSTOM, derived::BORROWED].map(derived::load) {
             for part in ["properties", "$defs"] {
                 if let Value::Object(entries) = common[part].take() {
                     entries

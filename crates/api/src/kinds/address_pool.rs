@@ -1,12 +1,12 @@
 //! Addresses for load balancers.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{LabelSelector, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Addresses of the local network that services of type LoadBalancer get. One node at a time answers for each.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AddressPool {
     /// Name, labels and the like.
@@ -19,7 +19,8 @@ pub struct AddressPool {
 }
 
 /// Desired state of an address pool.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AddressPoolSpec {
     /// Addresses, ranges such as `192.168.1.200-192.168.1.220`, and blocks such as `192.168.1.224/28`; nothing else may use them.
@@ -35,7 +36,8 @@ pub struct AddressPoolSpec {
 }
 
 /// Reserves an address pool for some services.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ServiceAllocation {
     /// Of several pools for a service, the one with the lowest number is used first, and one without a number last.
@@ -64,7 +66,8 @@ impl Default for AddressPoolSpec {
 }
 
 /// Observed state of an address pool.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AddressPoolStatus {
     /// Addresses that services have.

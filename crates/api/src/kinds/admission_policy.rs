@@ -1,6 +1,5 @@
 //! Validating admission policies: rules in CEL that the server evaluates for each write.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -10,7 +9,8 @@ use crate::{
 };
 
 /// Expressions that objects have to satisfy. It has no effect without a binding.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ValidatingAdmissionPolicy {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct ValidatingAdmissionPolicy {
 }
 
 /// The requests that a policy concerns, and its rules.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ValidatingAdmissionPolicySpec {
     /// The kind of the objects that bindings supply as `params`.
@@ -41,18 +42,19 @@ pub struct ValidatingAdmissionPolicySpec {
     pub audit_annotations: Vec<AuditAnnotation>,
     /// The policy concerns a request only if all of these hold; at most 64.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub match_conditions: Vec<MatchCondition>,
     /// Expressions that others can use as `variables.NAME`.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub variables: Vec<Variable>,
 }
 
 /// The kind of a policy's parameters.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct ParamKind {
     /// Such as `v1` or `example.com/v1`.
     #[serde(skip_serializing_if = "is_default")]
@@ -63,9 +65,10 @@ pub struct ParamKind {
 }
 
 /// Selects requests.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct MatchResources {
     /// Selects by the labels of the object's namespace; empty selects all.
     pub namespace_selector: LabelSelector,
@@ -82,9 +85,10 @@ pub struct MatchResources {
 }
 
 /// Matches requests by operation, resource and name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct NamedRuleWithOperations {
     /// Names of objects; all where empty.
     #[serde(skip_serializing_if = "is_default")]
@@ -106,7 +110,8 @@ pub struct NamedRuleWithOperations {
 }
 
 /// An expression that has to be true.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Validation {
     /// CEL, with `object`, `oldObject`, `request`, `params`, `namespaceObject` and `variables`.
@@ -123,7 +128,8 @@ pub struct Validation {
 }
 
 /// A value for the audit log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AuditAnnotation {
     /// Follows the policy's name and a slash.
@@ -133,7 +139,8 @@ pub struct AuditAnnotation {
 }
 
 /// A condition on a request.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MatchCondition {
     /// Identifies the condition in messages.
@@ -143,9 +150,10 @@ pub struct MatchCondition {
 }
 
 /// A named expression.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct Variable {
     /// An identifier of CEL.
     pub name: String,
@@ -154,7 +162,8 @@ pub struct Variable {
 }
 
 /// Observed state of a policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ValidatingAdmissionPolicyStatus {
     /// The generation that this status describes.
@@ -169,7 +178,8 @@ pub struct ValidatingAdmissionPolicyStatus {
 }
 
 /// Puts a policy into effect, with parameters and for a part of its requests.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ValidatingAdmissionPolicyBinding {
     /// Name, labels and the like.
@@ -179,7 +189,8 @@ pub struct ValidatingAdmissionPolicyBinding {
 }
 
 /// The policy, its parameters and its effect.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ValidatingAdmissionPolicyBindingSpec {
     /// The policy; the binding has no effect while it is missing.
@@ -197,9 +208,10 @@ pub struct ValidatingAdmissionPolicyBindingSpec {
 }
 
 /// Selects a policy's parameters, by `name` or by `selector`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct ParamRef {
     /// The object's name.
     #[serde(skip_serializing_if = "is_default")]
@@ -216,7 +228,8 @@ pub struct ParamRef {
 }
 
 /// What happens if a binding finds no parameters.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ParameterNotFoundAction {
     /// The policy's `failurePolicy` decides.
     #[default]
@@ -226,7 +239,8 @@ pub enum ParameterNotFoundAction {
 }
 
 /// The action on a violation of a policy.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ValidationAction {
     /// It is refused.
     #[default]

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{LabelSelector, is_default};
 
 /// Restricts or ranks the nodes for a pod. Requirements are checked only when the pod is scheduled: a running pod stays.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Affinity {
     /// Attracts the pod to nodes, by their labels.
@@ -23,7 +23,8 @@ pub struct Affinity {
 }
 
 /// Attracts a pod to nodes, by their labels.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeAffinity {
     /// Requirement: the pod is only scheduled to nodes that this selects.
@@ -35,16 +36,18 @@ pub struct NodeAffinity {
 }
 
 /// Selects nodes: one of the terms must hold.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct NodeSelector {
     /// The terms; at least one.
     pub node_selector_terms: Vec<NodeSelectorTerm>,
 }
 
 /// Selects nodes: every requirement must hold. A term without requirements selects no node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeSelectorTerm {
     /// Requirements on the node's labels.
@@ -56,7 +59,8 @@ pub struct NodeSelectorTerm {
 }
 
 /// One requirement on a label or field of a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeSelectorRequirement {
     /// The label's key, or the field's name.
@@ -69,7 +73,8 @@ pub struct NodeSelectorRequirement {
 }
 
 /// How a node's value is compared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum NodeSelectorOperator {
     /// The value is one of `values`.
     #[default]
@@ -87,7 +92,8 @@ pub enum NodeSelectorOperator {
 }
 
 /// Ranks the selected nodes higher.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PreferredSchedulingTerm {
     /// Weight, 1 to 100.
@@ -97,7 +103,8 @@ pub struct PreferredSchedulingTerm {
 }
 
 /// Attracts a pod to nodes (or zones) that run certain other pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodAffinity {
     /// Requirement: all terms must hold on the pod's node.
@@ -110,7 +117,8 @@ pub struct PodAffinity {
 
 /// Keeps a pod away from nodes (or zones) that run certain other pods. It is symmetric: those pods are kept away from this
 /// one, too.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodAntiAffinity {
     /// Requirement: none of the terms may hold on the pod's node.
@@ -122,7 +130,8 @@ pub struct PodAntiAffinity {
 }
 
 /// Holds on a node if one of the selected pods runs on a node with the same value of the label `topologyKey`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodAffinityTerm {
     /// Selects the pods by label; none where left out, all where empty.
@@ -145,7 +154,8 @@ pub struct PodAffinityTerm {
 }
 
 /// Ranks the nodes on which the term holds higher (lower, for anti-affinity).
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct WeightedPodAffinityTerm {
     /// Weight, 1 to 100.

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Has the agents watch running containers. Alerts become events, lines of the audit log, and requests to a webhook.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AlertPolicy {
     /// Name, labels and the like.
@@ -18,7 +18,8 @@ pub struct AlertPolicy {
 }
 
 /// Desired state of an alert policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AlertPolicySpec {
     /// The watched namespaces, with `*` for any text; all where empty.
@@ -36,7 +37,8 @@ pub struct AlertPolicySpec {
 }
 
 /// A kind of suspicious behaviour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum AlertRule {
     /// A shell is started by exec, or reads its commands from a network connection.
     Shell,
@@ -53,7 +55,8 @@ pub enum AlertRule {
 }
 
 /// Exempts the alerts that match all stated fields.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AlertException {
     /// The rules that it is about; all where empty.
@@ -74,7 +77,8 @@ pub struct AlertException {
 }
 
 /// The receiver of alerts; exactly one of `url` and `secretName` is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AlertWebhook {
     /// An `http://` or `https://` URL. The host `NAME.NAMESPACE.svc` is a Service.

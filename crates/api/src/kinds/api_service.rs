@@ -1,12 +1,12 @@
 //! API services: groups and versions that another server answers.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Condition, ObjectMeta, errors::Errors, is_default, kind::Rules, names, path::Path, validate};
 
 /// Has a Service answer the requests for one version of an API group. Its name is `VERSION.GROUP`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct APIService {
     /// Name, labels and the like.
@@ -18,7 +18,8 @@ pub struct APIService {
 }
 
 /// Desired state of an API service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct APIServiceSpec {
     /// The Service that answers; skep itself where not stated.
@@ -43,7 +44,8 @@ pub struct APIServiceSpec {
 }
 
 /// The Service of an API service. Its certificate must name `NAME.NAMESPACE.svc`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct APIServiceReference {
     /// The Service's namespace.
@@ -57,12 +59,13 @@ pub struct APIServiceReference {
 }
 
 /// Observed state of an API service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct APIServiceStatus {
     /// `Available` says whether the Service answers.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
 }
 

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -13,7 +12,8 @@ use crate::{
 /// What a bundle, chart, stack or set of manifests has installed, with its last releases. The installing commands write it;
 /// with a `source`, the cluster pulls its releases.
 /// Deleting it deletes none of its objects: `skep app rm` does.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Application {
     /// Name, labels and the like.
@@ -26,7 +26,8 @@ pub struct Application {
 }
 
 /// The releases and objects of an application.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ApplicationSpec {
     /// Where the cluster fetches its releases. Besides `historyLimit`, the only field that people write.
@@ -49,7 +50,8 @@ pub struct ApplicationSpec {
 }
 
 /// One version of an application, with the site's values.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ApplicationRelease {
     /// Counts up; for the method `Helm`, it is Helm's revision.
@@ -82,7 +84,8 @@ pub struct ApplicationRelease {
 }
 
 /// How a release is applied.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ReleaseMethod {
     /// As a bundle: first the manifests, then the charts.
     #[default]
@@ -94,7 +97,8 @@ pub enum ReleaseMethod {
 }
 
 /// The progress of a release.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ReleasePhase {
     /// It is being installed, or its installation was cut off.
     #[default]
@@ -108,7 +112,8 @@ pub enum ReleasePhase {
 }
 
 /// An object of an application.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ApplicationObject {
     /// The API group; empty for the core group.
@@ -130,7 +135,8 @@ pub struct ApplicationObject {
 }
 
 /// Observed state of an application.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ApplicationStatus {
     /// The generation that the conditions are about.
@@ -139,7 +145,7 @@ pub struct ApplicationStatus {
     /// `Ready`, with the reason `Healthy`, `Empty`, `Installing`, `Failed`, `Incomplete`, `Degraded` or `Progressing`. With a source
     /// also `Synced`, with `Synced`, `Drifted`, `Waiting`, `Upgrading`, `Absent`, `Unreachable`, `Failed`, `Rejected`, `Misconfigured` or `Suspended`.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// The progress of pulling the source.
     #[serde(skip_serializing_if = "is_default")]

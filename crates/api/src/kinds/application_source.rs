@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Schedule, Time, duration, is_default};
 
 /// Where the cluster fetches releases: one of `git`, `oci`, `bundle`, `channel` and `folder`. A source that is away or empty deletes nothing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ApplicationSource {
     /// A Git repository.
@@ -84,7 +84,8 @@ pub struct ApplicationSource {
 }
 
 /// A repository, and at most one of `branch`, `tag` and `version`; its default branch without any.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct GitSource {
     /// `https://`, `http://`, `ssh://` or `USER@HOST:PATH`.
@@ -101,7 +102,8 @@ pub struct GitSource {
 }
 
 /// A recurring time window for releases.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ReleaseWindow {
     /// When it opens, as a CronJob's schedule.
@@ -114,7 +116,8 @@ pub struct ReleaseWindow {
 }
 
 /// The progress of pulling an application's source.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SourceStatus {
     /// A hash of the `source` that the condition `Synced` is about.

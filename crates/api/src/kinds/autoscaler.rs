@@ -1,6 +1,5 @@
 //! Horizontal pod autoscalers.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,7 +9,8 @@ use crate::{
 
 /// Sets the replicas of a workload from metrics. The annotation `skep.io/metrics` says where custom metrics come from, and
 /// `skep.io/windows` gives other bounds for certain hours.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HorizontalPodAutoscaler {
     /// Name, labels and the like.
@@ -23,7 +23,8 @@ pub struct HorizontalPodAutoscaler {
 }
 
 /// Desired state of an autoscaler.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HorizontalPodAutoscalerSpec {
     /// The workload to scale, in the same namespace.
@@ -42,7 +43,8 @@ pub struct HorizontalPodAutoscalerSpec {
 }
 
 /// Refers to an object in the autoscaler's namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CrossVersionObjectReference {
     /// Such as `apps/v1`.
@@ -55,7 +57,8 @@ pub struct CrossVersionObjectReference {
 }
 
 /// Limits the speed of scaling in each direction.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HorizontalPodAutoscalerBehavior {
     /// By default at once, by 4 pods or 100% in 15 s, whichever is more.
@@ -67,7 +70,8 @@ pub struct HorizontalPodAutoscalerBehavior {
 }
 
 /// Limits the speed of scaling in one direction.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HpaScalingRules {
     /// The most cautious recommendation of this time is followed; at most 3600.
@@ -85,7 +89,8 @@ pub struct HpaScalingRules {
 }
 
 /// Which of several rate limits applies.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ScalingPolicySelect {
     /// The one that allows the largest change.
     #[default]
@@ -97,7 +102,8 @@ pub enum ScalingPolicySelect {
 }
 
 /// A rate limit.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HpaScalingPolicy {
     /// The unit of `value`.
@@ -109,7 +115,8 @@ pub struct HpaScalingPolicy {
 }
 
 /// The unit of a rate limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum HpaScalingPolicyType {
     /// A number of pods.
     #[default]
@@ -119,7 +126,8 @@ pub enum HpaScalingPolicyType {
 }
 
 /// Observed state of an autoscaler.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HorizontalPodAutoscalerStatus {
     /// The generation that this status describes.
@@ -138,7 +146,7 @@ pub struct HorizontalPodAutoscalerStatus {
     pub current_metrics: Vec<MetricStatus>,
     /// Conditions: AbleToScale, ScalingActive, ScalingLimited, ScaledToZero.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// Sentences for people: why the workload has this size, and what it would be without each limit.
     #[serde(skip_serializing_if = "is_default")]

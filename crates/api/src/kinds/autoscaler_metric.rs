@@ -1,12 +1,12 @@
 //! The metrics of horizontal pod autoscalers: targets and readings.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{CrossVersionObjectReference, LabelSelector, Quantity, is_default};
 
 /// A metric and its target.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricSpec {
     /// Says which of the other fields is set.
@@ -29,7 +29,8 @@ pub struct MetricSpec {
 }
 
 /// What a metric measures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum MetricSourceType {
     /// CPU or memory of the workload's pods.
     #[default]
@@ -45,7 +46,8 @@ pub enum MetricSourceType {
 }
 
 /// CPU or memory of the workload's pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceMetricSource {
     /// `cpu` or `memory`.
@@ -55,7 +57,8 @@ pub struct ResourceMetricSource {
 }
 
 /// CPU or memory of one container in each pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerResourceMetricSource {
     /// `cpu` or `memory`.
@@ -67,7 +70,8 @@ pub struct ContainerResourceMetricSource {
 }
 
 /// A custom metric with a value for each pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodsMetricSource {
     /// Name and labels.
@@ -77,7 +81,8 @@ pub struct PodsMetricSource {
 }
 
 /// A custom metric of another object, such as the requests to an Ingress.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ObjectMetricSource {
     /// The object that is measured.
@@ -89,7 +94,8 @@ pub struct ObjectMetricSource {
 }
 
 /// A metric of no object, such as the length of a queue.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ExternalMetricSource {
     /// Name and labels.
@@ -99,7 +105,8 @@ pub struct ExternalMetricSource {
 }
 
 /// Names a custom metric.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricIdentifier {
     /// A key of the annotation `skep.io/metrics`, or the name of a Prometheus metric.
@@ -110,7 +117,8 @@ pub struct MetricIdentifier {
 }
 
 /// The value at which an autoscaler keeps a metric.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricTarget {
     /// Says which of the other fields is set.
@@ -127,7 +135,8 @@ pub struct MetricTarget {
 }
 
 /// How a target is stated.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum MetricTargetType {
     /// As `averageUtilization`.
     #[default]
@@ -139,7 +148,8 @@ pub enum MetricTargetType {
 }
 
 /// The last reading of a metric.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricStatus {
     /// Says which of the other fields is set.
@@ -162,7 +172,8 @@ pub struct MetricStatus {
 }
 
 /// The last reading of a metric of type Resource.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceMetricStatus {
     /// `cpu` or `memory`.
@@ -172,7 +183,8 @@ pub struct ResourceMetricStatus {
 }
 
 /// The last reading of a metric of type ContainerResource.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerResourceMetricStatus {
     /// `cpu` or `memory`.
@@ -184,7 +196,8 @@ pub struct ContainerResourceMetricStatus {
 }
 
 /// The last reading of a metric of type Pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodsMetricStatus {
     /// Name and labels.
@@ -194,7 +207,8 @@ pub struct PodsMetricStatus {
 }
 
 /// The last reading of a metric of type Object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ObjectMetricStatus {
     /// The object that is measured.
@@ -206,7 +220,8 @@ pub struct ObjectMetricStatus {
 }
 
 /// The last reading of a metric of type External.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ExternalMetricStatus {
     /// Name and labels.
@@ -216,7 +231,8 @@ pub struct ExternalMetricStatus {
 }
 
 /// A reading.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricValueStatus {
     /// The metric as it is.

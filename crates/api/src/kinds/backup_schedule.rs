@@ -1,6 +1,5 @@
 //! Backup schedules: when a server saves the cluster's state and the data of claims to a repository of restic.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Saves the cluster's state and the data of claims to a repository of restic: encrypted, incremental, and checked.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct BackupSchedule {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct BackupSchedule {
 }
 
 /// When backups are made, of what, and where they are kept.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct BackupScheduleSpec {
     /// As in a CronJob, such as `0 3 * * *` or `@hourly`. The first backup is made at once.
@@ -58,7 +59,8 @@ pub struct BackupScheduleSpec {
 }
 
 /// How many backups stay. A backup stays if any rule keeps it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct BackupRetention {
     /// The latest ones.
@@ -82,7 +84,8 @@ pub struct BackupRetention {
 }
 
 /// Observed state of a backup schedule.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct BackupScheduleStatus {
     /// The step of the backup that is under way.
@@ -97,7 +100,8 @@ pub struct BackupScheduleStatus {
 }
 
 /// An attempt to make a backup.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct BackupAttempt {
     /// When it began.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,7 +10,8 @@ use crate::{
 };
 
 /// A certificate that is kept in a secret and renewed before it expires.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Certificate {
     /// Name, labels and the like.
@@ -24,7 +24,8 @@ pub struct Certificate {
 }
 
 /// Desired state of a certificate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateSpec {
     /// The secret that gets `tls.crt`, `tls.key` and `ca.crt`.
@@ -76,7 +77,8 @@ pub struct CertificateSpec {
 }
 
 /// Labels and annotations of a certificate's secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateSecretTemplate {
     /// Annotations.
@@ -88,7 +90,8 @@ pub struct CertificateSecretTemplate {
 }
 
 /// Who signs a certificate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IssuerReference {
     /// The issuer's name.
@@ -102,7 +105,8 @@ pub struct IssuerReference {
 }
 
 /// The subject of a certificate, besides its common name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct X509Subject {
     /// Organizations.
@@ -132,7 +136,8 @@ pub struct X509Subject {
 }
 
 /// What the key of a certificate looks like.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificatePrivateKey {
     /// ECDSA where neither it nor the size is stated, RSA where only the size is.
@@ -150,7 +155,8 @@ pub struct CertificatePrivateKey {
 }
 
 /// The algorithm of a key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PrivateKeyAlgorithm {
     /// RSA.
     #[default]
@@ -162,7 +168,8 @@ pub enum PrivateKeyAlgorithm {
 }
 
 /// How a key is written in PEM.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PrivateKeyEncoding {
     /// In the form of its algorithm: `RSA PRIVATE KEY`, `EC PRIVATE KEY`.
     #[default]
@@ -172,7 +179,8 @@ pub enum PrivateKeyEncoding {
 }
 
 /// Whether a renewed certificate gets a new key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PrivateKeyRotationPolicy {
     /// Each time.
     #[default]
@@ -182,12 +190,13 @@ pub enum PrivateKeyRotationPolicy {
 }
 
 /// Observed state of a certificate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateStatus {
     /// How it is doing: Ready, Issuing.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// From when it is valid.
     #[serde(skip_serializing_if = "is_default")]
@@ -210,7 +219,8 @@ pub struct CertificateStatus {
 }
 
 /// Signs the certificates of its namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Issuer {
     /// Name, labels and the like.
@@ -223,7 +233,8 @@ pub struct Issuer {
 }
 
 /// Signs the certificates of all namespaces.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ClusterIssuer {
     /// Name, labels and the like.
@@ -236,7 +247,8 @@ pub struct ClusterIssuer {
 }
 
 /// How certificates are signed: exactly one of the fields.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IssuerSpec {
     /// By an ACME server such as Let's Encrypt.
@@ -251,7 +263,8 @@ pub struct IssuerSpec {
 }
 
 /// An ACME server and how it is shown that a name is ours.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeIssuer {
     /// The address of its directory.
@@ -276,7 +289,8 @@ pub struct AcmeIssuer {
 }
 
 /// Ties an ACME account to one that the server knows already.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeExternalAccountBinding {
     /// The id of the key.
@@ -287,7 +301,8 @@ pub struct AcmeExternalAccountBinding {
 }
 
 /// A key of a secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecretKeySelector {
     /// The secret's name.
@@ -298,7 +313,8 @@ pub struct SecretKeySelector {
 }
 
 /// How it is shown that a name is ours.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeSolver {
     /// The certificates that it is for; all where left out.
@@ -313,7 +329,8 @@ pub struct AcmeSolver {
 }
 
 /// The names that a solver is for: every stated field has to match.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeSolverSelector {
     /// Labels of the certificates.
@@ -328,7 +345,8 @@ pub struct AcmeSolverSelector {
 }
 
 /// Shows over HTTP that a name is ours; skep's own ingress answers.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeHttp01 {
     /// Settings of the ingress that answers.
@@ -337,7 +355,8 @@ pub struct AcmeHttp01 {
 }
 
 /// Settings of the ingress that answers an ACME server.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeHttp01Ingress {
     /// Its class, by annotation; one that skep serves.
@@ -352,7 +371,8 @@ pub struct AcmeHttp01Ingress {
 }
 
 /// A CA in a secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CaIssuer {
     /// The secret with `tls.crt` and `tls.key`; that of a ClusterIssuer is in the namespace `kube-system`, or in `cert-manager`.
@@ -360,17 +380,19 @@ pub struct CaIssuer {
 }
 
 /// Certificates are signed with their own key.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SelfSignedIssuer {}
 
 /// Observed state of an issuer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IssuerStatus {
     /// How it is doing: Ready.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// Its account with an ACME server.
     #[serde(skip_serializing_if = "is_default")]
@@ -378,7 +400,8 @@ pub struct IssuerStatus {
 }
 
 /// An account with an ACME server.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeIssuerStatus {
     /// Its address.

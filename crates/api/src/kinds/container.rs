@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,7 +10,8 @@ use crate::{
 };
 
 /// One container of a pod.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Container {
     /// Name within the pod.
@@ -33,14 +33,14 @@ pub struct Container {
     pub working_dir: String,
     /// Ports that the container listens on.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "containerPort"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "containerPort")))]
     pub ports: Vec<ContainerPort>,
     /// Environment variables from whole config maps and secrets; later sources win.
     #[serde(skip_serializing_if = "is_default")]
     pub env_from: Vec<EnvFromSource>,
     /// Environment variables; they win over `envFrom`.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub env: Vec<EnvVar>,
     /// Resource requests and limits.
     #[serde(skip_serializing_if = "is_default")]
@@ -51,7 +51,7 @@ pub struct Container {
     pub restart_policy: Option<ContainerRestartPolicy>,
     /// Volumes mounted into the container.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "mountPath"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "mountPath")))]
     pub volume_mounts: Vec<VolumeMount>,
     /// Restarts the container when it fails.
     #[serde(skip_serializing_if = "is_default")]
@@ -91,7 +91,7 @@ pub struct Container {
     pub resize_policy: Vec<ContainerResizePolicy>,
     /// Volumes as block devices. skep has none, so the pod waits.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "devicePath"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "devicePath")))]
     pub volume_devices: Vec<VolumeDevice>,
 }
 
@@ -128,7 +128,8 @@ impl Default for Container {
 }
 
 /// What a change of one resource means for a running container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerResizePolicy {
     /// `cpu` or `memory`.
@@ -138,7 +139,8 @@ pub struct ContainerResizePolicy {
 }
 
 /// The restart policy for a resize of one resource.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ResizeRestartPolicy {
     /// The running container gets the new amount.
     #[default]
@@ -148,7 +150,8 @@ pub enum ResizeRestartPolicy {
 }
 
 /// A volume as a block device in a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeDevice {
     /// The name of a volume of a claim.
@@ -158,14 +161,16 @@ pub struct VolumeDevice {
 }
 
 /// Restart policy of a single container, overriding the pod's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ContainerRestartPolicy {
     /// Restarted whenever it exits.
     Always,
 }
 
 /// When an image is pulled.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ImagePullPolicy {
     /// Where the node does not have it.
     #[default]
@@ -177,7 +182,8 @@ pub enum ImagePullPolicy {
 }
 
 /// Source of a container's termination message.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TerminationMessagePolicy {
     /// The file `terminationMessagePath`.
     #[default]
@@ -187,7 +193,8 @@ pub enum TerminationMessagePolicy {
 }
 
 /// A port a container listens on.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerPort {
     /// Name that probes and services can refer to.
@@ -206,9 +213,8 @@ pub struct ContainerPort {
 }
 
 /// A transport protocol.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Protocol {
     /// TCP.
     #[default]
@@ -240,7 +246,8 @@ impl fmt::Display for Protocol {
 }
 
 /// A variable. At most one of `value` and `valueFrom` is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EnvVar {
     /// The variable's name.
@@ -254,7 +261,8 @@ pub struct EnvVar {
 }
 
 /// Source of a variable's value. Exactly one field is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EnvVarSource {
     /// A key of a config map.
@@ -272,7 +280,8 @@ pub struct EnvVarSource {
 }
 
 /// A key of a config map or secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct KeySelector {
     /// Name of the config map or secret.
@@ -285,7 +294,8 @@ pub struct KeySelector {
 }
 
 /// Environment variables from a whole config map or secret. Exactly one of `configMapRef` and `secretRef` is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EnvFromSource {
     /// Prefix for the variables' names.
@@ -300,7 +310,8 @@ pub struct EnvFromSource {
 }
 
 /// A config map or secret by name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EnvSourceRef {
     /// Its name.
@@ -311,7 +322,8 @@ pub struct EnvSourceRef {
 }
 
 /// Resource requests and limits of a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceRequirements {
     /// The most that the container may use.

@@ -1,8 +1,5 @@
 //! Controller revisions.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
@@ -12,7 +9,8 @@ use crate::{
 };
 
 /// An immutable snapshot of a controller's state. Those of stateful sets and daemon sets serve `skep rollout undo`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ControllerRevision {
     /// Name, labels and the like.
@@ -90,20 +88,6 @@ impl Serialize for ControllerRevisionData {
 impl<'de> Deserialize<'de> for ControllerRevisionData {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Value::deserialize(deserializer).map(Self::of)
-    }
-}
-
-impl JsonSchema for ControllerRevisionData {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        "RawExtension".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "object" })
     }
 }
 

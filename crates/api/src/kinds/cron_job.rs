@@ -1,6 +1,5 @@
 //! Cron jobs.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Starts jobs on a schedule.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CronJob {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct CronJob {
 }
 
 /// Desired state of a cron job.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CronJobSpec {
     /// When jobs start: minute, hour, day of the month, month and weekday, such as `30 4 * * mon-fri`; or `@daily` and the
@@ -65,7 +66,8 @@ impl Default for CronJobSpec {
 }
 
 /// Template for jobs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct JobTemplateSpec {
     /// Labels and annotations of the jobs.
@@ -76,7 +78,8 @@ pub struct JobTemplateSpec {
 }
 
 /// What a cron job does while the job before still runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ConcurrencyPolicy {
     /// Both run.
     #[default]
@@ -88,7 +91,8 @@ pub enum ConcurrencyPolicy {
 }
 
 /// Observed state of a cron job.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CronJobStatus {
     /// The jobs that run.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectKey, Pod, Volume, csi, is_default, names, node_label};
@@ -11,7 +10,8 @@ use crate::{ObjectKey, Pod, Volume, csi, is_default, names, node_label};
 const NODE_ID_BYTES_MAX: usize = 256;
 
 /// A volume of a storage driver.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CsiVolumeSource {
     /// `skep.io/local`, `skep.io/replicated`, `skep.io/nfs`, `skep.io/docker`, or the name of a CSI driver.
@@ -45,9 +45,10 @@ pub struct CsiVolumeSource {
 }
 
 /// Refers to a secret in any namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct SecretReference {
     /// Its name.
     #[serde(skip_serializing_if = "is_default")]
@@ -58,7 +59,8 @@ pub struct SecretReference {
 }
 
 /// A CSI driver that has registered with a node's agent.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeCsiDriver {
     /// The driver's name.

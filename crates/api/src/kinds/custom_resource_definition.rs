@@ -1,6 +1,5 @@
 //! CustomResourceDefinitions.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -10,7 +9,8 @@ use crate::{
 };
 
 /// Adds a kind to the cluster. Its name is `PLURAL.GROUP`. Deleting it deletes all objects of the kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceDefinition {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct CustomResourceDefinition {
 }
 
 /// Names, scope and versions of a custom kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceDefinitionSpec {
     /// The API group, a domain such as `example.com`.
@@ -42,7 +43,8 @@ pub struct CustomResourceDefinitionSpec {
 }
 
 /// The names of a custom kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceDefinitionNames {
     /// Lower-case plural, as in `skep get widgets`.
@@ -64,7 +66,8 @@ pub struct CustomResourceDefinitionNames {
 }
 
 /// Whether the objects of a custom kind belong to a namespace.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ResourceScope {
     /// Each object belongs to a namespace.
     #[default]
@@ -74,7 +77,8 @@ pub enum ResourceScope {
 }
 
 /// A version of a custom kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceDefinitionVersion {
     /// Such as `v1` or `v2beta1`.
@@ -104,7 +108,8 @@ pub struct CustomResourceDefinitionVersion {
 }
 
 /// The schema of a version.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceValidation {
     /// A structural OpenAPI v3 schema: every field has a type.
@@ -113,7 +118,8 @@ pub struct CustomResourceValidation {
 }
 
 /// The subresources of a version.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceSubresources {
     /// If set, the status is written apart from the other fields and leaves the generation alone.
@@ -125,12 +131,14 @@ pub struct CustomResourceSubresources {
 }
 
 /// Enables the status subresource; written as `{}`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceSubresourceStatus {}
 
 /// The fields that the scale subresource reads and writes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceSubresourceScale {
     /// The desired number, such as `.spec.replicas`.
@@ -143,7 +151,8 @@ pub struct CustomResourceSubresourceScale {
 }
 
 /// A column of `skep get`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceColumnDefinition {
     /// The heading.
@@ -164,7 +173,8 @@ pub struct CustomResourceColumnDefinition {
 }
 
 /// A field that field selectors may name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SelectableField {
     /// A string, integer or boolean field, such as `.spec.color`.
@@ -172,7 +182,8 @@ pub struct SelectableField {
 }
 
 /// How objects are converted between versions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceConversion {
     /// The method of conversion.
@@ -183,7 +194,8 @@ pub struct CustomResourceConversion {
 }
 
 /// A webhook that converts objects between versions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct WebhookConversion {
     /// Where the webhook is.
@@ -194,7 +206,8 @@ pub struct WebhookConversion {
 }
 
 /// The method of conversion between versions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ConversionStrategy {
     /// Only `apiVersion` changes.
     #[default]
@@ -204,12 +217,13 @@ pub enum ConversionStrategy {
 }
 
 /// Whether a custom kind is served.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceDefinitionStatus {
     /// `NamesAccepted`, `Established`, during deletion `Terminating`, and those that clients have added.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<CustomResourceDefinitionCondition>,
     /// The names under which the kind is served.
     pub accepted_names: CustomResourceDefinitionNames,
@@ -219,7 +233,8 @@ pub struct CustomResourceDefinitionStatus {
 }
 
 /// A condition of a definition. Clients may write any words.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceDefinitionCondition {
     /// Type of the condition, such as `Established`.

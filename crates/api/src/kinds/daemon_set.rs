@@ -1,6 +1,5 @@
 //! Daemon sets.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Keeps one pod running on every node that fits.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DaemonSet {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct DaemonSet {
 }
 
 /// Desired state of a daemon set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DaemonSetSpec {
     /// Selects the set's pods; must match the template's labels and may not change.
@@ -30,7 +31,7 @@ pub struct DaemonSetSpec {
     /// Template for the pods; its node selector and affinity choose the nodes. A change starts a rollout.
     pub template: PodTemplateSpec,
     /// How pods of the old template are replaced.
-    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "retainKeys")))]
     pub update_strategy: DaemonSetUpdateStrategy,
     /// Seconds a pod must have been ready to count as available.
     #[serde(skip_serializing_if = "is_default")]
@@ -52,7 +53,8 @@ impl Default for DaemonSetSpec {
 }
 
 /// How pods of the old template are replaced.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DaemonSetUpdateStrategy {
     /// By the set (RollingUpdate) or by hand (OnDelete).
@@ -64,7 +66,8 @@ pub struct DaemonSetUpdateStrategy {
 }
 
 /// How pods of the old template are replaced.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum DaemonSetUpdateStrategyType {
     /// The set replaces them, within the limits of `rollingUpdate`.
     #[default]
@@ -74,7 +77,8 @@ pub enum DaemonSetUpdateStrategyType {
 }
 
 /// Limits of a rolling update; exactly one of them is more than 0.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RollingUpdateDaemonSet {
     /// Nodes whose pod may be unavailable during the rollout, a count or a percentage rounded up; 1 where `maxSurge` is not
@@ -87,7 +91,8 @@ pub struct RollingUpdateDaemonSet {
 }
 
 /// Observed state of a daemon set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DaemonSetStatus {
     /// Number of nodes that should have a pod and do.
@@ -115,7 +120,7 @@ pub struct DaemonSetStatus {
     pub collision_count: Option<i32>,
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]

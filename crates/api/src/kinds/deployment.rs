@@ -1,6 +1,5 @@
 //! Deployments.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Keeps pods running and rolls out changes of their template.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Deployment {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct Deployment {
 }
 
 /// Desired state of a deployment.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DeploymentSpec {
     /// How many pods there should be; 1 where not stated.
@@ -32,7 +33,7 @@ pub struct DeploymentSpec {
     /// Template for the pods; a change starts a rollout.
     pub template: PodTemplateSpec,
     /// How pods of the old template are replaced.
-    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "retainKeys")))]
     pub strategy: DeploymentStrategy,
     /// Seconds a pod must have been ready to count as available.
     #[serde(skip_serializing_if = "is_default")]
@@ -62,7 +63,8 @@ impl Default for DeploymentSpec {
 }
 
 /// How pods of the old template are replaced.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DeploymentStrategy {
     /// All at once (Recreate) or step by step (RollingUpdate).
@@ -74,7 +76,8 @@ pub struct DeploymentStrategy {
 }
 
 /// How pods of the old template are replaced.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum DeploymentStrategyType {
     /// New pods start while old ones stop, within the limits of `rollingUpdate`.
     #[default]
@@ -84,7 +87,8 @@ pub enum DeploymentStrategyType {
 }
 
 /// Limits of a rolling update; they may not both be 0.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RollingUpdateDeployment {
     /// Pods that may be unavailable during the rollout, a count or a percentage rounded down; 25% where not stated.
@@ -103,7 +107,8 @@ impl Default for RollingUpdateDeployment {
 }
 
 /// Observed state of a deployment.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DeploymentStatus {
     /// The generation that this status describes.
@@ -126,7 +131,7 @@ pub struct DeploymentStatus {
     pub unavailable_replicas: i32,
     /// Conditions: Available, Progressing, ReplicaFailure.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]

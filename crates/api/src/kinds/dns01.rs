@@ -2,13 +2,13 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{SecretKeySelector, is_default, names};
 
 /// Proves control of a name with the TXT record `_acme-challenge.NAME`: exactly one of rfc2136 and hook writes it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeDns01 {
     /// Where the record is written if its name is a CNAME; None where not stated.
@@ -23,7 +23,8 @@ pub struct AcmeDns01 {
 }
 
 /// Where a challenge's record is written if its name is a CNAME.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum CnameStrategy {
     /// At the name itself.
     #[default]
@@ -33,7 +34,8 @@ pub enum CnameStrategy {
 }
 
 /// A name server that takes dynamic updates (RFC 2136), and the TSIG key that signs them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeRfc2136 {
     /// `HOST` or `HOST:PORT`, an IPv6 address in brackets; port 53 where not stated.
@@ -53,7 +55,8 @@ pub struct AcmeRfc2136 {
 }
 
 /// How messages reach a name server.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum DnsUpdateProtocol {
     /// UDP, and TCP for answers that are too long.
     #[default]
@@ -63,7 +66,8 @@ pub enum DnsUpdateProtocol {
 }
 
 /// A program that adds and removes TXT records.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeDnsHook {
     /// A program on every server that `--dns01-program` allows. Its arguments are `present` or `cleanup`, the record's name, and its text.

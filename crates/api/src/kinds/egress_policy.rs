@@ -1,6 +1,5 @@
 //! Egress policies: connections to hosts outside the cluster by name.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,7 +9,8 @@ use crate::{
 
 /// Allows pods to connect to hosts outside the cluster by their DNS names, where a NetworkPolicy can name addresses only. The
 /// pods it selects may otherwise connect to what NetworkPolicies allow them, and to nothing where there are none.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EgressPolicy {
     /// Name, labels and the like.
@@ -20,7 +20,8 @@ pub struct EgressPolicy {
 }
 
 /// Desired state of an egress policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EgressPolicySpec {
     /// The pods of the namespace that it is about; all where empty.
@@ -30,7 +31,8 @@ pub struct EgressPolicySpec {
 }
 
 /// Names and ports that pods may connect to.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EgressRule {
     /// Host names such as `api.example.com`; `*.example.com` stands for every name below example.com.

@@ -1,6 +1,5 @@
 //! Events: reports about an object.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -14,7 +13,8 @@ use crate::{
 };
 
 /// Reports something that happened to an object; a repetition raises `count`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Event {
     /// Name, labels and the like.
@@ -63,7 +63,8 @@ pub struct Event {
 }
 
 /// Repetitions of an event.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EventSeries {
     /// Number of occurrences.
@@ -74,9 +75,10 @@ pub struct EventSeries {
 }
 
 /// A reference to an object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct ObjectReference {
     /// API version of the object.
     #[serde(skip_serializing_if = "is_default")]
@@ -102,7 +104,8 @@ pub struct ObjectReference {
 }
 
 /// The component that reported an event.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EventSource {
     /// Name of the component, such as `scheduler`.

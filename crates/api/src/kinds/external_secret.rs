@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Condition, ObjectMeta, duration, errors::Errors, is_default, kind::Rules, path::Path, validate};
@@ -10,7 +9,8 @@ use crate::{Condition, ObjectMeta, duration, errors::Errors, is_default, kind::R
 const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Keeps the Secret of the same name filled from a SecretSource. While the source fails, the Secret stays as it is.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ExternalSecret {
     /// Name, labels and the like.
@@ -23,7 +23,8 @@ pub struct ExternalSecret {
 }
 
 /// Desired state of an external secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ExternalSecretSpec {
     /// The name of the SecretSource.
@@ -39,7 +40,8 @@ pub struct ExternalSecretSpec {
 }
 
 /// One value, or all properties, of a secret in the source.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ExternalSecretData {
     /// The secret's path, relative to the prefix of the source.
@@ -56,7 +58,8 @@ pub struct ExternalSecretData {
 }
 
 /// Everything of a generated Secret but its data.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecretTemplate {
     /// The type; `Opaque` where empty.
@@ -71,7 +74,8 @@ pub struct SecretTemplate {
 }
 
 /// Observed state of an ExternalSecret or a SealedSecret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecretSyncStatus {
     /// The generation that the conditions are about.
@@ -79,7 +83,7 @@ pub struct SecretSyncStatus {
     pub observed_generation: i64,
     /// `Ready`: whether the Secret has the current values.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
 }
 

@@ -1,8 +1,7 @@
 //! Sources of volumes without a Rust type: inline CSI volumes, and those for which skep has no driver. They are checked and stored by the schemas in `stored/volume_sources.json`.
 
-use std::{borrow::Cow, sync::OnceLock};
+use std::sync::OnceLock;
 
-use schemars::{JsonSchema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -66,16 +65,17 @@ fn schemas() -> Value {
     serde_json::from_str(include_str!("stored/volume_sources.json")).expect("the schema is JSON")
 }
 
-impl<const PERSISTENT: bool> JsonSchema for Foreign<PERSISTENT> {
+#[cfg(test)]
+impl<const PERSISTENT: bool> schemars::JsonSchema for Foreign<PERSISTENT> {
     fn inline_schema() -> bool {
         true
     }
 
-    fn schema_name() -> Cow<'static, str> {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
         format!("Foreign{}", Self::OWNER).into()
     }
 
-    fn json_schema(generator: &mut SchemaGenerator) -> schemars::Schema {
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
         let mut all = schemas();
         if let Value::Object(types) = all["$defs"].take() {
             generator.definitions_mut().extend(types);

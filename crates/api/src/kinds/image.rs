@@ -1,12 +1,12 @@
 //! The catalog of the cluster's registry.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// A name in the cluster's registry. `skep image push` and pulls create these objects; the content is on the nodes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Image {
     /// Name, labels and the like.
@@ -16,7 +16,8 @@ pub struct Image {
 }
 
 /// The content that an image's name stands for.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ImageSpec {
     /// Registry, repository, and tag or digest, such as `registry.internal/shop/web:1.4`.

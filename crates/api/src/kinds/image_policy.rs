@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -12,7 +11,8 @@ use crate::{
 
 /// Restricts the images of pods. An image has to pass every policy that applies to it: on admission, and on its node before
 /// each start.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ImagePolicy {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct ImagePolicy {
 }
 
 /// The scope and the rules of an image policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ImagePolicySpec {
     /// The consequence of a violation; Enforce by default.
@@ -51,7 +52,8 @@ pub struct ImagePolicySpec {
 }
 
 /// The consequence of violating an image policy.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ImagePolicyMode {
     /// The image is refused.
     #[default]
@@ -61,7 +63,8 @@ pub enum ImagePolicyMode {
 }
 
 /// The accepted signers.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SignatureRule {
     /// Public keys in PEM, as in `cosign.pub`: ECDSA P-256 or RSA. A signature by one of them is enough.
@@ -69,7 +72,8 @@ pub struct SignatureRule {
 }
 
 /// Limits for an image's scan report.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ScanRule {
     /// The highest severity that is tolerated; High by default.

@@ -1,12 +1,12 @@
 //! HTTP routes from outside to services.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{LoadBalancerStatus, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Routes HTTP requests from outside the cluster to services, by host and path.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Ingress {
     /// Name, labels and the like; annotations with the prefix `nginx.ingress.kubernetes.io/` set options.
@@ -19,7 +19,8 @@ pub struct Ingress {
 }
 
 /// Desired state of an ingress.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressSpec {
     /// The IngressClass that serves it; the default class where not stated.
@@ -37,7 +38,8 @@ pub struct IngressSpec {
 }
 
 /// A certificate for hosts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressTls {
     /// The hosts; those of the certificate where empty.
@@ -49,7 +51,8 @@ pub struct IngressTls {
 }
 
 /// The routes of a host.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressRule {
     /// The host; `*.example.com` stands for all names one level below. Every host where empty.
@@ -61,7 +64,8 @@ pub struct IngressRule {
 }
 
 /// Routes by path.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HttpIngressRuleValue {
     /// The routes; the longest path that matches counts.
@@ -69,7 +73,8 @@ pub struct HttpIngressRuleValue {
 }
 
 /// A route.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HttpIngressPath {
     /// The path, beginning with `/`.
@@ -82,7 +87,8 @@ pub struct HttpIngressPath {
 }
 
 /// How paths are compared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PathType {
     /// As `Prefix`, or as a regular expression where `nginx.ingress.kubernetes.io/use-regex` is true.
     #[default]
@@ -94,7 +100,8 @@ pub enum PathType {
 }
 
 /// Where requests go.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressBackend {
     /// A service of the same namespace.
@@ -106,7 +113,8 @@ pub struct IngressBackend {
 }
 
 /// A port of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressServiceBackend {
     /// The service.
@@ -117,7 +125,8 @@ pub struct IngressServiceBackend {
 }
 
 /// A port of a service, by name or number.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ServiceBackendPort {
     /// Its name.
@@ -129,7 +138,8 @@ pub struct ServiceBackendPort {
 }
 
 /// Observed state of an ingress.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressStatus {
     /// Where it is reached from outside.
@@ -138,7 +148,8 @@ pub struct IngressStatus {
 }
 
 /// Who serves ingresses.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressClass {
     /// Name, labels and the like; the annotation `ingressclass.kubernetes.io/is-default-class` makes it the default one.
@@ -148,7 +159,8 @@ pub struct IngressClass {
 }
 
 /// Desired state of an ingress class.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressClassSpec {
     /// The program that serves it: `skep.io/ingress`, or `k8s.io/ingress-nginx`, whose manifests skep serves as well. It may not
@@ -160,7 +172,8 @@ pub struct IngressClassSpec {
 }
 
 /// Refers to the settings of an ingress controller.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IngressClassParametersReference {
     /// The API group of the object.
@@ -179,9 +192,10 @@ pub struct IngressClassParametersReference {
 }
 
 /// Refers to an object of any kind in the same namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct TypedLocalObjectReference {
     /// Its API group.
     #[serde(skip_serializing_if = "is_default")]

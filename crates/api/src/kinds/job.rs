@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -15,7 +14,8 @@ use crate::{
 };
 
 /// Runs pods until enough of them have succeeded.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Job {
     /// Name, labels and the like.
@@ -28,7 +28,8 @@ pub struct Job {
 }
 
 /// Desired state of a job.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct JobSpec {
     /// The most pods that run at the same time; 1 where not stated, and 0 pauses the job.
@@ -83,7 +84,8 @@ pub struct JobSpec {
 }
 
 /// Whether each completion of a job has an index.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum CompletionMode {
     /// All pods are alike.
     #[default]
@@ -94,7 +96,8 @@ pub enum CompletionMode {
 }
 
 /// When a pod that is being deleted is replaced.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PodReplacementPolicy {
     /// As soon as it is being deleted.
     #[default]
@@ -104,12 +107,13 @@ pub enum PodReplacementPolicy {
 }
 
 /// Observed state of a job.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct JobStatus {
     /// Conditions: Suspended, SuccessCriteriaMet, FailureTarget, Complete, Failed.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// When the job was started, or resumed.
     #[serde(skip_serializing_if = "is_default")]
@@ -153,7 +157,8 @@ pub struct JobStatus {
 }
 
 /// Pods of a job that have ended and are not in its counts yet.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct UncountedTerminatedPods {
     /// The uids of those that have succeeded.
@@ -165,7 +170,8 @@ pub struct UncountedTerminatedPods {
 }
 
 /// Indexes of a job that have failed equally often.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RetriedIndexes {
     /// Number of failures.

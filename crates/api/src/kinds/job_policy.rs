@@ -1,12 +1,12 @@
 //! What failures and successes of single pods mean for their job.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ConditionStatus, is_default};
 
 /// What failures of a job's pods mean. The first rule that matches decides; without one, the failure counts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodFailurePolicy {
     /// The rules, in this order; at most 20.
@@ -14,7 +14,8 @@ pub struct PodFailurePolicy {
 }
 
 /// What a failure means that has certain exit codes, or a pod with certain conditions; one of both.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodFailurePolicyRule {
     /// What the failure means; required.
@@ -28,7 +29,8 @@ pub struct PodFailurePolicyRule {
 }
 
 /// What the failure of a pod means for its job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PodFailurePolicyAction {
     /// The job fails, and its other pods are stopped.
     FailJob,
@@ -41,7 +43,8 @@ pub enum PodFailurePolicyAction {
 }
 
 /// Matches a pod if a container failed with one of these exit codes, or with another one.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodFailurePolicyOnExitCodesRequirement {
     /// The container; every container and init container where not stated.
@@ -54,7 +57,8 @@ pub struct PodFailurePolicyOnExitCodesRequirement {
 }
 
 /// How an exit code is compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PodFailurePolicyOnExitCodesOperator {
     /// It is one of the values.
     In,
@@ -63,7 +67,8 @@ pub enum PodFailurePolicyOnExitCodesOperator {
 }
 
 /// Matches a pod by one of its conditions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodFailurePolicyOnPodConditionsPattern {
     /// The condition's type, such as DisruptionTarget for a pod that was evicted.
@@ -83,7 +88,8 @@ impl Default for PodFailurePolicyOnPodConditionsPattern {
 }
 
 /// When an Indexed job is complete before all its indexes have succeeded: once one of the rules is met.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SuccessPolicy {
     /// The rules; at most 20.
@@ -91,7 +97,8 @@ pub struct SuccessPolicy {
 }
 
 /// Indexes that have to succeed, a number of them, or a number out of certain indexes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SuccessPolicyRule {
     /// The indexes that count, such as `0,2-4`; all where not stated.

@@ -1,6 +1,5 @@
 //! Limit ranges.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -8,7 +7,8 @@ use crate::{
 };
 
 /// Limits the resources of single pods and containers in a namespace, and sets defaults for containers that state none.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LimitRange {
     /// Name, labels and the like.
@@ -18,7 +18,8 @@ pub struct LimitRange {
 }
 
 /// Desired state of a limit range.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LimitRangeSpec {
     /// The limits, one entry for each type.
@@ -26,7 +27,8 @@ pub struct LimitRangeSpec {
 }
 
 /// Limits and defaults for each container, or for pods as a whole.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LimitRangeItem {
     /// What the entry applies to.
@@ -50,7 +52,8 @@ pub struct LimitRangeItem {
 }
 
 /// What limits apply to.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum LimitType {
     /// Each container.
     #[default]

@@ -1,6 +1,5 @@
 //! Network policies.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Restricts the connections of the pods it selects to those that a policy allows. What several policies allow adds up.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NetworkPolicy {
     /// Name, labels and the like.
@@ -19,7 +19,8 @@ pub struct NetworkPolicy {
 }
 
 /// Desired state of a policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NetworkPolicySpec {
     /// The pods of the namespace that it restricts; all where empty.
@@ -36,7 +37,8 @@ pub struct NetworkPolicySpec {
 }
 
 /// A direction, seen from the pod.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PolicyType {
     /// Connections to the pod.
     #[default]
@@ -46,7 +48,8 @@ pub enum PolicyType {
 }
 
 /// Connections to a pod that are allowed; an empty rule allows all.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NetworkPolicyIngressRule {
     /// To these ports; to any where empty.
@@ -58,7 +61,8 @@ pub struct NetworkPolicyIngressRule {
 }
 
 /// Connections from a pod that are allowed; an empty rule allows all.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NetworkPolicyEgressRule {
     /// To these ports; to any where empty.
@@ -70,7 +74,8 @@ pub struct NetworkPolicyEgressRule {
 }
 
 /// Ports that a rule allows.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NetworkPolicyPort {
     /// TCP where not stated.
@@ -85,7 +90,8 @@ pub struct NetworkPolicyPort {
 }
 
 /// Who a rule allows: pods by their labels, or a block of addresses.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NetworkPolicyPeer {
     /// Pods with these labels; of the policy's namespace unless `namespaceSelector` is there too.
@@ -100,7 +106,8 @@ pub struct NetworkPolicyPeer {
 }
 
 /// A block of addresses.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct IpBlock {
     /// The block, such as `192.168.1.0/24`.

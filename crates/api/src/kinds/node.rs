@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -19,7 +18,8 @@ use crate::{
 pub type ResourceList = BTreeMap<String, Quantity>;
 
 /// A machine that runs pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Node {
     /// Name, labels and the like.
@@ -43,7 +43,8 @@ impl Node {
 }
 
 /// Desired state of a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeSpec {
     /// Address range for the node's pods, such as `10.64.3.0/24`.
@@ -51,7 +52,7 @@ pub struct NodeSpec {
     pub pod_cidr: String,
     /// The same, one for each IP family.
     #[serde(skip_serializing_if = "is_default", rename = "podCIDRs")]
-    #[schemars(extend("x-kubernetes-list-type" = "set"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-list-type" = "set")))]
     pub pod_cidrs: Vec<String>,
     /// True excludes the node from scheduling (`skep cordon`).
     #[serde(skip_serializing_if = "is_default")]
@@ -68,7 +69,8 @@ pub struct NodeSpec {
 }
 
 /// Repels pods that do not tolerate it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Taint {
     /// The taint's key.
@@ -84,7 +86,8 @@ pub struct Taint {
 }
 
 /// What happens to pods that do not tolerate a taint.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TaintEffect {
     /// They are not scheduled to the node.
     #[default]
@@ -96,7 +99,8 @@ pub enum TaintEffect {
 }
 
 /// Observed state of a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeStatus {
     /// The node's total resources.
@@ -107,11 +111,11 @@ pub struct NodeStatus {
     pub allocatable: ResourceList,
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<NodeCondition>,
     /// Addresses of the node.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub addresses: Vec<NodeAddress>,
     /// Addresses of AddressPools that the node answers for.
     #[serde(rename = "loadBalancerIPs", skip_serializing_if = "is_default")]
@@ -152,7 +156,8 @@ pub struct NodeStatus {
 }
 
 /// The ports of a node's daemons.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeDaemonEndpoints {
     /// Where the node's metrics are served.
@@ -160,7 +165,8 @@ pub struct NodeDaemonEndpoints {
 }
 
 /// The port of a daemon.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DaemonEndpoint {
     /// The port.
@@ -169,7 +175,8 @@ pub struct DaemonEndpoint {
 }
 
 /// A runtime of the engine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeRuntimeHandler {
     /// Its name; empty for the default one.
@@ -180,7 +187,8 @@ pub struct NodeRuntimeHandler {
 }
 
 /// Optional abilities of a runtime.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeRuntimeHandlerFeatures {
     /// True if it has `recursiveReadOnly`.
@@ -192,7 +200,8 @@ pub struct NodeRuntimeHandlerFeatures {
 }
 
 /// A volume that is attached to a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AttachedVolume {
     /// Its unique name.
@@ -202,7 +211,8 @@ pub struct AttachedVolume {
 }
 
 /// Optional abilities of an engine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeFeatures {
     /// True if it has `supplementalGroupsPolicy: Strict`.
@@ -211,7 +221,8 @@ pub struct NodeFeatures {
 }
 
 /// How a node serves ingresses.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeIngress {
     /// The port for HTTP; 0 while it is not served.
@@ -229,7 +240,8 @@ pub struct NodeIngress {
 }
 
 /// A condition of a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeCondition {
     /// Type of the condition.
@@ -268,7 +280,8 @@ open_enum! {
 }
 
 /// Whether a condition holds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ConditionStatus {
     /// It is not known whether the condition holds.
     #[default]
@@ -280,7 +293,8 @@ pub enum ConditionStatus {
 }
 
 /// An address of a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeAddress {
     /// The kind of address.
@@ -291,7 +305,8 @@ pub struct NodeAddress {
 }
 
 /// The kind of an address.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum NodeAddressType {
     /// Reachable from inside the cluster.
     #[default]
@@ -307,7 +322,8 @@ pub enum NodeAddressType {
 }
 
 /// Versions and identifiers of a machine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeSystemInfo {
     /// The content of `/etc/machine-id`.
@@ -349,7 +365,8 @@ pub struct NodeSystemInfo {
 }
 
 /// An image on a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerImage {
     /// The image's names and tags.

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -12,7 +11,8 @@ use crate::{
 
 /// Nodes with common labels, taints and bounds. A node belongs to the pool that its label `skep.io/pool` names (`skep agent
 /// --pool NAME`).
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodePool {
     /// Name, labels and the like; the name is the value of the nodes' label `skep.io/pool`.
@@ -26,7 +26,8 @@ pub struct NodePool {
 }
 
 /// Desired state of a node pool.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodePoolSpec {
     /// Purpose of the pool, for people.
@@ -62,7 +63,8 @@ pub struct NodePoolSpec {
 }
 
 /// Strategy for choosing among feasible nodes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PoolScoring {
     /// The node with the most free resources.
     #[default]
@@ -72,7 +74,8 @@ pub enum PoolScoring {
 }
 
 /// Observed state of a node pool.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodePoolStatus {
     /// The generation that this status describes.
@@ -87,7 +90,7 @@ pub struct NodePoolStatus {
     pub nodes_by_zone: BTreeMap<String, i32>,
     /// Conditions: WithinBounds, ProviderReady, ScalingActive.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// The autoscaler's record of orders and machines. It removes no node that is not listed here.
     #[serde(skip_serializing_if = "is_default")]

@@ -1,6 +1,5 @@
 //! Persistent volumes and their sources.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -14,7 +13,8 @@ use crate::{
 pub const STORAGE: &str = "storage";
 
 /// Storage that outlives pods; a claim binds it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolume {
     /// Name, labels and the like.
@@ -26,7 +26,8 @@ pub struct PersistentVolume {
 }
 
 /// Desired state of a persistent volume. Exactly one source is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolumeSpec {
     /// The size, as `storage`.
@@ -67,7 +68,8 @@ pub struct PersistentVolumeSpec {
 }
 
 /// Who may use a volume at the same time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum AccessMode {
     /// The pods of one node.
     #[default]
@@ -81,7 +83,8 @@ pub enum AccessMode {
 }
 
 /// Whether data outlives the object that uses it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ReclaimPolicy {
     /// It is kept.
     #[default]
@@ -93,7 +96,8 @@ pub enum ReclaimPolicy {
 }
 
 /// How containers see a volume.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum VolumeMode {
     /// As a folder.
     #[default]
@@ -103,7 +107,8 @@ pub enum VolumeMode {
 }
 
 /// The nodes that reach a volume.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeNodeAffinity {
     /// Selects the nodes.
@@ -111,7 +116,8 @@ pub struct VolumeNodeAffinity {
 }
 
 /// An existing folder of a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LocalVolumeSource {
     /// The absolute path.
@@ -122,7 +128,8 @@ pub struct LocalVolumeSource {
 }
 
 /// An NFS export.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NfsVolumeSource {
     /// Address of the server, or a name that the nodes can resolve.
@@ -135,7 +142,8 @@ pub struct NfsVolumeSource {
 }
 
 /// Observed state of a persistent volume.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolumeStatus {
     /// Whether a claim has the volume.
@@ -167,7 +175,8 @@ pub struct PersistentVolumeStatus {
 }
 
 /// Whether a claim has a volume.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum VolumePhase {
     /// A claim may bind it.
     #[default]
@@ -183,7 +192,8 @@ pub enum VolumePhase {
 }
 
 /// The life cycle of a volume's data.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum VolumeData {
     /// The node has not reported the volume yet.
     #[default]
@@ -197,7 +207,8 @@ pub enum VolumeData {
 }
 
 /// How the size of a volume is enforced.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum VolumeLimit {
     /// It is not.
     #[default]

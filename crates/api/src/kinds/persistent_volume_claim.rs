@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,7 +10,8 @@ use crate::{
 };
 
 /// Requests a persistent volume for the pods of its namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolumeClaim {
     /// Name, labels and the like.
@@ -23,7 +23,8 @@ pub struct PersistentVolumeClaim {
 }
 
 /// Desired state of a claim. Only the size may change.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolumeClaimSpec {
     /// The access modes that the volume must have.
@@ -50,7 +51,8 @@ pub struct PersistentVolumeClaimSpec {
 }
 
 /// The size that a claim requests.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeResourceRequirements {
     /// The least size, as `storage`.
@@ -61,7 +63,8 @@ pub struct VolumeResourceRequirements {
 }
 
 /// A claim or snapshot to copy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeDataSource {
     /// `snapshot.storage.k8s.io` for a snapshot.
@@ -74,7 +77,8 @@ pub struct VolumeDataSource {
 }
 
 /// Observed state of a claim.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolumeClaimStatus {
     /// Whether the claim has a volume.
@@ -87,7 +91,7 @@ pub struct PersistentVolumeClaimStatus {
     pub capacity: ResourceList,
     /// `Waiting` says why the claim is not bound, expanded or deleted yet.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// The size that a driver is expanding the volume to.
     #[serde(skip_serializing_if = "is_default")]
@@ -98,7 +102,8 @@ pub struct PersistentVolumeClaimStatus {
 }
 
 /// Whether a claim has a volume.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ClaimPhase {
     /// Not yet.
     #[default]
@@ -110,7 +115,8 @@ pub enum ClaimPhase {
 }
 
 /// Template for claims.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolumeClaimTemplate {
     /// Labels and annotations of the claims; in a stateful set also the name that volume mounts refer to.
@@ -121,7 +127,8 @@ pub struct PersistentVolumeClaimTemplate {
 }
 
 /// The volume of a claim.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PersistentVolumeClaimVolumeSource {
     /// Name of a claim in the pod's namespace.
@@ -132,7 +139,8 @@ pub struct PersistentVolumeClaimVolumeSource {
 }
 
 /// A claim named `POD-VOLUME` that is created and deleted with the pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EphemeralVolumeSource {
     /// Template for the claim.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -17,7 +16,8 @@ use crate::{
 };
 
 /// Containers that run on one node and share its lifetime, address and volumes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Pod {
     /// Name, labels and the like.
@@ -30,7 +30,8 @@ pub struct Pod {
 }
 
 /// Template for new pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodTemplateSpec {
     /// Labels and annotations of the pods.
@@ -41,27 +42,28 @@ pub struct PodTemplateSpec {
 }
 
 /// Desired state of a pod.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSpec {
     /// Init containers: they run one after the other, each to completion, before the other containers start.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub init_containers: Vec<Container>,
     /// The containers; at least one.
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub containers: Vec<Container>,
     /// Containers added to the running pod by `skep debug`. They are never restarted, changed or removed.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub ephemeral_containers: Vec<Container>,
     /// Conditions, set by a client, that must be true for the pod to be ready.
     #[serde(skip_serializing_if = "is_default")]
     pub readiness_gates: Vec<PodReadinessGate>,
     /// Volumes that the containers can mount.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
-    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "retainKeys")))]
     pub volumes: Shared<Vec<Volume>>,
     /// When containers are restarted after they have exited.
     pub restart_policy: RestartPolicy,
@@ -77,7 +79,7 @@ pub struct PodSpec {
     pub dns_config: Option<Box<PodDnsConfig>>,
     /// Labels that the node must have.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
     pub node_selector: BTreeMap<String, String>,
     /// Name of the node that the pod is bound to; set by the scheduler where empty.
     #[serde(skip_serializing_if = "is_default")]
@@ -90,7 +92,7 @@ pub struct PodSpec {
     pub affinity: Option<Box<Affinity>>,
     /// Spreads pods like this one over zones, nodes or other domains.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "topologyKey"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "topologyKey")))]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
     /// Name of the pod's priority class, which determines its priority.
     #[serde(skip_serializing_if = "is_default")]
@@ -103,7 +105,7 @@ pub struct PodSpec {
     pub preemption_policy: Option<PreemptionPolicy>,
     /// The pod is not scheduled until all gates have been removed.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub scheduling_gates: Vec<PodSchedulingGate>,
     /// Resources that running the pod takes in addition to its containers' requests.
     #[serde(skip_serializing_if = "is_default")]
@@ -130,7 +132,7 @@ pub struct PodSpec {
     pub security_context: Option<Box<PodSecurityContext>>,
     /// Secrets with credentials for image registries.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub image_pull_secrets: Vec<LocalObjectReference>,
     /// The pod's host name; its name where not stated.
     #[serde(skip_serializing_if = "is_default")]
@@ -155,7 +157,7 @@ pub struct PodSpec {
     pub enable_service_links: Option<bool>,
     /// Entries for `/etc/hosts`.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "ip"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "ip")))]
     pub host_aliases: Vec<HostAlias>,
     /// The RuntimeClass, which chooses the engine's runtime.
     #[serde(skip_serializing_if = "is_default")]
@@ -220,7 +222,8 @@ impl Default for PodSpec {
 }
 
 /// The operating system that a pod needs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodOs {
     /// `linux` or `windows`.
@@ -228,7 +231,8 @@ pub struct PodOs {
 }
 
 /// An operating system.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum OsName {
     /// Linux.
     #[default]
@@ -240,7 +244,8 @@ pub enum OsName {
 }
 
 /// When containers are restarted after they have exited.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum RestartPolicy {
     /// Always.
     #[default]
@@ -252,7 +257,8 @@ pub enum RestartPolicy {
 }
 
 /// Which DNS servers the containers use.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum DnsPolicy {
     /// The cluster's first, then the node's.
     #[default]
@@ -266,7 +272,8 @@ pub enum DnsPolicy {
 }
 
 /// DNS servers, search domains and options, added to those of the policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodDnsConfig {
     /// Addresses of DNS servers.
@@ -281,7 +288,8 @@ pub struct PodDnsConfig {
 }
 
 /// A resolver option.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodDnsConfigOption {
     /// Its name, such as `ndots`.
@@ -292,7 +300,8 @@ pub struct PodDnsConfigOption {
 }
 
 /// Lets the pod run on nodes with a matching taint.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Toleration {
     /// The taint's key; every key where empty, with the operator Exists.
@@ -313,7 +322,8 @@ pub struct Toleration {
 }
 
 /// How a taint's value is compared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TolerationOperator {
     /// The values are equal.
     #[default]
@@ -323,9 +333,10 @@ pub enum TolerationOperator {
 }
 
 /// Refers to an object of the same namespace by name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct LocalObjectReference {
     /// Its name.
     #[serde(skip_serializing_if = "is_default")]
@@ -333,7 +344,8 @@ pub struct LocalObjectReference {
 }
 
 /// An entry for `/etc/hosts`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HostAlias {
     /// The address.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,7 +10,8 @@ use crate::{
 };
 
 /// Limits voluntary disruptions: how many of the selected pods may be evicted at the same time, as by `skep drain`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodDisruptionBudget {
     /// Name, labels and the like.
@@ -24,7 +24,8 @@ pub struct PodDisruptionBudget {
 }
 
 /// Desired state of a disruption budget; `minAvailable` and `maxUnavailable` exclude each other.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodDisruptionBudgetSpec {
     /// Number of pods that must stay healthy, a count or a percentage rounded up.
@@ -35,7 +36,7 @@ pub struct PodDisruptionBudgetSpec {
     pub max_unavailable: Option<IntOrString>,
     /// Selects pods of the namespace: none where left out, all where empty.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-strategy" = "replace"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "replace")))]
     pub selector: Option<LabelSelector>,
     /// When pods that run but are not ready may be evicted; IfHealthyBudget where not stated.
     #[serde(skip_serializing_if = "is_default")]
@@ -43,7 +44,8 @@ pub struct PodDisruptionBudgetSpec {
 }
 
 /// When pods that run but are not ready may be evicted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum UnhealthyPodEvictionPolicy {
     /// Only while enough other pods are healthy.
     #[default]
@@ -53,7 +55,8 @@ pub enum UnhealthyPodEvictionPolicy {
 }
 
 /// Observed state of a disruption budget.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodDisruptionBudgetStatus {
     /// The generation that this status describes.
@@ -72,7 +75,7 @@ pub struct PodDisruptionBudgetStatus {
     pub expected_pods: i32,
     /// Conditions: DisruptionAllowed.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
 }
 

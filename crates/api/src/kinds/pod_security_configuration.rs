@@ -2,13 +2,13 @@
 
 use std::{fmt, str::FromStr};
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// The cluster's defaults and exemptions for the Pod Security Standards. There is one at most, named `default`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSecurityConfiguration {
     /// Name, labels and the like.
@@ -18,7 +18,8 @@ pub struct PodSecurityConfiguration {
 }
 
 /// Defaults for namespaces that lack the label of the same name, and exemptions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSecurityConfigurationSpec {
     /// Pods that violate this level are refused; privileged where not stated.
@@ -45,7 +46,8 @@ pub struct PodSecurityConfigurationSpec {
 }
 
 /// Pods that are neither checked nor hardened.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSecurityExemptions {
     /// All pods of these namespaces.
@@ -57,7 +59,8 @@ pub struct PodSecurityExemptions {
 }
 
 /// A level of the Pod Security Standards.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum SecurityLevel {
     /// Allows everything.

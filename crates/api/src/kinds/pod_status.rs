@@ -1,19 +1,19 @@
 //! Observed state of pods and containers.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Condition, RecursiveReadOnly, ResourceList, ResourceRequirements, Time, is_default};
 
 /// Observed state of a pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodStatus {
     /// Phase in the pod's life cycle.
     pub phase: PodPhase,
     /// Conditions: PodScheduled, Initialized, ContainersReady, Ready.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// Cause of the phase, for people.
     #[serde(skip_serializing_if = "is_default")]
@@ -29,7 +29,7 @@ pub struct PodStatus {
     pub pod_ip: String,
     /// The same, one for each IP family.
     #[serde(skip_serializing_if = "is_default", rename = "podIPs")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "ip"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "ip")))]
     pub pod_ips: Vec<PodIp>,
     /// When the node's agent accepted the pod.
     #[serde(skip_serializing_if = "is_default")]
@@ -51,7 +51,7 @@ pub struct PodStatus {
     pub qos_class: Option<QosClass>,
     /// The node's addresses, one for each IP family.
     #[serde(skip_serializing_if = "is_default", rename = "hostIPs")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "ip"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "ip")))]
     pub host_ips: Vec<PodIp>,
 }
 
@@ -68,7 +68,8 @@ impl PodStatus {
 }
 
 /// Phase in a pod's life cycle.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PodPhase {
     /// Not scheduled yet, or not all containers have started.
     #[default]
@@ -84,7 +85,8 @@ pub enum PodPhase {
 }
 
 /// Quality of service: how far a pod's resources are guaranteed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum QosClass {
     /// No requests and no limits.
     #[default]
@@ -96,7 +98,8 @@ pub enum QosClass {
 }
 
 /// An address of a pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodIp {
     /// The address.
@@ -104,7 +107,8 @@ pub struct PodIp {
 }
 
 /// Observed state of a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerStatus {
     /// Name within the pod.
@@ -140,7 +144,7 @@ pub struct ContainerStatus {
     pub allocated_resources: ResourceList,
     /// The mounted volumes.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "mountPath"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "mountPath")))]
     pub volume_mounts: Vec<VolumeMountStatus>,
     /// The user of the first process.
     #[serde(skip_serializing_if = "is_default")]
@@ -148,7 +152,8 @@ pub struct ContainerStatus {
 }
 
 /// A mounted volume.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeMountStatus {
     /// The volume's name.
@@ -164,7 +169,8 @@ pub struct VolumeMountStatus {
 }
 
 /// The user of a container's first process.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerUser {
     /// On Linux.
@@ -173,7 +179,8 @@ pub struct ContainerUser {
 }
 
 /// A user on Linux.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LinuxContainerUser {
     /// The user id.
@@ -186,7 +193,8 @@ pub struct LinuxContainerUser {
 }
 
 /// Devices or CPUs of one resource that are assigned to a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceStatus {
     /// Name of the resource, such as `nvidia.com/gpu`; `cpu` for exclusive CPUs.
@@ -197,7 +205,8 @@ pub struct ResourceStatus {
 }
 
 /// One device or CPU.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceHealth {
     /// Id of the device or CPU on its node.
@@ -208,7 +217,8 @@ pub struct ResourceHealth {
 }
 
 /// Health of a device or CPU.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ResourceHealthStatus {
     /// Present and working.
     Healthy,
@@ -220,7 +230,8 @@ pub enum ResourceHealthStatus {
 }
 
 /// State of a container; at most one field is set, none means waiting.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerState {
     /// Not started yet.
@@ -235,7 +246,8 @@ pub struct ContainerState {
 }
 
 /// A container that has not started yet.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerStateWaiting {
     /// Cause, such as `ContainerCreating`, `ImagePullBackOff`, `CrashLoopBackOff`.
@@ -247,7 +259,8 @@ pub struct ContainerStateWaiting {
 }
 
 /// A running container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerStateRunning {
     /// When it started.
@@ -256,7 +269,8 @@ pub struct ContainerStateRunning {
 }
 
 /// A container that has exited.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerStateTerminated {
     /// Its exit code; 128 plus the signal's number where a signal ended it.

@@ -1,12 +1,12 @@
 //! Pod templates as objects of their own.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectMeta, PodTemplateSpec, default, errors::Errors, kind::Rules, path::Path, validate};
 
 /// A template from which other programs create pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodTemplate {
     /// Name, labels and the like.

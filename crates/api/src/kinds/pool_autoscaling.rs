@@ -1,12 +1,12 @@
 //! Autoscaling of node pools: settings, and the record of the machines.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ResourceList, Time, is_default};
 
 /// Adds nodes for pending pods and removes idle ones, between `minPerZone` and `maxPerZone`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PoolAutoscaling {
     /// The name of a provider in the servers' `--autoscaling-config`.
@@ -30,7 +30,8 @@ pub struct PoolAutoscaling {
 }
 
 /// A machine that the node autoscaler knows. Each step is recorded before it is taken, so that any leader can continue.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Machine {
     /// Unique in the pool. A hook program gives this name to the machine and its node.
@@ -59,7 +60,8 @@ pub struct Machine {
 }
 
 /// The steps in the life of a machine.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum MachinePhase {
     /// The provider lists it, but the autoscaler has not ordered it and never deletes it.
     #[default]
@@ -85,7 +87,8 @@ pub enum MachinePhase {
 }
 
 /// A zone of a pool in which orders have failed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ZoneBackoff {
     /// Empty in a pool without zones.

@@ -1,12 +1,12 @@
 //! Priority classes.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectMeta, PreemptionPolicy, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Names a priority: pods with a higher value are scheduled first and may preempt others.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PriorityClass {
     /// Name, labels and the like; names with the prefix `system-` are reserved.

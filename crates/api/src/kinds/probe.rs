@@ -1,12 +1,12 @@
 //! Probes and lifecycle hooks.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{IntOrString, is_default};
 
 /// A periodic health check of a running container. Exactly one of `httpGet`, `tcpSocket`, `exec` and `grpc` is set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Probe {
     /// Sends an HTTP GET request; a status from 200 to 399 is a success.
@@ -56,7 +56,8 @@ impl Default for Probe {
 }
 
 /// An HTTP GET request.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HttpGetAction {
     /// The path, `/` where not stated.
@@ -76,7 +77,8 @@ pub struct HttpGetAction {
 }
 
 /// The scheme of an HTTP request.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum UriScheme {
     /// Plain HTTP.
     #[default]
@@ -88,7 +90,8 @@ pub enum UriScheme {
 }
 
 /// A header of an HTTP request.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HttpHeader {
     /// The header's name.
@@ -98,7 +101,8 @@ pub struct HttpHeader {
 }
 
 /// A TCP connection.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct TcpSocketAction {
     /// The port, by number or by a container port's name.
@@ -109,7 +113,8 @@ pub struct TcpSocketAction {
 }
 
 /// A command run in the container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ExecAction {
     /// The program and its arguments; no shell is involved.
@@ -117,7 +122,8 @@ pub struct ExecAction {
 }
 
 /// A call of the gRPC health checking service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct GrpcAction {
     /// The port's number.
@@ -128,7 +134,8 @@ pub struct GrpcAction {
 }
 
 /// Hooks in a container's life cycle.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Lifecycle {
     /// Runs right after the start; the container does not count as running until the hook has succeeded.
@@ -140,7 +147,8 @@ pub struct Lifecycle {
 }
 
 /// Action of a lifecycle hook. Exactly one field is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LifecycleHandler {
     /// Runs a command in the container.
@@ -158,7 +166,8 @@ pub struct LifecycleHandler {
 }
 
 /// A wait.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SleepAction {
     /// How long, in seconds.

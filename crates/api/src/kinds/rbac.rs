@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -13,7 +12,8 @@ use crate::{
 pub const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 
 /// Permissions within one namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Role {
     /// Name, labels and the like.
@@ -24,7 +24,8 @@ pub struct Role {
 }
 
 /// Permissions that can be granted in any namespace, or in the whole cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ClusterRole {
     /// Name, labels and the like.
@@ -38,7 +39,8 @@ pub struct ClusterRole {
 }
 
 /// Selects the cluster roles whose rules are combined.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AggregationRule {
     /// A role is included if any of these matches.
@@ -47,7 +49,8 @@ pub struct AggregationRule {
 }
 
 /// Allows verbs on resources, or on other URLs. `*` stands for all.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PolicyRule {
     /// Such as get, list, watch, create, update, patch, delete and deletecollection.
@@ -67,7 +70,8 @@ pub struct PolicyRule {
 }
 
 /// Grants a role or a cluster role within one namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RoleBinding {
     /// Name, labels and the like.
@@ -80,7 +84,8 @@ pub struct RoleBinding {
 }
 
 /// Grants a cluster role in all namespaces, and for cluster-scoped kinds.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ClusterRoleBinding {
     /// Name, labels and the like.
@@ -93,7 +98,8 @@ pub struct ClusterRoleBinding {
 }
 
 /// A user, group or service account.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Subject {
     /// User, Group or ServiceAccount.
@@ -109,9 +115,10 @@ pub struct Subject {
 }
 
 /// Names the role of a binding.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct RoleRef {
     /// rbac.authorization.k8s.io.
     pub api_group: String,

@@ -1,6 +1,5 @@
 //! Readiness gates: conditions that clients set on a pod, and their effect on the condition Ready.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Condition, ConditionStatus, Pod};
@@ -9,7 +8,8 @@ use crate::{Condition, ConditionStatus, Pod};
 const GATED: &str = "ReadinessGatesNotReady";
 
 /// A condition that must be true for the pod to be ready.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodReadinessGate {
     /// Type of the condition, such as `example.com/registered`.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -15,7 +14,8 @@ use crate::{
 };
 
 /// Keeps a number of identical pods running; the predecessor of ReplicaSet.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ReplicationController {
     /// Name, labels and the like.
@@ -27,7 +27,8 @@ pub struct ReplicationController {
 }
 
 /// Desired state of a replication controller.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ReplicationControllerSpec {
     /// How many pods there should be; 1 where not stated.
@@ -37,7 +38,7 @@ pub struct ReplicationControllerSpec {
     pub min_ready_seconds: i32,
     /// Labels of its pods; those of the template where not stated.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
     pub selector: BTreeMap<String, String>,
     /// Template for new pods.
     pub template: PodTemplateSpec,

@@ -1,6 +1,5 @@
 //! Resource quotas.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Limits the total resources and objects of a namespace. Objects that would exceed it are refused; existing ones stay.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceQuota {
     /// Name, labels and the like.
@@ -22,7 +22,8 @@ pub struct ResourceQuota {
 }
 
 /// Desired state of a quota.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceQuotaSpec {
     /// The limits, by name: `cpu` (also `requests.cpu`), `limits.cpu`, `memory`, `ephemeral-storage`,
@@ -38,7 +39,8 @@ pub struct ResourceQuotaSpec {
 }
 
 /// Class of pods that a quota applies to.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ResourceQuotaScope {
     /// Pods with `activeDeadlineSeconds`.
     #[default]
@@ -58,7 +60,8 @@ pub enum ResourceQuotaScope {
 }
 
 /// Restricts a quota to pods, by scopes with values; all must hold.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ScopeSelector {
     /// The scopes.
@@ -67,7 +70,8 @@ pub struct ScopeSelector {
 }
 
 /// A scope with values.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ScopedResourceSelectorRequirement {
     /// The scope.
@@ -80,7 +84,8 @@ pub struct ScopedResourceSelectorRequirement {
 }
 
 /// How a pod's value is compared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ScopeSelectorOperator {
     /// The value is one of `values`.
     #[default]
@@ -94,7 +99,8 @@ pub enum ScopeSelectorOperator {
 }
 
 /// Observed state of a quota.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ResourceQuotaStatus {
     /// The limits.
@@ -105,7 +111,7 @@ pub struct ResourceQuotaStatus {
     pub used: ResourceList,
     /// Conditions: Exceeded, if the usage is above a limit.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,7 +10,8 @@ use crate::{
 };
 
 /// Names a runtime of the nodes' engines, which pods choose by `runtimeClassName`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RuntimeClass {
     /// Name, labels and the like.
@@ -27,7 +27,8 @@ pub struct RuntimeClass {
 }
 
 /// What a runtime needs for each pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Overhead {
     /// The amounts.
@@ -36,12 +37,13 @@ pub struct Overhead {
 }
 
 /// The placement that a runtime class adds to its pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RuntimeScheduling {
     /// Labels that the node must have.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
     pub node_selector: BTreeMap<String, String>,
     /// Taints that the pods tolerate.
     #[serde(skip_serializing_if = "is_default")]

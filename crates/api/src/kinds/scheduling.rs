@@ -1,12 +1,12 @@
 //! Topology spread constraints, preemption policy and scheduling gates.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{LabelSelector, is_default};
 
 /// Spreads the selected pods of the namespace evenly over the domains that `topologyKey` defines.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct TopologySpreadConstraint {
     /// The largest allowed difference between a domain's number of pods and the smallest one; at least 1.
@@ -45,7 +45,8 @@ impl TopologySpreadConstraint {
 }
 
 /// What happens to a pod that would exceed the skew.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum UnsatisfiableConstraintAction {
     /// The pod stays pending.
     #[default]
@@ -55,7 +56,8 @@ pub enum UnsatisfiableConstraintAction {
 }
 
 /// Whether nodes that are not eligible for the pod are counted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum NodeInclusionPolicy {
     /// They are not counted.
     #[default]
@@ -65,7 +67,8 @@ pub enum NodeInclusionPolicy {
 }
 
 /// Whether a pod may preempt pods of lower priority.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PreemptionPolicy {
     /// It may preempt them.
     #[default]
@@ -75,7 +78,8 @@ pub enum PreemptionPolicy {
 }
 
 /// Keeps a pod from being scheduled until the gate is removed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSchedulingGate {
     /// Its name, unique within the pod.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -17,7 +16,8 @@ pub const SEALING_KEYS_TYPE: &str = "skep.io/sealing-keys";
 pub const SEALING_KEYS_NAME: &str = "skep-sealing-keys";
 
 /// An encrypted Secret that is safe to keep in Git, made by `skep seal`. The cluster decrypts it into the Secret of the same name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SealedSecret {
     /// Name, labels and the like.
@@ -30,7 +30,8 @@ pub struct SealedSecret {
 }
 
 /// Desired state of a sealed secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SealedSecretSpec {
     /// Encrypted values by key. Each opens only under this namespace, name and key.

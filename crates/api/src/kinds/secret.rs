@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -22,7 +21,8 @@ pub const OPAQUE_SECRET: &str = "Opaque";
 pub const DOCKER_CONFIG_JSON_SECRET: &str = "kubernetes.io/dockerconfigjson";
 
 /// Confidential configuration for pods to read as variables or files.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Secret {
     /// Name, labels and the like.

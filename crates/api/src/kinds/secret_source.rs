@@ -1,12 +1,12 @@
 //! Sources of secrets outside the cluster.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectKey, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// A place outside the cluster that ExternalSecrets read from, and the namespaces that may use it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecretSource {
     /// Name, labels and the like.
@@ -16,7 +16,8 @@ pub struct SecretSource {
 }
 
 /// Desired state of a secret source. Exactly one of `vault`, `directory` and `program` is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecretSourceSpec {
     /// The namespaces that may read from the source; `*` for all.
@@ -36,7 +37,8 @@ pub struct SecretSourceSpec {
 }
 
 /// A KV secrets engine. Exactly one of `tokenSecretRef` and `appRole` is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VaultSource {
     /// The URL, such as `https://vault.internal:8200`. A host `NAME.NAMESPACE.svc` is a Service of this cluster.
@@ -59,7 +61,8 @@ pub struct VaultSource {
 }
 
 /// Credentials for the auth method AppRole.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VaultAppRole {
     /// The path of the auth method; `approle` where empty.
@@ -72,7 +75,8 @@ pub struct VaultAppRole {
 }
 
 /// A value of a Secret in any namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CredentialReference {
     /// The Secret's namespace.

@@ -2,7 +2,6 @@
 
 use std::str::FromStr;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::is_default;
@@ -17,7 +16,8 @@ pub const HARDENED_ANNOTATION: &str = "skep.io/hardened";
 pub const NON_ROOT_ID: i64 = 65532;
 
 /// Privileges of all containers of a pod; a container's own context wins.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSecurityContext {
     /// User id of the processes; the image's where not stated.
@@ -62,7 +62,8 @@ pub struct PodSecurityContext {
 }
 
 /// When the files of a persistent volume are given to the pod's `fsGroup`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum FsGroupChangePolicy {
     /// At every start of a pod.
     #[default]
@@ -72,7 +73,8 @@ pub enum FsGroupChangePolicy {
 }
 
 /// Whether the groups that an image gives its user count.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum SupplementalGroupsPolicy {
     /// They are added to the pod's.
     #[default]
@@ -82,7 +84,8 @@ pub enum SupplementalGroupsPolicy {
 }
 
 /// The method of applying a pod's SELinux label to its volumes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum SELinuxChangePolicy {
     /// Each file is labelled.
     #[default]
@@ -92,7 +95,8 @@ pub enum SELinuxChangePolicy {
 }
 
 /// Whether parts of `/proc` are masked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ProcMountType {
     /// As the engine does by default.
     #[default]
@@ -102,7 +106,8 @@ pub enum ProcMountType {
 }
 
 /// Settings of containers on Windows.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct WindowsSecurityContextOptions {
     /// The name of a group managed service account.
@@ -120,7 +125,8 @@ pub struct WindowsSecurityContextOptions {
 }
 
 /// A kernel parameter.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Sysctl {
     /// Name of the parameter, such as `net.core.somaxconn`.
@@ -130,7 +136,8 @@ pub struct Sysctl {
 }
 
 /// Privileges of a container; wins over the pod's context.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecurityContext {
     /// User id of the processes.
@@ -172,7 +179,8 @@ pub struct SecurityContext {
 }
 
 /// Linux capabilities, without the prefix `CAP_`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Capabilities {
     /// Capabilities added to the engine's default set.
@@ -184,7 +192,8 @@ pub struct Capabilities {
 }
 
 /// Restricts system calls.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SeccompProfile {
     /// Source of the profile.
@@ -196,7 +205,8 @@ pub struct SeccompProfile {
 }
 
 /// Source of a seccomp profile.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum SeccompProfileType {
     /// The engine's default profile.
     #[default]
@@ -208,7 +218,8 @@ pub enum SeccompProfileType {
 }
 
 /// Confines processes with AppArmor.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct AppArmorProfile {
     /// Source of the profile.
@@ -219,7 +230,8 @@ pub struct AppArmorProfile {
 }
 
 /// Source of an AppArmor profile.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum AppArmorProfileType {
     /// The engine's default profile, on nodes with AppArmor.
     #[default]
@@ -231,7 +243,8 @@ pub enum AppArmorProfileType {
 }
 
 /// An SELinux label; the engine chooses the parts that are not stated.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SELinuxOptions {
     /// Such as `system_u`.

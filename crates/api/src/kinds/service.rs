@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -15,7 +14,8 @@ use crate::{
 };
 
 /// A stable name and virtual address for a set of pods, or for endpoints outside the cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Service {
     /// Name, labels and the like.
@@ -28,7 +28,8 @@ pub struct Service {
 }
 
 /// Desired state of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ServiceSpec {
     /// How the service is reached; ClusterIP where not stated.
@@ -36,11 +37,11 @@ pub struct ServiceSpec {
     pub r#type: ServiceType,
     /// Labels of the pods behind it. Empty: its endpoints are managed by others, as EndpointSlices.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
     pub selector: BTreeMap<String, String>,
     /// The ports it listens on.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "port"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "port")))]
     pub ports: Vec<ServicePort>,
     /// Its virtual IP; allocated where empty. `None` makes it headless: its name resolves to the pods themselves.
     #[serde(skip_serializing_if = "is_default", rename = "clusterIP")]
@@ -97,7 +98,8 @@ pub struct ServiceSpec {
 }
 
 /// How a service is reached.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ServiceType {
     /// At a virtual IP inside the cluster.
     #[default]
@@ -111,7 +113,8 @@ pub enum ServiceType {
 }
 
 /// A port of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ServicePort {
     /// Needed where there are several.
@@ -133,7 +136,8 @@ pub struct ServicePort {
 }
 
 /// An IP family.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum IpFamily {
     /// IPv4.
     #[default]
@@ -143,7 +147,8 @@ pub enum IpFamily {
 }
 
 /// Whether one IP family is enough.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum IpFamilyPolicy {
     /// One family.
     #[default]
@@ -155,7 +160,8 @@ pub enum IpFamilyPolicy {
 }
 
 /// Whether a client keeps its endpoint.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum SessionAffinity {
     /// Each connection may go to another endpoint.
     #[default]
@@ -165,7 +171,8 @@ pub enum SessionAffinity {
 }
 
 /// Settings of session affinity.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SessionAffinityConfig {
     /// For ClientIP.
@@ -174,7 +181,8 @@ pub struct SessionAffinityConfig {
 }
 
 /// Settings of affinity by client address.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ClientIpConfig {
     /// Seconds without a new connection after which the client may get another endpoint; 10800 where not stated.
@@ -183,7 +191,8 @@ pub struct ClientIpConfig {
 }
 
 /// Which endpoints take traffic.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TrafficPolicy {
     /// Those of all nodes.
     #[default]
@@ -193,7 +202,8 @@ pub enum TrafficPolicy {
 }
 
 /// Which endpoints are preferred.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TrafficDistribution {
     /// Those in the client's zone.
     #[default]
@@ -205,7 +215,8 @@ pub enum TrafficDistribution {
 }
 
 /// Observed state of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ServiceStatus {
     /// Where a LoadBalancer is reached from outside.
@@ -213,12 +224,13 @@ pub struct ServiceStatus {
     pub load_balancer: LoadBalancerStatus,
     /// How it is doing, one entry a type.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
 }
 
 /// Where something is reached from outside.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LoadBalancerStatus {
     /// Its addresses.
@@ -227,7 +239,8 @@ pub struct LoadBalancerStatus {
 }
 
 /// An address outside the cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LoadBalancerIngress {
     /// An IP address.
@@ -245,7 +258,8 @@ pub struct LoadBalancerIngress {
 }
 
 /// How packets to an outside address reach a node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum IpMode {
     /// With the outside address as their destination.
     #[default]
@@ -255,7 +269,8 @@ pub enum IpMode {
 }
 
 /// A port that answers at an outside address.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PortStatus {
     /// The port.

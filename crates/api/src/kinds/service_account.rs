@@ -1,6 +1,5 @@
 //! Service accounts.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,14 +8,15 @@ use crate::{
 };
 
 /// The identity with which pods call the API.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ServiceAccount {
     /// Name, labels and the like.
     pub metadata: ObjectMeta,
     /// Secrets that belong to the account, for tools that look them up here.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub secrets: Vec<ObjectReference>,
     /// Registry credentials for pods of this account that name none.
     #[serde(skip_serializing_if = "is_default")]

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -16,7 +15,8 @@ use crate::{
 };
 
 /// Asks a signer for a certificate, which is issued once the request is approved.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateSigningRequest {
     /// Name, labels and the like.
@@ -28,7 +28,8 @@ pub struct CertificateSigningRequest {
 }
 
 /// The request, and who made it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateSigningRequestSpec {
     /// A PKCS #10 request in PEM, encoded in base64.
@@ -56,12 +57,13 @@ pub struct CertificateSigningRequestSpec {
 }
 
 /// The decision and the certificate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateSigningRequestStatus {
     /// Approved, Denied or Failed; none can be taken back.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<CertificateSigningRequestCondition>,
     /// The certificate in PEM, encoded in base64.
     #[serde(skip_serializing_if = "is_default")]
@@ -69,7 +71,8 @@ pub struct CertificateSigningRequestStatus {
 }
 
 /// A decision on a request.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateSigningRequestCondition {
     /// Approved, Denied or Failed.

@@ -1,6 +1,5 @@
 //! Stateful sets.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,7 +9,8 @@ use crate::{
 };
 
 /// Keeps pods with stable names running, numbered `NAME-0`, `NAME-1`, …, and never two pods of one name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct StatefulSet {
     /// Name, labels and the like.
@@ -23,7 +23,8 @@ pub struct StatefulSet {
 }
 
 /// Desired state of a stateful set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct StatefulSetSpec {
     /// How many pods there should be; 1 where not stated.
@@ -39,7 +40,7 @@ pub struct StatefulSetSpec {
     /// Whether pods are created and deleted one by one or all at once.
     pub pod_management_policy: PodManagementPolicyType,
     /// How pods of the old template are replaced.
-    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "retainKeys")))]
     pub update_strategy: StatefulSetUpdateStrategy,
     /// Number of old revisions kept for `skep rollout undo`; 10 where not stated.
     pub revision_history_limit: i32,
@@ -76,7 +77,8 @@ impl Default for StatefulSetSpec {
 }
 
 /// Whether pods are created and deleted one by one or all at once.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PodManagementPolicyType {
     /// Each pod is created once all lower ones are available, and deleted once all higher ones are gone.
     #[default]
@@ -86,7 +88,8 @@ pub enum PodManagementPolicyType {
 }
 
 /// How pods of the old template are replaced.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct StatefulSetUpdateStrategy {
     /// By the set (RollingUpdate) or by hand (OnDelete).
@@ -98,7 +101,8 @@ pub struct StatefulSetUpdateStrategy {
 }
 
 /// How pods of the old template are replaced.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum StatefulSetUpdateStrategyType {
     /// The set replaces them, the highest number first.
     #[default]
@@ -108,7 +112,8 @@ pub enum StatefulSetUpdateStrategyType {
 }
 
 /// Limits of a rolling update.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RollingUpdateStatefulSetStrategy {
     /// Number of pods, from the first, that keep the old template; 0 where not stated.
@@ -120,7 +125,8 @@ pub struct RollingUpdateStatefulSetStrategy {
 }
 
 /// Numbers of the pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct StatefulSetOrdinals {
     /// The number of the first pod.
@@ -128,7 +134,8 @@ pub struct StatefulSetOrdinals {
 }
 
 /// When the claims of a stateful set are deleted. A pod that is replaced always keeps them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ClaimRetentionPolicy {
     /// Whether they are deleted with the set.
@@ -157,7 +164,8 @@ impl StatefulSetSpec {
 }
 
 /// Observed state of a stateful set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct StatefulSetStatus {
     /// The generation that this status describes.
@@ -188,7 +196,7 @@ pub struct StatefulSetStatus {
     pub collision_count: Option<i32>,
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,7 +9,8 @@ use crate::{
 };
 
 /// Sends metrics, pods' logs, events and the audit log to a receiver of OTLP. The servers queue them on disk while it is away.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct TelemetryExport {
     /// Name, labels and the like.
@@ -23,7 +23,8 @@ pub struct TelemetryExport {
 }
 
 /// The receiver, and the data that it gets.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct TelemetryExportSpec {
     /// An `http://` or `https://` URL, without `/v1/metrics` or `/v1/logs`. The host `NAME.NAMESPACE.svc` is a Service.
@@ -57,7 +58,8 @@ pub struct TelemetryExportSpec {
 }
 
 /// A transport of OTLP.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TelemetryProtocol {
     /// Protobuf over HTTP/1.1, usually at port 4318.
     #[default]
@@ -69,7 +71,8 @@ pub enum TelemetryProtocol {
 }
 
 /// A kind of telemetry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Signal {
     /// The families of `/metrics`.
     #[default]
@@ -83,7 +86,8 @@ pub enum Signal {
 }
 
 /// Observed state of a telemetry export.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct TelemetryExportStatus {
     /// One for each server and signal.
@@ -92,7 +96,8 @@ pub struct TelemetryExportStatus {
 }
 
 /// The result of a server's last request for one signal.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Delivery {
     /// Empty in a cluster of one machine.
@@ -108,7 +113,8 @@ pub struct Delivery {
 }
 
 /// The results of a delivery, from the best to the worst.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum DeliveryState {
     /// There was nothing to send yet.
     #[default]

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Replaces skep's program on every server and node. A cluster has at most one, called `skep`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Upgrade {
     /// Name, labels and the like.
@@ -26,7 +26,8 @@ impl Upgrade {
 }
 
 /// Desired state of an upgrade.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct UpgradeSpec {
     /// The artifact with the programs in the cluster's registry, `NAME@sha256:DIGEST`. Immutable.
@@ -67,7 +68,8 @@ impl Default for UpgradeSpec {
 }
 
 /// Observed state of an upgrade. Nodes report in their own `status.upgrade`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct UpgradeStatus {
     /// The generation that this status describes.
@@ -99,7 +101,8 @@ pub struct UpgradeStatus {
 }
 
 /// How far an upgrade is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum UpgradePhase {
     /// Machines are being upgraded; a failure rolls all of them back.
     #[default]
@@ -124,7 +127,8 @@ impl UpgradePhase {
 }
 
 /// The report of a server or node on an upgrade.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MachineUpgrade {
     /// The uid of the Upgrade.
@@ -137,7 +141,8 @@ pub struct MachineUpgrade {
 }
 
 /// The progress of one server or node, from the download to the end of its trial.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum UpgradeStep {
     /// The machine has not begun.
     #[default]

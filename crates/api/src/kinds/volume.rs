@@ -1,6 +1,5 @@
 //! Volumes and their sources.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Files that the pod's containers can mount. Exactly one source is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Volume {
     /// Name within the pod.
@@ -50,7 +50,8 @@ pub struct Volume {
 }
 
 /// The keys of a config map as files.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ConfigMapVolumeSource {
     /// Name of the config map.
@@ -77,7 +78,8 @@ impl Default for ConfigMapVolumeSource {
 }
 
 /// The keys of a secret as files, in memory only.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecretVolumeSource {
     /// Name of the secret.
@@ -104,7 +106,8 @@ impl Default for SecretVolumeSource {
 }
 
 /// Path of a key's file in a volume.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct KeyToPath {
     /// The key.
@@ -117,7 +120,8 @@ pub struct KeyToPath {
 }
 
 /// An empty folder that is deleted with the pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EmptyDirVolumeSource {
     /// Empty for the node's disk, or `Memory`.
@@ -139,7 +143,8 @@ open_enum! {
 }
 
 /// The files of an image.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ImageVolumeSource {
     /// The image.
@@ -151,7 +156,8 @@ pub struct ImageVolumeSource {
 }
 
 /// A file or folder of the node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct HostPathVolumeSource {
     /// The absolute path.
@@ -162,7 +168,8 @@ pub struct HostPathVolumeSource {
 }
 
 /// What is expected at a host path.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum HostPathType {
     /// Anything; not checked.
     #[default]
@@ -185,7 +192,8 @@ pub enum HostPathType {
 }
 
 /// Several sources in one folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ProjectedVolumeSource {
     /// The sources; their paths may not overlap.
@@ -204,7 +212,8 @@ impl Default for ProjectedVolumeSource {
 }
 
 /// One source of a projected volume. Exactly one field is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeProjection {
     /// Keys of a config map.
@@ -222,7 +231,8 @@ pub struct VolumeProjection {
 }
 
 /// A token of the pod's service account. It is replaced before it expires, and is invalid once the pod is gone.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ServiceAccountTokenProjection {
     /// The intended recipient; the cluster's API where not stated.
@@ -245,7 +255,8 @@ impl Default for ServiceAccountTokenProjection {
 }
 
 /// Keys of a config map.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ConfigMapProjection {
     /// Name of the config map.
@@ -259,7 +270,8 @@ pub struct ConfigMapProjection {
 }
 
 /// Keys of a secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecretProjection {
     /// Name of the secret.
@@ -273,7 +285,8 @@ pub struct SecretProjection {
 }
 
 /// Fields of the pod as files.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DownwardApiProjection {
     /// The files.
@@ -282,7 +295,8 @@ pub struct DownwardApiProjection {
 }
 
 /// Fields of the pod as files.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DownwardApiVolumeSource {
     /// The files.
@@ -302,7 +316,8 @@ impl Default for DownwardApiVolumeSource {
 }
 
 /// A file that contains a field of the pod. Exactly one of `fieldRef` and `resourceFieldRef` is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DownwardApiVolumeFile {
     /// Path below the mount; relative, without `..`.
@@ -319,9 +334,10 @@ pub struct DownwardApiVolumeFile {
 }
 
 /// A field of the pod.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct ObjectFieldSelector {
     /// `v1`.
     #[serde(skip_serializing_if = "is_default")]
@@ -331,9 +347,10 @@ pub struct ObjectFieldSelector {
 }
 
 /// A container's request or limit.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
 pub struct ResourceFieldSelector {
     /// Name of the container; the one that refers to it where not stated.
     #[serde(skip_serializing_if = "is_default")]
@@ -346,7 +363,8 @@ pub struct ResourceFieldSelector {
 }
 
 /// Mounts a volume into a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeMount {
     /// The volume's name.
@@ -371,7 +389,8 @@ pub struct VolumeMount {
 }
 
 /// Whether mounts made later on one side become visible on the other.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum MountPropagation {
     /// Neither side sees the other's mounts.
     #[default]
@@ -383,7 +402,8 @@ pub enum MountPropagation {
 }
 
 /// Whether `readOnly` also holds for the mounts below a volume.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum RecursiveReadOnly {
     /// It does not.
     #[default]

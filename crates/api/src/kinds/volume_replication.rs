@@ -1,12 +1,12 @@
 //! The copies of a replicated volume. The rules that change this record are in `skep-replication`.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::is_default;
 
 /// Which node may write to a replicated volume, and which copies have every acknowledged write. Clients cannot change it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeReplication {
     /// Raised by every decision. A node's request counts only in the epoch in which it was made.
@@ -27,7 +27,8 @@ pub struct VolumeReplication {
 }
 
 /// A copy of a replicated volume.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeCopy {
     /// The node that has it.
@@ -40,7 +41,8 @@ pub struct VolumeCopy {
 }
 
 /// Whether a copy has every acknowledged write.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum CopyState {
     /// It may lack some.
     #[default]
@@ -52,7 +54,8 @@ pub enum CopyState {
 }
 
 /// A node's report about its copy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CopyObservation {
     /// Address and TCP port at which the other copy reaches it.
@@ -76,7 +79,8 @@ pub struct CopyObservation {
 }
 
 /// The state of a copy's disk in DRBD.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum CopyDisk {
     /// The disk is not attached, or has failed.
     #[default]
@@ -92,7 +96,8 @@ pub enum CopyDisk {
 }
 
 /// Whether the other copy is to become the primary.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Handover {
     /// It is not.
     #[default]

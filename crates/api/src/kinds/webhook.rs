@@ -1,6 +1,5 @@
 //! Admission webhooks: HTTPS services that may change or refuse writes.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,31 +8,34 @@ use crate::{
 };
 
 /// Webhooks that may change or refuse objects before they are written.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MutatingWebhookConfiguration {
     /// Name, labels and the like.
     pub metadata: ObjectMeta,
     /// Called one after the other; configurations take their turns by name.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub webhooks: Vec<Webhook>,
 }
 
 /// Webhooks that may refuse objects before they are written.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ValidatingWebhookConfiguration {
     /// Name, labels and the like.
     pub metadata: ObjectMeta,
     /// Called side by side, after all mutating webhooks.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub webhooks: Vec<Webhook>,
 }
 
 /// An admission webhook and the requests that it reviews.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct Webhook {
     /// A name of at least three parts, such as `pods.policy.example.com`.
@@ -63,12 +65,13 @@ pub struct Webhook {
     pub reinvocation_policy: Option<ReinvocationPolicy>,
     /// The webhook is called only if all of these hold; at most 64.
     #[serde(skip_serializing_if = "is_default")]
-    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     pub match_conditions: Vec<MatchCondition>,
 }
 
 /// The address of a webhook: a URL or a Service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct WebhookClientConfig {
     /// An `https://` URL without user, query or fragment, to which the server connects.
@@ -83,7 +86,8 @@ pub struct WebhookClientConfig {
 }
 
 /// The Service of a webhook. Its certificate must name `NAME.NAMESPACE.svc`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct WebhookServiceReference {
     /// The Service's namespace.
@@ -98,7 +102,8 @@ pub struct WebhookServiceReference {
 }
 
 /// Matches requests by operation and resource.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RuleWithOperations {
     /// The operations, or `*`.
@@ -114,7 +119,8 @@ pub struct RuleWithOperations {
 }
 
 /// What a request does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum OperationType {
     /// Any operation.
     #[serde(rename = "*")]
@@ -134,7 +140,8 @@ pub enum OperationType {
 }
 
 /// The resources that a rule matches.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum RuleScope {
     /// All.
     #[default]
@@ -147,7 +154,8 @@ pub enum RuleScope {
 }
 
 /// What happens if a webhook gives no usable answer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum WebhookFailurePolicy {
     /// The request fails.
     #[default]
@@ -157,7 +165,8 @@ pub enum WebhookFailurePolicy {
 }
 
 /// How rules match versions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum WebhookMatchPolicy {
     /// Any served version of the resource matches.
     #[default]
@@ -167,7 +176,8 @@ pub enum WebhookMatchPolicy {
 }
 
 /// The side effects of a webhook.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum SideEffectClass {
     /// The webhook has no side effects.
     None,
@@ -176,7 +186,8 @@ pub enum SideEffectClass {
 }
 
 /// Whether a mutating webhook is called a second time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ReinvocationPolicy {
     /// It is called once.
     Never,

@@ -1,6 +1,5 @@
 //! Workload tiers.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,7 +8,8 @@ use crate::{
 };
 
 /// Defaults for a class of workloads. Pods with the label `skep.io/tier` take from their tier what they do not state.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct WorkloadTier {
     /// Name, labels and the like; the name is the value of the pods' label `skep.io/tier`.
@@ -19,7 +19,8 @@ pub struct WorkloadTier {
 }
 
 /// Desired state of a workload tier: defaults for its pods.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct WorkloadTierSpec {
     /// Purpose of the tier, for people.
@@ -43,7 +44,8 @@ pub struct WorkloadTierSpec {
 }
 
 /// The disruption budget of a workload; exactly one field is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct TierDisruptionBudget {
     /// Number of pods that must stay healthy, a count or a percentage rounded up.
@@ -55,7 +57,8 @@ pub struct TierDisruptionBudget {
 }
 
 /// Topology spread of a workload's pods.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct TierSpread {
     /// Node label that defines the domains: `topology.kubernetes.io/zone`, `kubernetes.io/hostname`, …

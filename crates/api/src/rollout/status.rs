@@ -1,12 +1,12 @@
 //! The progress of a rollout, as stored in a workload's status.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Object, Pod, Time, is_default};
 
 /// Progress of the rollout of the current template. Revisions are names of replica sets or controller revisions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RolloutStatus {
     /// What the rollout is doing.
@@ -49,7 +49,8 @@ pub struct RolloutStatus {
 }
 
 /// What a rollout is doing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum RolloutPhase {
     /// Pods are being replaced, or new ones are not healthy yet.
     #[default]
@@ -65,7 +66,8 @@ pub enum RolloutPhase {
 }
 
 /// Measurements of an HTTP or Prometheus check.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct CheckStatus {
     /// Number of measurements that have passed.

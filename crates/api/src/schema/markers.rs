@@ -1,4 +1,4 @@
-//! [`Markers`]: how a field is merged. They stand on the field or its type, as `#[schemars(extend(…))]` with Kubernetes' names:
+//! [`Markers`]: how a field is merged. They stand on the field or its type, as `schemars(extend(…))` with Kubernetes' names:
 //!
 //! | extension | on | meaning |
 //! |---|---|---|

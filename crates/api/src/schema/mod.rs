@@ -1,6 +1,9 @@
 //! The schema of each kind, derived from the Rust types and compiled once.
 
 mod compile;
+pub(crate) mod derived;
+#[cfg(test)]
+mod generate;
 mod markers;
 
 use std::{
@@ -71,7 +74,11 @@ pub(crate) fn of(kind: Kind) -> &'static Struct {
 
 /// The JSON schema of a kind's documents, without `apiVersion` and `kind`.
 pub fn json_schema(kind: Kind) -> Value {
-    stored::Schema::of(kind).map_or_else(|| kind.derived_schema().to_value(), stored::Schema::with_metadata)
+    match stored::Schema::of(kind) {
+        Some(written) => written.with_metadata(),
+        None if kind.is_custom() => derived::load(derived::CUSTOM),
+        None => derived::load(kind.as_str()),
+    }
 }
 
 impl Shape {

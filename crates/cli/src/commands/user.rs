@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
-use skep_api::{Kind, RoleBinding, Subject, convert::struct_from_value};
+use skep_api::{FromValue, Kind, RoleBinding, Subject, convert::struct_from_value};
 use skep_client::{
     Context, ResourceId,
     config::{Config, entries},
@@ -250,7 +250,10 @@ async fn remove(name: &str, ctx: &Context) -> anyhow::Result<()> {
 async fn bindings(ctx: &Context) -> anyhow::Result<Vec<RoleBinding>> {
     let mut all = Listing::new(Kind::ClusterRoleBinding, "").objects(ctx).await?;
     all.extend(Listing::new(Kind::RoleBinding, "").objects(ctx).await?);
-    Ok(serde_json::from_value(all.into())?)
+    Ok(all
+        .into_iter()
+        .map(RoleBinding::from_value)
+        .collect::<Result<_, _>>()?)
 }
 
 fn binding_id(namespace: &str, name: String) -> ResourceId {

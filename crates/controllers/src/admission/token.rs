@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use serde_json::json;
-use skep_api::{PodSpec, ServiceAccount, Volume, VolumeMount};
+use skep_api::{FromValue, PodSpec, ServiceAccount, Volume, VolumeMount};
 
 /// Kubernetes ends the name with random letters. A fixed one lets pods share their volumes in memory.
 pub(super) const VOLUME_NAME: &str = "kube-api-access-token";
@@ -16,7 +16,7 @@ static VOLUME: LazyLock<Volume> = LazyLock::new(|| {
         { "downwardAPI": { "items": [{ "path": "namespace", "fieldRef": namespace }] } },
     ]);
     let volume = json!({ "name": VOLUME_NAME, "projected": { "sources": sources } });
-    serde_json::from_value(volume).expect("the document is a volume")
+    Volume::from_value(volume).expect("the document is a volume")
 });
 
 /// Mounts the token into each container that has no mount of its own in the way.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use skep_api::{Application, ApplicationObject, ApplicationRelease, ApplicationSpec, Kind, Time};
+use skep_api::{Application, ApplicationObject, ApplicationRelease, ApplicationSpec, FromValue, Kind, Time};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{create, write_options},
@@ -282,7 +282,7 @@ impl<'a> Record<'a> {
             return Ok(());
         }
         let edit = |document: &mut Value| {
-            let before: ApplicationSpec = serde_json::from_value(document["spec"].clone())?;
+            let before = ApplicationSpec::from_value(document["spec"].clone())?;
             let mut spec = before.clone();
             change(&mut spec);
             // By merge patch, so that the fields of a newer server stay; those that are gone become `null`.

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use skep_api::{
-    Kind, PodTemplateSpec,
+    FromValue, Kind, PodTemplateSpec,
     admit::{self, Validation},
     stack::{CONTAINER_OPTIONS, anonymous_claim},
     well_known::OF_JOB,
@@ -78,7 +78,7 @@ fn is_unchanged(old: &Item, new: &Item) -> bool {
 
 /// A template without the parts in which the versions differ for one file.
 fn essence(template: &Value) -> Option<Value> {
-    let mut template: PodTemplateSpec = serde_json::from_value(template.clone()).ok()?;
+    let mut template = PodTemplateSpec::from_value(template.clone()).ok()?;
     let (meta, spec) = (&mut template.metadata, &mut template.spec);
     meta.annotations
         .retain(|key, _| ![CONTAINER_OPTIONS, STAYS_WITH, RESTARTED_AT].contains(&key.as_str()));

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use skep_api::{
-    Kind, ObjectMeta,
+    FromValue, Kind, ObjectMeta,
     rollout::ROLLED_BACK,
     stack::{ContainerOptions, IMAGE_VOLUMES, Lifetime, SERVICE, StartCondition, anonymous_claim},
 };
@@ -301,7 +301,7 @@ pub fn stays_with(pod: &Item) -> String {
         .map(str::to_owned)
         .into_iter()
         .collect();
-    let meta: ObjectMeta = serde_json::from_value(pod.object["metadata"].clone()).unwrap_or_default();
+    let meta = ObjectMeta::from_value(pod.object["metadata"].clone()).unwrap_or_default();
     let reported = pod
         .condition(IMAGE_VOLUMES, "True")
         .and_then(|condition| serde_json::from_str(text(&condition["message"])).ok());

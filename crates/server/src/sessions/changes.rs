@@ -1,8 +1,8 @@
 //! Turns the reports of agents into changes and events.
 
 use skep_api::{
-    Condition, Event, EventType, Kind, ObjectKey, ObjectMeta, ObjectReference, Pod, PodStatus, Service,
-    convert,
+    Condition, Event, EventType, FromValue, Kind, ObjectKey, ObjectMeta, ObjectReference, Pod, PodStatus,
+    Service, convert,
 };
 use skep_controllers::EventNote;
 use skep_gateway::GatewayKind;
@@ -54,7 +54,7 @@ pub(super) fn pod_change(
         return Err("its message is too large".to_owned());
     }
     *bytes += size;
-    let status = serde_json::from_value::<PodStatus>(status).map_err(|error| error.to_string())?;
+    let status = PodStatus::from_value(status).map_err(|error| error.to_string())?;
     Ok(Some(Change::update_status(Pod {
         status: keep_foreign(stored, status),
         metadata: ObjectMeta {

@@ -1,6 +1,8 @@
 //! Turns an agent's report about a persistent volume into a change of its status.
 
-use skep_api::{Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, convert};
+use skep_api::{
+    FromValue, Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, convert,
+};
 use skep_proto::VolumeReport;
 use skep_replication::{Report, Request, arbiter};
 use skep_state::{Change, Precondition, State};
@@ -47,8 +49,9 @@ pub(super) fn volume_change(
     }))
 }
 
-fn decoded<T: serde::de::DeserializeOwned>(document: Struct) -> Result<T, String> {
-    serde_json::from_value(convert::value_from_struct(document)).map_err(|error| error.to_string())
+fn decoded(document: Struct) -> Result<PersistentVolumeStatus, String> {
+    PersistentVolumeStatus::from_value(convert::value_from_struct(document))
+        .map_err(|error| error.to_string())
 }
 
 /// The precondition of the change makes the arbiter's decision a compare-and-set, however much this server lags.
@@ -57,7 +60,9 @@ fn with_copy(
     node: &str,
     document: Struct,
 ) -> Result<Option<PersistentVolumeStatus>, String> {
-    let (mut report, mut status) = (decoded::<Report>(document)?, stored.clone());
+    let mut report: Report =
+        serde_json::from_value(convert::value_from_struct(document)).map_err(|error| error.to_string())?;
+    let mut status = stored.clone();
     let observed = &mut report.observed;
     observed
         .error

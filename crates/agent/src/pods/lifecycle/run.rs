@@ -3,7 +3,7 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use serde::de::DeserializeOwned;
-use skep_api::{ResourceRequirements, Time, stack::HealthCheck};
+use skep_api::{FromValue, ResourceRequirements, Time, stack::HealthCheck};
 
 use crate::{
     runtime::{Container, ContainerId, ContainerNetwork, RunState},
@@ -96,9 +96,7 @@ impl Run {
     /// The container with the probes that apply to this run.
     pub(crate) fn with_probes<'a>(&self, container: &'a skep_api::Container) -> Cow<'a, skep_api::Container> {
         let probes = self.health_check.as_ref().and_then(HealthCheck::probes);
-        let Some(probes) =
-            probes.and_then(|probes| serde_json::from_value::<skep_api::Container>(probes).ok())
-        else {
+        let Some(probes) = probes.and_then(|probes| skep_api::Container::from_value(probes).ok()) else {
             return Cow::Borrowed(container);
         };
         Cow::Owned(skep_api::Container {

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FieldSet;
 use crate::{Shared, Time, is_default};
 
 /// The fields that one client manages.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ManagedFieldsEntry {
     /// The name of the field manager, such as `helm`.
@@ -24,7 +24,7 @@ pub struct ManagedFieldsEntry {
     /// Always `FieldsV1`.
     pub fields_type: String,
     /// The paths of the fields, as a tree.
-    #[schemars(with = "serde_json::Value")]
+    #[cfg_attr(test, schemars(with = "serde_json::Value"))]
     pub fields_v1: Shared<FieldSet>,
     /// The subresource that it wrote to, such as `status`.
     #[serde(skip_serializing_if = "is_default")]
@@ -32,7 +32,8 @@ pub struct ManagedFieldsEntry {
 }
 
 /// How a field manager wrote its fields.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ManagedFieldsOperation {
     /// By server-side apply.
     Apply,

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::{Kind, Upgrade};
+use skep_api::{FromValue, Kind, Upgrade};
 use skep_client::{
     Context, ResourceId,
     reads::{self, list},
@@ -111,7 +111,7 @@ async fn steer(ctx: &Context, spec: Value, done: &str) -> anyhow::Result<ExitCod
 /// The cluster's latest upgrade.
 pub(super) async fn find(ctx: &Context) -> anyhow::Result<Option<Upgrade>> {
     match reads::find(ctx, &id()).await {
-        Ok(found) => Ok(found.map(serde_json::from_value).transpose()?),
+        Ok(found) => Ok(found.map(Upgrade::from_value).transpose()?),
         Err(_) if info(ctx).await?.newest_format < Kind::Upgrade.since() => Ok(None),
         Err(error) => Err(error),
     }
