@@ -17,7 +17,12 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    Clock, Engine, Host, Outcome, control_plane::free_port, eventually, kubernetes::Tool, log_file, pod_cidr,
+    Clock, Engine, Host, Outcome,
+    control_plane::free_port,
+    kubernetes::Tool,
+    log_file,
+    observer::{Observer, ready_is},
+    pod_cidr,
     process::crash,
 };
 
@@ -158,9 +163,8 @@ impl Cluster {
     /// Waits until the node is ready.
     pub fn wait_for_node(&self) {
         let node = format!("node/{}", self.node);
-        eventually("the node is ready", Duration::from_secs(60), || {
-            let wait = ["wait", "--for=condition=Ready", &node, "--timeout=30s"];
-            (self.path("config").exists() && self.skep(&wait).code == 0).then_some(())
+        self.watch(&node, "the node is ready", Duration::from_secs(90), |node| {
+            ready_is(&node, "True")
         });
     }
 
@@ -254,21 +258,38 @@ impl Cluster {
 
     /// An object, or `null` if it does not exist.
     pub fn object(&self, resource: &str) -> Value {
-        let outcome = self.skep(&["get", resource, "-o", "json"]);
-        serde_json::from_str(&outcome.stdout).unwrap_or(Value::Null)
+        self.observer().object(resource)
+    }
+
+    /// Passes [`Self::object`] to `check`, now and after each change, until that returns a value.
+    ///
+    /// # Panics
+    /// If it does not within `limit`; `what` names the condition.
+    pub fn watch<T>(
+        &self,
+        resource: &str,
+        what: &str,
+        limit: Duration,
+        check: impl FnMut(Value) -> Option<T>,
+    ) -> T {
+        self.observer().watch(resource, what, limit, check)
+    }
+
+    fn observer(&self) -> Observer {
+        Observer {
+            config: self.path("config"),
+            network: None,
+        }
     }
 
     /// Ids and names of the running containers of this cluster's pods.
     pub fn running_containers(&self) -> Vec<String> {
-        let label = format!("label=skep.io/node={}", self.node);
-        let mut lines = self.engine.docker_lines(&[
-            "ps",
-            "--no-trunc",
-            "--filter",
-            &label,
-            "--format",
-            "{{.ID}} {{.Names}}",
-        ]);
+        let containers = self.engine.running_containers(&self.node);
+        let line = |container: &Value| {
+            let name = container["Names"][0].as_str()?.trim_start_matches('/');
+            Some(format!("{} {name}", container["Id"].as_str()?))
+        };
+        let mut lines: Vec<_> = containers.iter().filter_map(line).collect();
         lines.sort();
         lines
     }
@@ -368,5 +389,5 @@ pub fn skep_binary() -> PathBuf {
         .ancestors()
         .map(|dir| dir.join("skep"))
         .find(|path| path.is_file());
-    found.expect("skep is not built: run ./dev test, or cargo build -p skep-cli")
+    found.expect("skep is not built: run ./dev build")
 }

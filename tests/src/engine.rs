@@ -2,6 +2,8 @@
 
 use std::{
     fs,
+    io::{self, Write},
+    os::unix::net::UnixStream,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     sync::atomic::{AtomicU32, Ordering},
@@ -9,9 +11,10 @@ use std::{
 };
 
 use nix::{sys::signal, unistd::Pid};
+use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{eventually, image, kubernetes::in_repository, log_file};
+use crate::{as_soon_as, eventually, image, kubernetes::in_repository, log_file};
 
 /// A Docker engine for tests. Dropping a private engine stops it and removes all of its data.
 pub struct Engine {
@@ -166,9 +169,24 @@ impl Engine {
 
     /// True if it answers.
     pub fn answers(&self) -> bool {
-        self.docker(&["version", "--format", "{{.Server.Version}}"])
-            .status
-            .success()
+        self.get("/version").is_some()
+    }
+
+    /// The running containers of a node, as the engine's API lists them.
+    pub(crate) fn running_containers(&self, node: &str) -> Vec<Value> {
+        let filter = format!("%7B%22label%22:%5B%22skep.io/node={node}%22%5D%7D");
+        let listed = self.get(&format!("/containers/json?filters={filter}"));
+        serde_json::from_str(&listed.expect("the engine answers")).expect("a list")
+    }
+
+    /// The body of a successful GET. Starting `docker` takes far longer, and polls would do that each time.
+    pub(crate) fn get(&self, path: &str) -> Option<String> {
+        let mut stream = UnixStream::connect(&self.socket).ok()?;
+        // In HTTP/1.0, the body is not chunked and ends with the connection.
+        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
+        let response = io::read_to_string(stream).ok()?;
+        let (head, body) = response.split_once("\r\n\r\n")?;
+        (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
     }
 
     /// Starts a private engine.
@@ -211,7 +229,7 @@ impl Engine {
             command.args(["--containerd-namespace", &own.namespace]);
         }
         own.daemon = Some(command.spawn().expect("dockerd is installed"));
-        eventually("the engine answers", Duration::from_secs(60), || {
+        as_soon_as("the engine answers", Duration::from_secs(60), || {
             self.answers().then_some(())
         });
     }

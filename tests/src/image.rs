@@ -49,7 +49,7 @@ pub(crate) fn make_all(engine: &Engine) {
 }
 
 fn make(engine: &Engine, name: &str, start: &str, version: &str) {
-    if engine.docker(&["image", "inspect", name]).status.success() {
+    if engine.get(&format!("/images/{name}/json")).is_some() {
         return;
     }
     let root = tempfile::tempdir().expect("a folder for the image");

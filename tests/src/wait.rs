@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(50);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// Polls until `ask` returns a value. The pause grows from 50 to 500 ms, as most polls start a process.
+/// To wait for an object, use the cluster's `watch` instead.
 ///
 /// # Panics
 /// If it does not within `limit`; `what` names the condition.
@@ -25,6 +26,7 @@ fn poll<T>(what: &str, limit: Duration, pause_max: Duration, mut ask: impl FnMut
         if let Some(answer) = ask() {
             return answer;
         }
+        crate::interrupt::check();
         assert!(start.elapsed() < limit, "not within {limit:?}: {what}");
         std::thread::sleep(pause);
         pause = pause_max.min(pause * 3 / 2);

@@ -24,7 +24,9 @@ use crate::{
     Lan, Outcome, as_soon_as,
     cluster::{end_proxies, reset, skep_binary, unmount_below},
     engine::remove_node,
-    eventually, pod_cidr,
+    eventually,
+    observer::{Observer, ready_is},
+    pod_cidr,
 };
 
 /// Timeout for all waits: long enough for a slow machine.
@@ -38,6 +40,8 @@ pub struct ControlPlane {
     program: PathBuf,
     /// A prefix for client commands, such as `nsenter` into the network of the servers.
     client: Vec<String>,
+    /// The network namespace that the prefix enters.
+    network: Option<String>,
     pod_cidr: String,
     tag: String,
     /// The servers, in the order in which they were added.
@@ -65,6 +69,7 @@ impl ControlPlane {
             skep: skep_binary(),
             program: skep_binary(),
             client: Vec::new(),
+            network: None,
             pod_cidr: pod_cidr::reserve(),
             tag: format!("h{number}-{process}"),
             servers: Vec::new(),
@@ -78,6 +83,7 @@ impl ControlPlane {
     pub fn in_lan(lan: &Lan) -> Self {
         let mut cluster = Self::new();
         cluster.client = lan.enter();
+        cluster.network = Some(lan.namespace());
         cluster
     }
 
@@ -205,16 +211,11 @@ impl ControlPlane {
     /// Waits until an agent's node has this status of the condition Ready.
     pub fn wait_for_node(&self, index: usize, ready: &str) {
         let name = &self.agents[index].name;
-        eventually(
+        self.watch(
+            &format!("node/{name}"),
             &format!("node {name} is Ready={ready}"),
             Duration::from_secs(120),
-            || {
-                let node = self.object(&format!("node/{name}"));
-                let conditions = node["status"]["conditions"].as_array()?;
-                let is_ready =
-                    |condition: &&Value| condition["type"] == "Ready" && condition["status"] == ready;
-                conditions.iter().find(is_ready).map(|_| ())
-            },
+            |node| ready_is(&node, ready),
         );
     }
 
@@ -322,19 +323,44 @@ impl ControlPlane {
 
     /// An object, or `null` if it does not exist.
     pub fn object(&self, resource: &str) -> Value {
-        let outcome = self.skep(&["get", resource, "-o", "json"]);
-        serde_json::from_str(&outcome.stdout).unwrap_or(Value::Null)
+        self.observer().object(resource)
+    }
+
+    /// Passes [`Self::object`] to `check`, now and after each change, until that returns a value.
+    ///
+    /// # Panics
+    /// If it does not within `limit`; `what` names the condition.
+    pub fn watch<T>(
+        &self,
+        resource: &str,
+        what: &str,
+        limit: Duration,
+        check: impl FnMut(Value) -> Option<T>,
+    ) -> T {
+        self.observer().watch(resource, what, limit, check)
+    }
+
+    fn observer(&self) -> Observer {
+        Observer {
+            config: self.config(),
+            network: self.network.clone(),
+        }
     }
 
     /// The selected pods, except for those that are being deleted.
     pub fn pods(&self, selector: &str) -> Vec<Value> {
-        let listed = self.skep(&["get", "pods", "-l", selector, "-o", "json"]);
-        let list: Value = serde_json::from_str(&listed.stdout).unwrap_or_default();
-        let items = list["items"].as_array().cloned().unwrap_or_default();
-        items
-            .into_iter()
-            .filter(|pod| pod["metadata"]["deletionTimestamp"].is_null())
-            .collect()
+        self.observer().pods(selector)
+    }
+
+    /// As [`Self::watch`], for [`Self::pods`].
+    pub fn watch_pods<T>(
+        &self,
+        selector: &str,
+        what: &str,
+        limit: Duration,
+        check: impl FnMut(Vec<Value>) -> Option<T>,
+    ) -> T {
+        self.observer().watch_pods(selector, what, limit, check)
     }
 
     /// The container ids in the statuses of the selected pods, sorted.

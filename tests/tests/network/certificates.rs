@@ -195,10 +195,12 @@ metadata: {{name: {name}}}
 spec: {{secretName: {name}, issuerRef: {{name: skep, kind: ClusterIssuer}}, dnsNames: [shop.test]}}
 "
         ));
-        eventually(&format!("certificate {name} is issued"), SOON, || {
-            let issued = cluster.object(&format!("certificate/{name}"));
-            (issued["status"]["revision"] == 1).then_some(())
-        });
+        cluster.watch(
+            &format!("certificate/{name}"),
+            &format!("certificate {name} is issued"),
+            SOON,
+            |issued| (issued["status"]["revision"] == 1).then_some(()),
+        );
     };
     issue(&cluster, "web");
     for (days, revision) in [(59, 1), (61, 2)] {
@@ -207,8 +209,7 @@ spec: {{secretName: {name}, issuerRef: {{name: skep, kind: ClusterIssuer}}, dnsN
         cluster.start_server(server, &clock);
         // Once this one is there, the other one has been looked at.
         issue(&cluster, &format!("day-{days}"));
-        eventually(&format!("revision {revision}"), SOON, || {
-            let web = cluster.object("certificate/web");
+        cluster.watch("certificate/web", &format!("revision {revision}"), SOON, |web| {
             (web["status"]["revision"] == revision).then_some(())
         });
     }

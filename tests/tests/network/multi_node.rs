@@ -207,9 +207,9 @@ fn pods_of_all_machines_are_reached_through_rollouts_and_the_loss_of_a_machine()
 
     site.machines[cut].mend();
     site.cluster.wait_for_node(cut, "True");
-    eventually("all pods run", SOON, || {
+    site.cluster.watch_pods("app=web", "all pods run", SOON, |pods| {
         let is_ready = |pod: &Value| pod["status"]["containerStatuses"][0]["ready"] == true;
-        let pods = site.cluster.pods("app=web");
+
         (pods.len() == 6 && pods.iter().all(is_ready)).then_some(())
     });
     all_reach_all(&site);

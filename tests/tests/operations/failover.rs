@@ -182,8 +182,7 @@ fn a_node_that_falls_silent_is_replaced_and_stops_what_has_moved_when_it_is_back
     lost.freeze();
     cluster.wait_for_node(0, "Unknown");
     let elsewhere = |pod: &Value| pod["spec"]["nodeName"] == *cluster.agents[1].name;
-    eventually("its pods run elsewhere", SOON, || {
-        let pods = cluster.pods("app=web");
+    cluster.watch_pods("app=web", "its pods run elsewhere", SOON, |pods| {
         let running = pods.iter().filter(|pod| pod["status"]["phase"] == "Running");
         (running.filter(|pod| elsewhere(pod)).count() == 2).then_some(())
     });

@@ -233,10 +233,15 @@ fn two_machines_and_a_witness_outlast_the_loss_of_a_machine() {
     site.cluster.start_agent(0, &site.machines[0]);
     site.tolerance("1 server may fail");
     site.cluster.ok(&["member", "remove", &names[1]]);
-    eventually("the machine goes on as a node", SOON, || {
-        let annotations = &site.cluster.object(&format!("node/{}", names[1]))["metadata"]["annotations"];
-        (annotations.is_object() && annotations["skep.io/server-name"].is_null()).then_some(())
-    });
+    site.cluster.watch(
+        &format!("node/{}", names[1]),
+        "the machine goes on as a node",
+        SOON,
+        |node| {
+            let annotations = &node["metadata"]["annotations"];
+            (annotations.is_object() && annotations["skep.io/server-name"].is_null()).then_some(())
+        },
+    );
     assert!(site.cluster.agents[1].is_running());
 }
 

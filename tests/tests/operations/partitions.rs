@@ -38,14 +38,18 @@ fn all_containers(site: &LanCluster) -> BTreeSet<String> {
 }
 
 fn wait_until_running(site: &LanCluster, app: &str, count: usize) {
-    eventually(&format!("{count} pods of {app} run"), SOON, || {
-        let pods = site.cluster.pods(&format!("app={app}"));
-        let running = pods
-            .iter()
-            .filter(|pod| pod["status"]["phase"] == "Running")
-            .count();
-        (running == count && pods.len() == count).then_some(())
-    });
+    site.cluster.watch_pods(
+        &format!("app={app}"),
+        &format!("{count} pods of {app} run"),
+        SOON,
+        |pods| {
+            let running = pods
+                .iter()
+                .filter(|pod| pod["status"]["phase"] == "Running")
+                .count();
+            (running == count && pods.len() == count).then_some(())
+        },
+    );
 }
 
 /// The number of containers ever created for pods with this image.

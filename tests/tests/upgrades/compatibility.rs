@@ -164,8 +164,7 @@ fn revisions_of_format_7_open_whole_and_the_next_apply_rolls_nothing() {
     for how in [&["apply"][..], &["apply", "--server-side"]] {
         cluster.ok(&[how, &["-f", &manifest]].concat());
         for workload in ["deployment/stated", "statefulset/stated"] {
-            let seen = eventually("its controller has seen it", SOON, || {
-                let object = cluster.object(workload);
+            let seen = cluster.watch(workload, "its controller has seen it", SOON, |object| {
                 (object["status"]["observedGeneration"] == object["metadata"]["generation"]).then_some(object)
             });
             assert_eq!(seen["spec"]["template"]["spec"]["shareProcessNamespace"], false);
@@ -235,14 +234,19 @@ fn an_export_and_a_site_of_format_13_open_whole_with_the_queue() {
         cluster.object("application/shop")["spec"]["source"]["site"],
         "north"
     );
-    eventually("the stored events wait for the receiver", SOON, || {
-        let is_queued = |one: &Value| one["signal"] == "Events" && one["state"] == "Queued";
-        cluster.object("telemetryexport/office")["status"]["deliveries"]
-            .as_array()?
-            .iter()
-            .any(is_queued)
-            .then_some(())
-    });
+    cluster.watch(
+        "telemetryexport/office",
+        "the stored events wait for the receiver",
+        SOON,
+        |export| {
+            let is_queued = |one: &Value| one["signal"] == "Events" && one["state"] == "Queued";
+            export["status"]["deliveries"]
+                .as_array()?
+                .iter()
+                .any(is_queued)
+                .then_some(())
+        },
+    );
 }
 
 #[test]

@@ -249,8 +249,8 @@ fn under_memory_pressure_the_pod_goes_that_uses_more_than_it_asked_for() {
     );
     let node = format!("node/{}", cluster.node());
     cluster.ok(&["wait", "--for=condition=MemoryPressure", &node, "--timeout=30s"]);
-    let taints = eventually("nothing new comes", SOON, || {
-        let taints = cluster.object(&node)["spec"]["taints"].to_string();
+    let taints = cluster.watch(&node, "nothing new comes", SOON, |node| {
+        let taints = node["spec"]["taints"].to_string();
         taints.contains("memory-pressure").then_some(taints)
     });
     assert!(taints.contains("NoSchedule"), "{taints}");
@@ -286,9 +286,14 @@ fn what_a_node_says_of_itself_is_on_the_node() {
             .as_array()
             .is_some_and(|names| names.iter().any(|name| name == SLEEPER))
     };
-    let image = eventually("the node lists its images", SOON, || {
-        let images = cluster.object(&format!("node/{}", cluster.node()))["status"]["images"].take();
-        images.as_array()?.iter().find(|image| named(image)).cloned()
-    });
+    let image = cluster.watch(
+        &format!("node/{}", cluster.node()),
+        "the node lists its images",
+        SOON,
+        |mut node| {
+            let images = node["status"]["images"].take();
+            images.as_array()?.iter().find(|image| named(image)).cloned()
+        },
+    );
     assert!(image["sizeBytes"].as_i64() > Some(0), "{image}");
 }

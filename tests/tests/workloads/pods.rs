@@ -28,8 +28,7 @@ fn a_pod_that_can_never_fit_stays_pending_and_says_why() {
     let cluster = Cluster::start();
     let greedy = format!("{{name: main, image: '{SLEEPER}', resources: {{requests: {{cpu: 4000}}}}}}");
     cluster.apply(&manifest::pod("greedy", &greedy, ""));
-    let message = eventually("the scheduler has said why", SOON, || {
-        let pod = cluster.object("pod/greedy");
+    let message = cluster.watch("pod/greedy", "the scheduler has said why", SOON, |pod| {
         let condition = pod["status"]["conditions"]
             .as_array()?
             .iter()
@@ -246,9 +245,8 @@ fn liveness_failing_restarts_and_readiness_failing_only_takes_out() {
     cluster.ok(&["exec", "probed", "--", "touch", "/www/ready"]);
     cluster.ok(&["wait", "--for=condition=Ready", "pod/probed", "--timeout=60s"]);
     cluster.ok(&["exec", "probed", "--", "rm", "/www/health"]);
-    eventually("liveness has restarted it", SOON, || {
-        (cluster.object("pod/probed")["status"]["containerStatuses"][0]["restartCount"].as_i64()? >= 1)
-            .then_some(())
+    cluster.watch("pod/probed", "liveness has restarted it", SOON, |pod| {
+        (pod["status"]["containerStatuses"][0]["restartCount"].as_i64()? >= 1).then_some(())
     });
     let events = cluster.ok(&["events", "--for", "pod/probed"]);
     assert!(
@@ -314,8 +312,7 @@ spec:
 fn a_sidecar_serves_those_after_it_and_ends_once_they_are_done() {
     let cluster = Cluster::start();
     cluster.apply(&ATTENDED.replace("IMAGE", SLEEPER));
-    let pod = eventually("the pod is ready", SOON, || {
-        let pod = cluster.object("pod/attended");
+    let pod = cluster.watch("pod/attended", "the pod is ready", SOON, |pod| {
         (pod["status"]["containerStatuses"][0]["ready"] == true).then_some(pod)
     });
     assert_eq!(cluster.ok(&["logs", "attended", "-c", "fetch"]), "hello\n");
@@ -345,11 +342,12 @@ fn a_sidecar_that_dies_is_started_again_and_the_others_go_on() {
     let cluster = Cluster::start();
     cluster.apply(&ATTENDED.replace("IMAGE", SLEEPER));
     let ready = |restarts: i64| {
-        eventually(
+        cluster.watch(
+            "pod/attended",
             &format!("all run, and the sidecar was restarted {restarts} times"),
             SOON,
-            || {
-                let status = cluster.object("pod/attended")["status"].clone();
+            |pod| {
+                let status = pod["status"].clone();
                 let (sidecar, main) = (
                     &status["initContainerStatuses"][0],
                     &status["containerStatuses"][0],

@@ -59,8 +59,8 @@ fn pods_of_a_tier_get_what_they_leave_open_and_run_where_it_sends_them() {
         "skep.io/pool=production-pool",
         "topology.kubernetes.io/zone=here",
     ]);
-    eventually("the pods run", SOON, || {
-        (available(&cluster.object("deployment/web")) == 2).then_some(())
+    cluster.watch("deployment/web", "the pods run", SOON, |deployment| {
+        (available(&deployment) == 2).then_some(())
     });
     let pods = cluster.ok(&["get", "pods", "-l", "app=web", "-o", "json"]);
     let pods: Value = serde_json::from_str(&pods).expect("it is JSON");
@@ -74,10 +74,12 @@ fn pods_of_a_tier_get_what_they_leave_open_and_run_where_it_sends_them() {
         pod["spec"]["containers"][0]["resources"]["requests"]["memory"],
         "32Mi"
     );
-    let budget = eventually("the workload has its budget", SOON, || {
-        let budget = cluster.object("pdb/deployment-web");
-        (budget["status"]["currentHealthy"] == 2).then_some(budget)
-    });
+    let budget = cluster.watch(
+        "pdb/deployment-web",
+        "the workload has its budget",
+        SOON,
+        |budget| (budget["status"]["currentHealthy"] == 2).then_some(budget),
+    );
     assert_eq!(budget["status"]["disruptionsAllowed"], 0);
     let node = cluster.ok(&["describe", "node", cluster.node()]);
     assert!(
@@ -109,8 +111,8 @@ fn a_quota_refuses_what_goes_beyond_it_and_takes_nothing_away() {
         "{}",
         refused.stderr
     );
-    eventually("two pods run", SOON, || {
-        (available(&cluster.object("deployment/web")) == 2).then_some(())
+    cluster.watch("deployment/web", "two pods run", SOON, |deployment| {
+        (available(&deployment) == 2).then_some(())
     });
     cluster.ok(&[
         "patch",
@@ -120,8 +122,7 @@ fn a_quota_refuses_what_goes_beyond_it_and_takes_nothing_away() {
         "-p",
         r#"{"spec":{"hard":{"pods":"1"}}}"#,
     ]);
-    eventually("the quota explains itself", SOON, || {
-        let quota = cluster.object("quota/small");
+    cluster.watch("quota/small", "the quota explains itself", SOON, |quota| {
         let message = quota["status"]["conditions"][0]["message"].as_str()?.to_owned();
         message.contains("pods 2 of 1").then_some(())
     });
@@ -139,8 +140,8 @@ fn what_matters_more_takes_the_place_of_what_matters_less() {
     };
     cluster.apply(&pod("small", "low-priority"));
     let runs = |name: &str| {
-        eventually(&format!("{name} runs"), SOON, || {
-            (cluster.object(&format!("pod/{name}"))["status"]["phase"] == "Running").then_some(())
+        cluster.watch(&format!("pod/{name}"), &format!("{name} runs"), SOON, |pod| {
+            (pod["status"]["phase"] == "Running").then_some(())
         });
     };
     runs("small");
@@ -206,8 +207,8 @@ fn a_node_is_drained_with_replacements_first_and_says_what_blocks_where_there_ar
     cluster.apply(&manifest::web("web", 2, ""));
     cluster.apply(NONE_MAY_BE_MISSING);
     let node = cluster.agents[first].name.clone();
-    eventually("the web runs and its budget knows", SOON, || {
-        (cluster.object("pdb/web")["status"]["currentHealthy"] == 2).then_some(())
+    cluster.watch("pdb/web", "the web runs and its budget knows", SOON, |pdb| {
+        (pdb["status"]["currentHealthy"] == 2).then_some(())
     });
     let blocked = cluster.skep(&["drain", &node, "--timeout", "10s"]);
     assert_eq!(blocked.code, 1, "{}", blocked.stdout);

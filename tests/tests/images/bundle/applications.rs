@@ -217,8 +217,8 @@ fn a_release_that_fails_or_is_killed_is_finished_or_undone() {
     let kill = || {
         let mut command = desk.command("skep bundle install shop-2.bundle");
         let mut install = command.stdout(Stdio::null()).process_group(0).spawn().unwrap();
-        eventually("it has begun", WITHIN, || {
-            (!cluster.object("configmap/b").is_null()).then_some(())
+        cluster.watch("configmap/b", "it has begun", WITHIN, |map| {
+            (!map.is_null()).then_some(())
         });
         killpg(Pid::from_raw(install.id().cast_signed()), Signal::SIGKILL).unwrap();
         install.wait().unwrap();

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use skep_tests::{
-    Background, ControlPlane, eventually,
+    Background, ControlPlane,
     kubernetes::{Tool, in_repository},
 };
 
@@ -20,11 +20,15 @@ fn promote(cluster: &ControlPlane, percent: u8) {
     cluster.apply(&format!(
         "{{apiVersion: shop.example.com/v1, kind: Promotion, metadata: {{name: spring}}, spec: {{percent: {percent}}}}}"
     ));
-    eventually("the operator has seen the promotion", WITHIN, || {
-        let promotion = cluster.object("promotion/spring");
-        (promotion["status"]["observedGeneration"].as_i64()? == promotion["metadata"]["generation"])
-            .then_some(())
-    });
+    cluster.watch(
+        "promotion/spring",
+        "the operator has seen the promotion",
+        WITHIN,
+        |promotion| {
+            (promotion["status"]["observedGeneration"].as_i64()? == promotion["metadata"]["generation"])
+                .then_some(())
+        },
+    );
     assert_eq!(
         cluster.object("configmap/spring")["data"]["banner"],
         format!("Sale: {percent} %")

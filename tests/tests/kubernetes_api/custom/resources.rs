@@ -145,8 +145,8 @@ fn objects_count_towards_quotas_and_survive_a_restart_with_exact_numbers() {
     assert_eq!(before["spec"]["serial"], 9_007_199_254_740_993_i64);
     cluster.servers[0].kill();
     cluster.start_server(0, &Loopback);
-    let after = eventually("the server answers", SOON, || {
-        Some(cluster.object("widget/a")).filter(Value::is_object)
+    let after = cluster.watch("widget/a", "the server answers", SOON, |widget| {
+        Some(widget).filter(Value::is_object)
     });
     assert_eq!(after, before);
     let refused = cluster.skep(&["apply", "-f", &file(&cluster, &widget("name: b", "size: 1"))]);

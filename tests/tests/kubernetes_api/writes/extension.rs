@@ -1,7 +1,7 @@
 //! Requests that the API passes on to the running pod of the Service `hook`: through `proxy`, and for an APIService.
 
 use serde_json::{Value, json};
-use skep_tests::{Cluster, eventually};
+use skep_tests::Cluster;
 
 use super::{SOON, ok, refused, says};
 
@@ -43,10 +43,12 @@ fn register(cluster: &Cluster, name: &str, service: &str, reason: &str) {
         },
     });
     cluster.apply(&document.to_string());
-    eventually(&format!("{name} is {reason}"), SOON, || {
-        (cluster.object(&format!("apiservice/{name}"))["status"]["conditions"][0]["reason"] == reason)
-            .then_some(())
-    });
+    cluster.watch(
+        &format!("apiservice/{name}"),
+        &format!("{name} is {reason}"),
+        SOON,
+        |service| (service["status"]["conditions"][0]["reason"] == reason).then_some(()),
+    );
 }
 
 pub(super) fn check(cluster: &Cluster) {
@@ -81,8 +83,8 @@ pub(super) fn check(cluster: &Cluster) {
 
     register(cluster, "v1beta1.external.metrics.k8s.io", "hook", "Passed");
     cluster.apply(AUTOSCALER);
-    eventually("the autoscaler has the metric", SOON, || {
-        let status = &cluster.object("hpa/web")["status"];
+    cluster.watch("hpa/web", "the autoscaler has the metric", SOON, |hpa| {
+        let status = &hpa["status"];
         (status["currentMetrics"][0]["external"]["current"]["averageValue"] == "1").then_some(())
     });
     ok(cluster, "kubectl delete hpa/web", "");

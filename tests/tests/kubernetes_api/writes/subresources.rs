@@ -1,7 +1,7 @@
 //! Writes of operators and schedulers: status, scale, binding, delete-collection.
 
 use serde_json::json;
-use skep_tests::{Cluster, SLEEPER, eventually, manifest::pod};
+use skep_tests::{Cluster, SLEEPER, manifest::pod};
 
 use super::{SOON, WIDGETS, config_map, managers, ok, refused, says, widget};
 
@@ -65,8 +65,8 @@ fn another_controller_finishes_a_job(cluster: &Cluster) {
     let complete =
         json!({ "type": "Complete", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z" });
     ok(cluster, &patch(json!({ "conditions": [complete] })), "");
-    eventually("the job expires", SOON, || {
-        cluster.object("job/queued").is_null().then_some(())
+    cluster.watch("job/queued", "the job expires", SOON, |job| {
+        job.is_null().then_some(())
     });
 }
 

@@ -77,9 +77,12 @@ fn traefik_answers_as_the_stories_say() {
         class: "traefik",
         limit: Duration::from_secs(5),
     };
-    eventually("Traefik has accepted its class", Duration::from_secs(60), || {
-        (cluster.object("gatewayclass/traefik")["status"]["conditions"][0]["status"] == "True").then_some(())
-    });
+    cluster.watch(
+        "gatewayclass/traefik",
+        "Traefik has accepted its class",
+        Duration::from_secs(60),
+        |class| (class["status"]["conditions"][0]["status"] == "True").then_some(()),
+    );
     let mut differences = Vec::new();
     for story in stories()
         .filter(|(_, text)| text.matches("\n+ Gateway ").count() == 1 && !text.contains("# skep only"))

@@ -14,9 +14,11 @@ use super::{
 #[track_caller]
 fn assert_scales_with(site: &Site, name: &str, count: usize, image: &str) {
     site.ok(&format!("scale deployment {name} --replicas {count}"));
-    let pods = eventually("the pods exist", SOON, || {
-        Some(site.0.pods(&format!("app={name}"))).filter(|pods| pods.len() == count)
-    });
+    let pods = site
+        .0
+        .watch_pods(&format!("app={name}"), "the pods exist", SOON, |pods| {
+            Some(pods).filter(|pods| pods.len() == count)
+        });
     for pod in pods {
         assert_eq!(pod["spec"]["containers"][0]["image"], image);
     }

@@ -1,7 +1,7 @@
 //! Several servers and nodes.
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, Engine, Lan, Loopback, assert_contains, eventually, manifest};
+use skep_tests::{ControlPlane, Engine, Lan, Loopback, assert_contains, manifest};
 
 use super::{
     SOON, WAIT_FOR_WEB,
@@ -132,8 +132,8 @@ fn a_site_that_is_off_shows_what_waits_and_follows_when_it_is_back() {
     );
 
     cluster.start_agent(far, &Loopback);
-    eventually("the upgrade is complete", SOON, || {
-        (cluster.object("upgrade/skep")["status"]["phase"] == "Complete").then_some(())
+    cluster.watch("upgrade/skep", "the upgrade is complete", SOON, |upgrade| {
+        (upgrade["status"]["phase"] == "Complete").then_some(())
     });
     assert_eq!(releases(&cluster), ["next"; 3]);
 }

@@ -59,8 +59,8 @@ fn a_paused_upgrade_downloads_across_a_cut_and_restarts_when_it_is_resumed() {
     assert_eq!(running(&folder), None);
 
     cluster.ok(&["upgrade", "resume"]);
-    eventually("the upgrade is complete", SOON, || {
-        (cluster.object("upgrade/skep")["status"]["phase"] == "Complete").then_some(())
+    cluster.watch("upgrade/skep", "the upgrade is complete", SOON, |upgrade| {
+        (upgrade["status"]["phase"] == "Complete").then_some(())
     });
     assert_eq!(running(&folder).as_deref(), Some("next"));
 }

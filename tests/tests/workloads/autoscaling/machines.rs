@@ -114,34 +114,35 @@ spec:
 
     /// Waits until the pool's machines are in these phases.
     fn wait_for(&self, pool: &str, phases: &[&str]) -> Vec<Value> {
-        eventually(&format!("the machines of {pool} are {phases:?}"), SOON, || {
-            let pool = self.cluster.object(&format!("nodepool/{pool}"));
-            let machines = pool.get("status")?["machines"]
-                .as_array()
-                .cloned()
-                .unwrap_or_default();
-            machines
-                .iter()
-                .map(|machine| machine["phase"].as_str().unwrap())
-                .eq(phases.iter().copied())
-                .then_some(machines)
-        })
+        self.cluster.watch(
+            &format!("nodepool/{pool}"),
+            &format!("the machines of {pool} are {phases:?}"),
+            SOON,
+            |pool| {
+                let machines = pool.get("status")?["machines"]
+                    .as_array()
+                    .cloned()
+                    .unwrap_or_default();
+                machines
+                    .iter()
+                    .map(|machine| machine["phase"].as_str().unwrap())
+                    .eq(phases.iter().copied())
+                    .then_some(machines)
+            },
+        )
     }
 
     /// Waits until so many pods run; returns their nodes.
     fn wait_for_pods(&self, count: usize) -> Vec<String> {
-        eventually(&format!("{count} pods run"), SOON, || {
-            let running = self
-                .cluster
-                .pods("app=web")
-                .into_iter()
-                .filter(|pod| pod["status"]["phase"] == "Running");
-            let mut nodes: Vec<String> = running
-                .map(|pod| pod["spec"]["nodeName"].as_str().unwrap().to_owned())
-                .collect();
-            nodes.sort();
-            (nodes.len() == count).then_some(nodes)
-        })
+        self.cluster
+            .watch_pods("app=web", &format!("{count} pods run"), SOON, |pods| {
+                let running = pods.into_iter().filter(|pod| pod["status"]["phase"] == "Running");
+                let mut nodes: Vec<String> = running
+                    .map(|pod| pod["spec"]["nodeName"].as_str().unwrap().to_owned())
+                    .collect();
+                nodes.sort();
+                (nodes.len() == count).then_some(nodes)
+            })
     }
 
     /// Plays the network card of the sleeping machine.

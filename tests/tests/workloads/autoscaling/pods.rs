@@ -74,12 +74,16 @@ spec:
 }
 
 fn wait_for_size(cluster: &Cluster, name: &str, replicas: u64) {
-    eventually(&format!("{name} has {replicas} ready pods"), SOON, || {
-        let deployment = cluster.object(&format!("deployment/{name}"));
-        (deployment["spec"]["replicas"] == replicas
-            && deployment["status"]["readyReplicas"].as_u64().unwrap_or(0) == replicas)
-            .then_some(())
-    });
+    cluster.watch(
+        &format!("deployment/{name}"),
+        &format!("{name} has {replicas} ready pods"),
+        SOON,
+        |deployment| {
+            (deployment["spec"]["replicas"] == replicas
+                && deployment["status"]["readyReplicas"].as_u64().unwrap_or(0) == replicas)
+                .then_some(())
+        },
+    );
 }
 
 fn wait_for_explanation(cluster: &Cluster, name: &str, text: &str) {
