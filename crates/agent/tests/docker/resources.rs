@@ -1,6 +1,9 @@
 //! Resource limits, as the kernel applies them.
 
-use skep_agent::runtime::ContainerSpec;
+use std::time::Duration;
+
+use futures::StreamExt;
+use skep_agent::runtime::{ContainerEventKind, ContainerSpec, Runtime};
 
 use crate::engine::Engine;
 
@@ -67,13 +70,17 @@ async fn a_positive_oom_score_is_the_process_own() {
 #[tokio::test]
 async fn a_container_that_takes_too_much_memory_is_seen_to_have_done_so() {
     let engine = Engine::new().await;
-    // `tail` keeps all of a file without line ends.
+    let mut events = engine.docker.events(&engine.labels()).await.expect("events");
     let spec = ContainerSpec {
-        entrypoint: ["/bin/busybox", "tail", "/dev/zero"].map(str::to_owned).to_vec(),
-        command: Vec::new(),
         memory_limit_bytes: 16 * MIB,
-        ..engine.script("")
+        ..engine.script("exec busybox sleep 600")
     };
     let id = engine.run(&spec).await;
+    // `tail` keeps all of a file without line ends. It is not the main process: the engine loses the kernel's notice if the
+    // container's exit overtakes it.
+    let (_, code) = engine.exec(&id, &["/bin/busybox", "tail", "/dev/zero"]).await;
+    assert_eq!(code, 137);
+    while events.next().await.expect("an event").kind != ContainerEventKind::OutOfMemory {}
+    engine.docker.stop(&id, Duration::ZERO).await.expect("it stops");
     assert_eq!(engine.ended(&id).await, (137, true));
 }
