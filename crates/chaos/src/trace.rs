@@ -64,14 +64,16 @@ pub(crate) fn take_log(root: &Path) {
         .init();
 }
 
-fn filter() -> tracing_subscriber::EnvFilter {
+fn filter() -> tracing_subscriber::filter::Targets {
     let wanted = std::env::var("SKEP_SIM_LOG").unwrap_or_default();
     let wanted = if wanted.is_empty() {
         "warn,skep_store=info,skep_server=info,skep_agent=info".to_owned()
     } else {
         wanted
     };
-    tracing_subscriber::EnvFilter::new(wanted)
+    wanted
+        .parse()
+        .expect("SKEP_SIM_LOG is a list such as `warn,skep_agent=debug`")
 }
 
 /// Writes log events to the trace.

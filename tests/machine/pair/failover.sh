@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# PostgreSQL takes inserts through power cuts and cut links, and keeps every row that it has acknowledged. ROUNDS is their number.
+# PostgreSQL takes inserts through power cuts and cut links, and keeps every row that it has acknowledged. ROUNDS is their number, from FIRST_ROUND on.
 skep apply -f - <<'YAML'
 apiVersion: apps/v1
 kind: StatefulSet
@@ -135,7 +135,8 @@ eventually is_redundant data-db-0
 eventually sql "$(primary data-db-0)" 'create table rows (name text)'
 time_pod_start
 faults=(primary_loses_power all_is_cut_off link_is_cut secondary_loses_power servers_are_cut_off both_lose_power)
-for round in $(seq "${ROUNDS:-${#faults[@]}}"); do
+first_round=${FIRST_ROUND:-1}
+for round in $(seq "$first_round" $((first_round + ${ROUNDS:-${#faults[@]}} - 1))); do
   fault=${faults[(round - 1) % ${#faults[@]}]} first=$(primary data-db-0)
   say "round $round at $SECONDS s: ${fault//_/ }; the primary is $first"
   use_server "${other[$first]}"

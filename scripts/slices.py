@@ -1,0 +1,100 @@
+"""The slices of the soak."""
+
+from dataclasses import dataclass
+from itertools import zip_longest
+
+from common import ROOT
+
+MINUTES_MAX = 20
+
+
+@dataclass(frozen=True)
+class Slice:
+    name: str
+    # For bash. $SEED is a fresh number at each run.
+    command: str
+    # An estimate for two cores, until the slice has passed once.
+    minutes: int
+    # Builds and installs. Does not count towards MINUTES_MAX.
+    prepare: str
+    # The time to plan for a build that cannot be resumed.
+    prepare_minutes: int = 0
+
+
+def tests(name: str, args: str, minutes: int, variables: str = "") -> Slice:
+    return Slice(name, f"{variables} ./dev test {args}".strip(), minutes, f"./dev test --no-run {args}")
+
+
+def shards(name: str, args: str, count: int, minutes: int) -> list[Slice]:
+    return [tests(f"{name}-{number}", f"{args} --shard {number}/{count}", minutes) for number in range(1, count + 1)]
+
+
+def story(name: str, command: str, minutes: int, tools: str) -> Slice:
+    return Slice(name, command, minutes, f"scripts/install engine {tools} && ./dev build")
+
+
+def stems(pattern: str) -> list[str]:
+    return sorted(path.stem for path in ROOT.glob(pattern))
+
+
+def simulations() -> list[Slice]:
+    return [
+        Slice(f"sim-{layer}", f"./dev sim --layer {layer} --from $SEED --seeds {seeds}", 6, "./dev sim --help")
+        for layer, seeds in [("store", 24), ("cluster", 12), ("workloads", 8)]
+    ]
+
+
+def proofs() -> list[Slice]:
+    ignored = "--test network --run-ignored only"
+    return [
+        tests("extremes", "--test extremes", 4, "SKEP_EXTREME_SEEDS=$SEED..$((SEED + 150))"),
+        tests("replication-model", "--test model", 5, "SKEP_MODEL_FAULTS=3"),
+        tests("policy-pairs", "-p skep-dataplane --run-ignored only", 6),
+        tests("policy-matrix", f"{ignored} policy::", 10),
+        tests("many-pods", f"{ignored} single_node::", 5),
+        tests("gateway-traefik", f"{ignored} gateway_api::", 3),
+        Slice("beside", "./dev beside", 4, "./dev test --no-run --test kubernetes_api kube_apiserver"),
+    ]
+
+
+def machines() -> list[Slice]:
+    minutes = {"out-of-memory": 4, "full-disk": 6, "pod-limits": 6, "storage": 10, "apparmor": 5, "far-server": 10, "wireguard": 20}
+    return [
+        *(story(f"machine-{name}", f"./dev machine {name}", estimate, "emulator") for name, estimate in minutes.items()),
+        story("machine-power-cut", "./dev machine power-cut.cut renamed", 8, "emulator"),
+        story("machine-firewalls", "./dev machine firewalls", 20, "emulator-firewalls"),
+        Slice("machine-install", "./dev machine install", 20, "scripts/install emulator && ./dev package amd64", 90),
+        Slice("machine-arm64", "./dev machine arm64", 20, "scripts/install emulator-arm64 && ./dev package arm64", 90),
+    ]
+
+
+def pairs() -> list[Slice]:
+    commands = {name: f"./dev pair {name}" for name in ("volumes", "speed", "memory")}
+    commands |= {f"failover-{number}": f"FIRST_ROUND={2 * number - 1} ROUNDS=2 ./dev pair failover" for number in (1, 2, 3)}
+    return [story(f"pair-{name}", command, 18, "emulator postgresql") for name, command in commands.items()]
+
+
+def fuzzers() -> list[Slice]:
+    return [
+        Slice(f"fuzz-{target}", f"./dev fuzz {target} --seconds 300 --seed $SEED", 5, f"./dev fuzz {target} --seconds 0")
+        for target in stems("fuzz/fuzz_targets/*.rs")
+    ]
+
+
+def all_slices() -> list[Slice]:
+    """The families take turns, so that a short soak is a broad one."""
+    long = "--long -E 'not test(twenty_machines)'"
+    twenty = "--test images twenty_machines"
+    families = [
+        simulations(),
+        proofs(),
+        [*shards("long", long, 4, 8), tests("twenty-machines", twenty, 15)],
+        machines(),
+        fuzzers(),
+        shards("docker-28", "--engine 28", 4, 8),
+        [story(f"program-{name}", f"./dev programs {name}", 4, "programs") for name in stems("tests/programs/*.yaml")],
+        pairs(),
+        shards("tests", "--workspace", 4, 9),
+        [*shards("docker-28-long", f"--engine 28 {long}", 4, 8), tests("docker-28-twenty-machines", f"--engine 28 {twenty}", 15)],
+    ]
+    return [one for turn in zip_longest(*families) for one in turn if one]
