@@ -169,24 +169,16 @@ impl Engine {
 
     /// True if it answers.
     pub fn answers(&self) -> bool {
-        self.get("/version").is_some()
+        get(&self.socket, "/_ping").is_some()
     }
 
     /// The running containers of a node, as the engine's API lists them.
     pub(crate) fn running_containers(&self, node: &str) -> Vec<Value> {
-        let filter = format!("%7B%22label%22:%5B%22skep.io/node={node}%22%5D%7D");
-        let listed = self.get(&format!("/containers/json?filters={filter}"));
-        serde_json::from_str(&listed.expect("the engine answers")).expect("a list")
+        of_node(&self.socket, "/containers/json?", node).expect("the engine answers")
     }
 
-    /// The body of a successful GET. Starting `docker` takes far longer, and polls would do that each time.
-    pub(crate) fn get(&self, path: &str) -> Option<String> {
-        let mut stream = UnixStream::connect(&self.socket).ok()?;
-        // In HTTP/1.0, the body is not chunked and ends with the connection.
-        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
-        let response = io::read_to_string(stream).ok()?;
-        let (head, body) = response.split_once("\r\n\r\n")?;
-        (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
+    pub(crate) fn has_image(&self, name: &str) -> bool {
+        get(&self.socket, &format!("/images/{name}/json")).is_some()
     }
 
     /// Starts a private engine.
@@ -265,31 +257,42 @@ impl Drop for Engine {
 
 /// Removes the containers and networks of a node from the engine at this address.
 pub(crate) fn remove_node(host: &str, node: &str) {
-    let label = format!("label=skep.io/node={node}");
-    let docker = |args: &[&str]| {
-        let mut command = Command::new("docker");
-        let output = command
-            .args(["-H", host])
-            .args(args)
-            .stdin(Stdio::null())
-            .output();
-        String::from_utf8_lossy(&output.expect("docker is installed").stdout).into_owned()
+    let socket = Path::new(host.trim_start_matches("unix://"));
+    let remove_all = |kind: &str, listing: &str| {
+        let found = of_node(socket, listing, node).unwrap_or_default();
+        for id in found.iter().filter_map(|one| one["Id"].as_str()) {
+            request(socket, "DELETE", &format!("/{kind}/{id}?force=1&v=1"));
+        }
+        found.len()
     };
     // Requests of the ended agent may still be in progress and create a container that blocks its network's removal.
     let begin = Instant::now();
     eventually("the engine has nothing more of the node", 2 * GONE_WITHIN, || {
-        let containers = docker(&["ps", "-aq", "--filter", &label]);
-        for id in containers.lines() {
-            docker(&["rm", "-f", "-v", id]);
-        }
-        let networks = docker(&["network", "ls", "-q", "--filter", &label]);
-        for id in networks.lines() {
-            docker(&["network", "rm", id]);
-        }
-        let gone = containers.is_empty() && networks.is_empty();
+        let containers = remove_all("containers", "/containers/json?all=1&");
+        let gone = containers + remove_all("networks", "/networks?") == 0;
         // A test that has failed already shows why; another failure here would hide that.
         (gone || begin.elapsed() > GONE_WITHIN).then_some(())
     });
+}
+
+/// The entries of a list that have the node's label. `listing` ends in `?` or `&`.
+fn of_node(socket: &Path, listing: &str, node: &str) -> Option<Vec<Value>> {
+    let filter = format!("%7B%22label%22:%5B%22skep.io/node={node}%22%5D%7D");
+    serde_json::from_str(&get(socket, &format!("{listing}filters={filter}"))?).ok()
+}
+
+fn get(socket: &Path, path: &str) -> Option<String> {
+    request(socket, "GET", path)
+}
+
+/// The body of a successful response of the engine. Starting `docker` takes far longer, and polls would do that each time.
+fn request(socket: &Path, method: &str, path: &str) -> Option<String> {
+    let mut stream = UnixStream::connect(socket).ok()?;
+    // In HTTP/1.0, the body is not chunked and ends with the connection.
+    write!(stream, "{method} {path} HTTP/1.0\r\n\r\n").ok()?;
+    let response = io::read_to_string(stream).ok()?;
+    let (head, body) = response.split_once("\r\n\r\n")?;
+    head.split(' ').nth(1)?.starts_with('2').then(|| body.to_owned())
 }
 
 /// Mount points below a folder, deepest first.

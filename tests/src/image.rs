@@ -49,7 +49,7 @@ pub(crate) fn make_all(engine: &Engine) {
 }
 
 fn make(engine: &Engine, name: &str, start: &str, version: &str) {
-    if engine.get(&format!("/images/{name}/json")).is_some() {
+    if engine.has_image(name) {
         return;
     }
     let root = tempfile::tempdir().expect("a folder for the image");

@@ -13,6 +13,8 @@ use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
 use skep_api::Kind;
 use skep_client::{Context, Meter, Options, Reporter, discovery, reads::Listing, watch::Changes};
+use skep_grpc::members_client::MembersClient;
+use skep_proto::{ListMembersRequest, MemberInfo};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -72,12 +74,25 @@ impl Observer {
         self.wait(Query::pods(labels), what, limit, |pods| check(not_deleted(pods)))
     }
 
+    /// The servers; none if the cluster does not answer.
+    pub(crate) fn members(&self) -> Vec<MemberInfo> {
+        let members = self.request(async {
+            let ctx = self.connect()?;
+            let mut client = MembersClient::new(ctx.connection().await?);
+            anyhow::Ok(client.list(ListMembersRequest {}).await?.into_inner().members)
+        });
+        members.unwrap_or_default()
+    }
+
     fn read(&self, query: Query<'_>) -> anyhow::Result<Vec<Value>> {
-        let read = async {
+        self.request(async {
             let ctx = self.connect()?;
             query.listing(&ctx).await?.objects(&ctx).await
-        };
-        thread::scope(|scope| scope.spawn(|| self.block_on(read)).join()).expect("reading does not panic")
+        })
+    }
+
+    fn request<T: Send>(&self, work: impl Future<Output = T> + Send) -> T {
+        thread::scope(|scope| scope.spawn(|| self.block_on(work)).join()).expect("a request does not panic")
     }
 
     /// Checks the objects now and after each change. A cluster that does not answer satisfies no check.

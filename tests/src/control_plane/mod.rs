@@ -14,6 +14,7 @@ use std::{
 };
 
 use serde_json::Value;
+use skep_proto::MemberInfo;
 use tempfile::TempDir;
 
 pub use self::{
@@ -133,9 +134,8 @@ impl ControlPlane {
         let config = self.config();
         self.servers[index].start(host, &self.program, &begin, &config);
         // A benchmark times this wait and `wait_for_voters`.
-        as_soon_as("the server is one of the cluster", SOON, || {
-            let listed = self.member(&name);
-            (config.exists() && !listed.is_empty()).then_some(())
+        self.wait_for_members("the server is one of the cluster", |members| {
+            members.iter().any(|member| member.name == name).then_some(())
         });
         index
     }
@@ -221,21 +221,25 @@ impl ControlPlane {
 
     /// Waits until this many voters are reachable.
     pub fn wait_for_voters(&self, count: usize) {
-        as_soon_as(&format!("{count} servers vote"), SOON, || {
-            let listed = self.skep(&["member", "list"]).stdout;
-            let voters = listed.lines().filter(|line| line.contains("Ready"));
-            let voters = voters.filter(|line| line.contains("leader") || line.contains("voter"));
+        self.wait_for_members(&format!("{count} servers vote"), |members| {
+            let reachable = members.iter().filter(|member| member.lag.is_some());
+            let voters = reachable.filter(|member| member.leads || (member.voter && !member.witness));
             (voters.count() == count).then_some(())
         });
     }
 
     /// The index of the leader.
     pub fn leader(&self) -> usize {
-        eventually("a server leads", SOON, || {
-            let listed = self.skep(&["member", "list"]).stdout;
-            let line = listed.lines().find(|line| line.contains("leader"))?;
-            let name = line.split_whitespace().next()?;
-            self.servers.iter().position(|server| server.name == name)
+        self.wait_for_members("a server leads", |members| {
+            let leader = members.iter().find(|member| member.leads)?;
+            self.servers.iter().position(|server| server.name == leader.name)
+        })
+    }
+
+    /// Ends with one `skep member list`, which notes the servers' addresses in the config.
+    fn wait_for_members<T>(&self, what: &str, check: impl Fn(&[MemberInfo]) -> Option<T>) -> T {
+        as_soon_as(what, SOON, || {
+            check(&self.observer().members()).filter(|_| self.skep(&["member", "list"]).code == 0)
         })
     }
 

@@ -306,7 +306,8 @@ fn opened(format: u32) -> Cluster {
         .filter_map(|item| item["kind"].as_str())
         .collect();
     kinds.dedup();
-    let mut found = cluster.object(&kinds.join(","))["items"].take();
+    let listed = cluster.ok(&["get", &kinds.join(","), "-o", "json"]);
+    let mut found = serde_json::from_str::<Value>(&listed).expect("JSON")["items"].take();
     // Each of these is added to every cluster by a later format: a Service, and two classes.
     let added = [(u32::MAX, "kubernetes"), (8, "local-path"), (14, "replicated")];
     let added = Vec::from_iter(
