@@ -118,7 +118,7 @@ class Soak:
         has_changes = git("status", "--porcelain", "--", f":!{RECORD}")
         commit = (git("rev-parse", "--short=8", "HEAD") or "unknown") + ("+" if has_changes else "")
         shown_seed = str(seed) if "SEED" in one.command else "-"
-        say(f"{one.name}: {one.command.replace('$SEED', shown_seed)}")
+        say(f"{one.name}: " + ("" if shown_seed == "-" else f"SEED={seed}; ") + one.command)
         code = execute(one.prepare, log, deadline - time.monotonic())
         start = time.monotonic()
         outcome = "unprepared"
@@ -138,7 +138,7 @@ class Soak:
         """True if a slice has finished, and none of these slices stands as failed, from this run or an earlier one."""
         results = {one.name: self.record[one.name] for one in slices if one.name in self.record}
         failed = {name: result for name, result in results.items() if result.outcome != "passed"}
-        say(f"{len(self.finished)} of {len(slices)} slices ran now, {len(slices) - len(results)} never have; see {RECORD}")
+        say(f"{len(self.finished)} of {len(slices)} slices ran now, {len(slices) - len(results)} have never run; see {RECORD}")
         for name, result in failed.items():
             seed = "" if result.seed == "-" else f" --seed {result.seed}"
             print(f"{result.outcome.upper()} at {result.commit}: ./dev soak {name}{seed}")
