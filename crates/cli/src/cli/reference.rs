@@ -8,7 +8,7 @@ use super::{Cli, help::GROUPS};
 const INTRODUCTION: &str = "\
 # Commands and flags
 
-This page is generated from the program: `UPDATE_EXPECT=1 cargo test -p skep-cli reference` writes it.
+This page is generated from the program: `UPDATE_EXPECT=1 ./dev test -p skep-cli reference` writes it.
 `skep COMMAND --help` also shows examples.
 
 ## Global flags

@@ -22,12 +22,7 @@ fn writer(dir: &Path, prefix: &str) -> Child {
         .args([dir.as_os_str(), prefix.as_ref()])
         .stdout(Stdio::piped())
         .spawn()
-        .unwrap_or_else(|error| {
-            panic!(
-                "{}: {error}; build it with `cargo build --examples`",
-                path.display()
-            )
-        })
+        .unwrap_or_else(|error| panic!("{}: {error}; `./dev test` builds it", path.display()))
 }
 
 /// Kills the writer after it has reported `count` writes; returns all reported writes.
