@@ -1,5 +1,6 @@
 """Tests of the soak's order, limits and record, with shell commands as slices."""
 
+import signal
 import tempfile
 import unittest
 from pathlib import Path
@@ -16,6 +17,8 @@ def one(name: str, command: str = "true", minutes: int = 0, prepare: str = "true
 
 class SoakTest(unittest.TestCase):
     def setUp(self) -> None:
+        # A background job ignores SIGINT, and the slices would inherit that.
+        signal.signal(signal.SIGINT, signal.default_int_handler)
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.path = self.directory / "record.txt"
 
