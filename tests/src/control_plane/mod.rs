@@ -2,6 +2,7 @@
 
 mod commands;
 mod daemon;
+mod members;
 
 use std::{
     ffi::OsString,
@@ -14,7 +15,6 @@ use std::{
 };
 
 use serde_json::Value;
-use skep_proto::MemberInfo;
 use tempfile::TempDir;
 
 pub use self::{
@@ -22,11 +22,11 @@ pub use self::{
     daemon::{Daemon, Host, Loopback},
 };
 use crate::{
-    Lan, Outcome, as_soon_as,
+    Lan, Outcome,
     cluster::{end_proxies, reset, skep_binary, unmount_below},
     engine::remove_node,
     eventually,
-    observer::{Observer, ready_is},
+    observer::Observer,
     pod_cidr,
 };
 
@@ -44,6 +44,7 @@ pub struct ControlPlane {
     /// The network namespace that the prefix enters.
     network: Option<String>,
     pod_cidr: String,
+    eviction_seconds: &'static str,
     tag: String,
     /// The servers, in the order in which they were added.
     pub servers: Vec<Daemon>,
@@ -72,6 +73,7 @@ impl ControlPlane {
             client: Vec::new(),
             network: None,
             pod_cidr: pod_cidr::reserve(),
+            eviction_seconds: "2",
             tag: format!("h{number}-{process}"),
             servers: Vec::new(),
             addresses: Vec::new(),
@@ -108,6 +110,11 @@ impl ControlPlane {
         cluster
     }
 
+    /// Servers that are added from now on leave pods on a silent node, however slowly a busy machine restarts its agent.
+    pub fn never_evict(&mut self) {
+        self.eviction_seconds = "never";
+    }
+
     /// Starts another server and waits until it is a member; the first one creates the cluster.
     pub fn add_server(&mut self, host: &dyn Host, flags: &[&str]) -> usize {
         let address = format!("{}:{}", host.address(), free_port());
@@ -115,7 +122,15 @@ impl ControlPlane {
         let name = format!("s{index}");
         let mut args = vec!["server".to_owned(), "--name".to_owned(), name.clone()];
         args.extend(["--advertise", &address, "--listen", &address].map(str::to_owned));
-        args.extend(["--pod-cidr", &self.pod_cidr, "--eviction-seconds", "2"].map(str::to_owned));
+        args.extend(
+            [
+                "--pod-cidr",
+                &self.pod_cidr,
+                "--eviction-seconds",
+                self.eviction_seconds,
+            ]
+            .map(str::to_owned),
+        );
         args.extend(flags.iter().map(|flag| (*flag).to_owned()));
         let begin = if index == 0 {
             vec!["--init".to_owned()]
@@ -206,50 +221,6 @@ impl ControlPlane {
     pub fn start_agent(&mut self, index: usize, host: &dyn Host) {
         let config = self.config();
         self.agents[index].start(host, &self.program, &[], &config);
-    }
-
-    /// Waits until an agent's node has this status of the condition Ready.
-    pub fn wait_for_node(&self, index: usize, ready: &str) {
-        let name = &self.agents[index].name;
-        self.watch(
-            &format!("node/{name}"),
-            &format!("node {name} is Ready={ready}"),
-            Duration::from_secs(120),
-            |node| ready_is(&node, ready),
-        );
-    }
-
-    /// Waits until this many voters are reachable.
-    pub fn wait_for_voters(&self, count: usize) {
-        self.wait_for_members(&format!("{count} servers vote"), |members| {
-            let reachable = members.iter().filter(|member| member.lag.is_some());
-            let voters = reachable.filter(|member| member.leads || (member.voter && !member.witness));
-            (voters.count() == count).then_some(())
-        });
-    }
-
-    /// The index of the leader.
-    pub fn leader(&self) -> usize {
-        self.wait_for_members("a server leads", |members| {
-            let leader = members.iter().find(|member| member.leads)?;
-            self.servers.iter().position(|server| server.name == leader.name)
-        })
-    }
-
-    /// Ends with one `skep member list`, which notes the servers' addresses in the config.
-    fn wait_for_members<T>(&self, what: &str, check: impl Fn(&[MemberInfo]) -> Option<T>) -> T {
-        as_soon_as(what, SOON, || {
-            check(&self.observer().members()).filter(|_| self.skep(&["member", "list"]).code == 0)
-        })
-    }
-
-    /// The line of a server in `skep member list`; empty if there is none.
-    pub fn member(&self, name: &str) -> String {
-        let listed = self.skep(&["member", "list"]).stdout;
-        let line = listed
-            .lines()
-            .find(|line| line.split_whitespace().next() == Some(name));
-        line.unwrap_or_default().to_owned()
     }
 
     /// Creates a join token.

@@ -18,7 +18,13 @@ fn releases(cluster: &ControlPlane) -> Vec<String> {
 
 #[test]
 fn a_failing_node_rolls_all_back_and_a_sound_release_reaches_all_in_order() {
-    let (mut cluster, engine) = (ControlPlane::on_loopback(3), Engine::shared().host());
+    let engine = Engine::shared().host();
+    let mut cluster = ControlPlane::new();
+    cluster.never_evict();
+    for _ in 0..3 {
+        cluster.add_server(&Loopback, &[]);
+    }
+    cluster.wait_for_voters(3);
     for pool in ["general", "trial"] {
         cluster.add_agent(&Loopback, &engine, &["--pool", pool]);
     }
