@@ -184,7 +184,7 @@ class Run:
 
     def provide(self, tools: Sequence[str], tests: set[Test]) -> None:
         run(*install_command(tools))
-        if self.args.is_selection and any(test.program.startswith(CLUSTER_PACKAGES) for test in tests):
+        if self.args.is_selection and any(test.program.startswith(CLUSTER_PACKAGES) for test in self.tiers.named("clusters", tests)):
             run("./dev", "build")
         for tool in OWN_TOOLS.keys() & tools:
             run("cargo", "build", *ONE_BUILD, *OWN_TOOLS[tool])
