@@ -72,9 +72,8 @@ impl Store {
         Box::pin(async move {
             self.read().await?;
             let (head, state) = self.inner().contents();
-            tokio::task::spawn_blocking(move || snapshot::encode(out, &head, &state, &Seal::default()))
+            crate::blocking::blocking(move || snapshot::encode(out, &head, &state, &Seal::default()))
                 .await
-                .map_err(std::io::Error::other)
                 .flatten()
                 .map_err(ExportError::Write)
         })

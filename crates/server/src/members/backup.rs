@@ -6,7 +6,13 @@ use std::{
 };
 
 use skep_proto::SnapshotChunk;
-use tokio::sync::mpsc;
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    sync::{
+        Semaphore,
+        mpsc::{self, error::TrySendError},
+    },
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
@@ -21,7 +27,13 @@ type Piece = Result<SnapshotChunk, Status>;
 
 /// Writes the state at the client's pace.
 pub(crate) fn stream(replica: &Arc<Replica>) -> ReceiverStream<Piece> {
-    let (out, pieces) = mpsc::channel(CHUNKS_MAX);
+    // On the simulation's single thread the store writes in place, and nobody reads meanwhile.
+    let is_in_place = Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread;
+    let (out, pieces) = mpsc::channel(if is_in_place {
+        Semaphore::MAX_PERMITS
+    } else {
+        CHUNKS_MAX
+    });
     let store = replica.store.clone();
     let failed = out.clone();
     tokio::spawn(async move {
@@ -58,7 +70,10 @@ impl Write for Pieces {
             return Ok(());
         }
         let data = std::mem::replace(&mut self.buffer, Vec::with_capacity(CHUNK_BYTES));
-        let gone = |_| io::Error::new(io::ErrorKind::BrokenPipe, "the client is gone");
-        self.out.blocking_send(Ok(SnapshotChunk { data })).map_err(gone)
+        let gone = || io::Error::new(io::ErrorKind::BrokenPipe, "the client is gone");
+        match self.out.try_send(Ok(SnapshotChunk { data })) {
+            Err(TrySendError::Full(piece)) => self.out.blocking_send(piece).map_err(|_| gone()),
+            sent => sent.map_err(|_| gone()),
+        }
     }
 }
