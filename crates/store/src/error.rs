@@ -231,6 +231,17 @@ pub enum MembershipError {
     /// The server to be replaced is still running.
     #[error("server {} ({}) answers at {}: as long as it does, no other takes its place", .0.id, .0.name, .0.address)]
     Lives(Member),
+    /// Too few of the other voters answer.
+    #[error(
+        "server {name} stays, as the cluster would have no quorum without it: there is no answer from {}; start that \
+         again, or remove it first with `skep member remove {}`", silent.join(", "), silent.first().map_or("NAME", String::as_str)
+    )]
+    QuorumLoss {
+        /// The server that was to be removed.
+        name: String,
+        /// The names of the voters that do not answer.
+        silent: Vec<String>,
+    },
 }
 
 /// Why earlier encryption keys are still needed.

@@ -26,6 +26,7 @@ mod pace;
 mod peers;
 mod pending;
 mod propose;
+mod quorum;
 mod raft;
 mod reads;
 mod rekey;

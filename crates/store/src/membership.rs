@@ -266,9 +266,13 @@ impl Inner {
     }
 
     async fn remove(&self, id: u64) -> Result<(), MembershipError> {
-        let (_, role) = self.find(id)?;
-        if role == Role::Voter && self.view.borrow().voters().count() == 1 {
-            return Err(MembershipError::LastVoter { id });
+        let _removing = self
+            .removing
+            .try_lock()
+            .map_err(|_| MembershipError::InProgress)?;
+        let (member, role) = self.find(id)?;
+        if role == Role::Voter {
+            self.check_quorum_without(&member).await?;
         }
         self.change(removal(id, role), false).await
     }
@@ -334,8 +338,10 @@ impl Inner {
         let deadline = Instant::now() + ATTEMPT_LIMIT;
         loop {
             let status = self.statuses().into_iter().find(|status| status.member.id == id);
-            let lag = status.ok_or(MembershipError::Unknown { id })?.reached;
-            if lag.is_some_and(|lag| lag <= LAG_MAX) {
+            let status = status.ok_or(MembershipError::Unknown { id })?;
+            let lag = status.reached;
+            // A learner that has just died still counts as reached, and the quorum may need its vote.
+            if lag.is_some_and(|lag| lag <= LAG_MAX) && self.answers(&status.member).await {
                 return Ok(());
             }
             if Instant::now() > deadline {

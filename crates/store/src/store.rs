@@ -89,6 +89,8 @@ pub(crate) struct Inner {
     pub(crate) sending: Arc<Sequencer>,
     /// Notified when a write was refused for lack of disk space.
     pub(crate) short_of_space: Arc<Notify>,
+    /// Held from the check of the quorum until the removal is applied: two removals may each be safe, and not both.
+    pub(crate) removing: tokio::sync::Mutex<()>,
     /// Background tasks; emptied by shutdown.
     tasks: Mutex<JoinSet<()>>,
 }
@@ -340,6 +342,7 @@ impl Store {
             lines,
             sending,
             short_of_space: Arc::default(),
+            removing: tokio::sync::Mutex::default(),
             tasks: Mutex::default(),
         });
         tasks.spawn(batch::write_own(Arc::downgrade(&inner), own_line));

@@ -158,6 +158,54 @@ async fn a_leader_that_is_removed_leaves_a_cluster_that_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_live_voter_stays_until_the_dead_one_is_removed() {
+    let mut servers = Servers::start(3, Net::new(16)).await;
+    let dead = servers.follower().await;
+    servers.crash(dead);
+    for id in servers.up() {
+        let refusal = MembershipError::QuorumLoss {
+            name: member(id).name,
+            silent: vec![member(dead).name],
+        };
+        assert_eq!(servers.store(id).remove(id).await, Err(refusal));
+    }
+    let store = servers.store(servers.leader().await);
+    write(&store, "a", 10).await.unwrap();
+    store.remove(dead).await.unwrap();
+    store.remove(servers.follower().await).await.unwrap();
+    write(&store, "b", 10).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_two_removals_that_together_cost_the_quorum_one_is_refused() {
+    let mut servers = Servers::start(4, Net::new(17)).await;
+    let leader = servers.leader().await;
+    let others = Vec::from_iter((1..=4).filter(|id| *id != leader));
+    servers.crash(others[0]);
+    let store = servers.store(leader);
+    let (first, second) = tokio::join!(store.remove(others[1]), store.remove(others[2]));
+    assert_ne!(first.is_ok(), second.is_ok(), "{first:?}, {second:?}");
+    write(&store, "a", 10).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_learner_that_has_just_died_gets_no_vote() {
+    let mut servers = Servers::start(1, Net::new(18)).await;
+    servers.add(&member(2));
+    servers.run(2).await;
+    let store = servers.store(1);
+    store.add_learner(member(2)).await.unwrap();
+    until("it has caught up", async || {
+        store.members().await[1].reached == Some(0)
+    })
+    .await;
+    servers.crash(2);
+    let promoted = tokio::time::timeout(std::time::Duration::from_secs(1), store.promote(2)).await;
+    assert!(promoted.is_err());
+    write(&store, "a", 10).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_only_voter_stays() {
     let servers = Servers::start(1, Net::new(7)).await;
     let error = servers.store(1).remove(1).await.unwrap_err();
