@@ -25,7 +25,9 @@ pub enum AgentError {
     #[error("cannot reach the container engine; check docker_host")]
     Engine(#[source] RuntimeError),
     /// Another agent uses the data folder.
-    #[error("another agent uses the data folder {0}: stop it, or choose another folder")]
+    #[error(
+        "another agent uses the data folder {0}: stop skep on this machine first, or choose another folder"
+    )]
     Taken(PathBuf),
     /// The node's certificate, key or join token is invalid.
     #[error(transparent)]

@@ -63,6 +63,18 @@ pub fn local_socket(data_dir: &std::path::Path) -> std::path::PathBuf {
     config::local_socket(data_dir)
 }
 
+/// Checks that an agent could start in its data folder, which is not created.
+///
+/// # Errors
+/// If another agent uses the folder, or it has the certificate of another node.
+pub fn check_data_dir(config: &AgentConfig) -> Result<(), AgentError> {
+    if config.data_dir.exists() {
+        let _lock = lock::Lock::take(&config.data_dir)?;
+        membership::Membership::open(config)?;
+    }
+    Ok(())
+}
+
 /// Runs an agent until `shutdown` is cancelled. Containers keep running afterwards.
 ///
 /// # Errors

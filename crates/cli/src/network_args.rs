@@ -23,9 +23,10 @@ pub(crate) struct NetworkArgs {
     /// The ports of every node that Services may get [default: 30000-32767]
     #[arg(long, value_name = "FIRST-LAST", value_parser = ports)]
     node_port_range: Option<RangeInclusive<u16>>,
-    /// Send packets between nodes as they are, without VXLAN: all nodes must be on one link
-    #[arg(long)]
-    direct_routes: bool,
+    /// Send packets between nodes as they are, without VXLAN: all nodes must be on one link; =false goes back
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    direct_routes: Option<bool>,
     /// How long pods without a toleration of their own stay on a lost node, or never to keep them there [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = eviction)]
     eviction_seconds: Option<Eviction>,
@@ -49,7 +50,7 @@ impl NetworkArgs {
         if let Some(ports) = &self.node_port_range {
             config.network.node_ports = ports.clone();
         }
-        config.network.direct_routes = self.direct_routes;
+        config.network.direct_routes = self.direct_routes.unwrap_or_default();
         match self.eviction_seconds {
             Some(Eviction::After(seconds)) => config.eviction = Some(Duration::from_secs(seconds)),
             Some(Eviction::Never) => config.eviction = None,
@@ -64,7 +65,7 @@ impl NetworkArgs {
             pod_cidr: this.pod_cidr.or(other.pod_cidr),
             service_cidr: this.service_cidr.or(other.service_cidr),
             node_port_range: this.node_port_range.or(other.node_port_range),
-            direct_routes: this.direct_routes || other.direct_routes,
+            direct_routes: this.direct_routes.or(other.direct_routes),
             eviction_seconds: this.eviction_seconds.or(other.eviction_seconds),
         }
     }
@@ -131,6 +132,19 @@ mod tests {
         let line = ["skep"].iter().chain(words);
         Line::parse_from(line).args.apply(&mut config);
         config.network
+    }
+
+    #[test]
+    fn remembered_direct_routes_hold_until_they_are_switched_off() {
+        let remembered: NetworkArgs = serde_json::from_str(r#"{"directRoutes": true}"#).unwrap();
+        let after = |line: &[&str]| Line::parse_from(line).args.or(&remembered).direct_routes;
+        assert_eq!(after(&["skep"]), Some(true));
+        assert_eq!(after(&["skep", "--direct-routes=false"]), Some(false));
+        // Earlier releases cannot read `null` here.
+        assert_eq!(
+            serde_json::json!(NetworkArgs::default()).get("directRoutes"),
+            None
+        );
     }
 
     #[test]

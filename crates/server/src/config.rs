@@ -117,6 +117,8 @@ pub struct ClusterConfig {
     pub advertise: String,
     /// True to stay a learner until promoted by an administrator.
     pub learner: bool,
+    /// The name of this machine's node, if that has no certificate yet. The server joins only if the name is free.
+    pub new_node: Option<String>,
 }
 
 /// What to do in a folder that does not belong to a server yet. Otherwise the server resumes with its identity.

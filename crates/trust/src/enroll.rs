@@ -70,6 +70,8 @@ pub struct Newcomer<'a> {
     pub address: &'a str,
     /// A server's settings that all servers need alike, by flag.
     pub settings: &'a BTreeMap<String, String>,
+    /// The node that a server's machine will ask a certificate for; empty for none.
+    pub node_name: &'a str,
 }
 
 /// [`join_as`] without settings.
@@ -94,6 +96,7 @@ pub async fn join(
             name,
             address,
             settings,
+            node_name: "",
         },
     )
     .await
@@ -115,6 +118,7 @@ pub async fn join_as(
         name,
         address,
         settings,
+        node_name,
     }: Newcomer<'_>,
 ) -> Result<Joined, EnrollError> {
     let role = if address.is_empty() {
@@ -128,6 +132,7 @@ pub async fn join_as(
         name: name.to_owned(),
         address: address.to_owned(),
         role: role.into(),
+        node_name: node_name.to_owned(),
         settings: settings.clone().into_iter().collect(),
     };
     let config = pin::pinned_client_config(token.ca());

@@ -227,6 +227,10 @@ fn two_machines_and_a_witness_outlast_the_loss_of_a_machine() {
     eventually("the other machine leads", SOON, || {
         site.cluster.member(&names[1]).contains("leader").then_some(())
     });
+    assert_contains(
+        &site.cluster.skep(&["member", "remove", &names[witness]]).stderr,
+        &format!("skep member remove {}", names[0]),
+    );
     site.cluster.ok(&["create", "configmap", "written"]);
     site.tolerance("none until");
 
@@ -273,6 +277,14 @@ fn free_ranges_are_chosen_and_a_bad_line_changes_nothing() {
     );
     shell(&site.machines[1], "ip addr del 10.200.3.1/24 dev eth0");
     site.join(1, &line);
+
+    let as_server = site.cluster.ok(&["invite", "--role", "server"]);
+    let taken = &site.cluster.agents[1].name;
+    assert_contains(
+        &site.refusal(&format!("{as_server} --node-name {taken}")),
+        &format!("skep node remove {taken}"),
+    );
+    site.tolerance("none with one server");
 
     // The node hears of its server's new address from nobody.
     shell(

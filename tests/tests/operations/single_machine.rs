@@ -56,3 +56,18 @@ fn commands_about_the_cluster_work_or_say_why_not() {
         );
     }
 }
+
+#[test]
+fn a_plain_start_keeps_the_ranges_of_the_last_one() {
+    let mut cluster = Cluster::start_with(&["--node-port-range", "20000-20000"]);
+    cluster.kill();
+    cluster.set_args(&[]);
+    cluster.up_and_wait();
+    cluster.apply(
+        "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: NodePort, ports: [{port: 80}]}}",
+    );
+    assert_eq!(
+        cluster.object("service/web")["spec"]["ports"][0]["nodePort"],
+        20000
+    );
+}

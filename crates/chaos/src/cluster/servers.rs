@@ -248,6 +248,7 @@ fn config(name: &str, begin: &Begin, address: &str, folder: &Path, wire: Wire) -
         listen: address.parse().unwrap(),
         advertise: address.to_owned(),
         learner: false,
+        new_node: None,
     };
     ServerConfig {
         socket: folder.join("skep.sock"),

@@ -56,6 +56,7 @@ pub(crate) async fn run(args: &UpArgs, config_path: &Path) -> anyhow::Result<()>
             .as_ref()
             .map_or(record.token_id.as_str(), |line| line.token.id())
             .to_owned(),
+        network: args.network.or(&record.network),
         ..record.clone()
     };
     if record.role.is_some() {
@@ -68,6 +69,9 @@ pub(crate) async fn run(args: &UpArgs, config_path: &Path) -> anyhow::Result<()>
     }
     if record.role != Some(Role::Witness) {
         checks::warn_of_missing_rights(&args.docker_host);
+        if line.is_some() {
+            skep_agent::check_data_dir(&agent).context("this machine has not joined")?;
+        }
     }
     if !record.has_server() {
         if let Some(line) = &line {

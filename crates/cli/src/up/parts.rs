@@ -1,10 +1,17 @@
 //! Runs server and agent together: if one ends, both do.
 
-use std::{future::Future, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use anyhow::{Context, anyhow};
-use skep_agent::{AgentConfig, ServerAddress};
+use skep_agent::{AgentConfig, AgentError, ServerAddress, TlsFiles};
+use skep_client::errors;
 use skep_server::{Ready, ServerConfig, ServerError};
+use skep_sys::Backoff;
 use skep_upgrade::Host;
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -17,6 +24,10 @@ use super::{join::certify_own_node, notify};
 
 /// Timeout for the parts to end.
 const DRAIN: Duration = Duration::from_secs(20);
+
+/// The pauses between the starts of an agent that fails.
+const RESTART_MIN: Duration = Duration::from_secs(2);
+const RESTART_MAX: Duration = Duration::from_secs(30);
 
 /// The name of a part, and its result.
 type Ended = (&'static str, anyhow::Result<()>);
@@ -85,14 +96,12 @@ impl Parts {
         let Some(agent) = self.agent.take() else { return };
         let shutdown = self.shutdown.clone();
         self.add("agent", async move {
-            if let (Some(socket), ServerAddress::Tls { files, .. }) = (socket, &agent.server) {
-                let certified = certify_own_node(socket, agent.node_name.clone(), files.clone());
-                match shutdown.run_until_cancelled(certified).await {
-                    Some(certified) => certified?,
-                    None => return Ok(()),
+            match (socket, &agent.server) {
+                (Some(socket), ServerAddress::Tls { files, .. }) => {
+                    run_beside_member(&agent, &socket, files, &shutdown).await
                 }
+                _ => Ok(skep_agent::run(agent, shutdown).await?),
             }
-            Ok(skep_agent::run(agent, shutdown).await?)
         });
     }
 
@@ -161,6 +170,34 @@ impl Parts {
             outcome = outcome.and(ended);
         }
         outcome
+    }
+}
+
+/// Runs the agent beside a server whose vote the quorum may need. A start that fails is repeated, and does not end the server.
+async fn run_beside_member(
+    agent: &AgentConfig,
+    socket: &Path,
+    files: &TlsFiles,
+    shutdown: &CancellationToken,
+) -> anyhow::Result<()> {
+    let mut backoff = Backoff::new(RESTART_MIN, RESTART_MAX);
+    loop {
+        let certified = certify_own_node(socket.to_owned(), agent.node_name.clone(), files.clone());
+        let error = match shutdown.run_until_cancelled(certified).await {
+            None => return Ok(()),
+            Some(Err(error)) => error,
+            Some(Ok(())) => match skep_agent::run(agent.clone(), shutdown.clone()).await {
+                ended @ (Ok(()) | Err(AgentError::PartEnded(_))) => return Ok(ended?),
+                Err(error) => error.into(),
+            },
+        };
+        tracing::error!(
+            "{}",
+            errors::after("the server goes on, but this machine's node cannot start", &error)
+        );
+        shutdown
+            .run_until_cancelled(tokio::time::sleep(backoff.next_delay()))
+            .await;
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{net::TcpListener, path::Path, sync::Arc};
 
 use anyhow::{Context as _, bail, ensure};
-use skep_agent::{AgentConfig, NodeIp};
+use skep_agent::{AgentConfig, NodeIp, TlsFiles};
 use skep_server::{Begin, ClusterConfig, OpenHook, ServerConfig, holds_cluster};
 use skep_upgrade::Host;
 
@@ -34,7 +34,7 @@ pub(super) fn record(
     } else if record.role.is_none() || record.is_first {
         check_cluster(data_dir)?;
         if !holds_cluster(&data_dir.join("server"))? {
-            record.network = networks::choose(&args.network)?;
+            record.network = args.network.or(&networks::choose(&args.network)?);
         }
     }
     let known = record.advertised.take();
@@ -109,6 +109,7 @@ pub(super) fn server(
     if record.role == Some(Role::Witness) {
         (config.is_witness, config.history) = (true, None);
     }
+    let needs_certificate = !config.is_witness && !TlsFiles::in_data_dir(&agent.data_dir).has_joined();
     config.cluster = record.advertised.as_ref().map(|advertised| ClusterConfig {
         home: data_dir.to_owned(),
         begin: match line {
@@ -123,6 +124,7 @@ pub(super) fn server(
         listen: advertised.listen(),
         advertise: advertised.address.clone(),
         learner: false,
+        new_node: needs_certificate.then(|| agent.node_name.clone()),
     });
     config
 }

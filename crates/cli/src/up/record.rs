@@ -37,7 +37,7 @@ pub(super) struct Record {
     pub(super) token_id: String,
     /// The address of its server.
     pub(super) advertised: Option<Advertised>,
-    /// Ranges that skep has chosen, and the settings of the join line. Flags take precedence.
+    /// The settings of the last start that succeeded. Flags take precedence.
     pub(super) network: NetworkArgs,
 }
 

@@ -248,6 +248,7 @@ mod tests {
             listen: "127.0.0.1:0".parse().unwrap(),
             advertise: "b:7443".to_owned(),
             learner: false,
+            new_node: None,
         }
     }
 

@@ -91,6 +91,7 @@ impl ServerIdentity {
                     name: &config.name,
                     address: &address,
                     settings: &settings.0,
+                    node_name: config.new_node.as_deref().unwrap_or_default(),
                 };
                 begin::join(wire, &folder, &sealed, newcomer, servers, token).await?
             }

@@ -142,7 +142,7 @@ impl Authorities {
     pub(crate) fn load(state: &State) -> Result<Self, Failure> {
         let secret = state.get::<Secret>(&key()).ok_or_else(|| {
             let message = "this cluster has no CA yet: try again in a moment";
-            Failure::BadRequest(message.to_owned())
+            Failure::Unavailable(message.to_owned())
         })?;
         let active = Ca::from_pem(&text(secret, CERTIFICATES)?, &text(secret, KEY)?).map_err(broken)?;
         Ok(Self {

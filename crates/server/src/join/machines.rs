@@ -36,6 +36,7 @@ pub(crate) async fn join(membership: &Membership, request: JoinRequest) -> Resul
         JoinRole::Server => {
             check_address(&request.address)?;
             newcomer_server(&membership.replica, &request.name, &request.address).await?;
+            check_own_node(&state, &request.node_name, &request.csr_pem)?;
             membership.settings.admit(&request.settings)?;
             let id = authorities::new_server_id(&membership.replica).await?;
             let name = request.name.clone();
@@ -56,7 +57,7 @@ pub(crate) async fn join(membership: &Membership, request: JoinRequest) -> Resul
     })
 }
 
-/// Issues a node's certificate without a token. A node that has never had one keeps its pods: it ran beside a single server.
+/// Issues a node's certificate without a token.
 pub(crate) async fn issue_node(
     membership: &Membership,
     request: IssueNodeRequest,
@@ -64,13 +65,20 @@ pub(crate) async fn issue_node(
     let IssueNodeRequest { csr_pem, name } = request;
     check_name(&name)?;
     let state = membership.replica.read(false).await?;
-    if held::is_recorded(&state, &name) {
-        held::check_newcomer(&state, &name, &key_of_csr(&csr_pem).map_err(wrong)?, now())?;
-    }
+    check_own_node(&state, &name, &csr_pem)?;
     let identity = Identity::Node { name };
     let issued = issue(membership, &identity, &csr_pem, &[]).await?;
     note_given(&membership.replica, &identity, &issued).await?;
     Ok(issued)
+}
+
+/// Checks the name of the node on a server's machine. A node that has never had a certificate keeps its pods: it ran beside a single
+/// server.
+fn check_own_node(state: &State, name: &str, csr_pem: &str) -> Result<(), Failure> {
+    if !held::is_recorded(state, name) {
+        return Ok(());
+    }
+    held::check_newcomer(state, name, &key_of_csr(csr_pem).map_err(wrong)?, now())
 }
 
 /// A server's token admits no agents, and vice versa.

@@ -262,9 +262,7 @@ impl Server<'_> {
         queue: ReportQueue,
         ready: oneshot::Sender<Ready>,
     ) -> Result<(), ServerError> {
-        if self.home.is_none() {
-            prepare(&self.handles.membership).await?;
-        }
+        self.found_cluster().await?;
         let Handles {
             replica, membership, ..
         } = &self.handles;
@@ -306,6 +304,23 @@ impl Server<'_> {
         }
         parts.shutdown().await;
         ended
+    }
+
+    /// Gives a new cluster its first objects and its CA, before any request is answered.
+    async fn found_cluster(&self) -> Result<(), ServerError> {
+        let Some(home) = self.home else {
+            return prepare(&self.handles.membership).await;
+        };
+        if let Some(ca) = home.new_ca()? {
+            prepare(&self.handles.membership).await?;
+            join::found(&self.handles.replica, &ca)
+                .await
+                .map_err(bootstrap_failed)?;
+            // A single server that is opened has a CA already. No agent may hear of the provisional one.
+            join::adopt_ca(&self.handles.membership);
+            home.forget_new_ca()?;
+        }
+        Ok(())
     }
 
     /// Waits until this server turns out to be a copy of one that runs elsewhere, and returns that one.
@@ -409,7 +424,7 @@ impl Server<'_> {
         parts
     }
 
-    /// Completes the start: the server joins its cluster, and the cluster gets its CA.
+    /// Completes the start: the server joins its cluster, and records its address.
     async fn settle(&self) -> Result<(), ServerError> {
         let (Some(home), Some(peers)) = (self.home, &self.handles.membership.peers) else {
             return Ok(());
@@ -425,15 +440,6 @@ impl Server<'_> {
             self.handles.replica.store.joined().await;
             home.entered()?;
             tracing::info!(voter, "is a server of the cluster");
-        }
-        if let Some(ca) = home.new_ca()? {
-            prepare(&self.handles.membership).await?;
-            join::found(&self.handles.replica, &ca)
-                .await
-                .map_err(bootstrap_failed)?;
-            // A single server that is opened has a CA already. No agent may hear of the provisional one.
-            join::adopt_ca(&self.handles.membership);
-            home.forget_new_ca()?;
         }
         // A server that is alone records its new address at once, and configs that are written next should have it.
         let (mut members, own) = (self.handles.replica.store.peers(), home.member());

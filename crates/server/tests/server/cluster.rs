@@ -41,6 +41,7 @@ impl Cluster {
                 listen: "127.0.0.1:0".parse().unwrap(),
                 advertise: "127.0.0.1:0".to_owned(),
                 learner: false,
+                new_node: None,
             });
         })
         .await;

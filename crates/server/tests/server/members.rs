@@ -33,6 +33,7 @@ impl First {
                 listen: "127.0.0.1:0".parse().unwrap(),
                 advertise: "127.0.0.1:0".to_owned(),
                 learner: false,
+                new_node: None,
             });
         })
         .await;

@@ -98,6 +98,7 @@ fn cluster(args: &RunArgs, home: PathBuf) -> ClusterConfig {
         listen,
         advertise,
         learner: args.learner,
+        new_node: None,
     }
 }
 
