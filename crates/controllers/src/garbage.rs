@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use skep_api::{Object, ObjectKey, ObjectMeta, OwnerReference};
 use skep_state::{
-    Change, DeleteOptions, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Propagation, State, StateEvent,
+    Change, DeleteOptions, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Precondition, Propagation, State,
+    StateEvent,
 };
 
 use crate::{
@@ -122,10 +123,18 @@ fn without_owners(state: &State, object: &Object, deleted: Option<&str>) -> Opti
         return None;
     }
     if remaining.is_empty() {
-        return Some(Change::delete(object, DeleteOptions::default()));
+        return Some(delete_unchanged(object, DeleteOptions::default()));
     }
     let owners = remaining.into_iter().cloned().collect();
     Some(with_owners(object, owners))
+}
+
+/// Somebody may have just given the object another owner, or taken its owner away in order to keep it.
+fn delete_unchanged(object: &Object, options: DeleteOptions) -> Change {
+    Change {
+        only_if: Precondition::of(object),
+        ..Change::delete(object, options)
+    }
 }
 
 fn is_gone(state: &State, dependent: &ObjectMeta, owner: &OwnerReference) -> bool {
@@ -190,7 +199,7 @@ fn delete_dependents_first(state: &State, owner: &Object, result: &mut Reconcile
                 propagation,
                 ..DeleteOptions::default()
             };
-            result.changes.push(Change::delete(dependent, options));
+            result.changes.push(delete_unchanged(dependent, options));
         }
     }
     if !blocked {

@@ -69,6 +69,7 @@ pub use manager::{Draft, Fate, Manager, Moment, Observer, Origin, Step, Work};
 pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_renewal};
 pub use outside::serves;
 pub use pod_reviews::{PodReviews, ReviewedPod};
+pub use pods::status_change;
 pub use ready_pods::ready_pods;
 pub use rebalance::{Held, Move, Moving, RebalancePlan, plan as rebalance_plan};
 pub use replacement::{Replacement, keep_up, replaceable, replacement};

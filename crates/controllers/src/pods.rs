@@ -140,7 +140,7 @@ pub(crate) fn disrupted(pod: &Pod, reason: &str, message: String, now: Time) -> 
 
 /// Replaces the status, unless the object has changed: a delayed write must undo neither a later leader's nor a condition that
 /// another program has just added.
-pub(crate) fn status_change(object: impl Into<Object>) -> Change {
+pub fn status_change(object: impl Into<Object>) -> Change {
     let object = object.into();
     Change {
         only_if: Precondition::of(&object),

@@ -2,6 +2,7 @@
 
 mod heartbeats;
 mod leases;
+mod merges;
 pub(crate) mod registry;
 mod remove;
 mod reports;
@@ -11,9 +12,10 @@ use std::sync::Arc;
 pub(crate) use self::{
     heartbeats::{Heard, report_heartbeats, take_in, tell_leader},
     leases::Leases,
+    merges::Merge,
     registry::Registry,
     remove::remove as remove_node,
-    reports::{ReportQueue, Reports, batch_reports},
+    reports::{ReportQueue, Reports, Writes, batch_reports},
 };
 use crate::{membership::Membership, replica::Replica};
 

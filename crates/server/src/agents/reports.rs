@@ -1,6 +1,6 @@
 //! What agents report, of all sessions together, written in as few entries as the log's pace asks for.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, mem::take, time::Duration};
 
 use skep_controllers::{EventNote, events};
 use skep_state::{Change, Refusal};
@@ -9,6 +9,7 @@ use tokio::{
     time::Instant,
 };
 
+use super::merges::{Merge, Round};
 use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
 
 /// How long a report may wait for others to share its entry.
@@ -28,11 +29,19 @@ const WAITING_MAX: usize = 2048;
 pub(crate) struct Reports(mpsc::Sender<Report>);
 
 /// What one message of an agent asks to be written.
+#[derive(Default)]
+pub(crate) struct Writes {
+    /// Proposed once.
+    pub changes: Vec<Change>,
+    /// Proposed again after a conflict.
+    pub merges: Vec<Merge>,
+    pub notes: Vec<EventNote>,
+}
+
 struct Report {
     /// The node of the agent.
     host: String,
-    changes: Vec<Change>,
-    notes: Vec<EventNote>,
+    writes: Writes,
     /// Of the agent's message.
     bytes: usize,
     done: oneshot::Sender<Result<(), Failure>>,
@@ -48,17 +57,31 @@ impl Reports {
         (Self(sender), ReportQueue(receiver))
     }
 
+    /// Hands in events of the server itself.
+    pub(crate) async fn note(&self, notes: Vec<EventNote>) {
+        drop(
+            self.hand_in(
+                "",
+                Writes {
+                    notes,
+                    ..Writes::default()
+                },
+                0,
+            )
+            .await,
+        );
+    }
+
     /// Hands in a report. What it returns resolves once everything in it is on the log; changes that were refused
     /// are not an error: the state has moved on.
     pub(crate) async fn hand_in(
         &self,
         host: &str,
-        changes: Vec<Change>,
-        notes: Vec<EventNote>,
+        writes: Writes,
         bytes: usize,
     ) -> oneshot::Receiver<Result<(), Failure>> {
         let (done, written) = oneshot::channel();
-        if changes.is_empty() && notes.is_empty() {
+        if writes.count() == 0 {
             // Nobody waits where the receiver was dropped meanwhile.
             drop(done.send(Ok(())));
             return written;
@@ -68,8 +91,7 @@ impl Reports {
             self.0
                 .send(Report {
                     host: host.to_owned(),
-                    changes,
-                    notes,
+                    writes,
                     bytes,
                     done,
                 })
@@ -81,21 +103,22 @@ impl Reports {
 
 /// Writes reports until the server ends.
 pub(crate) async fn batch_reports(replica: &Replica, mut queue: ReportQueue) {
+    let mut batch = Vec::new();
     loop {
-        let first = tokio::select! {
-            first = queue.0.recv() => first,
-            () = replica.shutdown.cancelled() => return,
-        };
-        let Some(first) = first else { return };
-        let batch = collect(&mut queue.0, first).await;
-        write(replica, batch).await;
+        if batch.is_empty() {
+            let first = replica.shutdown.run_until_cancelled(queue.0.recv()).await;
+            let Some(first) = first.flatten() else { return };
+            batch.push(first);
+        }
+        collect(&mut queue.0, &mut batch).await;
+        write(replica, &mut batch).await;
     }
 }
 
-async fn collect(queue: &mut mpsc::Receiver<Report>, first: Report) -> Vec<Report> {
+async fn collect(queue: &mut mpsc::Receiver<Report>, batch: &mut Vec<Report>) {
     let deadline = Instant::now() + LINGER;
-    let (mut size, mut bytes) = (first.size(), first.bytes);
-    let mut batch = vec![first];
+    let mut size: usize = batch.iter().map(|report| report.writes.count()).sum();
+    let mut bytes: usize = batch.iter().map(|report| report.bytes).sum();
     while size < BATCH_MAX && bytes < BATCH_BYTES_MAX {
         // Those that wait already come along, however late it is.
         let next = match queue.try_recv() {
@@ -105,22 +128,26 @@ async fn collect(queue: &mut mpsc::Receiver<Report>, first: Report) -> Vec<Repor
                 .unwrap_or(None),
         };
         let Some(report) = next else { break };
-        size += report.size();
+        size += report.writes.count();
         bytes += report.bytes;
         batch.push(report);
     }
-    batch
 }
 
-async fn write(replica: &Replica, batch: Vec<Report>) {
-    let (mut changes, mut waiting) = (Vec::new(), Vec::new());
+/// Proposes one entry. The reports with merges that have to wait for the next one stay in the batch.
+async fn write(replica: &Replica, batch: &mut Vec<Report>) {
+    let mut changes = Vec::new();
     let mut notes: BTreeMap<String, Vec<EventNote>> = BTreeMap::new();
-    for report in batch {
-        changes.extend(report.changes);
-        notes.entry(report.host).or_default().extend(report.notes);
-        waiting.push(report.done);
-    }
+    let mut round = Round::default();
     let state = replica.view();
+    for Report { host, writes, .. } in batch.iter_mut() {
+        changes.append(&mut writes.changes);
+        round.propose(&state, &mut writes.merges, &mut changes);
+        notes
+            .entry(host.clone())
+            .or_default()
+            .extend(take(&mut writes.notes));
+    }
     for (host, notes) in &notes {
         changes.extend(events::record(&state, notes, host, now()));
     }
@@ -131,11 +158,16 @@ async fn write(replica: &Replica, batch: Vec<Report>) {
     } else {
         replica.propose("", changes).await
     };
+    for Report { writes, .. } in batch.iter_mut() {
+        writes
+            .merges
+            .retain_mut(|merge| written.as_ref().is_ok_and(|outcomes| merge.remains(outcomes)));
+    }
     let written = written.map(|outcomes| {
         for refusal in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {
             match refusal {
                 Refusal::Invalid(_) => tracing::warn!(%refusal, "an agent report was refused"),
-                _ => tracing::debug!(%refusal, "dropped a stale agent report"),
+                _ => tracing::debug!(%refusal, "an agent report was stale"),
             }
         }
     });
@@ -148,14 +180,14 @@ async fn write(replica: &Replica, batch: Vec<Report>) {
         }
         written => written,
     };
-    for done in waiting {
+    for Report { done, .. } in batch.extract_if(.., |report| report.writes.merges.is_empty()) {
         // A session that ended meanwhile needs no answer.
         drop(done.send(written.clone()));
     }
 }
 
-impl Report {
-    fn size(&self) -> usize {
-        self.changes.len() + self.notes.len()
+impl Writes {
+    fn count(&self) -> usize {
+        self.changes.len() + self.merges.len() + self.notes.len()
     }
 }

@@ -124,12 +124,7 @@ impl Worker {
         let note = self
             .policy()
             .map(|policy| EventNote::warning(&policy, "alerts", reason, message));
-        drop(
-            self.alerts
-                .reports
-                .hand_in("", Vec::new(), Vec::from_iter(note), 0)
-                .await,
-        );
+        self.alerts.reports.note(Vec::from_iter(note)).await;
     }
 
     fn policy(&self) -> Option<AlertPolicy> {

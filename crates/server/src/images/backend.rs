@@ -80,7 +80,7 @@ impl Backend for Server {
         let notes = replaced::notes(&self.0.replica.view(), old, new);
         self.commit(changes).await?;
         // The push does not wait for its events.
-        drop(self.0.reports.hand_in("", Vec::new(), notes, 0).await);
+        self.0.reports.note(notes).await;
         Ok(())
     }
 

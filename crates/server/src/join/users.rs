@@ -52,7 +52,7 @@ pub(crate) fn sign_request(state: &State, ca: &Ca, request: &CertificateSigningR
                 last_transition_time: Some(now().whole_secs()),
             }),
     }
-    Some(Change::update_status(request))
+    Some(skep_controllers::status_change(request))
 }
 
 fn certificate_for(state: &State, ca: &Ca, request: &CertificateSigningRequest) -> Result<String, String> {

@@ -2,7 +2,7 @@
 
 use skep_api::{
     Condition, Event, EventType, FromValue, Kind, ObjectKey, ObjectMeta, ObjectReference, Pod, PodStatus,
-    Service, convert,
+    Resource, Service, convert,
 };
 use skep_controllers::EventNote;
 use skep_gateway::GatewayKind;
@@ -10,6 +10,7 @@ use skep_proto::{EventReport, PodReport};
 use skep_state::{Change, DeleteOptions, State};
 
 use super::limits;
+use crate::agents::Merge;
 
 /// The conditions that a report replaces, or removes by leaving them out.
 const REPORTED: [&str; 7] = [
@@ -31,13 +32,13 @@ pub(super) fn pod_change(
     node: &str,
     report: PodReport,
     bytes: &mut usize,
-) -> Result<Option<Change>, String> {
+) -> Result<Option<Merge>, String> {
     let key = ObjectKey::new(report.namespace, report.name);
-    let stored = state.get::<Pod>(&key);
-    let Some(stored) = stored.filter(|pod| pod.metadata.uid == report.uid) else {
+    let stored = state.object(Kind::Pod, &key);
+    let Some(stored) = stored.filter(|pod| pod.meta().uid == report.uid) else {
         return Ok(None);
     };
-    if stored.spec.node_name != node {
+    if Pod::from_object(stored).is_none_or(|pod| pod.spec.node_name != node) {
         return Err("it is not on this node".to_owned());
     }
     if report.gone {
@@ -45,8 +46,9 @@ pub(super) fn pod_change(
             grace_seconds: Some(0),
             ..DeleteOptions::default()
         };
-        let object = state.object(Kind::Pod, &key);
-        return Ok(object.map(|object| Change::delete(object, options)));
+        return Ok(Some(Merge::new(stored, move |_, pod| {
+            Some(Change::delete(pod, options.clone()))
+        })));
     }
     let status = convert::value_from_struct(report.status.unwrap_or_default());
     let size = limits::document(&status)?;
@@ -55,15 +57,17 @@ pub(super) fn pod_change(
     }
     *bytes += size;
     let status = PodStatus::from_value(status).map_err(|error| error.to_string())?;
-    Ok(Some(Change::update_status(Pod {
-        status: keep_foreign(stored, status),
-        metadata: ObjectMeta {
-            name: key.name,
-            namespace: key.namespace,
-            uid: report.uid,
-            ..ObjectMeta::default()
-        },
-        ..Pod::default()
+    Ok(Some(Merge::new(stored, move |_, stored| {
+        Some(Change::update_status(Pod {
+            status: keep_foreign(Pod::from_object(stored)?, status.clone()),
+            metadata: ObjectMeta {
+                name: key.name.clone(),
+                namespace: key.namespace.clone(),
+                uid: stored.meta().uid.clone(),
+                ..ObjectMeta::default()
+            },
+            ..Pod::default()
+        }))
     })))
 }
 

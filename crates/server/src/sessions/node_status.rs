@@ -1,9 +1,37 @@
 //! What an agent says of its node, merged into the node object; a heartbeat alone is no change.
 
-use skep_api::{Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Time, csi};
+use skep_api::{
+    Kind, Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Resource, Time, csi,
+};
+use skep_state::{Change, State};
+
+use super::addresses;
+use crate::{agents::Merge, clock};
 
 /// The first format with `status.runtimeHandlers` and `status.daemonEndpoints`.
 const HANDLERS_SINCE: u32 = 8;
+
+/// `None` if the stored node says the same already.
+pub(super) fn status_merge(state: &State, reported: &Node) -> Option<Merge> {
+    let change = |state: &State, stored: &Node, reported: &NodeStatus| {
+        let status = status_change(
+            stored,
+            &addresses::in_use(state, reported),
+            state.format(),
+            clock::now(),
+        )?;
+        Some(Change::update_status(Node {
+            status,
+            ..stored.clone()
+        }))
+    };
+    let stored = state.object(Kind::Node, &reported.key())?;
+    change(state, Node::from_object(stored)?, &reported.status)?;
+    let reported = reported.status.clone();
+    Some(Merge::new(stored, move |state, stored| {
+        change(state, Node::from_object(stored)?, &reported)
+    }))
+}
 
 /// A reported status without the fields that servers of this format lack.
 pub(super) fn in_format(reported: &NodeStatus, format: u32) -> NodeStatus {

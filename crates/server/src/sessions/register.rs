@@ -7,7 +7,7 @@ use skep_api::{
 };
 use skep_policy::{mesh, older_agents};
 use skep_proto::Hello;
-use skep_state::{Change, Refusal, State};
+use skep_state::{Change, Refusal, State, Verb};
 use skep_trust::Certificate;
 use skep_upgrade::SERVER_NAME_ANNOTATION;
 use tonic::Status;
@@ -157,7 +157,6 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
     let Some(stored) = stored else {
         return vec![Change::create(new_node(state, reported))];
     };
-    let mut changes = Vec::new();
     let mut changed = metadata_change(state, stored, reported);
     for key in [
         older_agents::ANNOTATION,
@@ -171,14 +170,16 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
             node.metadata.annotations.remove(key);
         }
     }
-    changes.extend(changed.map(Change::update));
-    if let Some(status) = status_change(stored, &reported.status, state.format(), now()) {
-        changes.push(Change::update_status(Node {
-            status,
-            ..stored.clone()
-        }));
-    }
-    changes
+    let status = status_change(stored, &reported.status, state.format(), now());
+    let with_status = status.map(|status| Node {
+        status,
+        ..stored.clone()
+    });
+    Vec::from_iter(match (changed.map(Change::update), with_status) {
+        // In one transaction, the precondition of the update holds for the status too.
+        (Some(update), Some(node)) => Some(Change::new(Verb::All(vec![update, Change::update_status(node)]))),
+        (update, node) => update.or(node.map(skep_controllers::status_change)),
+    })
 }
 
 /// Cordons and ranges of pod addresses are not the agent's to set.

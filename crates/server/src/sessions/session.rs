@@ -22,7 +22,7 @@ use super::{
     assignments::Assignments,
     changes::{note, pod_change},
     limits,
-    node_status::status_change,
+    node_status::status_merge,
     register::{node_in, register, reported_node},
     tunnels,
     volumes::volume_change,
@@ -30,12 +30,11 @@ use super::{
 };
 use crate::{
     agents::{
-        self, Agents, SERVER_ANNOTATION,
+        self, Agents, SERVER_ANNOTATION, Writes,
         registry::{Down, Heard, Place, Taken},
     },
     alerts,
     authorize::{Authorizer, audit_delivery, check_own_node},
-    clock::now,
     failure::Failure,
     join,
     network::{Follower, Subscription, subscribe},
@@ -212,7 +211,8 @@ impl Session {
         message: AgentMessage,
     ) -> Result<oneshot::Receiver<Result<(), Failure>>, Status> {
         let state = self.sessions.replica.view();
-        let (mut changes, mut notes, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut writes = Writes::default();
+        let mut bytes = 0;
         match message.message {
             Some(Up::Hello(_)) => return Err(Failure::BadRequest("hello is said once".to_owned()).into()),
             Some(Up::Node(document)) => {
@@ -228,7 +228,7 @@ impl Session {
                     }
                     Err(why) => self.refuse("the node's status", &why),
                 }
-                changes.extend(self.node_change(&state)?);
+                writes = self.node_writes(&state)?;
             }
             Some(Up::NetworkApplied(applied)) => {
                 if let Some(follower) = &self.follower {
@@ -245,22 +245,22 @@ impl Session {
                     self.refuse("the usage", &why);
                 }
                 // An agent that reports often enough sends no heartbeats.
-                changes.extend(self.heartbeat(&state).await?);
+                writes = self.heartbeat(&state).await?;
             }
-            Some(Up::Heartbeat(_)) | None => changes.extend(self.heartbeat(&state).await?),
+            Some(Up::Heartbeat(_)) | None => writes = self.heartbeat(&state).await?,
             Some(Up::Pods(reports)) => {
                 let node = &self.node.metadata.name;
                 self.check_count(reports.pods.len());
                 for report in reports.pods.into_iter().take(limits::REPORTS_MAX) {
                     let pod = format!("{}/{}", report.namespace, report.name);
                     match pod_change(&state, node, report, &mut bytes) {
-                        Ok(change) => changes.extend(change),
+                        Ok(merge) => writes.merges.extend(merge),
                         Err(why) => self.refuse(&format!("the status of pod {pod}"), &why),
                     }
                 }
             }
             Some(Up::Volume(report)) => match volume_change(&state, &self.node.metadata.name, report) {
-                Ok(change) => changes.extend(change),
+                Ok(change) => writes.changes.extend(change),
                 Err(why) => self.refuse("the status of a volume", &why),
             },
             Some(Up::Events(reports)) => {
@@ -270,18 +270,18 @@ impl Session {
                     match limits::event(&report) {
                         Ok(()) => {
                             alerts::forward(&self.sessions.alerts, node, &report);
-                            notes.extend(note(&state, node, report));
+                            writes.notes.extend(note(&state, node, report));
                         }
                         Err(why) => self.refuse("an event", &why),
                     }
                 }
             }
         }
-        notes.extend(self.check_address(&state));
+        writes.notes.extend(self.check_address(&state));
         Ok(self
             .sessions
             .reports
-            .hand_in(&self.node.metadata.name, changes, notes, bytes)
+            .hand_in(&self.node.metadata.name, writes, bytes)
             .await)
     }
 
@@ -294,9 +294,9 @@ impl Session {
         addresses::conflicts(state, &self.node)
     }
 
-    async fn heartbeat(&self, state: &State) -> Result<Vec<Change>, Status> {
+    async fn heartbeat(&self, state: &State) -> Result<Writes, Status> {
         self.ask_after_lost_pods(state).await?;
-        Ok(self.node_change(state)?)
+        Ok(self.node_writes(state)?)
     }
 
     fn check_count(&self, count: usize) {
@@ -323,26 +323,17 @@ impl Session {
     }
 
     /// What to write so that the stored node is as the agent last reported it.
-    fn node_change(&self, state: &State) -> Result<Vec<Change>, Failure> {
+    fn node_writes(&self, state: &State) -> Result<Writes, Failure> {
         let key = self.node.metadata.key();
         let stored = state.get::<Node>(&key).ok_or_else(|| {
             Failure::Unavailable(format!("node \"{}\" was deleted: register again", key.name))
         })?;
-        let status = status_change(
-            stored,
-            &addresses::in_use(state, &self.node.status),
-            state.format(),
-            now(),
-        );
-        let status = status.map(|status| {
-            Change::update_status(Node {
-                status,
-                ..stored.clone()
-            })
-        });
-        // After a conflict, the next heartbeat writes it.
-        let annotated = tunnels::change(stored, &self.node).map(Change::update);
-        Ok(annotated.into_iter().chain(status).collect())
+        Ok(Writes {
+            // After a conflict, the next heartbeat writes it.
+            changes: Vec::from_iter(tunnels::change(stored, &self.node).map(Change::update)),
+            merges: Vec::from_iter(status_merge(state, &self.node)),
+            notes: Vec::new(),
+        })
     }
 }
 
