@@ -3,7 +3,7 @@
 //! The primary's copy is always current, and another copy is current only while the primary cannot acknowledge a write without it. When the
 //! two lose each other, both may claim the volume: the first claim outdates the other copy, and so refuses the second.
 
-use skep_api::{CopyState, Handover, VolumeCopy, VolumeReplication};
+use skep_api::{CopyDisk, CopyState, Handover, VolumeCopy, VolumeReplication};
 
 use crate::{Report, Request, Seen};
 
@@ -59,6 +59,23 @@ pub fn rebuild_on(record: &mut VolumeReplication, node: &str) {
         record.handover = Handover::None;
         advance(record);
     }
+}
+
+/// Takes the second copy out of service, and keeps its data. The primary's disk counts as unknown until it reports again: the primary may
+/// have died unnoticed, and then the retired copy is the last one.
+pub fn retire_secondary(record: &mut VolumeReplication) {
+    if record.secondary().is_none() {
+        return;
+    }
+    for copy in &mut record.copies {
+        if copy.node == record.primary {
+            copy.observed.disk = CopyDisk::default();
+        } else {
+            copy.state = CopyState::Retired;
+        }
+    }
+    record.handover = Handover::None;
+    advance(record);
 }
 
 /// Forgets the copy of a node that has left the cluster, unless it is the primary's.

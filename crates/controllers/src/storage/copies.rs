@@ -20,7 +20,8 @@ pub(super) fn stranded(state: &State, claim: &ObjectKey, record: &VolumeReplicat
     if !nodes(state, record).is_empty() {
         return None;
     }
-    let other = match record.secondary() {
+    let retired = || record.copies.iter().find(|copy| copy.node != record.primary);
+    let other = match record.secondary().or_else(retired) {
         None => "there is no other copy".to_owned(),
         Some(copy) if !serves(state, &copy.node) => format!("neither is node {}", copy.node),
         Some(copy) if copy.is_current() => format!(
@@ -47,7 +48,16 @@ pub(super) fn degraded(state: &State, volume: &PersistentVolume) -> Option<(bool
     }
     let Some(copy) = record.secondary() else {
         if new_peer(state, volume, record).is_some() {
-            return None;
+            let waits = || {
+                (
+                    false,
+                    format!(
+                        "it has one current copy until node {} reports a whole disk",
+                        record.primary
+                    ),
+                )
+            };
+            return (record.copies.len() > 1).then(waits);
         }
         return Some((
             true,

@@ -120,6 +120,13 @@ impl<'a> Provision<'a> {
         };
         let mut volume = managed(name, spec, node, self.source);
         volume.status.replication = is_replicated.then(|| Box::new(VolumeReplication::new(node)));
+        if let Some(former) = claim
+            .abandoned()
+            .and_then(|name| self.state.get::<PersistentVolume>(&ObjectKey::cluster(name)))
+            && former.belongs_to(&claim.metadata)
+        {
+            inherit(&mut volume, former);
+        }
         if is_from_backup(claim) {
             volume
                 .metadata
@@ -128,6 +135,27 @@ impl<'a> Provision<'a> {
         }
         volume
     }
+}
+
+/// Hands what people have set on a claim's volume to its next one. The keys of skep and Kubernetes describe the old volume alone.
+fn inherit(volume: &mut PersistentVolume, former: &PersistentVolume) {
+    if former.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain {
+        volume.spec.persistent_volume_reclaim_policy = ReclaimPolicy::Retain;
+    }
+    let of_people = |(key, value): (&String, &String)| {
+        let is_reserved = ["skep.io/", "kubernetes.io/"]
+            .iter()
+            .any(|domain| key.contains(domain));
+        (!is_reserved || key.starts_with("app.kubernetes.io/")).then(|| (key.clone(), value.clone()))
+    };
+    volume
+        .metadata
+        .labels
+        .extend(former.metadata.labels.iter().filter_map(of_people));
+    volume
+        .metadata
+        .annotations
+        .extend(former.metadata.annotations.iter().filter_map(of_people));
 }
 
 /// The second node need not be ready: a site of two goes on while one is away.

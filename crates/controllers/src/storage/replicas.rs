@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use skep_api::{
-    CopyDisk, Handover, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolume,
+    CopyDisk, CopyState, Handover, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolume,
     PersistentVolumeClaim, Pod, PodPhase, Resource, StorageClass, StorageDriver, VolumeCopy, VolumeData,
     VolumeReplication, duration, well_known,
 };
@@ -80,7 +80,13 @@ impl Controller for ReplicaController {
             .iter()
             .filter(|copy| node(ctx.state, &copy.node).is_none())
         {
-            arbiter::forget(&mut record, &copy.node);
+            // A node may register again, so its copy stays known until two others are current.
+            let is_retired = copy.state == CopyState::Retired;
+            if volume.status.data != VolumeData::Provisioned || is_retired && record.is_redundant() {
+                arbiter::forget(&mut record, &copy.node);
+            } else if !is_retired && has_source(ctx.state, &record) {
+                arbiter::retire_secondary(&mut record);
+            }
         }
         match volume.status.data {
             VolumeData::Erasing if record.copies.is_empty() => changed.status.data = VolumeData::Erased,
@@ -198,13 +204,11 @@ fn needs_new_copy(
     result: &mut Reconciled,
 ) -> bool {
     let Some(secondary) = record.secondary() else {
-        return true;
+        // A new copy would replace a retired one on the same node.
+        return record.copies.len() == 1 || has_source(ctx.state, record);
     };
     let away = node(ctx.state, &secondary.node).filter(|node| !node.serves_volumes());
-    let is_whole =
-        |copy: &VolumeCopy| copy.observed.disk == CopyDisk::UpToDate && serves(ctx.state, &copy.node);
-    let has_source = record.copy(&record.primary).is_some_and(is_whole);
-    let Some(away) = away.filter(|_| !secondary.is_current() && has_source) else {
+    let Some(away) = away.filter(|_| !secondary.is_current() && has_source(ctx.state, record)) else {
         return false;
     };
     let stated = volume
@@ -218,6 +222,12 @@ fn needs_new_copy(
         result.again_at(ctx.now, due);
     }
     due <= ctx.now
+}
+
+/// True if the primary's node is ready, and has reported a whole disk.
+fn has_source(state: &State, record: &VolumeReplication) -> bool {
+    let is_whole = |copy: &VolumeCopy| copy.observed.disk == CopyDisk::UpToDate && serves(state, &copy.node);
+    record.copy(&record.primary).is_some_and(is_whole)
 }
 
 /// The best node for the second copy: one with the other volumes of the same pods, in another zone, and with few volumes.

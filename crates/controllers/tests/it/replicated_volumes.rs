@@ -3,8 +3,8 @@
 use expect_test::{Expect, expect};
 use skep_api::{
     Condition, ConditionStatus, CopyDisk, CopyObservation, CopyState, Handover, Kind, Node,
-    NodeConditionType, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, StorageDriver, VolumeData,
-    VolumeReplication, well_known,
+    NodeConditionType, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, StorageDriver,
+    VolumeData, VolumeReplication, well_known,
 };
 use skep_replication::{Report, Request, arbiter};
 use skep_state::{Change, DeleteOptions, Format, Verb};
@@ -96,6 +96,24 @@ impl Site {
         self.0.apply(vec![change]).remove(0).unwrap();
     }
 
+    /// Deletes a Node, whose agent then registers it again.
+    fn register_again(&mut self, name: &str) {
+        let old = self
+            .0
+            .state
+            .get::<Node>(&ObjectKey::cluster(name))
+            .unwrap()
+            .clone();
+        self.0.kubelet.dead.insert(name.to_owned());
+        self.delete(Kind::Node, name);
+        self.run(3);
+        self.0.create(Node {
+            status: old.status,
+            ..node(name).build()
+        });
+        self.0.kubelet.dead.remove(name);
+    }
+
     fn volume(&self) -> PersistentVolume {
         self.0
             .state
@@ -148,7 +166,9 @@ impl Site {
                 .peer_of(&copy.node)
                 .is_some_and(|peer| is_alive(&peer.node));
             let request = match record.handover {
-                _ if copy.state == CopyState::Retired => Some(Request::Erased),
+                _ if copy.state == CopyState::Retired => {
+                    (record.is_redundant() || record.active().next().is_none()).then_some(Request::Erased)
+                }
                 Handover::Planned if is_primary => Some(Request::Yield),
                 Handover::Urgent if !is_primary => Some(Request::Claim("2".to_owned())),
                 _ => (is_connected && !record.is_redundant()).then_some(Request::Synced),
@@ -359,6 +379,63 @@ fn a_copy_that_stays_away_is_rebuilt_and_the_old_one_erased_on_its_return() {
         pod db-0: a
     "#]],
     );
+}
+
+#[test]
+fn the_last_copy_outlives_its_node_object_whether_the_primary_is_known_to_be_dead_or_not() {
+    for is_known in [false, true] {
+        let mut site = Site::with_database(&["a", "b"]);
+        site.0.kubelet.dead.insert("a".to_owned());
+        if is_known {
+            site.set_ready("a", false);
+        }
+        site.register_again("b");
+        site.0.advance(3);
+        // A copy without a report would be created anew.
+        let volume = site.volume();
+        let copy = volume.replication().unwrap().copy("b").unwrap();
+        assert_eq!(copy.observed.disk, CopyDisk::UpToDate, "{is_known}");
+    }
+}
+
+#[test]
+fn a_node_that_registers_again_beside_a_live_primary_gets_a_current_copy() {
+    let mut site = Site::with_database(&["a", "b"]);
+    site.register_again("b");
+    site.run(5);
+    assert!(site.volume().replication().unwrap().is_redundant());
+}
+
+#[test]
+fn the_next_volume_of_a_claim_keeps_retain_and_what_people_have_noted() {
+    let mut site = Site::with_database(&["a", "b"]);
+    let old = site.volume().metadata.key();
+    site.0.edit::<PersistentVolume>(&old, |volume| {
+        volume.spec.persistent_volume_reclaim_policy = ReclaimPolicy::Retain;
+        volume
+            .metadata
+            .labels
+            .insert("team".to_owned(), "till".to_owned());
+        volume
+            .metadata
+            .annotations
+            .insert(well_known::USE_COPY.to_owned(), "0/b".to_owned());
+    });
+    let claim = ObjectKey::new("default", "data-db-0");
+    site.0.edit::<PersistentVolumeClaim>(&claim, |claim| {
+        let name = std::mem::take(&mut claim.spec.volume_name);
+        claim
+            .metadata
+            .annotations
+            .insert(well_known::ABANDONED_VOLUME.to_owned(), name);
+    });
+    site.delete(Kind::Pod, "db-0");
+    site.run(12);
+    let new = site.0.state.volume_of(site.0.state.get(&claim).unwrap()).unwrap();
+    assert_ne!(new.metadata.name, old.name);
+    assert_eq!(new.spec.persistent_volume_reclaim_policy, ReclaimPolicy::Retain);
+    assert_eq!(new.metadata.labels["team"], "till");
+    assert!(!new.metadata.annotations.contains_key(well_known::USE_COPY));
 }
 
 #[test]
