@@ -94,6 +94,8 @@ struct Index<'a> {
     managed: BTreeMap<&'a str, &'a str>,
     /// Namespaces and names of the Services whose Endpoints a controller writes.
     selecting: BTreeSet<(&'a str, &'a str)>,
+    /// Namespaces and names of the claims that pods go on with, also after their deletion.
+    mounted: BTreeSet<(&'a str, &'a str)>,
 }
 
 impl<'a> Index<'a> {
@@ -114,7 +116,17 @@ impl<'a> Index<'a> {
             ))
         });
         let selecting = of_kind("Service").filter(|service| service["spec"]["selector"].is_object());
+        let goes_on = |pod: &&Value| {
+            pod["metadata"]["deletionTimestamp"].is_null()
+                && pod["spec"]["nodeName"].is_string()
+                && !has_ended(pod)
+        };
+        let mounted = of_kind("Pod").filter(goes_on).flat_map(|pod| {
+            let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+            volumes.map(|volume| (key(pod).0, text(&volume["persistentVolumeClaim"]["claimName"])))
+        });
         Self {
+            mounted: mounted.collect(),
             managed: managed.collect(),
             selecting: selecting.map(key).collect(),
         }
@@ -125,12 +137,13 @@ impl<'a> Index<'a> {
         let controller = owners(object).find(|owner| owner["controller"] == true);
         let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
         let is_left_out = match kind {
+            "PersistentVolumeClaim" if self.mounted.contains(&key(object)) => false,
             _ if TRANSIENT.contains(&kind) || !meta["deletionTimestamp"].is_null() => true,
             _ if DERIVED.contains(&kind) && controller.is_some() => true,
             // They would run again.
             "Job" => conditions
                 .any(|one| ["Complete", "Failed"].contains(&text(&one["type"])) && one["status"] == "True"),
-            "Pod" => ["Succeeded", "Failed"].contains(&text(&object["status"]["phase"])),
+            "Pod" => has_ended(object),
             "PersistentVolume" => self.managed.contains_key(name(object)),
             "PersistentVolumeClaim" => controller.is_some_and(|owner| owner["kind"] == "Pod"),
             "Endpoints" => self.selecting.contains(&key(object)),
@@ -217,6 +230,10 @@ fn forget_assignments(document: &mut Value, had_own_volume: bool) {
         }
         _ => {}
     }
+}
+
+fn has_ended(pod: &Value) -> bool {
+    ["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]))
 }
 
 fn rank(kind: &str) -> usize {

@@ -36,7 +36,7 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 const PROBE_AFTER: Duration = Duration::from_secs(10);
 
 const CHUNK_BYTES: usize = 256 << 10;
-const MESSAGE_BYTES_MAX: usize = 600;
+const MESSAGE_BYTES_MAX: usize = 900;
 
 /// A repository and its credentials.
 #[derive(Clone)]
@@ -58,7 +58,7 @@ pub enum Error {
     Failed {
         /// The subcommand of restic.
         command: String,
-        /// The end of its complaints.
+        /// Its complaints, shortened.
         said: String,
     },
     /// The data that was to be saved did not arrive whole.
@@ -137,14 +137,12 @@ impl Repository {
         self.run(&["unlock"]).await.map(drop)
     }
 
-    /// Verifies the repository's structure, and this share of its data.
-    ///
-    /// # Errors
-    /// What is damaged.
-    pub async fn check(&self, percent: i32) -> Result<(), Error> {
-        let subset = format!("--read-data-subset={percent}%");
-        let args = ["check", "--quiet", &subset];
-        self.run(&args[..if percent > 0 { 3 } else { 2 }]).await.map(drop)
+    /// Verifies the repository's structure, and the `N`th of `M` shares of its data.
+    pub(crate) async fn check(&self, share: Option<(u32, u32)>) -> Result<(), Error> {
+        let subset = share.map(|(number, count)| format!("--read-data-subset={number}/{count}"));
+        self.run(&[&["check", "--quiet"], subset.as_deref().as_slice()].concat())
+            .await
+            .map(drop)
     }
 
     /// Saves a stream as a snapshot of one file. If the stream fails, restic is killed before it sees an end.
@@ -277,12 +275,19 @@ fn outcome(command: &str, output: io::Result<Output>) -> Result<Vec<u8>, Error> 
         .split(|c: char| c.is_whitespace() || c.is_control())
         .filter(|word| !word.is_empty());
     let said = Vec::from_iter(words).join(" ");
-    Err(
-        match &said[said.ceil_char_boundary(said.len().saturating_sub(MESSAGE_BYTES_MAX))..] {
-            "" => failed(command, &output.status.to_string()),
-            end => failed(command, end),
-        },
-    )
+    // The start names the damage, and the end the remedy.
+    let said = match said.len() {
+        0 => output.status.to_string(),
+        1..=MESSAGE_BYTES_MAX => said,
+        length => {
+            let start = &said[..said.floor_char_boundary(MESSAGE_BYTES_MAX / 3)];
+            format!(
+                "{start} ... {}",
+                &said[said.ceil_char_boundary(length - 2 * MESSAGE_BYTES_MAX / 3)..]
+            )
+        }
+    };
+    Err(failed(command, &said))
 }
 
 fn failed(command: &str, said: &str) -> Error {
@@ -310,15 +315,15 @@ mod tests {
             while !fs::read_dir(folder.path().join("locks")).unwrap().any(is_whole) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
-            let error = repository.check(0).await.unwrap_err();
+            let error = repository.check(None).await.unwrap_err();
             assert!(error.is_locked(), "{error}");
             Ok(b"data".to_vec())
         };
         repository.save(&[], stream::once(check)).await.unwrap();
-        repository.check(0).await.unwrap();
+        repository.check(None).await.unwrap();
 
         fs::remove_dir_all(folder.path().join("index")).unwrap();
         fs::create_dir(folder.path().join("index")).unwrap();
-        assert!(!repository.check(0).await.unwrap_err().is_locked());
+        assert!(!repository.check(None).await.unwrap_err().is_locked());
     }
 }

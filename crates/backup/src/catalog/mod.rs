@@ -16,6 +16,9 @@ const COMPLETE: &str = "complete";
 const PARTIAL: &str = "partial";
 const DAMAGED: &str = "damaged";
 
+/// `restic repair snapshots` gives this tag to a snapshot from which it has cut the damaged pieces.
+const REPAIRED: &str = "repaired";
+
 /// The most snapshots on one command line.
 const IDS_MAX: usize = 1000;
 
@@ -26,19 +29,23 @@ pub struct Backup {
     pub label: Label,
     /// False if a claim could not be saved, the check has failed, or a base is missing.
     pub is_complete: bool,
-    /// True if the check has found the repository damaged.
-    is_damaged: bool,
+    /// True if its check has found the repository damaged, and no check of all data has passed since.
+    pub is_damaged: bool,
+    /// Counts the backups of its series, whatever the clock says. Those of earlier releases have none.
+    pub number: Option<u32>,
     /// Snapshot ids by the path of their file, with the bases of earlier backups that it needs.
     files: BTreeMap<String, String>,
     /// For the claims that it has as changes, the name of the backup that has made the base.
     bases: BTreeMap<ObjectKey, String>,
 }
 
-/// The errors that go into the marker of a backup.
+/// What goes into the marker of a backup.
 #[derive(Clone, Copy, Debug)]
 pub struct Outcome<'a> {
     /// Any error makes it partial.
     pub errors: &'a [String],
+    /// See [`Backup::number`].
+    pub number: u32,
     /// True if the check has found the repository damaged.
     pub is_damaged: bool,
 }
@@ -90,17 +97,48 @@ impl Repository {
     pub async fn commit(
         &self,
         label: &Label,
-        Outcome { errors, is_damaged }: Outcome<'_>,
+        Outcome {
+            errors,
+            number,
+            is_damaged,
+        }: Outcome<'_>,
     ) -> Result<(), Error> {
         let state = if errors.is_empty() { COMPLETE } else { PARTIAL };
         let lines = [state].into_iter().chain(errors.iter().map(String::as_str));
         let content = stream::iter([Ok(
             String::from_iter(lines.flat_map(|line| [line, "\n"])).into_bytes()
         )]);
-        let tags = Vec::from_iter([OWN, state].into_iter().chain(is_damaged.then_some(DAMAGED)));
+        let number = format!("number={number}");
+        let tags = Vec::from_iter(
+            [OWN, state, &number]
+                .into_iter()
+                .chain(is_damaged.then_some(DAMAGED)),
+        );
         self.save(&label.options("/result.txt", &tags.join(",")), content)
             .await
             .map(drop)
+    }
+
+    /// Checks the repository after the backup with this number. Backups read this share of the data in turns, so that all is read. If one
+    /// of the `earlier` has found damage, all data is read: a new backup refers to the same damaged pieces.
+    ///
+    /// # Errors
+    /// What is damaged.
+    pub async fn verify(&self, earlier: &[Backup], number: u32, percent: u32) -> Result<(), Error> {
+        if !earlier.iter().any(|backup| backup.is_damaged) {
+            return self.check(share(number, percent)).await;
+        }
+        self.check(Some((1, 1))).await?;
+        self.run(&[
+            "tag",
+            "--quiet",
+            "--remove",
+            DAMAGED,
+            "--tag",
+            &format!("{OWN},{DAMAGED}"),
+        ])
+        .await
+        .map(drop)
     }
 
     /// The content of a file of a backup; `None` if it has no such file.
@@ -140,10 +178,19 @@ impl Repository {
         let kept = verdicts
             .into_iter()
             .flat_map(|verdict| verdict.keep.unwrap_or_default());
+        // restic goes by the machine's clock, which may have been set back.
+        let mut complete = backups(&snapshots);
+        complete.retain(|backup| backup.is_complete && backup.label.is_of_same_series(latest));
+        let last = complete
+            .into_iter()
+            .rev()
+            .take(retention.last.unsigned_abs() as usize);
         let expired = expired(
             &snapshots,
             latest,
-            kept.filter_map(|marker| marker.label()).collect(),
+            kept.filter_map(|marker| marker.label())
+                .chain(last.map(|backup| backup.label))
+                .collect(),
         );
         let mut batches = expired.chunks(IDS_MAX).peekable();
         while let Some(ids) = batches.next() {
@@ -181,7 +228,9 @@ impl Backup {
     fn add_changes(&mut self, claim: ObjectKey, base: &str, of_base: &[&Snapshot]) {
         let [archive, listing] = [Part::Base(claim.clone()), Part::Listing(claim.clone())].map(|part| {
             let path = part.path();
-            let found = of_base.iter().find(|one| one.paths.first() == Some(&path));
+            let found = of_base
+                .iter()
+                .find(|one| one.paths.first() == Some(&path) && !one.has_tag(REPAIRED));
             found.map(|one| (path, one.id.clone()))
         });
         if archive.is_none() {
@@ -225,10 +274,12 @@ fn backups(snapshots: &[Snapshot]) -> Vec<Backup> {
     }
     let ended = groups.iter().filter_map(|(label, group)| {
         let marker = group.iter().find(|one| one.is_marker())?;
-        let files = group.iter().filter_map(|one| Some((one.paths.first()?, *one)));
+        let whole = group.iter().filter(|one| !one.has_tag(REPAIRED));
+        let files = whole.clone().filter_map(|one| Some((one.paths.first()?, *one)));
         let mut backup = Backup {
             label: label.clone(),
-            is_complete: marker.has_tag(COMPLETE),
+            is_complete: marker.has_tag(COMPLETE) && whole.count() == group.len(),
+            number: marker.value("number=").and_then(|number| number.parse().ok()),
             is_damaged: marker.has_tag(DAMAGED),
             files: files
                 .clone()
@@ -247,7 +298,26 @@ fn backups(snapshots: &[Snapshot]) -> Vec<Backup> {
         }
         Some(backup)
     });
-    ended.collect()
+    in_order_of_numbers(ended.collect())
+}
+
+/// Reorders the numbered backups of each series among themselves; the others keep their places.
+fn in_order_of_numbers(mut backups: Vec<Backup>) -> Vec<Backup> {
+    let series = |backup: &Backup| (backup.label.cluster.clone(), backup.label.schedule.clone());
+    let mut places = Vec::from_iter((0..backups.len()).filter(|place| backups[*place].number.is_some()));
+    places.sort_by_cached_key(|place| series(&backups[*place]));
+    let mut numbered = Vec::from_iter(places.iter().map(|place| backups[*place].clone()));
+    numbered.sort_by_cached_key(|backup| (series(backup), backup.number));
+    for (place, backup) in places.into_iter().zip(numbered) {
+        backups[place] = backup;
+    }
+    backups
+}
+
+/// The share of the data that a backup reads, as `N` of `M`: at least this percentage.
+fn share(number: u32, percent: u32) -> Option<(u32, u32)> {
+    let count = 100_u32.checked_div(percent)?.max(1);
+    Some((number % count + 1, count))
 }
 
 /// The ids of the snapshots to remove, markers first. Partial backups never displace complete ones: of those since the last complete one,

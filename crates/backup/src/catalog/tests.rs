@@ -105,3 +105,39 @@ fn a_base_is_not_reused_after_a_failed_check_or_its_removal() {
     let without = only(&["listing", "changes"], &[COMPLETE]);
     assert_eq!((without.is_complete, without.claims().count()), (false, 0));
 }
+
+#[test]
+fn numbers_go_before_the_clock() {
+    let made = [
+        ("2026", "number=2"),
+        ("2099", "number=1"),
+        ("1970", "number=3"),
+        ("1969", ""),
+    ];
+    let all = made
+        .iter()
+        .flat_map(|(name, number)| with_changes(name, name, &FULL, &[COMPLETE, number]));
+    let names = backups(&Vec::from_iter(all))
+        .into_iter()
+        .map(|backup| backup.label.name);
+    assert_eq!(Vec::from_iter(names), ["1969", "2099", "2026", "1970"]);
+}
+
+#[test]
+fn consecutive_checks_read_all_data() {
+    let shares = BTreeSet::from_iter((7..10).filter_map(|number| share(number, 30)));
+    assert_eq!(shares, [(1, 3), (2, 3), (3, 3)].into());
+    assert_eq!([share(7, 0), share(7, 100)], [None, Some((1, 1))]);
+}
+
+#[test]
+fn a_file_from_which_restic_has_cut_damage_does_not_count() {
+    for mut all in [
+        backup("here", "1", COMPLETE),
+        with_changes("1", "1", &FULL, &[COMPLETE]),
+    ] {
+        all[0].tags.push(REPAIRED.to_owned());
+        let found = backups(&all).remove(0);
+        assert!(!found.is_complete && found.files.values().all(|id| *id != all[0].id));
+    }
+}

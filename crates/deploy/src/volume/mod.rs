@@ -2,6 +2,7 @@
 
 mod abandon;
 mod copy;
+mod existing;
 mod fill;
 mod relocate;
 pub mod restore;

@@ -20,7 +20,7 @@ use skep_client::{
 };
 use skep_proto::{ArchiveForm, InfoRequest, Validation};
 
-use super::{cluster_format, fill, relocate::check_replicable};
+use super::{cluster_format, existing, fill, relocate::check_replicable};
 
 /// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
 const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
@@ -83,6 +83,7 @@ pub async fn run(
     );
     place_claims(ctx, &mut plan, class, has_bases).await?;
     check_classes(ctx, &plan).await?;
+    existing::await_deletions(ctx, &plan).await?;
     restore.create_all(&plan).await;
     for object in &plan {
         if let Err(error) = restore.add_owners(object, &plan).await {
@@ -129,7 +130,7 @@ pub async fn choose(ctx: &Context, mut backups: Vec<Backup>, name: Option<&str>)
     Ok(backup)
 }
 
-/// Volumes that shared a node do so again, as a pod may need them together. A node of the same name gets its own back.
+/// Volumes that shared a node do so again, as a pod may need them together.
 async fn place_claims(
     ctx: &Context,
     plan: &mut [Restored],
@@ -148,18 +149,7 @@ async fn place_claims(
         old.is_empty() || !names.is_empty(),
         "no node can take the volumes: one has to be ready, not cordoned, and without an older agent"
     );
-    let places: BTreeMap<&str, &str> = (old.iter().zip(names.iter().cycle()))
-        .map(|(old, spare)| {
-            (
-                old.as_str(),
-                if names.contains(&old.as_str()) {
-                    old
-                } else {
-                    *spare
-                },
-            )
-        })
-        .collect();
+    let places = places(&old, &names);
     for Restored {
         document,
         volume_node,
@@ -174,6 +164,14 @@ async fn place_claims(
         }
     }
     Ok(())
+}
+
+/// A node of the same name gets its own volumes back. Those of other nodes stay apart while there are nodes to spare.
+fn places<'a>(old: &'a BTreeSet<String>, nodes: &[&'a str]) -> BTreeMap<&'a str, &'a str> {
+    let (kept, spare): (Vec<&str>, Vec<&str>) = nodes.iter().partition(|name| old.contains(**name));
+    let gone = old.iter().map(String::as_str).filter(|name| !kept.contains(name));
+    let moved = gone.zip(spare.iter().chain(&kept).copied().cycle());
+    moved.chain(kept.iter().map(|name| (*name, *name))).collect()
 }
 
 /// Before anything is created: a claim that cannot be provisioned would wait for ever.
@@ -251,6 +249,10 @@ impl Restore<'_> {
                 None => return Err(error),
             },
         };
+        ensure!(
+            document["metadata"]["deletionTimestamp"].is_null(),
+            "it is being deleted: repeat the command when it is gone"
+        );
         self.done.created += usize::from(is_new);
         self.done.present += usize::from(!is_new);
         let meta = &document["metadata"];
@@ -279,6 +281,7 @@ impl Restore<'_> {
         if object.volume_node.is_none() || !waits {
             if self.backup.claims().any(|saved| saved == key) {
                 let why = if object.volume_node.is_some() {
+                    existing::check_data(ctx, &claim).await?;
                     "exists already"
                 } else {
                     "has a volume that skep did not provision"
@@ -361,4 +364,16 @@ fn title(object: &Restored) -> String {
         text(&document["kind"]),
         ObjectKey::new(text(&meta["namespace"]), text(&meta["name"]))
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_volumes_of_a_replaced_node_go_to_its_replacement() {
+        let old = ["a", "b"].map(str::to_owned).into();
+        assert_eq!(places(&old, &["b", "c"]), [("a", "c"), ("b", "b")].into());
+        assert_eq!(places(&old, &["b"]), [("a", "b"), ("b", "b")].into());
+    }
 }

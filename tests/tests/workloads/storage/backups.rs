@@ -336,6 +336,47 @@ fn no_pod_is_paused_for_a_full_repository_and_a_new_volume_gets_a_new_base() {
     assert_eq!(content_of(by_hand.path()), content(&cluster));
 }
 
+#[test]
+fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_saved() {
+    let cluster = Cluster::start();
+    let folder = cluster.path("repository");
+    let now = words("backup now nightly");
+    fs::create_dir(&folder).unwrap();
+    start_shop(&cluster, 4);
+    schedule(&cluster, folder.to_str().unwrap());
+    set_full_every_days(&cluster, "null");
+    cluster.ok(&now);
+    let pack = restic(&folder, "ls -S $RESTIC_REPOSITORY/data/*/* | sed -n 1p");
+    let pack = pack.trim();
+    restic(
+        &folder,
+        &format!("dd if=/dev/zero of={pack} bs=4k seek=100 count=1 conv=notrunc"),
+    );
+    assert_fails(&cluster.skep(&now), "restic check failed");
+    cluster.ok(&words(
+        "patch backupschedule nightly --type=merge -p {\"spec\":{\"checkPercent\":0}}",
+    ));
+    assert_fails(&cluster.skep(&now), "restic check failed");
+    let listed = cluster.ok(&words("backup ls nightly"));
+    assert_eq!(states(&listed), ["suspect", "partial", "partial"]);
+
+    restic(&folder, &format!("rm {pack}; restic rebuild-index"));
+    for name in listed.lines().skip(1).filter_map(|line| line.split(' ').next()) {
+        restic(&folder, &manual("bash").replace("20261230-030000.123", name));
+    }
+    cluster.ok(&words("delete pvc/data-db-0 --wait=false"));
+    cluster.ok(&now);
+    let saved = content(&cluster);
+    let restore = words("backup restore nightly -n default");
+    cluster.ok(&words("delete sts/db --wait=false"));
+    assert_contains(&cluster.ok(&restore), "1 claims filled");
+    assert_eq!(sh(&cluster, "db-0", "true").code, 0);
+    assert_eq!(content(&cluster), saved);
+
+    fs::remove_dir_all(folder_of(&cluster, "data-db-0")).unwrap();
+    assert_fails(&cluster.skep(&restore), "its data cannot be reached");
+}
+
 /// Before each run of restic in turn, the server is killed. Its restics go on, and so save files that are cut short.
 #[test]
 fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {

@@ -116,11 +116,19 @@ impl Source {
 
 fn list(backups: &[Backup]) -> anyhow::Result<()> {
     let mut table = Table::new(["BACKUP", "SCHEDULE", "CLUSTER", "CLAIMS", "STATE"]);
-    for backup in backups {
-        let (label, state) = (
-            backup.label.clone(),
-            if backup.is_complete { "good" } else { "partial" },
+    let is_damaged = backups.iter().any(|backup| backup.is_damaged);
+    if is_damaged {
+        eprintln!(
+            "warning: a check of the repository has failed, and any backup may be affected: `restic check --read-data` names the damage"
         );
+    }
+    for backup in backups {
+        let label = backup.label.clone();
+        let state = match (backup.is_complete, is_damaged) {
+            (true, false) => "good",
+            (true, true) => "suspect",
+            (false, _) => "partial",
+        };
         table.push([
             label.name,
             label.schedule,

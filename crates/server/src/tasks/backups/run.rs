@@ -7,8 +7,8 @@ use std::{
 
 use futures::{Stream, StreamExt, stream};
 use skep_api::{
-    BackupAttempt, BackupSchedule, Namespace, Object, PersistentVolume, PersistentVolumeClaim, Pod, Resource,
-    Secret, names, well_known::FROM_BACKUP,
+    BackupAttempt, BackupSchedule, ClaimPhase, Namespace, Object, PersistentVolume, PersistentVolumeClaim,
+    Pod, Resource, Secret, names, well_known::FROM_BACKUP,
 };
 use skep_backup::{Backup, Label, Outcome, Part, Repository, Saved};
 use skep_state::State;
@@ -119,13 +119,32 @@ impl<'a> Run<'a> {
             // A restic that was killed has left its lock.
             repository.unlock().await.map_err(|error| error.to_string())?;
         }
+        let series = backups
+            .iter()
+            .filter(|one| one.label.is_of_same_series(&self.label));
+        let number = series
+            .filter_map(|one| one.number)
+            .max()
+            .unwrap_or(0)
+            .saturating_add(1);
         let checked = repository
-            .check(spec.check_percent.unwrap_or(CHECK_PERCENT))
+            .verify(
+                &backups,
+                number,
+                spec.check_percent.unwrap_or(CHECK_PERCENT).unsigned_abs(),
+            )
             .await;
         errors.extend(checked.as_ref().err().map(ToString::to_string));
         let is_damaged = checked.as_ref().is_err_and(|error| !error.is_locked());
         repository
-            .commit(&self.label, Outcome { errors, is_damaged })
+            .commit(
+                &self.label,
+                Outcome {
+                    errors,
+                    number,
+                    is_damaged,
+                },
+            )
             .await
             .map_err(|error| error.to_string())?;
         self.attempt.backup.clone_from(&self.label.name);
@@ -175,19 +194,20 @@ impl<'a> Run<'a> {
     ) -> i32 {
         let covered = state
             .list(None)
-            .filter(|claim| is_lasting(claim) && self.schedule.spec.covers(claim));
+            .filter(|claim| is_lasting(&state, claim) && self.schedule.spec.covers(claim));
         let (usable, others): (Vec<_>, Vec<_>) =
             covered.partition(|claim| state.volume_of(claim).is_some_and(PersistentVolume::is_usable));
         // Backups without them must not displace those that have their data.
-        let unfilled = others
-            .into_iter()
-            .filter(|claim| claim.metadata.annotations.contains_key(FROM_BACKUP));
-        errors.extend(unfilled.map(|claim| {
-            format!(
-                "claim {}: its move or restore has not ended: repeat that command",
-                claim.key()
-            )
-        }));
+        for claim in others {
+            let why = match claim.status.phase {
+                _ if claim.metadata.annotations.contains_key(FROM_BACKUP) => {
+                    "its move or restore has not ended: repeat that command"
+                }
+                ClaimPhase::Lost => "its volume is gone: restore the claim, or delete it",
+                _ => continue,
+            };
+            errors.push(format!("claim {}: {why}", claim.key()));
+        }
         let keys = Vec::from_iter(usable.into_iter().map(Resource::key));
         drop(state);
         let claims = Claims {
@@ -232,13 +252,18 @@ impl Writer<'_> {
     }
 }
 
-/// Ephemeral volumes end with their pod.
-fn is_lasting(claim: &PersistentVolumeClaim) -> bool {
+/// Ephemeral volumes end with their pod. A deleted claim lasts as long as a pod goes on with it, which may be weeks.
+fn is_lasting(state: &State, claim: &PersistentVolumeClaim) -> bool {
     let is_ephemeral = claim
         .metadata
         .controller()
         .is_some_and(|owner| owner.kind == Pod::KIND.as_str());
-    !is_ephemeral && !claim.metadata.is_deleting()
+    let is_used = || {
+        state
+            .pods_mounting(&claim.key())
+            .any(|pod| !pod.metadata.is_deleting())
+    };
+    !is_ephemeral && (!claim.metadata.is_deleting() || is_used())
 }
 
 /// Without the cluster's own keys and tokens, which another cluster must not take over.
