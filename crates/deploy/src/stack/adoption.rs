@@ -11,6 +11,7 @@ use super::{
     former::{self, Former, Undo},
     inventory::{Item, STORAGE},
     remove,
+    starts::Starts,
     survey::FOLDER,
 };
 
@@ -145,10 +146,11 @@ pub async fn hand_back(ctx: &Context, stack: &str) -> anyhow::Result<()> {
             format!("stack {stack} stays: run this where it was adopted; or remove it without --hand-back, and start the project as before")
         })?;
     }
+    let starts = Starts::of(&record).await?;
     remove(ctx, stack, RemoveOptions::default()).await?;
-    for undo in &record {
-        undo.apply().await?;
-    }
+    starts.run(ctx).await.with_context(|| {
+        format!("stack {stack} is removed, but the project is not up: start it with `docker compose up -d`")
+    })?;
     match annotate(ctx, stack, ADOPTED, Value::Null).await {
         Err(error) if !errors::is_not_found(&error) => Err(error),
         _ => ctx.print(&format!("stack {stack} handed back\n")),

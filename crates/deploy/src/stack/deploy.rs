@@ -31,6 +31,8 @@ pub struct DeployOptions {
     pub prune: bool,
     /// Stops what Compose or Swarm runs of the project.
     pub adopt: bool,
+    /// Lets a service write to a path that its namesake in another stack writes to.
+    pub shares_paths: bool,
     /// Reports only warnings.
     pub quiet: bool,
     /// Reports what would be done, and changes nothing.

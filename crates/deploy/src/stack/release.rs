@@ -89,6 +89,7 @@ impl Deploy<'_> {
         wanted.iter_mut().for_each(|item| survey.restore(item));
         let live = self.live(&wanted).await?;
         check_requirements(ctx, stack, &converted.requirements, &live)?;
+        self.check_duplicates(&wanted, &live).await?;
         survey.announce(ctx, (&wanted, &converted.adopted), options)?;
         let staying = self.staying(&wanted, &live).await?;
         let mut content = Content::of_manifests(wanted.iter().map(|item| item.object.clone()).collect());

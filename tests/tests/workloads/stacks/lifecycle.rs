@@ -137,3 +137,24 @@ volumes: {old: {external: true, name: swarm_data}}
     ];
     assert_eq!(cluster.engine.docker_lines(&read), ["k"]);
 }
+
+#[test]
+fn a_second_copy_of_a_service_writes_to_the_same_path_only_on_request() {
+    let cluster = Cluster::start();
+    let file = |mode| {
+        format!(
+            "services: {{db: {{image: SLEEPER, volumes: ['{}:/data:{mode}']}}}}",
+            cluster.path("rows").display()
+        )
+    };
+    up(&cluster, "shop", &[], &file("rw"));
+    skep_tests::assert_fails(
+        &deploy(&cluster, "web", &[], &file("rw")),
+        "service db of the stack shop writes to",
+    );
+    assert_ne!(cluster.skep(&words("get namespace web")).code, 0);
+    for (flags, mode) in [(&[][..], "ro"), (&["--share-paths"], "rw"), (&[], "rw")] {
+        let outcome = deploy(&cluster, "web", flags, &file(mode));
+        assert_eq!(outcome.code, 0, "{outcome:?}");
+    }
+}

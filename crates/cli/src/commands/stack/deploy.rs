@@ -42,6 +42,9 @@ pub(super) struct DeployArgs {
     /// Stop the project's containers of Compose, or the services of the Swarm stack, and go on with their data
     #[arg(long)]
     adopt: bool,
+    /// Deploy although the same service of another stack writes to the same path
+    #[arg(long)]
+    share_paths: bool,
     /// Replace the pods that skep 0.4 or an earlier one has deployed, even if their services are unchanged
     #[arg(long)]
     renew: bool,
@@ -102,6 +105,7 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
     let how = DeployOptions {
         prune: args.prune,
         adopt: args.adopt,
+        shares_paths: args.share_paths,
         quiet: args.quiet,
         dry_run: args.dry_run,
         building: match (args.build, args.no_build) {
