@@ -1,17 +1,17 @@
 //! `eprint!` and `eprintln!` with control characters escaped. Errors, warnings and progress quote objects that other users
-//! wrote; replacing the standard macros leaves no call that could forget it.
+//! wrote; replacing the standard macros leaves no call that could forget it. Nor do they panic if nobody reads any more.
 
 macro_rules! eprint {
     ($($argument:tt)*) => {
-        ::std::eprint!("{}", ::skep_api::terminal::escape(&::std::format!($($argument)*)))
+        $crate::output::write_error(&::std::format!($($argument)*))
     };
 }
 
 macro_rules! eprintln {
     () => {
-        ::std::eprintln!()
+        eprint!("\n")
     };
     ($($argument:tt)*) => {
-        ::std::eprintln!("{}", ::skep_api::terminal::escape(&::std::format!($($argument)*)))
+        eprint!("{}\n", ::std::format_args!($($argument)*))
     };
 }

@@ -9,7 +9,7 @@ mod spinner;
 mod yaml;
 
 use std::{
-    io::{IsTerminal, Write},
+    io::{self, IsTerminal, Write},
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
@@ -31,8 +31,14 @@ static IS_COLOR_REFUSED: AtomicBool = AtomicBool::new(false);
 pub(crate) struct Terminal;
 
 impl Reporter for Terminal {
+    /// A reader that has gone, such as `head`, does not leave an operation half done.
     fn print(&self, text: &str) -> anyhow::Result<()> {
-        write(text)
+        match write(text) {
+            Err(error) if error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::BrokenPipe) => {
+                Ok(())
+            }
+            written => written,
+        }
     }
 
     fn note(&self, line: &str) {
@@ -53,7 +59,7 @@ pub(crate) fn refuse_color() {
 pub(crate) fn color() -> bool {
     let refused = |name| std::env::var_os(name).is_some_and(|value: std::ffi::OsString| !value.is_empty());
     let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
-    !IS_COLOR_REFUSED.load(Relaxed) && !refused("NO_COLOR") && !dumb && std::io::stdout().is_terminal()
+    !IS_COLOR_REFUSED.load(Relaxed) && !refused("NO_COLOR") && !dumb && io::stdout().is_terminal()
 }
 
 /// Writes text for people to standard output, with control characters escaped, and flushes it.
@@ -64,12 +70,17 @@ pub(crate) fn write(text: &str) -> anyhow::Result<()> {
     write_bytes(terminal::escape(text).as_bytes())
 }
 
+/// As [`write()`], to standard error. A failure cannot be reported anywhere.
+pub(crate) fn write_error(text: &str) {
+    drop(io::stderr().write_all(terminal::escape(text).as_bytes()));
+}
+
 /// As [`write()`], for the formats of `-o`: a file or a pipe gets the text as it is.
 ///
 /// # Errors
 /// As [`write()`].
 pub(crate) fn write_data(text: &str) -> anyhow::Result<()> {
-    if std::io::stdout().is_terminal() {
+    if io::stdout().is_terminal() {
         write(text)
     } else {
         write_bytes(text.as_bytes())
@@ -89,7 +100,7 @@ pub(crate) fn write_styled(text: &str) -> anyhow::Result<()> {
 /// # Errors
 /// As [`write()`].
 pub(crate) fn write_bytes(bytes: &[u8]) -> anyhow::Result<()> {
-    let mut stdout = std::io::stdout().lock();
+    let mut stdout = io::stdout().lock();
     stdout.write_all(bytes)?;
     stdout.flush()?;
     Ok(())
