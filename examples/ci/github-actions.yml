@@ -25,4 +25,4 @@ jobs:
           contexts: [{name: ci, context: {cluster: ci, user: ci, namespace: shop}}]
           current-context: ci
           EOF
-          skep fleet apply -f deploy/ --all --app shop --timeout 2m --rollback-on-failure
+          skep fleet apply -f deploy/ -R --all --app shop --timeout 2m --rollback-on-failure

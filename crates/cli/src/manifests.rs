@@ -1,6 +1,7 @@
 //! Reads manifests for `-f` from files, folders and standard input, and builds those of `-k`.
 
 use std::{
+    collections::BTreeSet,
     fs,
     io::{self, Read},
     path::{Path, PathBuf},
@@ -48,6 +49,28 @@ impl FileArgs {
         documents
     }
 
+    /// The files under the named folders that look like manifests and are not read: in subfolders, or with an extension in capitals.
+    pub(crate) fn skipped(&self) -> Vec<PathBuf> {
+        let mut read = Vec::from_iter(self.files.iter().map(PathBuf::from));
+        let mut folders = Vec::from_iter(read.iter().filter(|path| path.is_dir()).cloned());
+        for folder in &folders {
+            // `read` reports the error.
+            drop(files_under(folder, self.recursive, &mut read));
+        }
+        let mut all = BTreeSet::new();
+        while let Some(folder) = folders.pop() {
+            let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+            for entry in entries.filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b".")) {
+                if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                    folders.push(entry.path());
+                } else if has_manifest_extension(&entry.path()) {
+                    all.insert(entry.path());
+                }
+            }
+        }
+        Vec::from_iter(&all - &BTreeSet::from_iter(read))
+    }
+
     /// The origin and the documents of each file.
     pub(crate) fn read(&self, failures: &mut Failures) -> Vec<(String, Vec<Value>)> {
         let mut files = Vec::new();
@@ -66,6 +89,14 @@ impl FileArgs {
         }
         files
     }
+}
+
+/// In any case.
+pub(crate) fn has_manifest_extension(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    EXTENSIONS
+        .iter()
+        .any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 /// A text that may contain several documents.

@@ -203,6 +203,11 @@ impl Context {
         self.reporter.note(&line.to_string());
     }
 
+    /// See [`Reporter::redact`].
+    pub fn redact(&self, message: &str) -> String {
+        self.reporter.redact(message)
+    }
+
     /// Reports a warning.
     pub fn warn(&self, line: impl Display) {
         self.note(format_args!("Warning: {line}"));

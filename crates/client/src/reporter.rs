@@ -9,7 +9,7 @@ pub trait Reporter: Debug + Send + Sync {
     /// A result: whole lines.
     ///
     /// # Errors
-    /// If nobody reads them any more; that ends most operations.
+    /// If they cannot be written; that ends most operations.
     fn print(&self, text: &str) -> anyhow::Result<()>;
 
     /// A line of progress, advice or warning, without its end.
@@ -17,6 +17,11 @@ pub trait Reporter: Debug + Send + Sync {
 
     /// The start of a transfer.
     fn meter(&self, label: &str) -> Meter;
+
+    /// A message that is to be stored, without the secret values that this program was given.
+    fn redact(&self, message: &str) -> String {
+        message.to_owned()
+    }
 }
 
 /// Takes the transferred and the total bytes of a transfer; dropped at its end.

@@ -5,11 +5,14 @@
 pub mod app;
 pub mod apply;
 pub mod bundle;
+mod cascade;
 pub mod chart;
 pub mod drain;
 pub mod fleet;
+mod marks;
 pub mod plan;
 pub mod recreate;
+pub mod redact;
 pub mod release;
 pub mod rollout;
 pub mod running;

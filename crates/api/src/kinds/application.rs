@@ -157,6 +157,8 @@ impl Application {
     pub const READY: &str = "Ready";
     /// The type of the condition about its source.
     pub const SYNCED: &str = "Synced";
+    /// Annotation: the number of a pulled release that has yet to prune.
+    pub const PRUNE_PENDING: &str = "skep.io/prune-pending";
 
     /// A subcommand of `skep app` for this application, to quote in advice.
     pub fn command(&self, verb: &str) -> String {
@@ -170,6 +172,19 @@ impl Application {
     pub fn health(&self) -> Option<&Condition> {
         Condition::find(&self.status.conditions, Self::READY)
             .filter(|_| self.status.observed_generation >= self.metadata.generation)
+    }
+
+    /// True if the last release has dropped objects that are deleted once it is healthy.
+    pub fn has_pending_pruning(&self) -> bool {
+        let noted = self.metadata.annotations.get(Self::PRUNE_PENDING);
+        noted
+            .zip(self.spec.releases.last())
+            .is_some_and(|(noted, last)| noted.parse() == Ok(last.number))
+    }
+
+    /// True if that release is healthy.
+    pub fn is_pruning_due(&self) -> bool {
+        self.has_pending_pruning() && self.health().is_some_and(|health| health.reason == "Healthy")
     }
 }
 

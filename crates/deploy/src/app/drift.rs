@@ -7,7 +7,7 @@ use skep_proto::{ApplyRequest, Validation, WriteOptions, WriteResult};
 
 use crate::{
     apply::{apply_strictly, send},
-    recreate,
+    marks, recreate,
 };
 
 /// What applying a document would do.
@@ -36,6 +36,9 @@ pub async fn drift(ctx: &Context, document: &Document) -> anyhow::Result<Option<
     let Some(live) = live else {
         return Ok(Some(Drift::Missing));
     };
+    if marks::against_update(&document.value, &live).is_some() {
+        return Ok(None);
+    }
     let written = match apply_strictly(ctx, document, true).await {
         Err(error) if recreate::is_needed(&error) => return Ok(Some(Drift::Immutable)),
         written => written?,

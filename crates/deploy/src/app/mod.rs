@@ -7,6 +7,7 @@ mod content;
 mod drift;
 mod history;
 mod identity;
+mod postponed;
 mod prune;
 mod pulled;
 mod record;
@@ -19,6 +20,7 @@ pub use self::{
     content::{Content, check_patches, read_patches},
     drift::{Drift, drift, drifted, drop_bookkeeping},
     identity::{Origin, check_name},
+    postponed::finish_pruning,
     prune::Pruning,
     pulled::{account_name, await_source, binding_name, pull_now, roll_back_pulled},
     removal::{removal_text, remove},
@@ -27,7 +29,7 @@ pub use self::{
 };
 pub(crate) use self::{
     drift::mend_chart,
-    prune::{deletions, prune, prune_text},
+    prune::{deletions, make_way, prune, prune_text},
     record::{Record, entry},
     removal::forget,
     revisions::{absorb, entries, is_absorbed},

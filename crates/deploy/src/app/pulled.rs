@@ -181,7 +181,7 @@ async fn conclude(
             }
             false
         }
-        health => health.is_some(),
+        health => health.is_some() && !app.is_pruning_due(),
     };
     let app = until(ctx, app, options, is_settled).await?;
     // A source may bring only skep's programs.
@@ -194,7 +194,7 @@ async fn conclude(
     }
 }
 
-async fn until(
+pub(super) async fn until(
     ctx: &Context,
     app: &Application,
     options: &InstallOptions,
@@ -225,6 +225,6 @@ async fn until(
     }
 }
 
-fn id(app: &Application) -> ResourceId {
+pub(super) fn id(app: &Application) -> ResourceId {
     ResourceId::new(Kind::Application, &app.metadata.namespace, &app.metadata.name)
 }

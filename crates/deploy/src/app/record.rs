@@ -18,7 +18,7 @@ use super::{
     identity::Traits,
     store::{self, Packed},
 };
-use crate::release::is_transient;
+use crate::{redact::Redactor, release::is_transient};
 
 /// Every method is idempotent. Where the cluster or the user's rights allow no record, the installation goes on without one:
 /// the methods then do nothing.
@@ -28,9 +28,11 @@ pub(crate) struct Record<'a> {
     /// As last read or written; without a uid until it exists.
     pub(super) app: Application,
     /// The other applications that the user can see.
-    pub(super) others: Vec<Application>,
+    pub(crate) others: Vec<Application>,
     /// That of the release that has begun.
     number: i32,
+    /// Hides its values of the site in the cause of its failure, which more users may read.
+    redactor: Redactor,
     is_kept: bool,
     /// True if the installation has to fail without a record.
     is_required: bool,
@@ -56,6 +58,7 @@ impl<'a> Record<'a> {
             app: Application::default(),
             others: Vec::new(),
             number: 0,
+            redactor: Redactor::default(),
             is_kept: true,
             is_required: is_required || origin.app.is_some(),
         };
@@ -97,6 +100,11 @@ impl<'a> Record<'a> {
         (self.exists() && self.number > 0).then_some(self.number)
     }
 
+    /// Goes on with a release that has begun earlier.
+    pub(crate) fn resume(&mut self, number: i32) {
+        self.number = number;
+    }
+
     /// The content of the deployed release, if it has values of the site.
     pub(crate) async fn site_values(&self) -> anyhow::Result<Option<Content>> {
         let Some(release) = self.app.spec.deployed().filter(|release| release.has_site_values) else {
@@ -128,6 +136,7 @@ impl<'a> Record<'a> {
         objects: &[Value],
         charts: &[(String, String)],
     ) -> anyhow::Result<()> {
+        self.redactor = Redactor::of(content.values.values().flatten().chain([&content.variables]));
         if self.is_kept {
             let begun = self.try_to_begin(content, objects, charts).await;
             self.unless_refused(begun)?;
@@ -237,7 +246,13 @@ impl<'a> Record<'a> {
         if self.number().is_none() {
             return Ok(());
         }
-        let (number, cause) = (self.number, failure.map(crate::fleet::one_line));
+        let (number, cause) = (
+            self.number,
+            failure.map(|failure| {
+                self.ctx
+                    .redact(&self.redactor.redact(&crate::fleet::one_line(failure)))
+            }),
+        );
         let mut after = self.app.spec.clone();
         conclude(&mut after, number, cause.as_deref());
         let surplus = Vec::from_iter(surplus(&after).into_iter().cloned());

@@ -54,7 +54,9 @@ pub async fn record_revisions(ctx: &Context, namespace: &str, release: &str) -> 
         is_off: true,
         ..Pruning::default()
     };
-    prune(&mut record, (&objects, &charts), pruning, |_| Ok(())).await
+    prune(&mut record, (&objects, &charts), pruning, |_| Ok(()))
+        .await
+        .map(drop)
 }
 
 /// True for the application that only mirrors this Helm release.

@@ -298,6 +298,7 @@ async fn helm_rollback(
         &revision.to_string(),
         &format!("--timeout={}ms", timeout.as_millis()),
     ]);
+    command.args(helm.overwriting(ctx, namespace, name).await?);
     if options.wait {
         ctx.note(format_args!(
             "waiting for release {name}, at most {}",

@@ -1,20 +1,29 @@
 //! Finds the claims that an upgrade, rollback or removal of a release would delete. Helm deletes what a release drops, without a word.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 use skep_api::{Kind, yaml};
-use skep_client::{Context, ResourceId, reads};
+use skep_client::{Context, ResourceId, discovery, reads};
 
 use super::helm::{Helm, capture};
+use crate::{
+    cascade::{Cascade, resolve},
+    marks,
+};
 
-/// The objects of a release whose deletion erases data: that of volumes, or the objects of a definition.
+/// The objects of a release whose deletion erases data: that of volumes, or the objects of a definition. Helm would also
+/// delete the objects that its manifest protects only for Flux or Argo CD, so these count too.
 pub struct DataHolders {
     release: String,
     namespace: String,
     operation: Operation,
     /// The revision that has the objects; 0 if there is no such release.
     revision: u32,
-    objects: Vec<ResourceId>,
+    /// Each with the consequence of its deletion.
+    objects: Vec<(ResourceId, String)>,
+    kinds: Vec<Kind>,
 }
 
 /// A command of Helm that deletes objects of a release.
@@ -51,20 +60,34 @@ impl DataHolders {
             operation,
             revision: revisions.max().map_or(0, |(_, revision)| revision),
             objects: Vec::new(),
+            kinds: discovery::kinds(ctx).await?,
         };
         if holders.revision == 0 {
             return Ok(holders);
         }
-        for document in holders.manifest(ctx, helm, holders.revision).await? {
-            let Some(id) = holders.id(&document).filter(|_| holds_data(&document)) else {
-                continue;
+        let manifest = holders.manifest(ctx, helm, holders.revision).await?;
+        let (ids, documents): (Vec<_>, Vec<_>) = manifest
+            .iter()
+            .filter_map(|document| Some((holders.id(document)?, document)))
+            .unzip();
+        let cascade = Cascade::read(ctx, &ids).await?;
+        let losses = cascade.losses(&ids);
+        for (id, document) in ids.iter().zip(documents) {
+            let consequence = match (losses.of(id), marks::against_deletion(document)) {
+                _ if id.kind == Kind::CustomResourceDefinition => {
+                    "and with it all objects of its kind".to_owned()
+                }
+                _ if holds_data(document) => "and with it the data of volumes".to_owned(),
+                (Some(data), _) => format!("and with it {data}"),
+                (None, Some(mark)) if !is_kept(document) => format!("although it has {mark}"),
+                (None, _) => continue,
             };
             let is_deleted = |live: &Value| match operation {
                 Operation::Upgrade | Operation::Rollback => !is_kept(live),
-                Operation::Uninstall => !is_kept(&document),
+                Operation::Uninstall => !is_kept(document),
             };
-            if reads::find(ctx, &id).await?.as_ref().is_some_and(is_deleted) {
-                holders.objects.push(id);
+            if reads::find(ctx, id).await?.as_ref().is_some_and(is_deleted) {
+                holders.objects.push((id.clone(), consequence));
             }
         }
         Ok(holders)
@@ -114,26 +137,25 @@ impl DataHolders {
     /// A sentence that names the holders that `next` lacks; `None` if it has all.
     pub fn loss(&self, next: &[Value]) -> Option<String> {
         let kept: Vec<ResourceId> = next.iter().filter_map(|document| self.id(document)).collect();
-        let dropped = self.objects.iter().filter(|id| !kept.contains(id));
-        let are_definitions = dropped
-            .clone()
-            .all(|id| id.kind == Kind::CustomResourceDefinition);
-        let data = if are_definitions {
-            "all objects of its kind"
-        } else {
-            "the data of volumes"
-        };
-        let dropped: Vec<String> = dropped.map(ToString::to_string).collect();
+        let mut groups: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for (id, consequence) in self.objects.iter().filter(|(id, _)| !kept.contains(id)) {
+            groups.entry(consequence).or_default().push(id.to_string());
+        }
+        let dropped = Vec::from_iter(
+            groups
+                .iter()
+                .map(|(consequence, ids)| format!("{}, {consequence}", ids.join(", "))),
+        );
         let verb = match self.operation {
             Operation::Upgrade | Operation::Rollback => "would delete",
             Operation::Uninstall => "deletes",
         };
         (!dropped.is_empty()).then(|| {
             format!(
-                "release {} in {} {verb} {}, and with it {data}",
+                "release {} in {} {verb} {}",
                 self.release,
                 self.namespace,
-                dropped.join(", ")
+                dropped.join("; ")
             )
         })
     }
@@ -148,16 +170,20 @@ impl DataHolders {
     }
 
     fn id(&self, document: &Value) -> Option<ResourceId> {
-        let mut id = ResourceId::of_document(document)?;
-        if id.kind.namespaced()
-            && document["metadata"]["namespace"]
-                .as_str()
-                .is_none_or(str::is_empty)
-        {
-            id.namespace.clone_from(&self.namespace);
-        }
-        Some(id)
+        chart_object(&self.kinds, document, &self.namespace)
     }
+}
+
+/// The object of a document in a release of this namespace; `None` if its kind is not served.
+pub(crate) fn chart_object(kinds: &[Kind], document: &Value, namespace: &str) -> Option<ResourceId> {
+    let meta = &document["metadata"];
+    let stated = meta["namespace"].as_str().filter(|stated| !stated.is_empty());
+    resolve(
+        kinds,
+        document,
+        stated.unwrap_or(namespace),
+        meta["name"].as_str()?,
+    )
 }
 
 pub(crate) fn is_kept(object: &Value) -> bool {
@@ -166,7 +192,12 @@ pub(crate) fn is_kept(object: &Value) -> bool {
 
 pub(crate) fn holds_data(document: &Value) -> bool {
     match document["kind"].as_str().and_then(Kind::from_name) {
-        Some(Kind::PersistentVolumeClaim | Kind::Namespace | Kind::CustomResourceDefinition) => true,
+        Some(
+            Kind::PersistentVolumeClaim
+            | Kind::VolumeSnapshot
+            | Kind::Namespace
+            | Kind::CustomResourceDefinition,
+        ) => true,
         Some(Kind::StatefulSet) => {
             document["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
         }

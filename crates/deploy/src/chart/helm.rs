@@ -105,6 +105,24 @@ impl Helm {
         );
         Ok(command)
     }
+
+    /// The flags with which an upgrade or a rollback overwrites changes by hand, as Helm 3 always does. Helm 4 refuses them for a
+    /// release that it does not apply on the server.
+    pub(crate) async fn overwriting(
+        &self,
+        ctx: &Context,
+        namespace: &str,
+        release: &str,
+    ) -> anyhow::Result<&'static [&'static str]> {
+        let mut command = self.connected(ctx, namespace).await?;
+        let metadata = capture(command.args(["get", "metadata", "--output=json", release])).await?;
+        let is_server_side = serde_json::from_str::<serde_json::Value>(&metadata)?["applyMethod"] == "ssa";
+        Ok(if is_server_side {
+            &["--server-side=true", "--force-conflicts"]
+        } else {
+            &[]
+        })
+    }
 }
 
 impl HelmError {

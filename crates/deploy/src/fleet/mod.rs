@@ -9,7 +9,10 @@ use std::collections::BTreeMap;
 use futures::{StreamExt, stream};
 use skep_client::{Context, errors};
 
-pub use self::{release::Release, waves::WaveSize};
+pub use self::{
+    release::{Files, Release},
+    waves::WaveSize,
+};
 use crate::release::InstallOptions;
 
 /// A cluster of the fleet.

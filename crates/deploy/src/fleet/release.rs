@@ -1,13 +1,16 @@
 //! [`Release`]: manifests or a bundle, read once for all clusters.
 
-use anyhow::{anyhow, ensure};
+use std::{collections::BTreeSet, path::PathBuf};
+
+use anyhow::{anyhow, bail, ensure};
 use serde_json::Value;
-use skep_api::{duration, rollout::KINDS};
+use skep_api::{ApplicationObject, duration, rollout::KINDS, yaml};
 use skep_bundle::Bundle;
 use skep_client::{
     Context,
     documents::{self, Document},
     errors,
+    text::read_text,
 };
 use skep_proto::WriteResult;
 use tokio::time::{Instant, timeout_at};
@@ -16,7 +19,8 @@ use crate::{
     app::{self, Content, Origin, Record, entry},
     apply::apply_strictly,
     bundle::{self, Site},
-    release::{InstallOptions, is_transient},
+    marks,
+    release::{self, InstallOptions, is_transient},
     rollout,
 };
 
@@ -25,10 +29,18 @@ const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// What a fleet is brought to.
 pub enum Release {
-    /// The name and the documents of each file.
-    Manifests(Origin, Vec<(String, Vec<Value>)>),
+    /// Plain manifests.
+    Manifests(Origin, Files),
     /// A verified bundle, and the name of its application.
     Bundle(Box<Bundle>, Option<String>),
+}
+
+/// The files of `-f` or `-k`.
+pub struct Files {
+    /// The name and the documents of each.
+    pub read: Vec<(String, Vec<Value>)>,
+    /// Files in the named folders that look like manifests, and are not read.
+    pub skipped: Vec<PathBuf>,
 }
 
 /// Plain manifests for one cluster, with its patches.
@@ -91,7 +103,7 @@ impl<'a> Manifests<'a> {
     async fn open(
         ctx: &'a Context,
         origin: &Origin,
-        files: &[(String, Vec<Value>)],
+        Files { read: files, skipped }: &Files,
         is_required: bool,
     ) -> anyhow::Result<Self> {
         let mut content =
@@ -104,7 +116,7 @@ impl<'a> Manifests<'a> {
             is_required,
         )
         .await?;
-        let mut files = files.to_vec();
+        let mut files = files.clone();
         if let Some(earlier) = record.site_values().await? {
             content.patches = earlier.patches;
             files = vec![(
@@ -112,9 +124,13 @@ impl<'a> Manifests<'a> {
                 content.patched(ctx, |_| false)?,
             )];
         }
+        files
+            .iter_mut()
+            .for_each(|(_, manifests)| marks::retain_released(ctx, manifests));
         let (documents, errors) = documents::resolve(ctx, files).await;
         errors.iter().for_each(|error| ctx.note(errors::describe(error)));
         ensure!(errors.is_empty(), "not all manifests fit this cluster");
+        check_skipped(&record, &documents, skipped)?;
         Ok(Self {
             record,
             content,
@@ -136,21 +152,21 @@ impl<'a> Manifests<'a> {
         let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
         let (namespaces, others) = documents
             .split_at(documents.partition_point(|document| document.id.kind <= skep_api::Kind::Namespace));
+        let say = |line: &str| {
+            ctx.note(line);
+            Ok(())
+        };
         let applying = async {
             // The record may belong into one of them.
             let mut changed = apply_all(ctx, namespaces).await?;
             record.begin(content, &content.manifests, &[]).await?;
             record.claim(&wanted).await?;
             changed += apply_all(ctx, others).await?;
-            let deleted = std::cell::Cell::new(0);
-            let count = |line: &str| {
-                deleted.set(deleted.get() + usize::from(line.ends_with(" deleted")));
-                Ok(())
-            };
-            app::prune(record, (&wanted, &[]), options.pruning, count).await?;
-            anyhow::Ok((changed, deleted.get()))
+            let pruned =
+                app::make_way(record, (&wanted, &[]), &content.manifests, options.pruning, say).await?;
+            anyhow::Ok((changed, pruned))
         };
-        let (changed, deleted) = timeout_at(deadline, applying)
+        let (changed, early) = timeout_at(deadline, applying)
             .await
             .map_err(|_| silent(options))??;
         for Document { id, .. } in documents
@@ -164,6 +180,17 @@ impl<'a> Manifests<'a> {
             complete
                 .map_err(|_| anyhow!("{id} in namespace {} is not ready after {limit}", id.namespace))??;
         }
+        let mut deleted = early.deleted;
+        if early.is_pending {
+            if options.roll_back {
+                rollout::until_steady(ctx, &wanted, options.timeout).await?;
+            }
+            let pruning = app::prune(record, (&wanted, &[]), options.pruning, say);
+            deleted += tokio::time::timeout(options.timeout, pruning)
+                .await
+                .map_err(|_| silent(options))??
+                .deleted;
+        }
         let pruned = if deleted > 0 {
             format!(", {deleted} deleted")
         } else {
@@ -176,10 +203,30 @@ impl<'a> Manifests<'a> {
     }
 }
 
+/// An object whose file has moved out of sight is not dropped.
+fn check_skipped(record: &Record<'_>, documents: &[Document], skipped: &[PathBuf]) -> anyhow::Result<()> {
+    let app = record.app();
+    let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
+    let listed = BTreeSet::from_iter(app.spec.objects.iter().map(ApplicationObject::identity));
+    let dropped = &listed - &wanted.iter().map(ApplicationObject::identity).collect();
+    for path in skipped.iter().filter(|_| !dropped.is_empty()) {
+        let manifests = read_text(path).ok().and_then(|text| yaml::manifests(&text).ok());
+        let entries = release::entries(manifests.iter().flatten(), &app.metadata.namespace);
+        if let Some(object) = entries.iter().find(|object| dropped.contains(&object.identity())) {
+            bail!(
+                "nothing was changed, as {object} is now in {}, which is not read: pass `--app {}` with -R or a further -f; to delete the object, remove that file",
+                path.display(),
+                app.metadata.name
+            );
+        }
+    }
+    Ok(())
+}
+
 /// Returns how many have changed.
 async fn apply_all(ctx: &Context, documents: &[Document]) -> anyhow::Result<usize> {
     let mut changed = 0;
-    for document in documents {
+    for document in &marks::updatable(ctx, documents.to_vec()).await? {
         changed += usize::from(apply_strictly(ctx, document, false).await?.result != WriteResult::Unchanged);
     }
     Ok(changed)

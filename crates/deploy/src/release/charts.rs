@@ -249,8 +249,8 @@ impl ChartRelease {
             last.revision
         ))?;
         let mut command = self.helm(session).await?;
-        let undone =
-            capture(command.args(["rollback", "--no-hooks", name, &target.revision.to_string()])).await;
+        command.args(["rollback", "--no-hooks", name, &target.revision.to_string()]);
+        let undone = capture(command.args(self.helm.overwriting(ctx, &self.namespace, name).await?)).await;
         undone
             .map(drop)
             .with_context(|| format!("cannot roll the release {name} back"))
@@ -281,6 +281,9 @@ impl ChartRelease {
         command
             .args(["upgrade", "--install", "--reset-values"])
             .args(&self.unpacked.args);
+        if revision > 1 {
+            command.args(self.helm.overwriting(session.ctx, &self.namespace, name).await?);
+        }
         command.arg(format!("--labels={LABEL}={}-{revision}", self.fingerprint()));
         command.arg(format!(
             "--timeout={}ms",

@@ -3,6 +3,7 @@
 mod charts;
 mod definitions;
 mod delays;
+mod handover;
 mod helm_record;
 mod objects;
 mod session;
@@ -10,18 +11,17 @@ mod values;
 
 use std::time::Duration;
 
-use anyhow::bail;
 use serde_json::Value;
-use skep_api::{ApplicationObject, Kind};
+use skep_api::ApplicationObject;
 use skep_bundle::Bundle;
 use skep_client::{Context, documents::Document};
 
-pub use self::session::is_transient;
 use self::{charts::ChartRelease, objects::Objects};
-pub(crate) use self::{session::Session, values::SiteValues};
+pub use self::{handover::Siblings, session::is_transient};
+pub(crate) use self::{handover::entries, session::Session, values::SiteValues};
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
-    rollout,
+    marks, rollout,
 };
 
 /// How a release is installed.
@@ -35,6 +35,8 @@ pub struct InstallOptions {
     pub timeout: Duration,
     /// What becomes of the objects that the release drops.
     pub pruning: Pruning,
+    /// Without `wait`: leaves the pruning to [`app::finish_pruning`], instead of pruning at once.
+    pub postpones_pruning: bool,
     /// Goes back to the deployed release if this one fails.
     pub roll_back: bool,
     /// Reports only progress and warnings.
@@ -53,6 +55,8 @@ pub struct Request<'a> {
     pub reuse: Reuse,
     /// True to refuse objects that another application has; else they are shared, with a warning.
     pub is_exclusive: bool,
+    /// The other applications of its source.
+    pub siblings: Option<&'a dyn Siblings>,
     /// Brings Helm.
     pub bundle: Option<&'a Bundle>,
 }
@@ -78,6 +82,8 @@ pub(crate) struct Installation<'a> {
     objects: Objects,
     /// The manifests and the charts' objects, once they are planned.
     all: Vec<Value>,
+    siblings: Option<&'a dyn Siblings>,
+    pruning: Pruning,
     is_exclusive: bool,
     is_stored: bool,
 }
@@ -91,6 +97,7 @@ impl Request<'_> {
             forgets_values: false,
             reuse: Reuse::None,
             is_exclusive: false,
+            siblings: None,
             bundle: None,
         }
     }
@@ -123,7 +130,7 @@ pub async fn install(ctx: &Context, request: Request<'_>, options: &InstallOptio
 
 impl<'a> Installation<'a> {
     /// Changes nothing.
-    pub(crate) async fn prepare(session: &'a Session<'a>, request: Request<'_>) -> anyhow::Result<Self> {
+    pub(crate) async fn prepare(session: &'a Session<'a>, request: Request<'a>) -> anyhow::Result<Self> {
         let (ctx, mut content) = (session.ctx, request.content);
         let mut charts = Vec::new();
         for chart in &content.charts {
@@ -169,9 +176,10 @@ impl<'a> Installation<'a> {
             content.patches = remembered().await?;
             content.patches.clone()
         };
-        let manifests = content.patched(ctx, |patch| {
+        let mut manifests = content.patched(ctx, |patch| {
             request.reuse == Reuse::None && !known.contains(patch)
         })?;
+        marks::retain_released(ctx, &mut manifests);
         Ok(Self {
             session,
             record,
@@ -179,6 +187,8 @@ impl<'a> Installation<'a> {
             content,
             charts,
             all: Vec::new(),
+            siblings: request.siblings,
+            pruning: session.options.pruning,
             is_exclusive: request.is_exclusive,
             is_stored: request.reuse != Reuse::None,
         })
@@ -203,6 +213,7 @@ impl<'a> Installation<'a> {
             text += "\n";
             text += &changes.unwrap_or_else(|| format!("= {} is unchanged\n", chart.title()));
         }
+        self.anticipate_siblings(&wanted);
         self.check_sharing(&wanted)?;
         let dropped = session.retry(async || self.dropped(&wanted).await).await?;
         if !dropped.is_empty() {
@@ -338,60 +349,78 @@ impl<'a> Installation<'a> {
             Objects::apply_deferred(session, deferred).await?;
             wanted.extend(listed);
         }
-        let pruning = session.options.pruning;
-        session
-            .retry(async || app::prune(record, (&wanted, &names), pruning, |line| session.say(line)).await)
-            .await?;
+        self.conclude((&wanted, &names), is_moving).await
+    }
+
+    /// Waits for the workloads, and prunes. If an object `is_moving` out of a chart, that chart goes first.
+    async fn conclude(
+        &mut self,
+        wanted: (&[ApplicationObject], &[String]),
+        is_moving: bool,
+    ) -> anyhow::Result<()> {
+        let Self {
+            session,
+            record,
+            objects,
+            all,
+            pruning,
+            ..
+        } = self;
+        let options = session.options;
+        let say = |line: &str| session.say(line);
+        let pruned = if is_moving || !(options.wait || options.postpones_pruning) {
+            session
+                .retry(async || app::prune(record, wanted, *pruning, say).await)
+                .await?
+        } else {
+            session
+                .retry(async || app::make_way(record, wanted, all, *pruning, say).await)
+                .await?
+        };
         if is_moving {
             objects.apply(session).await?;
         }
-        session.retry(async || app::absorb(record, &names).await).await?;
-        if session.options.wait {
-            objects.wait(session).await?;
+        session
+            .retry(async || app::absorb(record, wanted.1).await)
+            .await?;
+        if options.wait {
+            objects.wait(session).await.inspect_err(|_| if pruned.is_pending && !options.roll_back {
+                session.ctx.note("What the release drops is still there; if it needs the room, --wait=false prunes at once.");
+            })?;
         }
-        if session.options.wait && session.options.roll_back {
-            let steady = async || rollout::until_steady(session.ctx, &wanted, session.options.timeout).await;
+        if options.wait && options.roll_back {
+            let steady = async || rollout::until_steady(session.ctx, wanted.0, options.timeout).await;
             session.retry(steady).await?;
         }
-        Ok(())
+        match (pruned.is_pending, options.wait) {
+            (false, _) => Ok(()),
+            (true, false) => session.retry(async || record.postpone_pruning().await).await,
+            (true, true) => session
+                .retry(async || app::prune(record, wanted, *pruning, say).await)
+                .await
+                .map(drop),
+        }
+    }
+
+    /// Only prunes, as the deployed release with this number.
+    pub(crate) async fn prune_as(mut self, number: i32) -> anyhow::Result<()> {
+        let session = self.session;
+        let documents = self.objects.documents(session.ctx, true).await?;
+        let mut wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
+        for chart in &self.charts {
+            wanted.extend(chart.entries(session).await?);
+        }
+        let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
+        self.record.resume(number);
+        app::prune(&mut self.record, (&wanted, &names), self.pruning, |line| {
+            session.say(line)
+        })
+        .await
+        .map(drop)
     }
 
     async fn dropped(&self, wanted: &[ApplicationObject]) -> anyhow::Result<String> {
         let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
-        app::prune_text(&self.record, (wanted, &names), self.session.options.pruning).await
-    }
-
-    /// Applications commonly share namespaces and definitions. Any other shared object is whatever the last one has applied.
-    fn check_sharing(&self, wanted: &[ApplicationObject]) -> anyhow::Result<()> {
-        let is_common = |object: &ApplicationObject| {
-            object.is_of(Kind::Namespace) || object.is_of(Kind::CustomResourceDefinition)
-        };
-        let mut shared = wanted
-            .iter()
-            .filter(|object| !is_common(object))
-            .filter_map(|object| {
-                let other = self
-                    .record
-                    .sharer(object)
-                    .filter(|other| !app::is_absorbed(other, &object.chart))?;
-                Some((object, &other.metadata))
-            });
-        let Some((object, other)) = shared.next() else {
-            return Ok(());
-        };
-        let more = match shared.count() {
-            0 => String::new(),
-            more => format!(" and {more} more"),
-        };
-        let (name, namespace) = (&other.name, &other.namespace);
-        if self.is_exclusive {
-            bail!(
-                "the application {name} in {namespace} has {object}{more} already: remove it from one of the two"
-            );
-        }
-        self.session.ctx.warn(format_args!(
-            "the application {name} in {namespace} has {object}{more} too; if this is its next release, pass `--app {name} -n {namespace}`"
-        ));
-        Ok(())
+        app::prune_text(&self.record, (wanted, &names), self.pruning).await
     }
 }

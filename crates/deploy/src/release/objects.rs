@@ -18,13 +18,13 @@ use skep_proto::{PlanRequest, PlanResponse, Validation};
 use super::{
     Reuse,
     charts::ChartRelease,
-    delays,
+    delays, handover,
     session::{Session, is_transient, lacks_namespace},
 };
 use crate::{
     app::entry,
     apply::{apply_strictly, with_word},
-    plan, recreate, rollout,
+    marks, plan, recreate, rollout,
 };
 
 pub(super) struct Objects {
@@ -60,7 +60,7 @@ impl Objects {
         let (mut documents, mut replaced, mut objects) = (Vec::new(), Vec::new(), Vec::new());
         let declared = typed(ctx, self.immediate.clone()).await?;
         self.declared = declared.iter().map(|document| document.id.clone()).collect();
-        for document in with_namespaces(ctx, declared).await? {
+        for document in with_namespaces(ctx, marks::updatable(ctx, declared).await?).await? {
             let holds_data = matches!(
                 document.id.kind,
                 Kind::PersistentVolumeClaim | Kind::CustomResourceDefinition
@@ -118,21 +118,8 @@ impl Objects {
         self.declared.iter().map(entry).collect()
     }
 
-    /// For plans: the scope of a kind is not known before its chart is installed, so each object has an entry for either.
     pub(super) fn deferred_entries(&self, namespace: &str) -> Vec<ApplicationObject> {
-        let ids = self
-            .deferred
-            .iter()
-            .filter_map(|(_, object)| ResourceId::of_document(object));
-        let both = |id: ResourceId| {
-            let stated = if id.namespace.is_empty() {
-                namespace
-            } else {
-                &id.namespace
-            };
-            ["", stated].map(|namespace| ApplicationObject::new(id.kind, namespace, &id.name))
-        };
-        ids.flat_map(both).collect()
+        handover::entries(self.deferred.iter().map(|(_, object)| object), namespace)
     }
 
     pub(super) fn text(&self) -> String {
@@ -198,6 +185,9 @@ impl Objects {
         session: &Session<'_>,
         documents: Vec<Document>,
     ) -> anyhow::Result<()> {
+        let documents = session
+            .retry(async || marks::updatable(session.ctx, documents.clone()).await)
+            .await?;
         apply_all(session, &with_namespaces(session.ctx, documents).await?).await
     }
 

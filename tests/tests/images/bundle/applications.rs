@@ -33,7 +33,7 @@ pub(super) const CLAIM: &str = "---\n{apiVersion: v1, kind: PersistentVolumeClai
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}\n";
 
 /// Argo CD's kind has the same name as skep's.
-const DEFINITION: &str = "---\n{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: applications.argoproj.io}, \
+pub(super) const DEFINITION: &str = "---\n{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: applications.argoproj.io}, \
     spec: {group: argoproj.io, scope: Namespaced, names: {kind: Application, plural: applications}, \
     versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}\n\
     ---\n{apiVersion: argoproj.io/v1, kind: Application, metadata: {name: shop}}\n";

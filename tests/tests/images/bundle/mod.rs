@@ -12,6 +12,7 @@ mod engine_folder;
 mod install;
 mod kills;
 mod later_releases;
+mod pruning;
 mod pulls;
 mod removals;
 mod rollouts;

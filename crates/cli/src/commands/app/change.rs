@@ -106,6 +106,7 @@ impl WaitArgs {
             wait: self.wait,
             timeout: self.timeout,
             pruning: prune.pruning(),
+            postpones_pruning: false,
             roll_back: false,
             quiet: self.quiet,
         }

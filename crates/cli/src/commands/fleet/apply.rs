@@ -60,6 +60,7 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
             wait: true,
             timeout: args.timeout,
             pruning: args.prune.pruning(),
+            postpones_pruning: false,
             roll_back: args.rollback_on_failure,
             quiet: true,
             dry_run: false,

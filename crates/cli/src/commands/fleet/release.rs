@@ -7,7 +7,7 @@ use clap::Args;
 use skep_client::Context;
 use skep_deploy::{
     app::{Origin, check_name},
-    fleet::Release,
+    fleet::{Files, Release},
 };
 
 use crate::{commands::bundle::TrustArgs, failures::Failures, manifests::FileArgs};
@@ -47,7 +47,13 @@ impl ReleaseArgs {
         );
         let mut origin = Origin::manifests(&self.arguments(&files));
         origin.app.clone_from(&self.app);
-        Ok(Release::Manifests(origin, files))
+        Ok(Release::Manifests(
+            origin,
+            Files {
+                read: files,
+                skipped: self.files.skipped(),
+            },
+        ))
     }
 
     /// The same arguments mean the same application. A pipe says nothing of where its manifests are from, so its objects stand for it.

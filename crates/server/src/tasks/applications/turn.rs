@@ -155,7 +155,8 @@ impl Turn<'_> {
             .await;
         // Also while a revision waits or is refused.
         let mend = is_forced || self.source.mend_drift && closed.is_none();
-        let is_due = !self.memory.is_compared || mend && !status.drift.is_empty();
+        let is_due =
+            !self.memory.is_compared || mend && !status.drift.is_empty() || self.app.is_pruning_due();
         let compared = match is_due && !status.revision.is_empty() {
             true => self.compare(&order, mend, status).await,
             false => Ok(()),

@@ -48,7 +48,10 @@ impl WakeFilter for Wakes {
         let mut woken = Vec::new();
         let [before, after] =
             [&event.before, &event.after].map(|object| Application::from_object(object.as_deref()?));
-        if (settings(before), news(before)) != (settings(after), news(after)) {
+        let is_pruning_due = |app: Option<&Application>| app.is_some_and(Application::is_pruning_due);
+        if (settings(before), news(before)) != (settings(after), news(after))
+            || is_pruning_due(after) && !is_pruning_due(before)
+        {
             woken.push(key.clone());
         }
         // Controllers and agents write no spec of a client's object, apart from autoscalers.

@@ -1,6 +1,7 @@
 //! `skep app pull`: the process in which a server has a source fetched, rendered and installed. It limits itself before it reads
 //! anything of the source, and has no rights in the cluster but those of its order.
 
+mod ignore;
 mod tree;
 
 use std::{fs, io, sync::Arc};
@@ -26,6 +27,7 @@ use skep_deploy::{
     app::{self, Content, Origin, Pruning, Recovery},
     bundle::{self, Site},
     fleet::one_line,
+    redact::Redactor,
     release::{InstallOptions, Request, is_transient},
     source::{self, Fetched, Unacceptable},
 };
@@ -41,7 +43,7 @@ const DRIFT_NAMED_MAX: usize = 10;
 
 /// Standard output is for the outcome, and standard error for the causes of a failure.
 #[derive(Debug)]
-struct Quiet;
+struct Quiet(Redactor);
 
 /// One revision on its way into the cluster.
 struct Pull<'a> {
@@ -61,7 +63,7 @@ pub(super) async fn run() -> anyhow::Result<()> {
     source::prepare_folder(&order)?;
     let outcome = match &order.work {
         None => source::offer(&order).await.map(Outcome::Offered),
-        Some((work, access)) => Box::pin(work_in_cluster(&order, work, access)).await,
+        Some((work, access)) => redacted_work(&order, work, access).await,
     };
     fs::remove_file(order.folder.join("config")).ok();
     fs::remove_dir_all(order.folder.join("home")).ok();
@@ -97,8 +99,19 @@ fn limit(order: &Order) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn work_in_cluster(order: &Order, work: &Work, access: &Access) -> anyhow::Result<Outcome> {
-    let (ctx, source) = (&connect(order, access)?, &order.source);
+/// The causes go into the application's status, its events and the server's log.
+async fn redacted_work(order: &Order, work: &Work, access: &Access) -> anyhow::Result<Outcome> {
+    let ctx = connect(order, access)?;
+    match Box::pin(work_in_cluster(&ctx, order, work)).await {
+        Ok(Outcome::Rejected(why)) => Ok(Outcome::Rejected(ctx.redact(&why))),
+        Ok(Outcome::Unapplied(why)) => Ok(Outcome::Unapplied(ctx.redact(&why))),
+        Ok(outcome) => Ok(outcome),
+        Err(error) => anyhow::bail!(ctx.redact(&one_line(&error))),
+    }
+}
+
+async fn work_in_cluster(ctx: &Context, order: &Order, work: &Work) -> anyhow::Result<Outcome> {
+    let source = &order.source;
     let account = &source.service_account_name;
     let app = errors::if_permitted(app::get(ctx, &order.name).await)?.with_context(|| {
         format!(
@@ -114,12 +127,16 @@ async fn work_in_cluster(order: &Order, work: &Work, access: &Access) -> anyhow:
             delete_claims: source.delete_claims,
             delete_definitions: source.delete_definitions,
         },
+        postpones_pruning: true,
         roll_back: source.rollback_on_failure,
         quiet: true,
         dry_run: false,
     };
     let (revision, may_switch, not_before) = match work {
-        Work::Compare { mend } => return compare(ctx, &app, mend.then_some(options)).await,
+        Work::Compare { mend } => {
+            app::finish_pruning(ctx, &app, &options).await?;
+            return compare(ctx, &app, mend.then_some(options)).await;
+        }
         Work::Pull {
             revision,
             may_switch,
@@ -212,6 +229,11 @@ async fn compare(ctx: &Context, app: &Application, mend: Option<InstallOptions>)
         let options = InstallOptions {
             wait: false,
             roll_back: false,
+            // Only a release decides what goes: it knows what has moved to another application.
+            pruning: Pruning {
+                is_off: true,
+                ..options.pruning
+            },
             ..options
         };
         app::sync(ctx, app, &options).await?;
@@ -244,7 +266,12 @@ fn connect(order: &Order, access: &Access) -> anyhow::Result<Context> {
         config: Some(path),
         ..Options::default()
     };
-    Context::new(options, Arc::new(Quiet))
+    Context::new(
+        options,
+        Arc::new(Quiet(Redactor::of(
+            order.values.iter().flat_map(|values| values.values()),
+        ))),
+    )
 }
 
 impl Pull<'_> {
@@ -331,8 +358,12 @@ impl Reporter for Quiet {
     fn note(&self, line: &str) {
         // Errors about single documents come before the error that sums them up.
         if line.starts_with("error") || line.starts_with("Error") || line.contains(": error: ") {
-            eprintln!("{line}");
+            eprintln!("{}", self.redact(line));
         }
+    }
+
+    fn redact(&self, message: &str) -> String {
+        self.0.redact(message)
     }
 
     fn meter(&self, _: &str) -> Meter {

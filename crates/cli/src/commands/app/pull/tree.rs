@@ -8,25 +8,43 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_api::{Application, Kind, ReleaseMethod, stack::SERVICE};
+use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, stack::SERVICE};
 use skep_client::{live, reads::Listing};
 use skep_compose::Options;
 use skep_deploy::{
     app::{Content, Origin},
     chart::{helm::Helm, packaged::Packaged, read_values},
-    release,
+    release::{self, Request, Siblings},
     stack::{self, DeployOptions, Survey},
 };
 
-use super::Pull;
+use super::{Pull, ignore::Ignored};
 use crate::{
     commands::stack::{DEFAULT_FILES, load_confined},
     failures::Failures,
-    manifests::FileArgs,
+    manifests::{FileArgs, has_manifest_extension},
 };
 
 /// For a chart's templates, which can loop.
 const RENDER_TIMEOUT: Duration = Duration::from_secs(120);
+
+const CHART: &str = "Chart.yaml";
+
+/// The files of one revision of a source.
+struct Checkout<'a> {
+    root: &'a Path,
+    source: &'a ApplicationSource,
+}
+
+impl Siblings for Checkout<'_> {
+    fn manifests(&self, app: &Application) -> Option<anyhow::Result<Vec<Value>>> {
+        let is_same = |other: &&ApplicationSource| {
+            other.location() == self.source.location() && other.git == self.source.git
+        };
+        let path = path_of(app.spec.source.as_ref().filter(is_same)?);
+        render(&path, self.root, &app.metadata.namespace)
+    }
+}
 
 impl Pull<'_> {
     /// Without `may_switch`, it only renders: a fault shows before the window opens.
@@ -34,18 +52,13 @@ impl Pull<'_> {
         // Messages then name files as the repository does.
         std::env::set_current_dir(root)?;
         let source = &self.order.source;
-        let path = PathBuf::from(
-            Some(source.path.as_str())
-                .filter(|path| !path.is_empty())
-                .unwrap_or("."),
-        );
+        let path = path_of(source);
         ensure!(
             path.exists(),
             "there is no {} in the source, and nothing was deleted: see spec.source.path",
             path.display()
         );
-        let has = |names: &[&str]| names.iter().any(|name| path.join(name).is_file());
-        let is_chart = has(&["Chart.yaml"]);
+        let is_chart = has(&path, &[CHART]);
         ensure!(
             is_chart || source.values_files.is_empty(),
             "spec.source.valuesFiles is for charts, and {} has no Chart.yaml",
@@ -55,19 +68,17 @@ impl Pull<'_> {
             tokio::time::timeout(RENDER_TIMEOUT, self.chart(&path))
                 .await
                 .context("the chart is not rendered after 2 minutes")??
-        } else if has(&["kustomization.yaml", "kustomization.yml", "Kustomization"]) {
-            let built = skep_kustomize::build_within(&path, root);
-            let inside = format!("{}/", root.canonicalize()?.display());
-            self.manifests(
-                built.map_err(|error| anyhow::anyhow!("{}", error.to_string().replace(&inside, "")))?,
-            )?
-        } else if has(&DEFAULT_FILES) || is_compose_file(&path) {
-            return self.compose(&path, root, may_switch).await;
+        } else if let Some(manifests) = render(&path, root, &self.order.namespace) {
+            self.manifests(manifests?)?
         } else {
-            self.manifests(read_manifests(&path, &self.order.namespace)?)?
+            return self.compose(&path, root, may_switch).await;
         };
         if may_switch {
-            release::install(self.ctx, self.request(content), &self.options).await?;
+            let request = Request {
+                siblings: Some(&Checkout { root, source }),
+                ..self.request(content)
+            };
+            release::install(self.ctx, request, &self.options).await?;
         }
         Ok(())
     }
@@ -200,6 +211,35 @@ impl Pull<'_> {
     }
 }
 
+fn path_of(source: &ApplicationSource) -> PathBuf {
+    PathBuf::from(if source.path.is_empty() { "." } else { &source.path })
+}
+
+fn has(folder: &Path, names: &[&str]) -> bool {
+    names.iter().any(|name| folder.join(name).is_file())
+}
+
+/// The objects of a kustomization or of manifests; `None` for a chart or a Compose project.
+fn render(path: &Path, root: &Path, namespace: &str) -> Option<anyhow::Result<Vec<Value>>> {
+    if has(path, &[CHART]) {
+        None
+    } else if has(
+        path,
+        &["kustomization.yaml", "kustomization.yml", "Kustomization"],
+    ) {
+        Some(kustomize(path, root))
+    } else {
+        let is_compose = has(path, &DEFAULT_FILES) || is_compose_file(path);
+        (!is_compose).then(|| read_manifests(path, namespace))
+    }
+}
+
+fn kustomize(path: &Path, root: &Path) -> anyhow::Result<Vec<Value>> {
+    let inside = format!("{}/", root.canonicalize()?.display());
+    skep_kustomize::build_within(path, root)
+        .map_err(|error| anyhow::anyhow!("{}", error.to_string().replace(&inside, "")))
+}
+
 fn is_compose_file(path: &Path) -> bool {
     path.is_file()
         && path
@@ -207,17 +247,13 @@ fn is_compose_file(path: &Path) -> bool {
             .is_some_and(|name| name.to_string_lossy().contains("compose"))
 }
 
-/// With subfolders, except hidden ones such as `.github`. Extensions count in any case: the objects of a skipped file are pruned.
+/// With subfolders, except ignored and hidden ones such as `.github`. Extensions count in any case: the objects of a skipped file are pruned.
 fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
     let (mut pending, mut files) = (vec![path.to_owned()], Vec::new());
+    let mut ignored = Ignored::new(Path::new("."));
     while let Some(path) = pending.pop() {
         if !path.is_dir() {
-            let is_manifest = path.extension().is_some_and(|extension| {
-                ["yaml", "yml", "json"]
-                    .iter()
-                    .any(|known| extension.eq_ignore_ascii_case(known))
-            });
-            files.extend(is_manifest.then(|| {
+            files.extend(has_manifest_extension(&path).then(|| {
                 Path::new(".")
                     .join(path)
                     .to_string_lossy()
@@ -227,6 +263,9 @@ fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
         }
         for entry in fs::read_dir(&path)? {
             let entry = entry?;
+            if ignored.contains(&entry.path())? {
+                continue;
+            }
             // A link to a folder could form a cycle, and leaving it out would drop its objects.
             let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
             ensure!(

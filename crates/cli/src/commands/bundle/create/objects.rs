@@ -19,6 +19,14 @@ use crate::{commands::stack::ProjectArgs, failures::Failures, manifests::FileArg
 /// The documents of all files. With `--namespace`, those without a namespace get it.
 pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
     let mut failures = Failures::default();
+    if let [first, others @ ..] = &files.skipped()[..] {
+        let more = if others.is_empty() {
+            String::new()
+        } else {
+            format!(" (nor {} more)", others.len())
+        };
+        ctx.warn(format_args!("{} is not read{more}, and an installation deletes what a bundle no longer has: pass -R or a further -f", first.display()));
+    }
     let mut objects = Vec::new();
     for (origin, values) in files.read(&mut failures) {
         objects.extend(

@@ -1,5 +1,7 @@
 //! Applications that the cluster pulls: from a real Git server over HTTPS and SSH, from Debian's registry, a URL and a stick.
 
+mod safety;
+
 use std::{
     path::Path,
     process::Command,

@@ -1,0 +1,237 @@
+//! Deletes the objects and Helm releases that an application has had, and its last release has not.
+
+mod obstacles;
+mod survey;
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use serde_json::Value;
+use skep_client::{
+    Context, errors,
+    live::Deletion,
+    writes::{delete_if_present, deletion},
+};
+use skep_proto::DeleteRequest;
+use tokio::time::Instant;
+
+use self::{
+    obstacles::Needs,
+    survey::{Dropped, Target, Verdict, Wanted, survey},
+};
+use super::Record;
+use crate::{
+    chart::helm::{Helm, capture},
+    release::SiteValues,
+};
+
+/// How long an operator has for the finalizers of its objects.
+const FINALIZER_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// What may be deleted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Pruning {
+    /// Nothing.
+    pub is_off: bool,
+    /// Also claims, volumes, snapshots and namespaces, with their data.
+    pub delete_claims: bool,
+    /// Also CustomResourceDefinitions, with all their objects.
+    pub delete_definitions: bool,
+}
+
+/// The result of one pass.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Pruned {
+    pub deleted: usize,
+    /// True if more is to be deleted once the release is healthy.
+    pub is_pending: bool,
+}
+
+/// A line for each deletion, and for each object that stays.
+pub(crate) async fn prune_text(
+    record: &Record<'_>,
+    wanted: Wanted<'_>,
+    pruning: Pruning,
+) -> anyhow::Result<String> {
+    let mut text = String::new();
+    for dropped in survey(record, wanted, pruning).await? {
+        let title = dropped.title();
+        match (&dropped.verdict, &dropped.target) {
+            (Verdict::Forget, _) => {}
+            // The plan of a chart has these lines.
+            (_, Target::Object(object)) if !object.chart.is_empty() => {}
+            (Verdict::Keep(why), _) => text += &format!("= {title} is dropped, and kept: {why}\n"),
+            (Verdict::Delete | Verdict::Postpone, target) => {
+                text += &format!("- {title} is deleted{}\n", dropped.with_data());
+                if let Target::Chart(_) = target {
+                    text.extend(dropped.objects.iter().map(|(id, _)| format!("    - {id}\n")));
+                }
+            }
+        }
+    }
+    Ok(text)
+}
+
+/// The first of an application's Helm releases that pruning would keep, with the reason.
+pub(super) async fn kept_chart(record: &Record<'_>, pruning: Pruning) -> anyhow::Result<Option<String>> {
+    for dropped in survey(record, (&[], &[]), pruning).await? {
+        if let (Target::Chart(chart), Verdict::Keep(why)) = (dropped.target, dropped.verdict) {
+            return Ok(Some(format!("the Helm release {chart} stays: {why}")));
+        }
+    }
+    Ok(None)
+}
+
+/// The lines of [`prune_text`] that are deletions.
+pub(crate) fn deletions(text: &str) -> String {
+    text.split_inclusive('\n')
+        .filter(|line| line.starts_with('-'))
+        .collect()
+}
+
+/// Custom objects go first, while their operator still runs. `say` gets a line for each deletion and each object that is kept.
+pub(crate) async fn prune(
+    record: &mut Record<'_>,
+    wanted: Wanted<'_>,
+    pruning: Pruning,
+    say: impl Fn(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<Pruned> {
+    prune_if(record, wanted, pruning, |_| true, say).await
+}
+
+/// As [`prune`], before the release with these `manifests` is healthy: deletes only what could stand in its way.
+pub(crate) async fn make_way(
+    record: &mut Record<'_>,
+    wanted: Wanted<'_>,
+    manifests: &[Value],
+    pruning: Pruning,
+    say: impl Fn(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<Pruned> {
+    let needs = Needs::of(manifests);
+    let is_due = |dropped: &Dropped| {
+        dropped.data.is_empty()
+            && dropped.objects.iter().any(|(id, live)| match dropped.target {
+                Target::Object(_) => needs.is_obstacle(id.kind, live),
+                Target::Chart(_) => needs.is_contested_by(live) && !pruning.delete_claims,
+            })
+    };
+    prune_if(record, wanted, pruning, is_due, say).await
+}
+
+async fn prune_if(
+    record: &mut Record<'_>,
+    wanted: Wanted<'_>,
+    pruning: Pruning,
+    is_due: impl Fn(&Dropped) -> bool,
+    say: impl Fn(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<Pruned> {
+    let mut pruned = Pruned::default();
+    if !record.exists() {
+        return Ok(pruned);
+    }
+    record.check_is_last().await?;
+    let mut dropped = survey(record, wanted, pruning).await?;
+    for one in dropped.iter_mut().filter(|one| one.verdict == Verdict::Delete) {
+        if !is_due(one) {
+            one.verdict = Verdict::Postpone;
+            pruned.is_pending = true;
+        } else if errors::if_permitted(one.delete(record.ctx).await)?.is_none() {
+            one.verdict = Verdict::Keep("you may not delete it".to_owned());
+        } else {
+            pruned.deleted += 1;
+            say(&format!("{} deleted{}", one.title(), one.with_data()))?;
+        }
+    }
+    for one in dropped.iter().filter(|_| !pruned.is_pending) {
+        if let Verdict::Keep(why) = &one.verdict {
+            say(&format!("{} kept: {why}", one.title()))?;
+        }
+    }
+    if !dropped.is_empty() {
+        update_list(record, &dropped).await?;
+    }
+    Ok(pruned)
+}
+
+async fn update_list(record: &mut Record<'_>, dropped: &[Dropped]) -> anyhow::Result<()> {
+    let change = |spec: &mut skep_api::ApplicationSpec| {
+        for Dropped { target, verdict, .. } in dropped {
+            let stays = matches!(verdict, Verdict::Keep(_) | Verdict::Postpone);
+            match target {
+                Target::Object(object) => match spec.position(object.identity()) {
+                    Ok(index) if stays => spec.objects[index].dropped = true,
+                    Ok(index) => drop(spec.objects.remove(index)),
+                    Err(_) => {}
+                },
+                Target::Chart(chart) if stays => {
+                    spec.objects
+                        .iter_mut()
+                        .filter(|object| object.chart == *chart)
+                        .for_each(|object| object.dropped = true);
+                }
+                Target::Chart(chart) => {
+                    spec.charts.retain(|listed| listed != chart);
+                    spec.objects.retain(|object| object.chart != *chart);
+                }
+            }
+        }
+    };
+    match record.change(change).await {
+        // With its namespace.
+        Err(error) if errors::is_not_found(&error) => Ok(()),
+        changed => changed,
+    }
+}
+
+impl Dropped {
+    fn with_data(&self) -> String {
+        if self.data.is_empty() {
+            String::new()
+        } else {
+            format!(", with {}", self.data.join(", "))
+        }
+    }
+
+    fn title(&self) -> String {
+        match &self.target {
+            Target::Object(object) => object.to_string(),
+            Target::Chart(chart) => {
+                let (namespace, release) = chart.split_once('/').unwrap_or_default();
+                format!("release {release} in {namespace}")
+            }
+        }
+    }
+
+    async fn delete(&self, ctx: &Context) -> anyhow::Result<()> {
+        match &self.target {
+            Target::Object(object) => {
+                let [(id, live)] = &self.objects[..] else {
+                    return Ok(());
+                };
+                let old = Deletion::of(id, live);
+                let request = DeleteRequest {
+                    uid: old.uid.clone(),
+                    ..deletion(id)
+                };
+                delete_if_present(ctx, request).await?;
+                if !id.kind.is_custom() || live["metadata"]["finalizers"].is_null() {
+                    return Ok(());
+                }
+                ctx.note(format_args!("waiting for the finalizers of {object}"));
+                let gone = old.wait(ctx, Instant::now() + FINALIZER_TIMEOUT).await;
+                gone.with_context(|| {
+                    format!(
+                        "{object} still has finalizers: see whether its operator runs, and repeat the command"
+                    )
+                })
+            }
+            Target::Chart(chart) => {
+                let (namespace, release) = chart.split_once('/').unwrap_or_default();
+                let mut helm = Helm::find(ctx, None)?.connected(ctx, namespace).await?;
+                let removed = capture(helm.args(["uninstall", release])).await;
+                removed.with_context(|| format!("cannot uninstall the release {release}"))?;
+                SiteValues::of(namespace, release).write(ctx, &[]).await
+            }
+        }
+    }
+}

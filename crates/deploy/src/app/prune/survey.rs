@@ -1,0 +1,251 @@
+//! Decides what becomes of each object and Helm release that an application has dropped.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use serde_json::Value;
+use skep_api::{ApplicationObject, Kind};
+use skep_client::{ResourceId, discovery, errors::if_permitted, reads};
+
+use super::Pruning;
+use crate::{
+    app::Record,
+    cascade::{Cascade, Losses},
+    chart::{
+        claims::{chart_object, holds_data, is_kept},
+        revision::Revision,
+    },
+    marks,
+};
+
+/// An object, or a Helm release with its objects, that is no longer wanted.
+pub(super) struct Dropped {
+    pub target: Target,
+    /// The live object, or those that Helm deletes with the release: all or none.
+    pub objects: Vec<(ResourceId, Value)>,
+    /// Names the data that their deletion takes along.
+    pub data: Vec<String>,
+    pub verdict: Verdict,
+}
+
+pub(super) enum Target {
+    Object(ApplicationObject),
+    /// As `NAMESPACE/NAME`.
+    Chart(String),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Delete,
+    /// It stays listed until the release is healthy.
+    Postpone,
+    /// It stays listed, for this reason.
+    Keep(String),
+    /// It is gone, or somebody else needs it.
+    Forget,
+}
+
+/// The objects of the last release, and its Helm releases as `NAMESPACE/NAME`.
+pub(crate) type Wanted<'a> = (&'a [ApplicationObject], &'a [String]);
+
+/// In the order of deletion.
+pub(super) async fn survey(
+    record: &Record<'_>,
+    (objects, charts): Wanted<'_>,
+    pruning: Pruning,
+) -> anyhow::Result<Vec<Dropped>> {
+    let spec = &record.app.spec;
+    let identities = BTreeSet::from_iter(objects.iter().map(ApplicationObject::identity));
+    let old_charts = Vec::from_iter(spec.charts.iter().rev().filter(|chart| !charts.contains(chart)));
+    let is_dropped = |object: &&ApplicationObject| {
+        !identities.contains(&object.identity()) && !old_charts.contains(&&object.chart)
+    };
+    let old_objects = Vec::from_iter(spec.objects.iter().filter(is_dropped));
+    if old_objects.is_empty() && old_charts.is_empty() {
+        return Ok(Vec::new());
+    }
+    let kinds = discovery::kinds(record.ctx).await?;
+    let mut dropped = Vec::new();
+    for object in old_objects {
+        dropped.push(Dropped::of_object(record, &kinds, object, objects).await?);
+    }
+    for chart in old_charts {
+        dropped.push(Dropped::of_chart(record, &kinds, chart, pruning).await?);
+    }
+    let ids = Vec::from_iter(
+        dropped
+            .iter()
+            .flat_map(|one| &one.objects)
+            .map(|(id, _)| id.clone()),
+    );
+    let cascade = if pruning.is_off {
+        Cascade::default()
+    } else {
+        Cascade::read(record.ctx, &ids).await?
+    };
+    let losses = cascade.losses(&ids);
+    dropped.iter_mut().for_each(|one| one.judge(&losses, pruning));
+    spare_containers(&mut dropped);
+    dropped.sort_by_key(|dropped| match (&dropped.target, &dropped.objects[..]) {
+        (Target::Object(_), [(id, _)]) if id.kind.is_custom() => (0, None),
+        (Target::Object(_), [(id, _)]) => (2, Some(Reverse(id.kind))),
+        _ => (1, None),
+    });
+    Ok(dropped)
+}
+
+/// A namespace or a definition would take the objects along that a mark protects.
+fn spare_containers(dropped: &mut [Dropped]) {
+    let objects = dropped.iter().flat_map(|one| &one.objects);
+    let protected = objects.filter(|(_, live)| marks::against_deletion(live).is_some());
+    let protected = Vec::from_iter(protected.map(|(id, _)| crate::app::entry(id)));
+    for one in dropped.iter_mut().filter(|one| one.verdict == Verdict::Delete) {
+        let is_inside =
+            |object: &&ApplicationObject| one.objects.iter().any(|(id, live)| contains(id, live, object));
+        if let Some(object) = protected.iter().find(is_inside) {
+            one.verdict = Verdict::Keep(format!("it would take {object} along, which is kept"));
+        }
+    }
+}
+
+impl Dropped {
+    fn new(target: Target, verdict: Verdict) -> Self {
+        Self {
+            target,
+            objects: Vec::new(),
+            data: Vec::new(),
+            verdict,
+        }
+    }
+
+    async fn of_object(
+        record: &Record<'_>,
+        kinds: &[Kind],
+        object: &ApplicationObject,
+        wanted: &[ApplicationObject],
+    ) -> anyhow::Result<Self> {
+        let mut dropped = Self::new(Target::Object(object.clone()), Verdict::Forget);
+        let Some(kind) = kinds.iter().find(|kind| object.is_of(**kind)) else {
+            return Ok(dropped);
+        };
+        let id = ResourceId::new(*kind, &object.namespace, &object.name);
+        let mut listed = wanted
+            .iter()
+            .chain(record.others.iter().flat_map(|app| &app.spec.objects));
+        match if_permitted(reads::find(record.ctx, &id).await)? {
+            None => dropped.verdict = Verdict::Keep("you may not read it".to_owned()),
+            // A manifest only gives labels or taints to a node.
+            Some(_) if id.kind == Kind::Node || record.sharer(object).is_some() => {}
+            Some(Some(live)) if id.kind.namespaced() || !listed.any(|other| contains(&id, &live, other)) => {
+                dropped.verdict = Verdict::Delete;
+                dropped.objects.push((id, live));
+            }
+            Some(_) => {}
+        }
+        Ok(dropped)
+    }
+
+    async fn of_chart(
+        record: &Record<'_>,
+        kinds: &[Kind],
+        chart: &String,
+        pruning: Pruning,
+    ) -> anyhow::Result<Self> {
+        let (namespace, release) = chart.split_once('/').unwrap_or_default();
+        let target = Target::Chart(chart.clone());
+        let is_shared = record.others.iter().any(|app| app.spec.charts.contains(chart));
+        let Some(last) = Revision::last(record.ctx, namespace, release)
+            .await?
+            .filter(|_| !is_shared)
+        else {
+            return Ok(Self::new(target, Verdict::Forget));
+        };
+        if pruning.is_off {
+            return Ok(Self::new(target, Verdict::Keep("pruning is off".to_owned())));
+        }
+        let mut dropped = Self::new(target, Verdict::Delete);
+        for object in last.objects.into_iter().filter(|object| !is_kept(object)) {
+            let Some(id) = chart_object(kinds, &object, namespace) else {
+                continue;
+            };
+            let live = if_permitted(reads::find(record.ctx, &id).await)?.unwrap_or(Some(object));
+            dropped.objects.extend(live.map(|live| (id, live)));
+        }
+        Ok(dropped)
+    }
+
+    fn judge(&mut self, losses: &Losses<'_>, pruning: Pruning) {
+        for (id, live) in &self.objects {
+            let data = losses.of(id);
+            if let Some(why) = objection(id.kind, live, data.as_deref(), pruning) {
+                self.verdict = Verdict::Keep(match self.target {
+                    Target::Object(_) => why,
+                    Target::Chart(_) => format!("it has {id}, and {why}"),
+                });
+                return;
+            }
+            self.data.extend(data);
+        }
+    }
+}
+
+/// True for the namespace or the definition of an object.
+fn contains(id: &ResourceId, live: &Value, object: &ApplicationObject) -> bool {
+    match id.kind {
+        Kind::Namespace => object.namespace == id.name,
+        Kind::CustomResourceDefinition => {
+            live["spec"]["group"] == object.group && live["spec"]["names"]["kind"] == object.kind
+        }
+        _ => false,
+    }
+}
+
+/// Why an object stays, which would take this `data` along.
+fn objection(kind: Kind, live: &Value, data: Option<&str>, pruning: Pruning) -> Option<String> {
+    if let Some(mark) = marks::against_deletion(live) {
+        return Some(format!("it has {mark}"));
+    }
+    let is_definition = kind == Kind::CustomResourceDefinition;
+    let holds_data = holds_data(live) && !is_definition || kind == Kind::PersistentVolume;
+    match data.or(holds_data.then_some("its data")) {
+        _ if pruning.is_off => Some("pruning is off".to_owned()),
+        _ if is_definition && !pruning.delete_definitions => {
+            Some("--delete-definitions deletes it, with all its objects".to_owned())
+        }
+        Some(data) if !pruning.delete_claims => Some(format!("--delete-claims deletes it, with {data}")),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_flag_deletes_only_its_own_kinds() {
+        let kinds = [
+            Kind::Deployment,
+            Kind::PersistentVolumeClaim,
+            Kind::Namespace,
+            Kind::VolumeSnapshot,
+            Kind::CustomResourceDefinition,
+        ];
+        let deleted = |delete_claims, delete_definitions| {
+            let pruning = Pruning {
+                is_off: false,
+                delete_claims,
+                delete_definitions,
+            };
+            let goes =
+                |kind: &Kind| objection(*kind, &json!({"kind": kind.as_str()}), None, pruning).is_none();
+            Vec::from_iter(kinds.into_iter().filter(goes).map(Kind::as_str)).join(" ")
+        };
+        assert_eq!(deleted(false, false), "Deployment");
+        assert_eq!(
+            deleted(true, false),
+            "Deployment PersistentVolumeClaim Namespace VolumeSnapshot"
+        );
+        assert_eq!(deleted(false, true), "Deployment CustomResourceDefinition");
+    }
+}

@@ -1,0 +1,255 @@
+//! What goes if this is deleted: the data that a deletion takes along through owner references, a namespace or a definition.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use serde_json::Value;
+use skep_api::Kind;
+use skep_client::{
+    Context, ResourceId, discovery,
+    errors::if_permitted,
+    reads::{self, Listing},
+};
+
+/// The kinds whose objects stand for data.
+const DATA: [Kind; 4] = [
+    Kind::PersistentVolumeClaim,
+    Kind::VolumeSnapshot,
+    Kind::PersistentVolume,
+    Kind::Namespace,
+];
+
+/// The most objects that a sentence names.
+const NAMED_MAX: usize = 10;
+
+/// The objects with data, and their owners up to the top.
+#[derive(Default)]
+pub(crate) struct Cascade {
+    /// By uid.
+    objects: BTreeMap<String, Owned>,
+    /// True if the user may not see all claims, or all their owners.
+    is_partial: bool,
+}
+
+struct Owned {
+    id: ResourceId,
+    /// Their uids.
+    owners: Vec<String>,
+}
+
+/// The data that goes with each of the objects that are deleted together.
+pub(crate) struct Losses<'a> {
+    /// The deleted object, and the object with data.
+    pairs: Vec<(&'a ResourceId, &'a ResourceId)>,
+    is_partial: bool,
+}
+
+impl Cascade {
+    /// Reads all that could depend on these objects.
+    pub(crate) async fn read(ctx: &Context, roots: &[ResourceId]) -> anyhow::Result<Self> {
+        let mut namespaces = BTreeSet::from_iter(roots.iter().map(|root| root.namespace.as_str()));
+        if namespaces.contains("") {
+            namespaces = [""].into();
+        }
+        let kinds = discovery::kinds(ctx).await?;
+        let mut cascade = Self::default();
+        let mut pending = Vec::new();
+        while let Some(namespace) = namespaces.pop_first() {
+            for kind in DATA
+                .into_iter()
+                .filter(|kind| kinds.contains(kind) && (kind.namespaced() || namespace.is_empty()))
+            {
+                match if_permitted(Listing::new(kind, namespace).objects(ctx).await)? {
+                    Some(objects) => pending.extend(objects.into_iter().map(|object| (kind, object))),
+                    None if kind == Kind::PersistentVolumeClaim => {
+                        cascade.is_partial = true;
+                        namespaces.extend(
+                            roots
+                                .iter()
+                                .map(|root| root.namespace.as_str())
+                                .filter(|other| *other > namespace),
+                        );
+                    }
+                    None => {}
+                }
+            }
+        }
+        let mut requested = BTreeSet::new();
+        while let Some((kind, object)) = pending.pop() {
+            let namespace = text(&object["metadata"]["namespace"]);
+            for owner in cascade.insert(kind, &object) {
+                let Some(id) = resolve(&kinds, owner, namespace, text(&owner["name"])) else {
+                    continue;
+                };
+                if requested.insert(text(&owner["uid"]).to_owned()) {
+                    let found = if_permitted(reads::find(ctx, &id).await)?;
+                    cascade.is_partial |= found.is_none();
+                    pending.extend(found.flatten().map(|found| (id.kind, found)));
+                }
+            }
+        }
+        Ok(cascade)
+    }
+
+    /// As the garbage collector decides: an object goes with the last of its owners.
+    pub(crate) fn losses<'a>(&'a self, deleted: &'a [ResourceId]) -> Losses<'a> {
+        let deleted = HashSet::from_iter(deleted);
+        let mut pairs = Vec::new();
+        for (uid, object) in self
+            .objects
+            .iter()
+            .filter(|(_, object)| DATA.contains(&object.id.kind))
+        {
+            let causes = self.causes(uid, &deleted).into_iter();
+            pairs.extend(
+                causes
+                    .filter(|cause| **cause != object.id)
+                    .map(|cause| (cause, &object.id)),
+            );
+        }
+        pairs.sort_by_key(|(_, data)| (data.kind, &data.namespace, &data.name));
+        Losses {
+            pairs,
+            is_partial: self.is_partial,
+        }
+    }
+
+    /// Returns the owners that count. The claim of an ephemeral volume is meant to end with its pod.
+    fn insert<'a>(&mut self, kind: Kind, object: &'a Value) -> Vec<&'a Value> {
+        let meta = &object["metadata"];
+        let mut owners = Vec::from_iter(meta["ownerReferences"].as_array().into_iter().flatten());
+        owners.retain(|owner| owner["kind"] != "Pod" || owner["apiVersion"] != "v1");
+        let owned = Owned {
+            id: ResourceId::new(kind, text(&meta["namespace"]), text(&meta["name"])),
+            owners: owners
+                .iter()
+                .map(|owner| text(&owner["uid"]).to_owned())
+                .collect(),
+        };
+        self.objects.insert(text(&meta["uid"]).to_owned(), owned);
+        owners
+    }
+
+    /// The deleted objects that take this one along. Any of them may be spared in the end, so the search goes on above each.
+    fn causes<'a>(&self, uid: &str, deleted: &HashSet<&'a ResourceId>) -> HashSet<&'a ResourceId> {
+        let mut causes = HashSet::new();
+        let mut visited = BTreeSet::new();
+        let mut pending = vec![(uid, false)];
+        while let Some(step @ (uid, is_doomed)) = pending.pop() {
+            let Some(Owned { id, owners }) = self.objects.get(uid).filter(|_| visited.insert(step)) else {
+                continue;
+            };
+            let containers = [
+                ResourceId::new(Kind::Namespace, "", &id.namespace),
+                ResourceId::new(
+                    Kind::CustomResourceDefinition,
+                    "",
+                    format!("{}.{}", id.kind.plural(), id.kind.group()),
+                ),
+            ];
+            let direct = Vec::from_iter(
+                containers
+                    .iter()
+                    .chain([id])
+                    .filter_map(|id| deleted.get(id).copied()),
+            );
+            let is_doomed = is_doomed || !direct.is_empty();
+            if owners.is_empty() && !is_doomed {
+                return HashSet::new();
+            }
+            causes.extend(direct);
+            pending.extend(owners.iter().map(|owner| (owner.as_str(), is_doomed)));
+        }
+        causes
+    }
+}
+
+impl Losses<'_> {
+    /// Names the data that goes with one of the deleted objects.
+    pub(crate) fn of(&self, deleted: &ResourceId) -> Option<String> {
+        let mut lost = self
+            .pairs
+            .iter()
+            .filter(|(cause, _)| *cause == deleted)
+            .map(|(_, data)| data);
+        let names = Vec::from_iter(lost.by_ref().take(NAMED_MAX).map(ToString::to_string)).join(", ");
+        let may_own = deleted.kind.is_custom() || deleted.kind == Kind::CustomResourceDefinition;
+        match lost.count() {
+            0 if names.is_empty() => (self.is_partial && may_own)
+                .then(|| "any claims that it owns (you may not see all claims and their owners)".to_owned()),
+            0 => Some(names),
+            more => Some(format!("{names} and {more} more")),
+        }
+    }
+}
+
+/// The object of a manifest or an owner reference; `None` if its kind is not served.
+pub(crate) fn resolve(kinds: &[Kind], typed: &Value, namespace: &str, name: &str) -> Option<ResourceId> {
+    let group = text(&typed["apiVersion"])
+        .split_once('/')
+        .map_or("", |(group, _)| group);
+    let kind = kinds
+        .iter()
+        .find(|kind| typed["kind"] == kind.as_str() && kind.group() == group)?;
+    Some(ResourceId::new(*kind, namespace, name))
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// A word is a name and a uid, and its start gives the kind.
+    fn id(word: &str) -> ResourceId {
+        let kind = match word.trim_end_matches(char::is_numeric) {
+            "data" => Kind::PersistentVolumeClaim,
+            "db" => Kind::provisional("example.com/v1", "Database", true).unwrap(),
+            "databases.example.com" => Kind::CustomResourceDefinition,
+            "pod" => Kind::Pod,
+            "shop" => Kind::Namespace,
+            _ => Kind::StatefulSet,
+        };
+        ResourceId::new(kind, "shop", word)
+    }
+
+    /// Each object is followed by its owners. Returns the deleted objects that take data along.
+    fn guilty(objects: &str, deleted: &str) -> String {
+        let mut cascade = Cascade::default();
+        for mut words in objects.split(", ").map(str::split_whitespace) {
+            let name = words.next().unwrap();
+            let owners = Vec::from_iter(
+                words.map(|word| json!({"uid": word, "kind": id(word).kind.as_str(), "apiVersion": "v1"})),
+            );
+            cascade.insert(id(name).kind, &json!({"metadata": {"name": name, "uid": name, "namespace": "shop", "ownerReferences": owners}}));
+        }
+        let deleted = Vec::from_iter(deleted.split(' ').map(id));
+        let losses = cascade.losses(&deleted);
+        Vec::from_iter(
+            deleted
+                .iter()
+                .filter(|id| losses.of(id).is_some())
+                .map(|id| &*id.name),
+        )
+        .join(" ")
+    }
+
+    #[test]
+    fn data_goes_with_its_last_owner_its_namespace_or_the_definition_of_an_owner() {
+        for (objects, deleted, expected) in [
+            ("data set, set db, db", "db db2", "db"),
+            ("data set, set db, db", "data set db", "set db"),
+            ("data db1 db2, db1, db2", "db1", ""),
+            ("data db1 db2, db1, db2", "db1 db2", "db1 db2"),
+            ("data db, db", "databases.example.com", "databases.example.com"),
+            ("data", "shop db", "shop"),
+            ("data pod, pod set, set", "set", ""),
+            ("data db1, db1 db2, db2 db1", "db2", "db2"),
+        ] {
+            assert_eq!(guilty(objects, deleted), expected, "{objects} without {deleted}");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! What a pull neither deletes nor reveals.
+
+use super::{Site, deployment, map};
+
+#[test]
+fn a_pull_prunes_once_its_release_is_healthy() {
+    let site = Site::new(1);
+    let host = site.git_host();
+    site.commit(&[
+        ("a.yaml", &map("old", "1")),
+        ("notes/b.yaml", "no: manifest"),
+        (".sourceignore", "\u{feff}notes/\r\n"),
+    ]);
+    site.desk.ok(&format!(
+        "skep app add shop --git {}/work/.git --secret https --interval 1h",
+        host.https
+    ));
+    site.commit(&[("a.yaml", &(map("new", "2") + &deployment(1)))]);
+    site.desk.ok("skep app sync shop --wait=false");
+    site.reports("shop", &site.desk.ok("git -C work rev-parse HEAD")[..12]);
+    site.desk.has_maps("new=2 old=1");
+    site.desk.ok("skep scale deployment web --replicas 0");
+    site.gets_maps("new=2");
+}
+
+#[test]
+fn two_applications_exchange_their_objects_in_one_commit() {
+    let site = Site::new(1);
+    let host = site.git_host();
+    let desk = &site.desk;
+    site.commit(&[("one/m.yaml", &map("a", "1")), ("two/m.yaml", &map("b", "1"))]);
+    for app in ["one", "two"] {
+        desk.ok(&format!(
+            "skep app add {app} --path {app} --git {}/work/.git --secret https --interval 1h",
+            host.https
+        ));
+    }
+    let uids = || desk.ok("skep get cm a b -o jsonpath='{.items[*].metadata.uid}'");
+    let before = uids();
+    site.commit(&[("one/m.yaml", &map("b", "2")), ("two/m.yaml", &map("a", "2"))]);
+    desk.ok("skep app sync one; skep app sync two");
+    desk.has_maps("a=2 b=2");
+    assert_eq!(uids(), before);
+    desk.ok("skep app rm one");
+    desk.has_maps("a=2");
+}
+
+#[test]
+fn a_value_that_a_chart_rejects_reaches_no_status_event_or_log() {
+    let site = Site::new(1);
+    let host = site.git_host();
+    let desk = &site.desk;
+    desk.chart("work", "1.0.0", r#"{{ fail (print "weak: " .Values.password) }}"#);
+    site.commit(&[]);
+    desk.ok("skep create secret generic own --from-literal=values.yaml='password: Till-4711'");
+    desk.refuses(
+        &format!(
+            "skep app add shop --git {}/work/.git --secret https --values-secret own",
+            host.https
+        ),
+        "weak: ***",
+    );
+    let visible = desk.ok("skep get applications.skep.io,events -o json") + &site.cluster.servers[0].log();
+    assert!(!visible.contains("Till-4711"), "{visible}");
+}
