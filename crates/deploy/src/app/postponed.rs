@@ -38,11 +38,11 @@ pub async fn finish_pruning(
     let origin = Origin::next_of(app, release.method, String::new());
     let request = Request::stored(origin, store::read(ctx, app, release).await?);
     let session = Session { ctx, options };
-    Installation::prepare(&session, request)
-        .await?
-        .prune_as(release.number)
-        .await?;
-    annotate(ctx, app, Value::Null).await
+    let installation = Installation::prepare(&session, request).await?;
+    if installation.prune_as(release.number).await? {
+        annotate(ctx, app, Value::Null).await?;
+    }
+    Ok(())
 }
 
 async fn annotate(ctx: &Context, app: &Application, release: Value) -> anyhow::Result<()> {

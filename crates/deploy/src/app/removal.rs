@@ -49,6 +49,9 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
         bail!("{} stays, as its Helm release {chart} does", meta.name);
     }
     delete_if_present(ctx, deletion(&record.id())).await?;
+    if method != ReleaseMethod::Stack && record.app.spec.objects.iter().any(|object| object.dropped) {
+        ctx.note("What was kept belongs to no application now: `skep delete` removes it.");
+    }
     ctx.print(&format!("application {} removed\n", meta.name))
 }
 

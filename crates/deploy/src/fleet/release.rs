@@ -161,12 +161,15 @@ impl<'a> Manifests<'a> {
             let mut changed = apply_all(ctx, namespaces).await?;
             record.begin(content, &content.manifests, &[]).await?;
             record.claim(&wanted).await?;
+            let stopped =
+                app::stop_predecessors(record, (&wanted, &[]), &content.manifests, options.pruning, say)
+                    .await?;
             changed += apply_all(ctx, others).await?;
             let pruned =
                 app::make_way(record, (&wanted, &[]), &content.manifests, options.pruning, say).await?;
-            anyhow::Ok((changed, pruned))
+            anyhow::Ok((changed, stopped + pruned.deleted, pruned.is_pending))
         };
-        let (changed, early) = timeout_at(deadline, applying)
+        let (changed, mut deleted, is_pending) = timeout_at(deadline, applying)
             .await
             .map_err(|_| silent(options))??;
         for Document { id, .. } in documents
@@ -180,11 +183,8 @@ impl<'a> Manifests<'a> {
             complete
                 .map_err(|_| anyhow!("{id} in namespace {} is not ready after {limit}", id.namespace))??;
         }
-        let mut deleted = early.deleted;
-        if early.is_pending {
-            if options.roll_back {
-                rollout::until_steady(ctx, &wanted, options.timeout).await?;
-            }
+        if is_pending {
+            rollout::until_steady(ctx, &wanted, options.timeout).await?;
             let pruning = app::prune(record, (&wanted, &[]), options.pruning, say);
             deleted += tokio::time::timeout(options.timeout, pruning)
                 .await

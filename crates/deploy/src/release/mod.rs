@@ -1,6 +1,7 @@
 //! Installs one release of an application: plan, manifests, charts, pruning. Every step is idempotent, so running it again resumes.
 
 mod charts;
+mod conclusion;
 mod definitions;
 mod delays;
 mod handover;
@@ -21,7 +22,7 @@ pub use self::{handover::Siblings, session::is_transient};
 pub(crate) use self::{handover::entries, session::Session, values::SiteValues};
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
-    marks, rollout,
+    marks,
 };
 
 /// How a release is installed.
@@ -82,6 +83,8 @@ pub(crate) struct Installation<'a> {
     objects: Objects,
     /// The manifests and the charts' objects, once they are planned.
     all: Vec<Value>,
+    /// Their entries. A chart may yet render otherwise.
+    planned: Vec<ApplicationObject>,
     siblings: Option<&'a dyn Siblings>,
     pruning: Pruning,
     is_exclusive: bool,
@@ -187,6 +190,7 @@ impl<'a> Installation<'a> {
             content,
             charts,
             all: Vec::new(),
+            planned: Vec::new(),
             siblings: request.siblings,
             pruning: session.options.pruning,
             is_exclusive: request.is_exclusive,
@@ -225,6 +229,7 @@ impl<'a> Installation<'a> {
         if !self.content.patches.is_empty() {
             text += &format!("\nPatches of the site: {}\n", self.content.patches.len());
         }
+        self.planned = wanted;
         Ok(text)
     }
 
@@ -333,6 +338,13 @@ impl<'a> Installation<'a> {
         };
         let is_moving = wanted.iter().any(leaves_chart);
         session.retry(async || record.claim(&wanted).await).await?;
+        let stop = async || {
+            app::stop_predecessors(record, (&self.planned, &names), &self.all, self.pruning, |line| {
+                session.say(line)
+            })
+            .await
+        };
+        session.retry(stop).await?;
         objects.apply(session).await?;
         for (index, chart) in self.charts.iter().enumerate() {
             session.retry(async || chart.deploy(session).await).await?;
@@ -350,73 +362,6 @@ impl<'a> Installation<'a> {
             wanted.extend(listed);
         }
         self.conclude((&wanted, &names), is_moving).await
-    }
-
-    /// Waits for the workloads, and prunes. If an object `is_moving` out of a chart, that chart goes first.
-    async fn conclude(
-        &mut self,
-        wanted: (&[ApplicationObject], &[String]),
-        is_moving: bool,
-    ) -> anyhow::Result<()> {
-        let Self {
-            session,
-            record,
-            objects,
-            all,
-            pruning,
-            ..
-        } = self;
-        let options = session.options;
-        let say = |line: &str| session.say(line);
-        let pruned = if is_moving || !(options.wait || options.postpones_pruning) {
-            session
-                .retry(async || app::prune(record, wanted, *pruning, say).await)
-                .await?
-        } else {
-            session
-                .retry(async || app::make_way(record, wanted, all, *pruning, say).await)
-                .await?
-        };
-        if is_moving {
-            objects.apply(session).await?;
-        }
-        session
-            .retry(async || app::absorb(record, wanted.1).await)
-            .await?;
-        if options.wait {
-            objects.wait(session).await.inspect_err(|_| if pruned.is_pending && !options.roll_back {
-                session.ctx.note("What the release drops is still there; if it needs the room, --wait=false prunes at once.");
-            })?;
-        }
-        if options.wait && options.roll_back {
-            let steady = async || rollout::until_steady(session.ctx, wanted.0, options.timeout).await;
-            session.retry(steady).await?;
-        }
-        match (pruned.is_pending, options.wait) {
-            (false, _) => Ok(()),
-            (true, false) => session.retry(async || record.postpone_pruning().await).await,
-            (true, true) => session
-                .retry(async || app::prune(record, wanted, *pruning, say).await)
-                .await
-                .map(drop),
-        }
-    }
-
-    /// Only prunes, as the deployed release with this number.
-    pub(crate) async fn prune_as(mut self, number: i32) -> anyhow::Result<()> {
-        let session = self.session;
-        let documents = self.objects.documents(session.ctx, true).await?;
-        let mut wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
-        for chart in &self.charts {
-            wanted.extend(chart.entries(session).await?);
-        }
-        let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
-        self.record.resume(number);
-        app::prune(&mut self.record, (&wanted, &names), self.pruning, |line| {
-            session.say(line)
-        })
-        .await
-        .map(drop)
     }
 
     async fn dropped(&self, wanted: &[ApplicationObject]) -> anyhow::Result<String> {

@@ -108,6 +108,9 @@ pub async fn choose(ctx: &Context, mut backups: Vec<Backup>, name: Option<&str>)
         .await?
         .into_inner()
         .cluster_id;
+    if backups.iter().any(|backup| backup.is_damaged) {
+        ctx.warn("a check of the repository has failed: if this backup cannot be read, pass --backup with another of `skep backup ls`, also a partial one");
+    }
     backups.retain(|backup| name.map_or(backup.is_complete, |name| backup.label.name == name));
     if backups.iter().any(|backup| backup.label.cluster == cluster) {
         backups.retain(|backup| backup.label.cluster == cluster);

@@ -1,7 +1,7 @@
 //! What a release deletes, and when. These clusters have no node: a Deployment with a replica is never ready.
 
 use super::{
-    Desk,
+    Desk, WITHIN,
     applications::{CLAIM, DEFINITION, deployment, map, site},
 };
 
@@ -127,4 +127,34 @@ fn a_chart_overwrites_changes_by_hand_also_if_nobody_reads_the_output() {
     }
     desk.ok("skep app rollback shop");
     desk.has_maps("a=1");
+}
+
+#[test]
+fn a_renamed_workload_gets_its_claim_only_after_the_old_pods_have_ended() {
+    let (cluster, desk) = site();
+    let old = deployment(1).replace(
+        "containers:",
+        "volumes: [{name: data, persistentVolumeClaim: {claimName: data}}], containers:",
+    ) + CLAIM;
+    desk.bundle("shop-1", &old, "");
+    desk.bundle("shop-2", &old.replace("web", "new"), "");
+    desk.ok("skep bundle install shop-1.bundle --wait=false");
+    cluster.watch_pods("app=web", "the old pod exists", WITHIN, |pods| {
+        (!pods.is_empty()).then_some(())
+    });
+    let hold = |finalizers: &str| {
+        desk.ok(&format!(r#"skep patch $(skep get pods -l app=web -o name) --type merge -p '{{"metadata": {{"finalizers": {finalizers}}}}}'"#))
+    };
+    hold(r#"["example.com/slow"]"#);
+    let mut install = desk
+        .command("skep bundle install shop-2.bundle --wait=false")
+        .spawn()
+        .unwrap();
+    cluster.watch_pods("app=web", "the old pod ends", WITHIN, |pods| {
+        pods[0]["metadata"]["deletionTimestamp"].as_str().map(drop)
+    });
+    desk.refuses("skep get deployment new", "not found");
+    hold("null");
+    assert!(install.wait().unwrap().success());
+    desk.ok("skep get deployment new");
 }

@@ -361,8 +361,9 @@ fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_save
     assert_eq!(states(&listed), ["suspect", "partial", "partial"]);
 
     restic(&folder, &format!("rm {pack}; restic rebuild-index"));
-    for name in listed.lines().skip(1).filter_map(|line| line.split(' ').next()) {
-        restic(&folder, &manual("bash").replace("20261230-030000.123", name));
+    let complaints = restic(&folder, "! restic check 2>&1");
+    for tree in complaints.split("error for tree ").skip(1) {
+        restic(&folder, &manual("bash").replace("62c8b173", &tree[..8]));
     }
     cluster.ok(&words("delete pvc/data-db-0 --wait=false"));
     cluster.ok(&now);

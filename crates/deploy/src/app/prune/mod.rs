@@ -12,7 +12,7 @@ use skep_client::{
     live::Deletion,
     writes::{delete_if_present, deletion},
 };
-use skep_proto::DeleteRequest;
+use skep_proto::{DeleteRequest, Propagation};
 use tokio::time::Instant;
 
 use self::{
@@ -25,7 +25,7 @@ use crate::{
     release::SiteValues,
 };
 
-/// How long an operator has for the finalizers of its objects.
+/// How long an operator has for the finalizers of its objects, and a workload for its pods.
 const FINALIZER_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// What may be deleted.
@@ -116,6 +116,49 @@ pub(crate) async fn make_way(
             })
     };
     prune_if(record, wanted, pruning, is_due, say).await
+}
+
+/// Before the release with these `manifests` is applied: deletes the dropped workloads whose claims, paths or ports it takes over, and waits
+/// for their pods, so that no two write the same data.
+pub(crate) async fn stop_predecessors(
+    record: &Record<'_>,
+    wanted: Wanted<'_>,
+    manifests: &[Value],
+    pruning: Pruning,
+    say: impl Fn(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<usize> {
+    let needs = Needs::of(manifests);
+    let mut deleted = 0;
+    if !record.exists() || needs.is_empty() {
+        return Ok(deleted);
+    }
+    for one in survey(record, wanted, pruning).await? {
+        let (Target::Object(object), [(id, live)], Verdict::Delete) =
+            (&one.target, &one.objects[..], &one.verdict)
+        else {
+            continue;
+        };
+        if !object.chart.is_empty() || !one.data.is_empty() || !needs.is_contested_by(live) {
+            continue;
+        }
+        let old = Deletion::of(id, live);
+        let request = DeleteRequest {
+            uid: old.uid.clone(),
+            propagation: Propagation::Foreground.into(),
+            ..deletion(id)
+        };
+        if errors::if_permitted(delete_if_present(record.ctx, request).await)?.is_some() {
+            say(&format!(
+                "{object} deleted; the release needs its claims, paths or ports, and waits for its pods to end"
+            ))?;
+            let gone = old.wait(record.ctx, Instant::now() + FINALIZER_TIMEOUT).await;
+            gone.with_context(|| {
+                format!("{object} still has pods: see whether their node runs, and repeat the command")
+            })?;
+            deleted += 1;
+        }
+    }
+    Ok(deleted)
 }
 
 async fn prune_if(

@@ -24,6 +24,10 @@ impl Needs {
         Self(manifests.iter().flat_map(exclusive).collect())
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// True for a rule, and for a workload with one of the same claims, host paths, host ports or devices.
     pub(super) fn is_obstacle(&self, kind: Kind, live: &Value) -> bool {
         RULES.contains(&kind) || self.is_contested_by(live)
