@@ -129,8 +129,12 @@ fn without_owners(state: &State, object: &Object, deleted: Option<&str>) -> Opti
     Some(with_owners(object, owners))
 }
 
-/// Somebody may have just given the object another owner, or taken its owner away in order to keep it.
+/// Somebody may have just given the object another owner, or taken its owner away in order to keep it. Pods are exempt: their
+/// node and their Job write them at the same time, which would delay each deletion.
 fn delete_unchanged(object: &Object, options: DeleteOptions) -> Change {
+    if matches!(object, Object::Pod(_)) {
+        return Change::delete(object, options);
+    }
     Change {
         only_if: Precondition::of(object),
         ..Change::delete(object, options)
