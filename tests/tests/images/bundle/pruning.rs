@@ -150,8 +150,8 @@ fn a_renamed_workload_gets_its_claim_only_after_the_old_pods_have_ended() {
         .command("skep bundle install shop-2.bundle --wait=false")
         .spawn()
         .unwrap();
-    cluster.watch_pods("app=web", "the old pod ends", WITHIN, |pods| {
-        pods[0]["metadata"]["deletionTimestamp"].as_str().map(drop)
+    cluster.watch("deployment/web", "its deletion begins", WITHIN, |old| {
+        old["metadata"]["deletionTimestamp"].as_str().map(drop)
     });
     desk.refuses("skep get deployment new", "not found");
     hold("null");
