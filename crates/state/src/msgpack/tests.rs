@@ -72,7 +72,9 @@ proptest! {
         let at = at.index(bytes.len());
         bytes[at] ^= flip;
         if let Ok(ours) = from_slice::<Shape>(&bytes) {
-            prop_assert_eq!(written(&ours), written(&rmp_serde::from_slice::<Shape>(&bytes).unwrap()));
+            // As text, in which all NaNs are equal: widening a float changes the bits of a signalling one.
+            let theirs = rmp_serde::from_slice::<Shape>(&bytes).unwrap();
+            prop_assert_eq!(format!("{ours:?}"), format!("{theirs:?}"));
         }
     }
 }
