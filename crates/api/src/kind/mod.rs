@@ -107,6 +107,7 @@ impl Kind {
     }
 
     /// True if `alias` is the kind, plural, singular or a short name, in any case; `.group` or `.version.group` may follow.
+    /// The core group is empty, as in `pods.` and `pods.v1.`.
     pub fn is_called(self, alias: &str) -> bool {
         let same = str::eq_ignore_ascii_case;
         let is_name = |name: &str| {
@@ -116,7 +117,7 @@ impl Kind {
         let Some((name, rest)) = alias.split_once('.') else {
             return is_name(alias);
         };
-        let is_group = |group: &str| !group.is_empty() && same(group, self.group());
+        let is_group = |group: &str| same(group, self.group());
         let is_versioned = |(version, group)| same(version, self.version()) && is_group(group);
         is_name(name) && (is_group(rest) || rest.split_once('.').is_some_and(is_versioned))
     }

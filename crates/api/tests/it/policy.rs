@@ -234,3 +234,15 @@ fn pods_of_a_tier_keep_their_requests_open_and_others_ask_for_their_limits() {
     assert_eq!(pod(json!({})), 1);
     assert_eq!(pod(json!({ "skep.io/tier": "mission-critical" })), 0);
 }
+
+#[test]
+fn a_trailing_dot_names_the_core_group() {
+    for alias in ["ReplicationController.", "replicationcontrollers.v1."] {
+        assert_eq!(
+            Kind::from_alias(alias),
+            Some(Kind::ReplicationController),
+            "{alias}"
+        );
+    }
+    assert_eq!(Kind::from_alias("Deployment."), None);
+}
