@@ -4,7 +4,7 @@ use std::mem;
 
 use serde::Deserialize;
 use serde_json::Value;
-use skep_api::merge::json_patch::Budget;
+use skep_api::merge::json_patch::{Budget, as_in_kubernetes};
 
 use crate::{
     Step, fields,
@@ -114,16 +114,11 @@ fn addressed(patch: &Value, target: &Value, options: &PatchOptions) -> Value {
 
 fn operate(document: &mut Value, operation: &Value, budget: &mut Budget) -> Step {
     let path = fields::text(&operation["path"]);
-    let mut lenient = operation.clone();
-    // Unlike RFC 6902, kustomize lets `replace` set a field that is missing.
-    let parent = path
-        .rsplit_once('/')
-        .and_then(|(parent, _)| document.pointer(parent));
-    if operation["op"] == "replace" && parent.is_some_and(Value::is_object) {
-        lenient["op"] = "add".into();
-    }
-    let parsed = json_patch::PatchOperation::deserialize(lenient)
+    let parsed = json_patch::PatchOperation::deserialize(operation)
         .map_err(|error| format!("{operation} is not a JSON patch operation: {error}"))?;
+    let Some(parsed) = as_in_kubernetes(document, parsed) else {
+        return Ok(());
+    };
     budget
         .charge(document, &parsed)
         .map_err(|why| format!("the patch cannot be applied: {why}"))?;

@@ -1,6 +1,6 @@
 //! JSON patches (RFC 6902), with limits on their work and on their result, and with the liberties that clients take with Kubernetes.
 
-use json_patch::{AddOperation, Patch, PatchOperation, ReplaceOperation};
+use json_patch::{AddOperation, Patch, PatchOperation, ReplaceOperation, jsonptr::PointerBuf};
 use serde_json::Value;
 
 /// Kubernetes' limit.
@@ -46,9 +46,12 @@ pub fn apply(document: &mut Value, patch: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// In Kubernetes a member that a mapping lacks is `null`: `replace` sets it, and `test` finds that value. `None` if the
-/// operation has succeeded already.
-fn as_in_kubernetes(document: &Value, operation: PatchOperation) -> Option<PatchOperation> {
+/// Translates an operation as Kubernetes and kustomize read it to RFC 6902; `None` if it has succeeded already.
+///
+/// A negative index counts from the end of its list. A member that a mapping lacks is `null`: `replace` sets it, and `test`
+/// finds that value.
+pub fn as_in_kubernetes(document: &Value, mut operation: PatchOperation) -> Option<PatchOperation> {
+    resolve_indexes(document, &mut operation);
     let path = operation.path().as_str();
     let parent = path
         .rsplit_once('/')
@@ -61,6 +64,57 @@ fn as_in_kubernetes(document: &Value, operation: PatchOperation) -> Option<Patch
         }
         other => Some(other),
     }
+}
+
+fn resolve_indexes(document: &Value, operation: &mut PatchOperation) {
+    let resolve = |pointer: &mut PointerBuf, inserts: bool, removed: &str| {
+        if pointer.as_str().contains("/-")
+            && let Some(resolved) = from_start(document, pointer.as_str(), inserts, removed)
+        {
+            *pointer = resolved;
+        }
+    };
+    match operation {
+        PatchOperation::Add(add) => resolve(&mut add.path, true, ""),
+        PatchOperation::Remove(remove) => resolve(&mut remove.path, false, ""),
+        PatchOperation::Replace(replace) => resolve(&mut replace.path, false, ""),
+        PatchOperation::Test(test) => resolve(&mut test.path, false, ""),
+        PatchOperation::Copy(copy) => {
+            resolve(&mut copy.from, false, "");
+            resolve(&mut copy.path, true, "");
+        }
+        PatchOperation::Move(moved) => {
+            resolve(&mut moved.from, false, "");
+            resolve(&mut moved.path, true, moved.from.as_str());
+        }
+    }
+}
+
+/// The pointer without negative indexes; `None` if it leads nowhere. If the operation `inserts`, a final -1 appends.
+/// `removed` points to the value that a move takes out first, or is empty.
+fn from_start(document: &Value, pointer: &str, inserts: bool, removed: &str) -> Option<PointerBuf> {
+    let mut resolved = String::new();
+    let mut current = Some(document);
+    let mut tokens = pointer.split('/').skip(1).peekable();
+    while let Some(token) = tokens.next() {
+        let parent = current?;
+        let mut step = format!("/{token}");
+        if let (Some(items), Ok(index)) = (parent.as_array(), token.parse::<isize>()) {
+            let gap = removed
+                .rsplit_once('/')
+                .filter(|(list, _)| *list == resolved)
+                .and_then(|(_, at)| at.parse::<usize>().ok());
+            let length = items.len().checked_sub(usize::from(gap.is_some()))?
+                + usize::from(inserts && tokens.peek().is_none());
+            let index = usize::try_from(index).ok().or(length.checked_add_signed(index))?;
+            current = items.get(index + usize::from(gap.is_some_and(|gap| gap <= index)));
+            step = format!("/{index}");
+        } else {
+            current = parent.pointer(&step);
+        }
+        resolved.push_str(&step);
+    }
+    resolved.parse().ok()
 }
 
 impl Budget {
@@ -191,5 +245,30 @@ mod tests {
                 .unwrap_err()
                 .contains("no JSON patch")
         );
+    }
+
+    #[test]
+    fn a_negative_index_counts_from_the_end() {
+        for (op, from, path, expected) in [
+            ("remove", "", "/-1/-1", Some("[1,2]")),
+            ("remove", "", "/-1/-4", None),
+            ("add", "", "/-1/-1", Some("[1,2,[3],3]")),
+            ("add", "", "/-1/-4", Some("[3,1,2,[3]]")),
+            ("add", "", "/-1/-5", None),
+            ("add", "", "/-1/-1/-", Some("[1,2,[3,3]]")),
+            ("replace", "", "/-1/-3", Some("[3,2,[3]]")),
+            ("test", "", "/-1/-1/-1", Some("[1,2,[3]]")),
+            ("copy", "/-1/-2", "/-1/-1", Some("[1,2,[3],2]")),
+            ("move", "/-1/-3", "/-1/-1", Some("[2,[3],1]")),
+            ("move", "/-1/0", "/-1/-1/-1", Some("[2,[3,1]]")),
+        ] {
+            // In a mapping, -1 is an ordinary key.
+            let mut document = json!({ "-1": [1, 2, [3]] });
+            let patch = json!([{ "op": op, "from": from, "path": path, "value": 3 }]);
+            let found = apply(&mut document, &patch)
+                .ok()
+                .map(|()| document["-1"].to_string());
+            assert_eq!(found.as_deref(), expected, "{patch}");
+        }
     }
 }
