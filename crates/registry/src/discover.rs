@@ -15,7 +15,7 @@ pub struct NamedImages {
     /// Those of containers, at any depth of any kind, and those that are declared as images.
     pub required: BTreeSet<String>,
     /// Values with a tag or digest in other fields called `image`, `imageName` or `…Image`, as custom resources have them, and
-    /// the words in containers' arguments and variables that look like images.
+    /// the words in containers' arguments, in variables and in ConfigMaps that look like images.
     possible: BTreeSet<String>,
 }
 
@@ -37,6 +37,11 @@ impl NamedImages {
         if document["kind"] != "Secret" {
             self.walk(document);
         }
+        if document["kind"] == "ConfigMap" {
+            for (key, value) in document["data"].as_object().into_iter().flatten() {
+                self.guess_in_text(key, value.as_str().unwrap_or_default());
+            }
+        }
     }
 
     /// The possible images that are not required too.
@@ -49,6 +54,13 @@ impl NamedImages {
         for (field, value) in value.as_object().into_iter().flatten() {
             if CONTAINER_LISTS.contains(&field.as_str()) {
                 items(value).for_each(|container| self.add_container(container));
+            } else if field == "env" {
+                for variable in items(value) {
+                    let [name, value] =
+                        ["name", "value"].map(|key| variable[key].as_str().unwrap_or_default());
+                    self.guess(name, value);
+                    self.guess_in_text(name, value);
+                }
             } else if field == "image" || field == "imageName" || field.ends_with("Image") {
                 let name = text(value).filter(|name| name.contains(':') && !name.contains("://"));
                 self.possible.extend(name);
@@ -62,9 +74,6 @@ impl NamedImages {
         for variable in items(&container["env"]) {
             if text(&variable["name"]).is_some_and(|name| name.starts_with(RELATED_IMAGE)) {
                 self.required.extend(text(&variable["value"]));
-            } else if let (Some(name), Some(value)) = (variable["name"].as_str(), variable["value"].as_str())
-            {
-                self.guess(name, value);
             }
         }
         let mut before = "";
@@ -77,6 +86,20 @@ impl NamedImages {
             } else {
                 ""
             };
+        }
+    }
+
+    /// Searches a text of any format, such as YAML, JSON or a script. Each word counts as the name of the next one.
+    fn guess_in_text(&mut self, name: &str, content: &str) {
+        let words = content
+            .split([',', '=', '"', '\'', '{', '}', '[', ']'])
+            .flat_map(str::split_whitespace);
+        let mut before = name;
+        for word in words.filter(|word| *word != ":") {
+            if word.trim_end_matches(':').contains(':') {
+                self.guess(before, word);
+            }
+            before = word;
         }
     }
 
@@ -161,5 +184,22 @@ spec: { imageName: db:7, backupImage: backup:2, image: logo.png, bootImage: 'htt
 kind: Secret
 stringData: { image: user:password }";
         assert_eq!(found(text), ["", "backup:2 db:7"]);
+    }
+
+    #[test]
+    fn config_maps_and_the_variables_of_any_kind_are_guesses() {
+        let text = r#"
+kind: ConfigMap
+data:
+  WORKER_IMAGE: worker:1
+  pod.yaml: "image: helper:2\ncache: redis:6379\nmore: [registry.internal/a:3]"
+  settings.json: '{"image":"job:4","listen":"localhost:80","url":"https://a.internal/b:c"}'
+---
+kind: Runner
+spec: { env: [{ name: TEMPLATE, value: '{"image": "step:5"}' }] }"#;
+        assert_eq!(
+            found(text),
+            ["", "helper:2 job:4 registry.internal/a:3 step:5 worker:1"]
+        );
     }
 }

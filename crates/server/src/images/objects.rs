@@ -44,7 +44,7 @@ pub(super) fn in_use(state: &State) -> BTreeSet<Reference> {
         names.extend(containers.map(|container| &container.image));
         // The many pods of controllers repeat the variables and arguments of their templates.
         let is_repeated = object.kind() == Kind::Pod && !meta.owner_references.is_empty();
-        if object.kind().is_custom() || spec.is_some() && !is_repeated {
+        if object.kind().is_custom() || object.kind() == Kind::ConfigMap || spec.is_some() && !is_repeated {
             named.search(&object.to_value());
         } else if let Some(list) = meta.annotations.get(NamedImages::ANNOTATION) {
             named.declare(list);
