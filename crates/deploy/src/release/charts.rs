@@ -38,10 +38,10 @@ use crate::{
 const SKIP_SCHEMA: &str = "--skip-schema-validation";
 
 pub(super) struct ChartRelease {
-    chart: Chart,
+    pub chart: Chart,
     /// Its objects as they were rendered without a cluster.
     pub rendered: Vec<Value>,
-    namespace: String,
+    pub namespace: String,
     unpacked: Unpacked,
     helm: Helm,
     /// The texts of the site's values files.
@@ -352,7 +352,11 @@ impl ChartRelease {
 
     /// The objects as Helm renders them for this cluster; else as the bundle has them, since a chart may depend on
     /// manifests that are not applied yet.
-    async fn preview(&self, session: &Session<'_>, is_upgrade: bool) -> anyhow::Result<Vec<Value>> {
+    pub(super) async fn preview(
+        &self,
+        session: &Session<'_>,
+        is_upgrade: bool,
+    ) -> anyhow::Result<Vec<Value>> {
         let mut command = self.helm(session).await?;
         command
             .args(["template", "--dry-run=server"])

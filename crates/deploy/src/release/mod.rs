@@ -6,6 +6,7 @@ mod definitions;
 mod delays;
 mod handover;
 mod helm_record;
+mod namespaces;
 mod objects;
 mod session;
 mod values;
@@ -293,7 +294,7 @@ impl<'a> Installation<'a> {
                 .iter()
                 .map(|chart| (chart.name(), chart.fingerprint())),
         );
-        objects.apply_namespaces(session).await?;
+        objects.apply_namespaces(session, &self.charts).await?;
         let (record, content, all) = (&mut self.record, &self.content, &self.all);
         session
             .retry(async || record.begin(content, all, &charts).await)

@@ -19,6 +19,7 @@ use super::{
     Reuse,
     charts::ChartRelease,
     delays, handover,
+    namespaces::mark_for_chart,
     session::{Session, is_transient, lacks_namespace},
 };
 use crate::{
@@ -153,14 +154,29 @@ impl Objects {
         }
     }
 
-    /// Also creates the namespace of the application's record.
-    pub(super) async fn apply_namespaces(&self, session: &Session<'_>) -> anyhow::Result<()> {
+    /// Also creates the namespace of the application's record, and that of a Helm release if a chart has it among its templates.
+    pub(super) async fn apply_namespaces(
+        &self,
+        session: &Session<'_>,
+        charts: &[ChartRelease],
+    ) -> anyhow::Result<()> {
         let (ctx, own) = (session.ctx, session.ctx.namespace());
         let mut namespaces = Vec::from_iter(self.documents.iter().filter(is_namespace).cloned());
         if namespaces.iter().all(|document| document.id.name != own)
             && session.retry(async || lacks_namespace(ctx, own).await).await?
         {
             namespaces.extend(typed(ctx, vec![namespace(own)]).await?);
+        }
+        for document in &mut namespaces {
+            mark_for_chart(session, charts, document).await?;
+        }
+        for chart in charts {
+            for mut document in typed(ctx, vec![namespace(&chart.namespace)]).await? {
+                let is_listed = namespaces.iter().any(|other| other.id == document.id);
+                if !is_listed && mark_for_chart(session, charts, &mut document).await? {
+                    namespaces.push(document);
+                }
+            }
         }
         apply_all(session, &namespaces).await
     }

@@ -95,6 +95,35 @@ fn helm_4_installs_upgrades_and_rolls_back() {
 }
 
 #[test]
+fn a_chart_adopts_its_namespaces_that_were_needed_before_it() {
+    for helm in ["helm-3", "helm-4"] {
+        let cluster = ControlPlane::on_loopback(1);
+        let desk = Desk::with_config(&cluster.config());
+        desk.write("chart/Chart.yaml", "{apiVersion: v2, name: base, version: 1.0.0}");
+        for name in ["own", "other"] {
+            desk.write(
+                &format!("chart/templates/{name}.yaml"),
+                format!(
+                    "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: {name}\n  labels: {{from: chart}}"
+                ),
+            );
+        }
+        desk.write(
+            "site.yaml",
+            "{apiVersion: v1, kind: ConfigMap, metadata: {name: site, namespace: other}}",
+        );
+        desk.ok(&format!(
+            "rm bin/helm; skep bundle create -f site.yaml --chart own/base=chart -o a.bundle \
+             --no-programs --helm repository/target/clients/bin/{helm}"
+        ));
+        desk.ok("skep bundle install a.bundle");
+        desk.prints("skep bundle install a.bundle", &["release base unchanged"]);
+        desk.prints("skep get namespaces -l from=chart -o name", &["/own", "/other"]);
+        desk.ok("skep get -n other configmap/site");
+    }
+}
+
+#[test]
 fn installation_resumes_after_helm_was_killed() {
     let cluster = ControlPlane::on_loopback(1);
     let desk = desk_with_bundle(&cluster, "helm", "stuck: true");
