@@ -2,6 +2,8 @@
 
 use std::{
     convert::Infallible,
+    io,
+    ops::ControlFlow,
     path::PathBuf,
     sync::{Arc, Mutex},
     time::Duration,
@@ -16,7 +18,7 @@ use crate::{Batch, spool::Spool, wire::Verdict};
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// Sends batches to an OTLP endpoint, with the export's present settings.
-pub trait Receiver: Sync {
+pub trait Receiver: Clone + Send + Sync + 'static {
     /// Makes one request.
     fn send(&self, batch: &Batch) -> impl Future<Output = Verdict> + Send;
 
@@ -72,14 +74,23 @@ impl Outlet {
         self.reconfigured.notify_one();
     }
 
-    /// Returns once each batch is sent or queued. When `stop` ends, the rest is queued without a further attempt.
+    /// Returns once each batch is sent or queued. When `stop` ends, the rest is queued without a further attempt. A request
+    /// in flight goes on, and [`Self::drain`] takes its answer, so that a slow receiver does not get the batch twice.
     pub async fn submit(&self, receiver: &impl Receiver, batches: Vec<Batch>, stop: impl Future) {
         let mut rest = &batches[..];
+        let mut in_flight = None;
         let sending = async {
             while let [batch, others @ ..] = rest
                 && self.status.locked().queued_bytes == 0
-                && self.note(receiver.send(batch).await).is_none()
             {
+                let (receiver, batch) = (receiver.clone(), batch.clone());
+                let request = tokio::spawn(async move { receiver.send(&batch).await });
+                let answer = in_flight.insert(request).await;
+                in_flight = None;
+                let is_settled = answer.is_ok_and(|verdict| self.note(verdict).is_none());
+                if !is_settled {
+                    break;
+                }
                 rest = others;
             }
         };
@@ -90,7 +101,13 @@ impl Outlet {
         }
         for batch in rest {
             let (batch, bytes_max) = (batch.clone(), receiver.queue_bytes_max());
-            if let Err(error) = self.with_spool(move |spool| spool.push(&batch, bytes_max)).await {
+            let request = in_flight.take();
+            let push = move |spool: &mut Spool| -> io::Result<()> {
+                let number = spool.push(&batch, bytes_max)?;
+                spool.in_flight.extend(request.map(|request| (number, request)));
+                Ok(())
+            };
+            if let Err(error) = self.with_spool(push).await {
                 self.status.locked().message = format!("cannot write the queue: {error}");
             }
             self.queued.notify_one();
@@ -101,7 +118,7 @@ impl Outlet {
     pub async fn drain(&self, receiver: &impl Receiver) -> Infallible {
         let mut backoff = BACKOFF;
         loop {
-            let (verdict, last) = match self.with_spool(Spool::front).await {
+            let (verdict, last) = match self.front().await {
                 Ok(Some((batch, last))) => (receiver.send(&batch).await, last),
                 Ok(None) => {
                     self.queued.notified().await;
@@ -123,6 +140,23 @@ impl Outlet {
                     self.with_spool(move |spool| spool.remove_through(last)).await;
                     backoff.reset();
                 }
+            }
+        }
+    }
+
+    /// The start of the queue, once no request for a queued batch is in flight.
+    async fn front(&self) -> io::Result<Option<(Batch, u64)>> {
+        loop {
+            let next = move |spool: &mut Spool| match spool.in_flight.pop_first() {
+                Some(request) => ControlFlow::Continue(request),
+                None => ControlFlow::Break(spool.front()),
+            };
+            let (number, request) = match self.with_spool(next).await {
+                ControlFlow::Continue(request) => request,
+                ControlFlow::Break(front) => return front,
+            };
+            if request.await.is_ok_and(|verdict| self.note(verdict).is_none()) {
+                self.with_spool(move |spool| spool.remove(number)).await;
             }
         }
     }
@@ -179,7 +213,7 @@ mod tests {
         sync::atomic::{AtomicBool, Ordering::Relaxed},
     };
 
-    use tokio::time::sleep;
+    use tokio::time::{sleep, timeout};
 
     use super::*;
 
@@ -190,7 +224,7 @@ mod tests {
         received: Mutex<Vec<u8>>,
     }
 
-    impl Receiver for Link {
+    impl Receiver for Arc<Link> {
         async fn send(&self, batch: &Batch) -> Verdict {
             sleep(Duration::from_millis(700)).await;
             if self.is_down.load(Relaxed) {
@@ -208,7 +242,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn after_an_hour_without_a_link_nothing_is_missing_doubled_or_out_of_order() {
         let folder = tempfile::tempdir().unwrap();
-        let (outlet, link) = (Outlet::open(folder.path().join("logs")), Link::default());
+        let (outlet, link) = (
+            Outlet::open(folder.path().join("logs")),
+            Arc::new(Link::default()),
+        );
         let lines = Vec::from_iter((0..400).map(|number| format!("{number}\n")));
         let story = async {
             for (number, line) in lines.iter().enumerate() {
@@ -238,11 +275,11 @@ mod tests {
     async fn a_change_of_the_export_ends_the_pause_that_a_receiver_has_asked_for() {
         let folder = tempfile::tempdir().unwrap();
         let outlet = Outlet::open(folder.path().join("logs"));
-        let link = Link {
+        let link = Arc::new(Link {
             is_down: true.into(),
             retry_after: Duration::from_secs(600),
             ..Link::default()
-        };
+        });
         outlet
             .submit(&link, vec![Batch::compress(b"line")], pending::<()>())
             .await;
@@ -259,5 +296,27 @@ mod tests {
             never = outlet.drain(&link) => match never {},
         }
         assert_eq!(*link.received.locked(), b"line");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_receiver_holds_up_no_sender_and_gets_each_batch_once() {
+        let folder = tempfile::tempdir().unwrap();
+        let outlet = Outlet::open(folder.path().join("logs"));
+        let link = Arc::new(Link::default());
+        for line in [b"a", b"b"] {
+            outlet
+                .submit(
+                    &link,
+                    vec![Batch::compress(line)],
+                    sleep(Duration::from_millis(100)),
+                )
+                .await;
+        }
+        assert!(link.received.locked().is_empty());
+        timeout(Duration::from_secs(60), outlet.drain(&link))
+            .await
+            .unwrap_err();
+        assert_eq!(*link.received.locked(), b"ab");
+        assert_eq!(outlet.status().queued_bytes, 0);
     }
 }

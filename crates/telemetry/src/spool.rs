@@ -9,8 +9,12 @@ use std::{
 };
 
 use skep_sys::file::{self, Durability, Mode};
+use tokio::task::JoinHandle;
 
-use crate::batch::{BYTES_MAX, Batch};
+use crate::{
+    batch::{BYTES_MAX, Batch},
+    wire::Verdict,
+};
 
 /// The least space that a file takes.
 const BLOCK_BYTES: u64 = 4096;
@@ -24,6 +28,8 @@ pub(crate) struct Spool {
     pub bytes: u64,
     /// The batches that were evicted, damaged or could not be written.
     pub dropped: u64,
+    /// The requests that had no answer yet when their batches were queued, by the file's number.
+    pub in_flight: BTreeMap<u64, JoinHandle<Verdict>>,
 }
 
 impl Spool {
@@ -39,13 +45,14 @@ impl Spool {
             next: files.last_key_value().map_or(0, |(number, _)| number + 1),
             bytes: files.values().sum(),
             dropped: 0,
+            in_flight: BTreeMap::new(),
             folder,
             files,
         }
     }
 
-    /// Evicts the oldest batches to stay within `bytes_max`.
-    pub(crate) fn push(&mut self, batch: &Batch, bytes_max: u64) -> io::Result<()> {
+    /// Evicts the oldest batches to stay within `bytes_max`. Returns the file's number.
+    pub(crate) fn push(&mut self, batch: &Batch, bytes_max: u64) -> io::Result<u64> {
         let needed = space(batch.0.len() as u64);
         while self.bytes + needed > bytes_max
             && let Some((&oldest, _)) = self.files.first_key_value()
@@ -62,7 +69,7 @@ impl Spool {
         self.files.insert(self.next, needed);
         self.next += 1;
         self.bytes += needed;
-        Ok(())
+        Ok(self.next - 1)
     }
 
     /// The oldest batches as one, with the number of the last: concatenated Protobuf messages have the items of all.
@@ -91,8 +98,13 @@ impl Spool {
     }
 
     pub(crate) fn remove_through(&mut self, last: u64) {
-        let kept = self.files.split_off(&(last + 1));
-        for (number, bytes) in std::mem::replace(&mut self.files, kept) {
+        while let Some((&number, _)) = self.files.range(..=last).next() {
+            self.remove(number);
+        }
+    }
+
+    pub(crate) fn remove(&mut self, number: u64) {
+        if let Some(bytes) = self.files.remove(&number) {
             // A file that stays is sent again after a restart.
             fs::remove_file(self.path(number)).ok();
             self.bytes -= bytes;

@@ -29,6 +29,9 @@ use crate::outbound::{self, Route};
 /// Long enough for a full batch over a thin link.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long logs wait for a receiver before they are queued. An agent ships to all exports at the pace of the slowest.
+const LOGS_WAIT_MAX: Duration = Duration::from_secs(1);
+
 /// The least time between two writes of the status.
 const STATUS_PAUSE: Duration = Duration::from_secs(2);
 
@@ -46,7 +49,8 @@ pub(crate) struct Export {
 }
 
 /// The receiver for one signal.
-struct Link<'a>(&'a Export, Signal);
+#[derive(Clone)]
+struct Link(Arc<Export>, Signal);
 
 impl Export {
     pub(super) fn open(handles: Arc<Handles>, object: &TelemetryExport, folder: PathBuf) -> Self {
@@ -90,7 +94,7 @@ impl Export {
 
     pub(super) async fn run(self: Arc<Self>, scraper: Scraper) {
         let drains = self.outlets.iter().map(|(signal, outlet)| {
-            let link = Link(&self, *signal);
+            let link = Link(self.clone(), *signal);
             async move { outlet.drain(&link).await }
         });
         let background = async { tokio::join!(join_all(drains), self.report()) };
@@ -106,9 +110,15 @@ impl Export {
     }
 
     /// Returns once the batches are sent or on disk.
-    pub(super) async fn submit(&self, signal: Signal, batches: Vec<Batch>) {
+    pub(super) async fn submit(self: &Arc<Self>, signal: Signal, batches: Vec<Batch>) {
+        let wait = if signal == Signal::Logs {
+            LOGS_WAIT_MAX
+        } else {
+            REQUEST_TIMEOUT
+        };
+        let stop = tokio::time::timeout(wait, self.stop.cancelled());
         self.outlets[&signal]
-            .submit(&Link(self, signal), batches, self.stop.cancelled())
+            .submit(&Link(self.clone(), signal), batches, stop)
             .await;
     }
 
@@ -252,9 +262,9 @@ impl Export {
     }
 }
 
-impl Receiver for Link<'_> {
+impl Receiver for Link {
     async fn send(&self, batch: &Batch) -> Verdict {
-        let (export, spec) = (self.0, self.0.spec());
+        let (export, spec) = (&self.0, self.0.spec());
         let request = match export.request(&spec, self.1, batch) {
             Ok(request) => request,
             Err(why) => return Verdict::Later(why, Duration::ZERO),
@@ -264,16 +274,13 @@ impl Receiver for Link<'_> {
             timeout: REQUEST_TIMEOUT,
             ..Options::default()
         };
-        match outbound::send(
-            &export.handles.streams,
-            &Route::of_url(request.uri()),
-            request,
-            &options,
-        )
-        .await
-        {
-            Ok(response) => wire::verdict(spec.protocol, &response),
-            Err(error) => Verdict::Later(error.to_string(), Duration::ZERO),
+        let route = Route::of_url(request.uri());
+        let sending = outbound::send(&export.handles.streams, &route, request, &options);
+        // A request can be a task of its own, which must not outlive the export.
+        match export.stop.run_until_cancelled(sending).await {
+            Some(Ok(response)) => wire::verdict(spec.protocol, &response),
+            Some(Err(error)) => Verdict::Later(error.to_string(), Duration::ZERO),
+            None => Verdict::Later("the export has stopped".to_owned(), Duration::ZERO),
         }
     }
 

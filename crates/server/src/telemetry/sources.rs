@@ -1,6 +1,6 @@
 //! Collects the four signals of an export. Each loop ends once the export is stopped, after a last round.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use skep_api::{Event, ObjectKey, Pod, Signal};
 use skep_proto::{ContainerLog, ShipLogsRequest};
@@ -17,7 +17,7 @@ const BATCH_DELAY: Duration = Duration::from_secs(2);
 const METRICS_TICK: Duration = Duration::from_secs(1);
 
 impl Export {
-    pub(super) async fn send_metrics(&self, scraper: &Scraper) {
+    pub(super) async fn send_metrics(self: &Arc<Self>, scraper: &Scraper) {
         let mut last = None;
         while self.pause(METRICS_TICK).await {
             let spec = self.spec();
@@ -51,7 +51,7 @@ impl Export {
     }
 
     /// A follower only tracks the revision, from which it goes on if it becomes the leader.
-    pub(super) async fn send_events(&self) {
+    pub(super) async fn send_events(self: &Arc<Self>) {
         let replica = &self.handles.replica;
         let (mut seen, mut has_led, mut goes_on) = (replica.view().revision(), replica.leads(), true);
         while goes_on {
@@ -79,7 +79,7 @@ impl Export {
         }
     }
 
-    pub(super) async fn send_audit(&self) {
+    pub(super) async fn send_audit(self: &Arc<Self>) {
         let Some(audit) = &self.handles.authorizer.audit else {
             return;
         };
@@ -96,7 +96,7 @@ impl Export {
 
     /// Lines under the uid of another node's pod are dropped. Any other uid counts, since the last lines of a pod come after it is gone:
     /// only `k8s.node.name` is proven by the node's certificate.
-    pub(super) async fn ship(&self, request: &ShipLogsRequest) {
+    pub(super) async fn ship(self: &Arc<Self>, request: &ShipLogsRequest) {
         let (state, spec, node) = (self.handles.replica.view(), self.spec(), &request.node_name);
         let is_wanted = |log: &&ContainerLog| {
             let pod = state.get::<Pod>(&ObjectKey::new(&log.namespace, &log.pod));
