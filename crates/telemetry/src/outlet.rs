@@ -17,6 +17,10 @@ use crate::{Batch, spool::Spool, wire::Verdict};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
+/// After this many [`Verdict::Failed`] without a success, each batch that fails is given up. The count is not per batch, or a
+/// backlog that is too old for the receiver could grow faster than it is worked off.
+const FAILURES_MAX: u32 = 4;
+
 /// Sends batches to an OTLP endpoint, with the export's present settings.
 pub trait Receiver: Clone + Send + Sync + 'static {
     /// Makes one request.
@@ -117,10 +121,13 @@ impl Outlet {
     /// Sends the queue in its order, until the future is dropped.
     pub async fn drain(&self, receiver: &impl Receiver) -> Infallible {
         let mut backoff = BACKOFF;
+        let mut failures = 0;
+        let mut merge_from = 0;
         loop {
-            let (verdict, last) = match self.front().await {
+            let (verdict, last) = match self.front(merge_from).await {
                 Ok(Some((batch, last))) => (receiver.send(&batch).await, last),
                 Ok(None) => {
+                    failures = 0;
                     self.queued.notified().await;
                     continue;
                 }
@@ -129,6 +136,20 @@ impl Outlet {
                     0,
                 ),
             };
+            let verdict = match verdict {
+                // The batches of the request are repeated one by one, so that only the faulty one is lost.
+                Verdict::Failed(_) if last >= merge_from => {
+                    merge_from = last + 1;
+                    continue;
+                }
+                Verdict::Failed(why) if failures == FAILURES_MAX => Verdict::Refused(why),
+                other => other,
+            };
+            match verdict {
+                Verdict::Accepted => failures = 0,
+                Verdict::Failed(_) => failures += 1,
+                Verdict::Refused(_) | Verdict::Later(..) => {}
+            }
             match self.note(verdict) {
                 Some(pause) => {
                     let pause = backoff.next_jittered().max(pause);
@@ -145,11 +166,11 @@ impl Outlet {
     }
 
     /// The start of the queue, once no request for a queued batch is in flight.
-    async fn front(&self) -> io::Result<Option<(Batch, u64)>> {
+    async fn front(&self, merge_from: u64) -> io::Result<Option<(Batch, u64)>> {
         loop {
             let next = move |spool: &mut Spool| match spool.in_flight.pop_first() {
                 Some(request) => ControlFlow::Continue(request),
-                None => ControlFlow::Break(spool.front()),
+                None => ControlFlow::Break(spool.front(merge_from)),
             };
             let (number, request) = match self.with_spool(next).await {
                 ControlFlow::Continue(request) => request,
@@ -163,15 +184,19 @@ impl Outlet {
 
     /// Returns the least pause if the batch has to be sent again.
     fn note(&self, verdict: Verdict) -> Option<Duration> {
-        let (mut status, mut again) = (self.status.locked(), None);
+        let again = match verdict {
+            Verdict::Accepted | Verdict::Refused(_) => None,
+            Verdict::Failed(_) => Some(Duration::ZERO),
+            Verdict::Later(_, pause) => Some(pause),
+        };
+        let mut status = self.status.locked();
         (status.state, status.message) = match verdict {
             Verdict::Accepted => (DeliveryState::Sent, String::new()),
             Verdict::Refused(why) => {
                 status.refused += 1;
                 (DeliveryState::Refused, why)
             }
-            Verdict::Later(why, pause) => {
-                again = Some(pause);
+            Verdict::Failed(why) | Verdict::Later(why, _) => {
                 let is_dropping = status.state == DeliveryState::Dropping;
                 (
                     if is_dropping {
@@ -230,7 +255,11 @@ mod tests {
             if self.is_down.load(Relaxed) {
                 return Verdict::Later("no route".to_owned(), self.retry_after);
             }
-            self.received.locked().extend(batch.decompress().unwrap());
+            let data = batch.decompress().unwrap();
+            if data.contains(&b'!') {
+                return Verdict::Failed("too old".to_owned());
+            }
+            self.received.locked().extend(data);
             Verdict::Accepted
         }
 
@@ -318,5 +347,19 @@ mod tests {
             .unwrap_err();
         assert_eq!(*link.received.locked(), b"ab");
         assert_eq!(outlet.status().queued_bytes, 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batches_that_always_fail_are_given_up_and_their_neighbours_arrive() {
+        let folder = tempfile::tempdir().unwrap();
+        let outlet = Outlet::open(folder.path().join("logs"));
+        let link = Arc::new(Link::default());
+        let batches = b"!a!!!!!!!!!bc".chunks(1).map(Batch::compress).collect();
+        outlet.submit(&link, batches, pending::<()>()).await;
+        timeout(Duration::from_secs(90), outlet.drain(&link))
+            .await
+            .unwrap_err();
+        assert_eq!(*link.received.locked(), b"abc");
+        assert_eq!((outlet.status().refused, outlet.status().queued_bytes), (10, 0));
     }
 }

@@ -73,9 +73,10 @@ impl Spool {
     }
 
     /// The oldest batches as one, with the number of the last: concatenated Protobuf messages have the items of all.
+    /// A batch with a number below `merge_from` is returned alone.
     ///
     /// A damaged file is dropped. One that cannot be read now, as for want of descriptors, is an error and stays.
-    pub(crate) fn front(&mut self) -> io::Result<Option<(Batch, u64)>> {
+    pub(crate) fn front(&mut self, merge_from: u64) -> io::Result<Option<(Batch, u64)>> {
         let (mut request, mut last) = (Vec::new(), None);
         while let Some((&number, _)) = self.files.range(last.map_or(0, |last| last + 1)..).next() {
             let content = match fs::read(self.path(number)) {
@@ -86,6 +87,9 @@ impl Spool {
                 Some(more) if last.is_none() || request.len() + more.len() <= BYTES_MAX => {
                     request.extend(more);
                     last = Some(number);
+                    if number < merge_from {
+                        break;
+                    }
                 }
                 None if last.is_none() => {
                     self.remove_through(number);
@@ -138,7 +142,7 @@ mod tests {
 
         let mut spool = Spool::open(folder.path().join("logs"));
         let mut sent = Vec::new();
-        while let Some((batch, last)) = spool.front().unwrap() {
+        while let Some((batch, last)) = spool.front(0).unwrap() {
             sent.push(String::from_utf8(batch.decompress().unwrap()).unwrap());
             spool.remove_through(last);
         }

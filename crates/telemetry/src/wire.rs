@@ -13,6 +13,12 @@ use crate::{Batch, otlp};
 /// gRPC's code for a request that would be refused again.
 const INVALID_ARGUMENT: &str = "3";
 
+/// gRPC's `UNKNOWN`, `FAILED_PRECONDITION` and `INTERNAL`, which the data may have caused.
+const FAILURES: [&str; 3] = ["2", "9", "13"];
+
+/// gRPC's code for a message that is too large, and for throttling, which comes with details.
+const RESOURCE_EXHAUSTED: &str = "8";
+
 /// The maximum length of a receiver's message in the status.
 const MESSAGE_CHARS_MAX: usize = 300;
 
@@ -29,6 +35,8 @@ pub enum Verdict {
     Accepted,
     /// The receiver has found fault with the data or a part of it, so it is not sent again.
     Refused(String),
+    /// The cause may be the data or the receiver, so the batch gets a limited number of attempts.
+    Failed(String),
     /// The batch is sent again, with the cause and the least pause. Unlike the protocol's list of retryable codes, this includes a
     /// wrong key or path, which somebody can correct.
     Later(String, Duration),
@@ -79,14 +87,14 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
             &format!("the receiver answers {status}"),
             &detail.unwrap_or_else(|_| String::from_utf8_lossy(body).into_owned()),
         );
-        let is_of_data = [StatusCode::BAD_REQUEST, StatusCode::PAYLOAD_TOO_LARGE].contains(&status);
-        // nginx and Go answer plain HTTP on a port for TLS with 400.
-        let is_of_data =
-            is_of_data && !(status == StatusCode::BAD_REQUEST && (is_page || why.contains("HTTPS")));
-        return if is_of_data {
-            Verdict::Refused(why)
-        } else {
-            later(why)
+        return match status {
+            // nginx and Go answer plain HTTP on a port for TLS with 400.
+            StatusCode::BAD_REQUEST if !is_page && !why.contains("HTTPS") => Verdict::Refused(why),
+            StatusCode::CONFLICT
+            | StatusCode::PAYLOAD_TOO_LARGE
+            | StatusCode::UNPROCESSABLE_ENTITY
+            | StatusCode::INTERNAL_SERVER_ERROR => Verdict::Failed(why),
+            _ => later(why),
         };
     }
     match (protocol, text("grpc-status")) {
@@ -107,6 +115,10 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
             );
             if code == INVALID_ARGUMENT {
                 Verdict::Refused(why)
+            } else if FAILURES.contains(&code)
+                || code == RESOURCE_EXHAUSTED && text("grpc-status-details-bin").is_none()
+            {
+                Verdict::Failed(why)
             } else {
                 later(why)
             }
@@ -220,6 +232,11 @@ mod tests {
             ),
             (judged(Grpc, 200, ("grpc-status", "3"), vec![]), "Refused"),
             (judged(Grpc, 200, ("grpc-status", "16"), vec![]), "Later"),
+            (judged(Http, 500, ("a", ""), vec![]), "Failed"),
+            (judged(Http, 422, ("a", ""), vec![]), "Failed"),
+            (judged(Http, 503, ("a", ""), vec![]), "Later"),
+            (judged(Grpc, 200, ("grpc-status", "8"), vec![]), "Failed"),
+            (judged(Grpc, 200, ("grpc-status", "13"), vec![]), "Failed"),
             (judged(Grpc, 200, ("a", ""), vec![]), "Later"),
         ];
         for (found, expected) in cases {
