@@ -5,12 +5,17 @@ use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration}
 use futures::StreamExt;
 use skep_api::{Time, names};
 use skep_proto::{ContainerLog, LogLine, LogShipping};
-use tokio::{sync::mpsc, task::JoinSet, time::sleep};
+use tokio::{
+    sync::mpsc,
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
 use super::{
     Entry, Handles,
     cursors::{Cursor, Cursors, pass},
     lines::Splitter,
+    repeats::Repeats,
 };
 use crate::{
     runtime::{Container, ContainerEventKind, LogOptions, Output, RunState, Runtime, RuntimeError},
@@ -160,25 +165,22 @@ impl Reader {
         };
         let mut log = self.runtime.logs(&self.container.container_id, &options).await?;
         let mut splitters = [false, true].map(Splitter::new);
-        // Only the start of a stream repeats lines. Later ones may be older than the cursor, if the clock was set back.
-        let mut repeated = self.cursor.map(Some);
-        let mut is_new = |line: &LogLine| {
-            let until = &mut repeated[usize::from(line.stderr)];
-            *until = until.filter(|until| line.time_nanos <= *until);
-            until.is_none()
-        };
+        let now = || jiff::Timestamp::now().as_nanosecond();
+        let opened = Instant::now();
+        let mut repeats = Repeats::new(self.cursor, now());
         while let Some(output) = log.next().await {
             let mut lines = match output? {
                 Output::Stdout(bytes) => splitters[0].push(&bytes),
                 Output::Stderr(bytes) => splitters[1].push(&bytes),
             };
-            lines.retain(&mut is_new);
+            repeats.observe_clock(now(), opened.elapsed());
+            lines.retain(|line| repeats.admit(line));
             self.queue(lines).await;
         }
         Ok(splitters
             .iter_mut()
             .filter_map(Splitter::finish)
-            .filter(is_new)
+            .filter(|line| repeats.admit(line))
             .collect())
     }
 

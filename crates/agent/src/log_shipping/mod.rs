@@ -5,6 +5,7 @@
 mod cursors;
 mod follow;
 mod lines;
+mod repeats;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
