@@ -21,7 +21,7 @@ pub struct Container {
     pub image_id: String,
     /// Its state.
     pub state: RunState,
-    /// Process id of its first process on the node; 0 if it is not running.
+    /// Process id of its first process on the node; 0 if it is not running, or in a list if its inspection hangs.
     pub pid: i32,
     /// Whose network it is on.
     pub network: ContainerNetwork,

@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeMap, net::TcpListener};
 
-use skep_agent::runtime::{Docker, Runtime, RuntimeError};
+use skep_agent::runtime::{Docker, RunState, Runtime, RuntimeError};
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+    net::{UnixListener, UnixStream},
+};
 
 #[tokio::test]
 async fn a_missing_socket_means_unavailable() {
@@ -67,4 +71,49 @@ async fn a_host_of_another_kind_is_refused_with_what_to_write() {
         error.to_string(),
         "cannot reach an engine at ssh://engine: write unix://PATH or tcp://HOST:PORT"
     );
+}
+
+/// Answers one request as an engine that hangs over the container `stuck`.
+async fn answer(mut stream: UnixStream) {
+    let mut lines = BufReader::new(&mut stream).lines();
+    let request = lines.next_line().await.expect("a request").unwrap_or_default();
+    while lines
+        .next_line()
+        .await
+        .expect("a header")
+        .is_some_and(|line| !line.is_empty())
+    {}
+    let body = if request.contains("/version") {
+        r#"{"ApiVersion": "1.44"}"#
+    } else if request.contains("/containers/json") {
+        r#"[{"Id": "stuck", "Names": ["/stuck"], "State": "created", "Labels": {"pod": "a"}},
+            {"Id": "web", "Names": ["/web"], "State": "running", "Created": 1}]"#
+    } else if request.contains("/containers/web/") {
+        r#"{"Id": "web", "State": {"Status": "running", "Pid": 7}}"#
+    } else {
+        std::future::pending().await
+    };
+    let length = body.len();
+    let response = format!("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
+    stream
+        .write_all(response.as_bytes())
+        .await
+        .expect("the client reads");
+}
+
+#[tokio::test]
+async fn a_container_that_hangs_is_listed_with_the_others() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("docker.sock");
+    let listener = UnixListener::bind(&path).expect("a socket");
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(answer(stream));
+        }
+    });
+    let docker = Docker::new(&path.display().to_string());
+    let listed = docker.containers(&BTreeMap::new()).await.expect("a list");
+    assert_eq!(listed[0].state, RunState::Created);
+    assert_eq!(listed[0].labels["pod"], "a");
+    assert_eq!(listed[1].pid, 7);
 }

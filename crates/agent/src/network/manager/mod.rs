@@ -15,9 +15,13 @@ use skep_api::IpFamily;
 use skep_dataplane::{Error, Notice};
 use skep_network::links::interface_of;
 use skep_proto::NetworkSettings;
-use tokio::{sync::mpsc, time::Instant};
+use tokio::{
+    sync::mpsc,
+    task::{JoinError, JoinSet},
+    time::Instant,
+};
 
-use self::wireguard::Wireguard;
+use self::{node::explain, wireguard::Wireguard};
 use super::{
     Command, Commands, Member, Network, Reply,
     api_proxy::ApiProxy,
@@ -29,16 +33,13 @@ use super::{
 use crate::{
     checkpoint::Checkpoint,
     config::AgentConfig,
-    engine::leftovers::Leftovers,
-    error::with_causes,
+    engine::leftovers::{Left, Leftovers},
     node::{Bridge, Events, Link, Machine, NodeHealth, NodeIdentity, Note, Outbox, PodAddresses},
+    runtime::RuntimeError,
 };
 
 /// How often a pod that cannot be connected is tried again.
 const REPAIR_EVERY: Duration = Duration::from_secs(5);
-
-/// How often an engine that is away is asked again who else has addresses of the node's pods.
-const ENGINE_EVERY: Duration = Duration::from_secs(1);
 
 /// How long what the network depends on may be newer than the disk says.
 const CHECKPOINT_DELAY: Duration = Duration::from_secs(5);
@@ -87,6 +88,9 @@ pub(crate) struct NetworkManager {
     pub(super) has_rules: bool,
     /// Who else has addresses of the block is known.
     has_checked_leftovers: bool,
+    /// At most one task, so that rules and routes never wait for the engine.
+    leftovers_check: JoinSet<Result<Left, RuntimeError>>,
+    leftovers_result: Option<Result<Left, RuntimeError>>,
     /// The revision of the facts, until the server hears that the rules are of it.
     unreported: Option<u64>,
     refusals: Refusals,
@@ -118,6 +122,8 @@ impl NetworkManager {
             is_prepared: false,
             has_rules: false,
             has_checked_leftovers: false,
+            leftovers_check: JoinSet::new(),
+            leftovers_result: None,
             unreported: None,
             refusals: Refusals::default(),
             listeners: Listeners::default(),
@@ -149,6 +155,10 @@ impl NetworkManager {
                 () = self.wireguard.due() => {}
                 () = self.ipv6.due() => {}
                 () = self.bridges.expired() => self.has_checked_leftovers = false,
+                Some(joined) = self.leftovers_check.join_next() => {
+                    let failed = |error: JoinError| Err(RuntimeError::Engine(error.to_string()));
+                    self.leftovers_result = Some(joined.unwrap_or_else(failed));
+                }
                 () = self.keep.expired() => self.handles.checkpoint.keep_facts(),
                 () = self.claims.expired() => self.unclaimed.clear(),
             }
@@ -293,14 +303,14 @@ impl NetworkManager {
         let state = match done {
             Ok(()) => {
                 self.reconnect().await;
-                self.check_leftovers(&block).await
+                self.check_leftovers(&block)
             }
             Err(words) => Some(Bridge::ReplacementFailed(words)),
         };
         match &state {
             Some(Bridge::Replaced) => self.retry.succeeded(),
             Some(_) => self.retry.failed(),
-            None => self.repair.set(ENGINE_EVERY),
+            None => {}
         }
         if let Some(state) = state.filter(|state| self.handles.addresses.set_bridge(state)) {
             match state {
@@ -381,38 +391,10 @@ impl NetworkManager {
     }
 }
 
-/// The error with its causes, and a remedy if the kernel lacks a feature.
-fn explain(error: &Error) -> String {
-    let words = with_causes(error);
-    match error {
-        Error::Missing { .. } => format!(
-            "{words}; load its module or use another kernel, or start skep with --pod-network engine, which has neither Services \
-             nor policies"
-        ),
-        _ => words,
-    }
-}
-
 /// The next notice; for ever where there is nobody to give one.
 async fn next(notices: &mut Option<mpsc::Receiver<Notice>>) -> Option<Notice> {
     match notices {
         Some(notices) => notices.recv().await,
         None => std::future::pending().await,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use expect_test::expect;
-
-    use super::*;
-
-    #[test]
-    fn a_feature_that_the_kernel_lacks_is_named_with_the_remedy() {
-        let error = Error::Missing {
-            feature: "veth interfaces (CONFIG_VETH)",
-            without: "the network of pods",
-        };
-        expect![[r#"this kernel has no veth interfaces (CONFIG_VETH): the network of pods does not work; load its module or use another kernel, or start skep with --pod-network engine, which has neither Services nor policies"#]].assert_eq(&explain(&error));
     }
 }

@@ -7,10 +7,14 @@ use skep_dataplane::{Error, NodeNetwork};
 use super::NetworkManager;
 use crate::{
     engine::leftovers,
+    error::with_causes,
     network::{api_proxy::ApiProxy, mesh_error, overlap},
     node::Bridge,
     runtime::RuntimeError,
 };
+
+/// How often an engine that is away is asked again who else has addresses of the node's pods.
+const ENGINE_EVERY: Duration = Duration::from_secs(1);
 
 /// How often bridges of earlier releases are looked at until they can go.
 const BRIDGES_EVERY: Duration = Duration::from_secs(5);
@@ -92,12 +96,21 @@ impl NetworkManager {
         }
     }
 
-    /// Looks who else has addresses of the block; `None` where the engine does not say.
-    pub(super) async fn check_leftovers(&mut self, block: &str) -> Option<Bridge> {
+    /// Looks who else has addresses of the block; `None` until the engine has answered.
+    pub(super) fn check_leftovers(&mut self, block: &str) -> Option<Bridge> {
         if self.has_checked_leftovers {
             return Some(Bridge::Replaced);
         }
-        match leftovers::make_way(&self.handles.leftovers, block).await {
+        let Some(result) = self.leftovers_result.take() else {
+            if self.leftovers_check.is_empty() {
+                let handle = Arc::clone(&self.handles.leftovers);
+                let block = block.to_owned();
+                self.leftovers_check
+                    .spawn(async move { leftovers::make_way(&handle, &block).await });
+            }
+            return None;
+        };
+        match result {
             Ok(left) => {
                 self.handles.addresses.borrow_network(None, &left.taken);
                 if left.bridges {
@@ -107,8 +120,39 @@ impl NetworkManager {
                 Some(Bridge::Replaced)
             }
             // Of an engine that is away, the node tells anyway.
-            Err(RuntimeError::Unavailable(_)) => None,
+            Err(RuntimeError::Unavailable(_)) => {
+                self.repair.set(ENGINE_EVERY);
+                None
+            }
             Err(error) => Some(Bridge::ReplacementFailed(error.to_string())),
         }
+    }
+}
+
+/// The error with its causes, and a remedy if the kernel lacks a feature.
+pub(super) fn explain(error: &Error) -> String {
+    let words = with_causes(error);
+    match error {
+        Error::Missing { .. } => format!(
+            "{words}; load its module or use another kernel, or start skep with --pod-network engine, which has neither Services \
+             nor policies"
+        ),
+        _ => words,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+
+    #[test]
+    fn a_feature_that_the_kernel_lacks_is_named_with_the_remedy() {
+        let error = Error::Missing {
+            feature: "veth interfaces (CONFIG_VETH)",
+            without: "the network of pods",
+        };
+        expect![[r#"this kernel has no veth interfaces (CONFIG_VETH): the network of pods does not work; load its module or use another kernel, or start skep with --pod-network engine, which has neither Services nor policies"#]].assert_eq(&explain(&error));
     }
 }

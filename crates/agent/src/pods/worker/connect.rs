@@ -17,6 +17,9 @@ use crate::{
 /// How long the gate may take once the pod is connected.
 const GATE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The pause before an inspection is repeated.
+const INSPECT_RETRY: Duration = Duration::from_secs(1);
+
 /// Connects running containers to the pods' network.
 pub(crate) struct Connector {
     pub(crate) config: Arc<AgentConfig>,
@@ -91,6 +94,19 @@ pub(super) async fn connect(
         .connect(&member)
         .await
         .map_err(RuntimeError::Engine)
+}
+
+/// Waits for the inspection of a running container that was listed without its process id.
+pub(super) async fn with_pid(connector: &Connector, listed: Container) -> Container {
+    if listed.pid != 0 || !matches!(listed.state, RunState::Running { .. }) {
+        return listed;
+    }
+    loop {
+        match connector.runtime.container(&listed.id).await {
+            Err(RuntimeError::Unavailable(_)) => tokio::time::sleep(INSPECT_RETRY).await,
+            found => return found.ok().flatten().unwrap_or(listed),
+        }
+    }
 }
 
 /// Why the gate could not execute the command.

@@ -332,6 +332,7 @@ async fn reconnect(
     pod: Arc<Pod>,
     container: Container,
 ) -> (Option<ContainerId>, Outcome) {
+    let container = connect::with_pid(&connector, container).await;
     let mut connected = connect::connect(&connector, &pod, &container).await;
     connected = connected.and(connect::serve_names(&connector.network, &connector.config, &pod).await);
     let labels = ContainerLabels::parse(&container.labels).unwrap_or_default();

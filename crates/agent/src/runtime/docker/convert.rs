@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use bollard::models::{ContainerInspectResponse, ContainerState, ContainerStateStatusEnum};
+use bollard::models::{
+    ContainerInspectResponse, ContainerState, ContainerStateStatusEnum, ContainerSummary,
+    ContainerSummaryStateEnum, EndpointSettings,
+};
 use skep_api::Time;
 
 use crate::runtime::{Container, ContainerNetwork, RunState};
@@ -12,7 +15,13 @@ use crate::runtime::{Container, ContainerNetwork, RunState};
 const CANNOT_RUN: [i64; 2] = [126, 127];
 
 pub(super) fn container(found: ContainerInspectResponse) -> Container {
-    let network = network(&found);
+    let network = network(
+        found
+            .host_config
+            .and_then(|config| config.network_mode)
+            .as_deref(),
+        found.network_settings.and_then(|settings| settings.networks),
+    );
     let config = found.config.unwrap_or_default();
     let state = found.state.unwrap_or_default();
     Container {
@@ -33,25 +42,46 @@ pub(super) fn container(found: ContainerInspectResponse) -> Container {
     }
 }
 
+/// An entry of the engine's list: without a process id, and with its creation as its start. `None` if the container has ended,
+/// since the entry has no exit code.
+pub(super) fn summary(found: ContainerSummary) -> Option<Container> {
+    use ContainerSummaryStateEnum as Status;
+    let state = match found.state? {
+        Status::CREATED => RunState::Created,
+        Status::RUNNING | Status::PAUSED | Status::RESTARTING => RunState::Running {
+            started: Time::from_secs(found.created?),
+        },
+        _ => return None,
+    };
+    let mounts = found.mounts.into_iter().flatten();
+    Some(Container {
+        id: found.id?,
+        name: found.names?.first()?.trim_start_matches('/').to_owned(),
+        labels: found.labels.unwrap_or_default().into_iter().collect(),
+        image: found.image.unwrap_or_default(),
+        image_id: found.image_id.unwrap_or_default(),
+        pid: 0,
+        network: network(
+            found
+                .host_config
+                .and_then(|config| config.network_mode)
+                .as_deref(),
+            found.network_settings.and_then(|settings| settings.networks),
+        ),
+        state,
+        mounts: mounts.filter_map(|mount| Some(mount.source?.into())).collect(),
+    })
+}
+
 /// One that was taken off its network still names it as its mode, so its networks count.
-fn network(found: &ContainerInspectResponse) -> ContainerNetwork {
-    let mode = found
-        .host_config
-        .as_ref()
-        .and_then(|config| config.network_mode.as_deref());
+fn network(mode: Option<&str>, networks: Option<HashMap<String, EndpointSettings>>) -> ContainerNetwork {
     if mode.is_some_and(|mode| mode == "host" || mode.starts_with("container:")) {
         return ContainerNetwork::Shared;
     }
-    let settings = found.network_settings.as_ref();
-    let mut networks = settings
-        .and_then(|settings| settings.networks.as_ref())
-        .into_iter()
-        .flatten();
-    networks
-        .find(|(name, _)| *name != "none")
-        .map_or(ContainerNetwork::Own, |(name, _)| {
-            ContainerNetwork::Engine(name.clone())
-        })
+    let mut names = networks.unwrap_or_default().into_keys();
+    names
+        .find(|name| name != "none")
+        .map_or(ContainerNetwork::Own, ContainerNetwork::Engine)
 }
 
 /// A container that could not be started stays `created`, with an error. It counts as exited if another start would fail as

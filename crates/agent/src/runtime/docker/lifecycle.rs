@@ -5,7 +5,7 @@ use std::{collections::HashMap, time::Duration};
 use bollard::{
     Docker as Client,
     errors::Error,
-    models::ContainerUpdateBody,
+    models::{ContainerSummary, ContainerUpdateBody},
     query_parameters::{
         ListContainersOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions,
         StopContainerOptionsBuilder, WaitContainerOptionsBuilder,
@@ -14,7 +14,7 @@ use bollard::{
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::{convert, create, error};
-use crate::runtime::{CgroupSpec, Container, RuntimeError};
+use crate::runtime::{CgroupSpec, Container, RunState, RuntimeError};
 
 /// Additional time for the engine to notice and report an exit after the grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(60);
@@ -22,6 +22,10 @@ const STOP_MARGIN: Duration = Duration::from_secs(60);
 const REMOVAL_MAX: Duration = Duration::from_secs(30);
 /// The most concurrent inspections.
 const PARALLEL_LOOKS: usize = 8;
+/// How long a list waits for the inspection of a container that has not started.
+const INSPECT_CREATED_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same for a running one, whose summary lacks more.
+const INSPECT_RUNNING_TIMEOUT: Duration = Duration::from_secs(10);
 /// runc's message if it may not set the OOM score, and for a few other early failures.
 const EARLY_FAILURE: &str = "can't get final child's PID from pipe";
 
@@ -119,14 +123,39 @@ pub(super) async fn list(
         .filters(filters)
         .build();
     let found = client.list_containers(Some(options)).await.map_err(error::from)?;
-    let ids = found.into_iter().filter_map(|summary| summary.id);
-    let looks = stream::iter(ids)
-        .map(|id| async move { find(client, &id).await })
+    let looks = stream::iter(found)
+        .map(|summary| inspect_listed(client, summary))
         .buffered(PARALLEL_LOOKS);
     looks
         .try_filter_map(async |container| Ok(container))
         .try_collect()
         .await
+}
+
+/// An inspection hangs for as long as the container's start or end does, as on a dead network disk. The summary then stands in:
+/// a container that is missing from a list counts as removed.
+async fn inspect_listed(
+    client: &Client,
+    summary: ContainerSummary,
+) -> Result<Option<Container>, RuntimeError> {
+    let Some(id) = summary.id.clone() else {
+        return Ok(None);
+    };
+    let Some(listed) = convert::summary(summary) else {
+        return find(client, &id).await;
+    };
+    let limit = match listed.state {
+        RunState::Created => INSPECT_CREATED_TIMEOUT,
+        _ => INSPECT_RUNNING_TIMEOUT,
+    };
+    let inspected = tokio::time::timeout(limit, find(client, &id)).await;
+    inspected.unwrap_or_else(|_| {
+        tracing::warn!(
+            container = listed.name,
+            "the engine is slow to inspect the container; using its summary"
+        );
+        Ok(Some(listed))
+    })
 }
 
 pub(super) fn unless_gone(result: Result<(), Error>) -> Result<(), RuntimeError> {
