@@ -64,6 +64,18 @@ impl Ethernet {
     }
 }
 
+/// The subnets of the interfaces that have a carrier, without those of a single address.
+///
+/// # Errors
+/// If the interfaces cannot be listed.
+pub fn connected_subnets() -> io::Result<Vec<Cidr>> {
+    let running = getifaddrs()?.filter(|entry| entry.flags.contains(InterfaceFlags::IFF_RUNNING));
+    let subnets = running
+        .filter_map(|entry| subnet(&entry))
+        .filter(|(address, block)| block.prefix < if address.is_ipv4() { 32 } else { 128 });
+    Ok(subnets.map(|(_, block)| block).collect())
+}
+
 /// The routers of the default routes, at most one for each family.
 pub fn gateways() -> impl Iterator<Item = IpAddr> {
     let read = |table| fs::read_to_string(format!("/proc/thread-self/net/{table}")).unwrap_or_default();

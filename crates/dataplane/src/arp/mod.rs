@@ -5,6 +5,6 @@ mod ethernet;
 mod packet;
 mod socket;
 
-pub use ethernet::{Ethernet, gateways};
+pub use ethernet::{Ethernet, connected_subnets, gateways};
 pub use packet::{Operation, Packet};
 pub use socket::Arp;

@@ -3,9 +3,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    time::Duration,
 };
 
 use skep_api::{ObjectKey, Service};
+use skep_dataplane::arp::connected_subnets;
 use skep_network::balancer::{Election, INTERVAL, Standing, watches};
 use skep_sys::Locked;
 use tokio::{
@@ -24,6 +26,9 @@ use crate::{Subject, node::Node};
 /// Without a server for longer than this, the node leaves addresses to others.
 const STALE_AFTER_SECONDS: u64 = 30;
 
+/// The interval at which the carriers and subnets of the interfaces are read.
+const LINKS_EVERY: Duration = Duration::from_secs(2);
+
 pub(super) struct Announcer<'a> {
     balancer: &'a Balancer,
     node: &'a Node,
@@ -31,6 +36,7 @@ pub(super) struct Announcer<'a> {
     election: Election,
     addresses: Addresses,
     heartbeats: Heartbeats<'a>,
+    links_read: Instant,
 }
 
 impl<'a> Announcer<'a> {
@@ -43,6 +49,7 @@ impl<'a> Announcer<'a> {
             election: Election::new(&node.name),
             addresses: Addresses::new(own),
             heartbeats: Heartbeats::new(&balancer.tls, &node.sockets, own),
+            links_read: Instant::now(),
         }
     }
 
@@ -90,6 +97,7 @@ impl<'a> Announcer<'a> {
             });
         }
         self.election.watch(watches, Instant::now().into_std());
+        self.read_links();
         self.addresses
             .watch(self.election.watched().map(|(address, _)| address));
         let watched = self.election.watched().flat_map(|(_, watch)| &watch.candidates);
@@ -97,8 +105,29 @@ impl<'a> Announcer<'a> {
         self.heartbeats.expect_from(peers.collect());
     }
 
+    /// Tells the election for which addresses the node is off-link; true if that has changed.
+    fn read_links(&mut self) -> bool {
+        self.links_read = Instant::now();
+        if !self.election.is_candidate() {
+            return false;
+        }
+        let Ok(subnets) = connected_subnets() else {
+            return false;
+        };
+        let mut off_link = BTreeSet::new();
+        let mut has_changed = false;
+        for (address, _) in self.election.watched() {
+            let is_off_link = !subnets.iter().any(|subnet| subnet.contains(address));
+            has_changed |= is_off_link != self.election.is_off_link(address);
+            off_link.extend(is_off_link.then_some(address));
+        }
+        self.election.set_off_link(&off_link);
+        has_changed
+    }
+
     fn tick(&mut self) {
-        if self.addresses.has_lost_interface() {
+        let has_other_links = self.links_read.elapsed() >= LINKS_EVERY && self.read_links();
+        if has_other_links || self.addresses.has_lost_interface() {
             self.look();
         }
         let standing = self.standing();
@@ -155,6 +184,13 @@ impl<'a> Announcer<'a> {
                     "Announced",
                     &format!("node {node} announces {address}"),
                 );
+                if self.election.is_off_link(*address) {
+                    let message = format!(
+                        "node {node} has no connected interface in the network of {address}: unless a router leads there, check \
+                         the cables, and the pool's addresses and nodeSelector"
+                    );
+                    self.event(services, true, "AddressOffLink", &message);
+                }
             }
         }
         let announced = announced.keys().copied().collect();

@@ -126,7 +126,11 @@ impl<'a> Heartbeats<'a> {
         let Some((socket, _)) = &self.socket else {
             return;
         };
-        for addresses in Heartbeat::batches(addresses) {
+        let (off_link, on_link): (Vec<IpAddr>, Vec<IpAddr>) = addresses
+            .iter()
+            .copied()
+            .partition(|address| election.is_off_link(*address));
+        for addresses in Heartbeat::batches(&on_link).chain(Heartbeat::batches(&off_link)) {
             let others = addresses.iter().flat_map(|address| election.others(*address));
             let others: BTreeSet<IpAddr> = others.map(|candidate| candidate.address).collect();
             if others.is_empty() {
@@ -137,6 +141,7 @@ impl<'a> Heartbeats<'a> {
                 run: self.run,
                 number: self.number,
                 is_stale: self.is_stale,
+                is_off_link: election.is_off_link(addresses[0]),
                 is_release,
                 addresses: addresses.to_vec(),
             };

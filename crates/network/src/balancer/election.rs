@@ -3,10 +3,12 @@
 //! The nodes that watch an address listen. If none announces it for a while, the first candidate does; each further one waits a
 //! little longer. If two announce it at the same time, the one with the higher [`Rank`] stops as soon as it hears the other.
 //!
-//! A move cuts connections, so a node keeps its address when a preferred one returns. Only a stale node is relieved.
+//! A move cuts connections, so a node keeps its address when a preferred one returns. Only a stale node is relieved, or one
+//! that is off-link: it has no interface with a carrier in the address's subnet. Such a node still announces an address that no
+//! other one does, since a router may lead there. A node of an earlier release counts as on-link, so an off-link one yields to it.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     time::{Duration, Instant},
 };
@@ -23,12 +25,16 @@ const SILENCE: Duration = Duration::from_millis(1200);
 /// How much longer each further candidate waits.
 const STAGGER: Duration = Duration::from_millis(150);
 
+/// How much longer an off-link candidate waits: until all others have had their turn.
+const OFF_LINK_DELAY: Duration = Duration::from_millis(600);
+
 /// For how long a stale node announces an address before one that has a server relieves it: it may be about to reconnect.
 const RELIEF: Duration = Duration::from_secs(10);
 
 /// The order of the nodes for an address: of those that announce it, the lowest one goes on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
+    is_off_link: bool,
     is_stale: bool,
     hash: u64,
     /// The node's name.
@@ -36,13 +42,18 @@ pub struct Rank {
 }
 
 impl Rank {
-    /// The rank of a node that has a server.
+    /// The rank of an on-link node that has a server.
     pub fn of(node: &str, address: IpAddr) -> Self {
         Self {
+            is_off_link: false,
             is_stale: false,
             hash: mixed(hash(format!("{address} {node}").as_bytes())),
             node: node.to_owned(),
         }
+    }
+
+    fn off_link(self, is_off_link: bool) -> Self {
+        Self { is_off_link, ..self }
     }
 
     fn stale(self, is_stale: bool) -> Self {
@@ -84,6 +95,7 @@ struct Contest {
     /// The node's place among the candidates, if it is one.
     place: Option<u32>,
     is_announced: bool,
+    is_off_link: bool,
     /// When another node was last heard to announce the address, or this one began to listen.
     heard: Instant,
     /// The node that was heard, and since when it is stale while this one is not.
@@ -133,6 +145,20 @@ impl Election {
         }
     }
 
+    /// Notes for which of the watched addresses the node is off-link.
+    pub fn set_off_link(&mut self, addresses: &BTreeSet<IpAddr>) {
+        for (address, contest) in &mut self.contests {
+            contest.is_off_link = addresses.contains(address);
+        }
+    }
+
+    /// True if the node has no interface with a carrier in the address's subnet.
+    pub fn is_off_link(&self, address: IpAddr) -> bool {
+        self.contests
+            .get(&address)
+            .is_some_and(|contest| contest.is_off_link)
+    }
+
     /// Takes in a heartbeat of another node. True if that node has to hear of this one at once.
     pub fn hear(&mut self, from: &str, heartbeat: &Heartbeat, now: Instant) -> bool {
         let mut contradicts = false;
@@ -145,11 +171,15 @@ impl Election {
                 contest.release(from, now);
                 continue;
             }
-            let precedes = own < Rank::of(from, *address).stale(heartbeat.is_stale);
+            let precedes = own
+                < Rank::of(from, *address)
+                    .stale(heartbeat.is_stale)
+                    .off_link(heartbeat.is_off_link);
             if contest.is_announced && precedes {
                 contradicts = true;
-            } else {
-                contest.yield_to(from, heartbeat.is_stale && !own.is_stale, now);
+            } else if own.is_off_link || !heartbeat.is_off_link {
+                // To an on-link node, an off-link one is as good as silent.
+                contest.yield_to(from, precedes && heartbeat.is_stale && !own.is_stale, now);
             }
         }
         contradicts
@@ -210,7 +240,9 @@ impl Election {
     }
 
     fn rank(&self, address: IpAddr) -> Rank {
-        Rank::of(&self.node, address).stale(self.standing == Standing::Stale)
+        Rank::of(&self.node, address)
+            .stale(self.standing == Standing::Stale)
+            .off_link(self.is_off_link(address))
     }
 }
 
@@ -223,6 +255,7 @@ impl Contest {
                 .map(|(place, _)| place),
             watch,
             is_announced: false,
+            is_off_link: false,
             heard: now,
             rival: None,
             relieved_from: None,
@@ -265,7 +298,7 @@ impl Contest {
         if self.watch.candidates.len() == 1 {
             return Some(self.heard);
         }
-        let silent = self.heard + SILENCE + STAGGER * place;
+        let silent = self.heard + SILENCE + STAGGER * place + OFF_LINK_DELAY * u32::from(self.is_off_link);
         let relief = self.relieved_from.map(|from| from + RELIEF);
         Some(relief.map_or(silent, |relief| relief.min(silent)))
     }

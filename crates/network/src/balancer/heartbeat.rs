@@ -8,6 +8,7 @@ const LONG: u8 = 2;
 
 const IS_STALE: u8 = 1;
 const IS_RELEASE: u8 = 2;
+const IS_OFF_LINK: u8 = 4;
 
 /// A message to the nodes that watch an address; who sends it is known from its signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub struct Heartbeat {
     pub number: u64,
     /// The sender has had no server for a while, and may know less than others.
     pub is_stale: bool,
+    /// The sender has no interface with a carrier in the addresses' subnets. Earlier releases neither set nor read this flag.
+    pub is_off_link: bool,
     /// The sender does not announce the addresses any more.
     pub is_release: bool,
     /// Addresses that the sender announces, or has announced.
@@ -38,7 +41,9 @@ impl Heartbeat {
 
     /// The message as bytes: version, flags, run, number, and 4 or 16 bytes for each address.
     pub fn encode(&self) -> Vec<u8> {
-        let flags = (u8::from(self.is_stale) * IS_STALE) | (u8::from(self.is_release) * IS_RELEASE);
+        let flags = (u8::from(self.is_stale) * IS_STALE)
+            | (u8::from(self.is_release) * IS_RELEASE)
+            | (u8::from(self.is_off_link) * IS_OFF_LINK);
         let is_short = self.addresses.iter().all(IpAddr::is_ipv4);
         let mut bytes = vec![if is_short { SHORT } else { LONG }, flags];
         bytes.extend(self.run.to_be_bytes());
@@ -73,6 +78,7 @@ impl Heartbeat {
             run: u64::from_be_bytes(*run),
             number: u64::from_be_bytes(*number),
             is_stale: flags & IS_STALE != 0,
+            is_off_link: flags & IS_OFF_LINK != 0,
             is_release: flags & IS_RELEASE != 0,
             addresses,
         })
@@ -89,6 +95,7 @@ mod tests {
             run: 7,
             number: u64::MAX,
             is_stale: true,
+            is_off_link: true,
             is_release: false,
             addresses: vec![[192, 168, 0, 200].into(), [192, 168, 0, 201].into()],
         };
@@ -110,6 +117,7 @@ mod tests {
                 run: 1,
                 number: 2,
                 is_stale: false,
+                is_off_link: false,
                 is_release: true,
                 addresses: addresses.to_vec(),
             };

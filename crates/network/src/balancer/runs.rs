@@ -54,6 +54,7 @@ mod tests {
                 run,
                 number,
                 is_stale: false,
+                is_off_link: false,
                 is_release: false,
                 addresses: Vec::new(),
             };

@@ -1,5 +1,7 @@
 //! Who announces the addresses of load balancers while nodes come, go and are cut off.
 
+mod links;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
@@ -26,6 +28,8 @@ struct Lan {
     nodes: BTreeMap<String, Node>,
     /// Nodes that neither send nor receive.
     cut: BTreeSet<String>,
+    /// Nodes of a release that does not read `is_off_link`.
+    earlier: BTreeSet<String>,
     begin: Instant,
     now: Instant,
     log: String,
@@ -49,6 +53,7 @@ impl Lan {
             facts,
             nodes: BTreeMap::new(),
             cut: BTreeSet::new(),
+            earlier: BTreeSet::new(),
             begin,
             now: begin,
             log: String::new(),
@@ -128,6 +133,9 @@ impl Lan {
             run: 0,
             number: 0,
             is_stale: self.nodes[from].election.standing() == Standing::Stale,
+            is_off_link: addresses
+                .iter()
+                .any(|address| self.nodes[from].election.is_off_link(*address)),
             is_release,
             addresses: addresses.to_vec(),
         };
@@ -141,7 +149,9 @@ impl Lan {
             let Some(node) = self.nodes.get_mut(&to) else {
                 continue;
             };
-            if node.election.hear(from, &heartbeat, self.now) {
+            let mut heard = heartbeat.clone();
+            heard.is_off_link &= !self.earlier.contains(&to);
+            if node.election.hear(from, &heard, self.now) {
                 node.next_heartbeat = self.now;
             }
         }
