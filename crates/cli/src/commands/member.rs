@@ -122,12 +122,17 @@ fn done(ctx: &Context, answer: &ListMembersResponse, what: &str) -> anyhow::Resu
 
 /// Updates the server addresses in the config, so that the client can fail over.
 pub(super) fn remember(ctx: &Context, listed: &ListMembersResponse) -> anyhow::Result<()> {
+    ctx.remember_servers(server_urls(listed))
+}
+
+/// The URL of the API's address, if there is one, and those of the servers.
+pub(crate) fn server_urls(listed: &ListMembersResponse) -> Vec<String> {
     let members = listed.members.iter().map(|member| &member.address);
     let servers = [&listed.api_address]
         .into_iter()
         .chain(members)
         .filter(|address| !address.is_empty());
-    ctx.remember_servers(servers.map(|address| format!("https://{address}")).collect())
+    servers.map(|address| format!("https://{address}")).collect()
 }
 
 /// The newest state format that the server's program supports; empty if it does not answer.

@@ -1,20 +1,29 @@
-//! Writes the cluster's context to the client's config file.
+//! Writes the cluster's context to the client's config file, and keeps its addresses current.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use skep_client::{
     config::{ClusterEntry, Config, UserEntry, admin_request, entries, may_go},
     target::Target,
 };
-use skep_grpc::trust_client::TrustClient;
+use skep_grpc::{members_client::MembersClient, trust_client::TrustClient};
+use skep_proto::ListMembersRequest;
 use skep_server::Ready;
 use skep_trust::KeyPairFile;
+
+use crate::commands::member::server_urls;
 
 /// Name of cluster, user and context.
 const NAME: &str = "skep";
 
 /// Interval between requests for a certificate while there is no quorum.
 const QUORUM_PAUSE: Duration = Duration::from_secs(1);
+
+/// Interval between requests for the addresses of the API and the servers.
+const REFRESH_EVERY: Duration = Duration::from_secs(10);
 
 /// The context of the new cluster.
 pub(super) struct Written {
@@ -39,6 +48,40 @@ pub(super) async fn write(path: &Path, ready: &Ready, token: &str) -> Option<Wri
             None
         }
     }
+}
+
+/// Updates the written entry whenever the addresses of the API or the servers change, for ever.
+pub(super) async fn follow(path: PathBuf, socket: PathBuf, written: Written) {
+    let mut known = Vec::new();
+    loop {
+        tokio::time::sleep(REFRESH_EVERY).await;
+        if let Ok(servers) = list_servers(&socket).await
+            && servers != known
+        {
+            known.clone_from(&servers);
+            if let Err(error) = refresh(&path, &written.context, &socket, servers) {
+                tracing::warn!("the client's config keeps its old addresses: {error:#}");
+            }
+        }
+    }
+}
+
+async fn list_servers(socket: &Path) -> anyhow::Result<Vec<String>> {
+    let channel = Target::socket(socket).channel(Duration::ZERO).await?;
+    let listed = MembersClient::new(channel).list(ListMembersRequest {}).await?;
+    Ok(server_urls(listed.get_ref()))
+}
+
+/// An entry that was removed or replaced since the start is left alone.
+fn refresh(path: &Path, name: &str, socket: &Path, servers: Vec<String>) -> anyhow::Result<()> {
+    let mut config = Config::load(path)?.unwrap_or_default();
+    let own = config
+        .cluster_mut(name)
+        .filter(|cluster| cluster.socket() == Some(socket) && cluster.server.starts_with("https://"));
+    if own.is_some_and(|cluster| cluster.set_servers(servers)) {
+        config.save(path)?;
+    }
+    Ok(())
 }
 
 /// Entries that kubectl can use too. The token takes over for `skep` once the certificate has expired.
@@ -130,6 +173,24 @@ mod tests {
         let config = Config::load(&path).unwrap().unwrap();
         assert_eq!(config.current_context, "elsewhere");
         assert!(config.cluster("elsewhere").is_some() && config.cluster(NAME).is_some());
+    }
+
+    #[test]
+    fn only_the_machines_own_entry_gets_new_addresses() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("config");
+        let (old, new) = ("https://10.0.0.100:443", "https://10.1.0.100:443");
+        let mut cluster = ClusterEntry {
+            server: old.to_owned(),
+            ..ClusterEntry::default()
+        };
+        cluster.set_socket(Some(Path::new("/data/skep.sock")));
+        merge(&path, (cluster, UserEntry::default())).unwrap();
+        for (socket, expected) in [("/other/skep.sock", old), ("/data/skep.sock", new)] {
+            refresh(&path, NAME, Path::new(socket), vec![new.to_owned()]).unwrap();
+            let config = Config::load(&path).unwrap().unwrap();
+            assert_eq!(config.cluster(NAME).unwrap().server, expected);
+        }
     }
 
     #[test]

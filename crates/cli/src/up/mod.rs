@@ -117,6 +117,7 @@ async fn run_server(
         ));
     }
     let (token, config_path, is_witness) = (server.token.clone(), config_path.to_owned(), server.is_witness);
+    let is_member = server.cluster.is_some();
     let parts = if is_witness {
         Parts::server(server)
     } else {
@@ -133,6 +134,9 @@ async fn run_server(
         let greeted = tokio::spawn(async move {
             let context = client_config::write(&config_path, &ready, &token).await;
             greeting::print(&ready, &agent, context.as_ref());
+            if let Some(written) = context.filter(|_| is_member) {
+                tokio::spawn(client_config::follow(config_path, ready.socket.clone(), written));
+            }
         });
         drop(tokio::time::timeout(CONFIG_WAIT, greeted).await);
         notify::ready();
