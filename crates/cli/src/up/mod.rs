@@ -28,7 +28,7 @@ use skep_agent::{AgentConfig, ServerAddress, TlsFiles};
 use skep_server::{Ready, ServerConfig};
 use skep_upgrade::Host;
 
-pub(crate) use self::record::Role;
+pub(crate) use self::record::{Role, has_record};
 use self::{join::Line, parts::Parts, record::Record};
 use crate::{
     commands::{server::run::has_left, up::UpArgs},

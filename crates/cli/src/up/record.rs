@@ -52,6 +52,11 @@ impl Role {
     }
 }
 
+/// True if the data folder is that of `skep up`.
+pub(crate) fn has_record(data_dir: &Path) -> bool {
+    data_dir.join(FILE).exists()
+}
+
 impl Record {
     /// That of a single machine if there is no file.
     pub(super) fn load(data_dir: &Path) -> anyhow::Result<Self> {

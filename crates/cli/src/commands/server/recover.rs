@@ -1,6 +1,6 @@
 //! `skep server recover`: turns one server into a cluster of its own, if the majority is lost for good.
 
-use std::process::ExitCode;
+use std::{path::Path, process::ExitCode};
 
 use anyhow::bail;
 use clap::Args;
@@ -9,6 +9,7 @@ use super::HereArgs;
 use crate::{
     output,
     passphrase::{self, PassphraseArgs},
+    up,
 };
 
 #[derive(Args, Clone, Debug)]
@@ -50,10 +51,33 @@ pub(super) async fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         )
     } else {
         format!(
-            "Server {} ({}) is the only server of its cluster now, at revision {}.\n\
-             Start it with `skep server`, then let new servers join: `skep token create --role server`.\n",
-            recovered.id, recovered.name, recovered.revision
+            "Server {} ({}) is the only server of its cluster now, at revision {}.\n{}\n",
+            recovered.id,
+            recovered.name,
+            recovered.revision,
+            next_steps(&args.here.data_dir)
         )
     })?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn next_steps(data_dir: &Path) -> &'static str {
+    if up::has_record(data_dir) {
+        "Start it with `skep up`, then let new servers join: `skep invite --role server`."
+    } else {
+        "Start it with `skep server`, then let new servers join: `skep token create --role server`."
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_next_steps_are_those_of_the_machines_daemon() {
+        let folder = tempfile::tempdir().unwrap();
+        assert!(next_steps(folder.path()).contains("`skep server`"));
+        std::fs::write(folder.path().join("machine.json"), "{}").unwrap();
+        assert!(next_steps(folder.path()).contains("`skep up`"));
+    }
 }
