@@ -1,6 +1,6 @@
 //! Invalid documents are refused with a message that names the field, the error and the remedy, and change nothing.
 
-use std::process::Command;
+use std::{process::Command, time::Duration};
 
 use skep_tests::{Cluster, Engine, manifest};
 
@@ -153,13 +153,23 @@ fn addresses_and_ports_that_a_service_cannot_have_are_refused_with_free_ones() {
     let service = |name: &str, spec: &str| {
         format!("apiVersion: v1\nkind: Service\nmetadata: {{name: {name}}}\nspec: {{{spec}}}\n")
     };
-    let taken = "type: NodePort, clusterIP: 10.96.0.7, selector: {app: web}, ports: [{port: 80, targetPort: web, nodePort: 30007}]";
+    // The range of Services depends on that of the pods, which differs from run to run.
+    let first = cluster.watch(
+        "service/kubernetes",
+        "it has an address",
+        Duration::from_secs(60),
+        |api| api["spec"]["clusterIP"].as_str().map(str::to_owned),
+    );
+    let (network, _) = first.rsplit_once('.').expect("an IPv4 address");
+    let taken = &format!(
+        "type: NodePort, clusterIP: {network}.7, selector: {{app: web}}, ports: [{{port: 80, targetPort: web, nodePort: 30007}}]"
+    );
     cluster.apply(&service("first", taken));
     check(
         &cluster,
         &service("second", taken),
         &[
-            "spec.clusterIP: 10.96.0.7 belongs to Service default/first; ",
+            &format!("spec.clusterIP: {network}.7 belongs to Service default/first; "),
             "spec.ports[0].nodePort: 30007 belongs to Service default/first; ",
             "is free",
         ],
@@ -170,7 +180,10 @@ fn addresses_and_ports_that_a_service_cannot_have_are_refused_with_free_ones() {
             "second",
             "type: NodePort, clusterIP: 192.168.0.1, ports: [{port: 80, nodePort: 80}]",
         ),
-        &["which are those of 10.96.0.0/12", "which are 30000 to 32767"],
+        &[
+            &format!("which are those of {network}.0/"),
+            "which are 30000 to 32767",
+        ],
     );
     let described = cluster.ok(&["describe", "service", "first"]);
     let why = "a pod with the labels app=web: there is no pod in its namespace";
