@@ -2,9 +2,16 @@
 
 use std::fmt::Write as _;
 
-use skep_api::Kind;
-use skep_client::qualified_singular;
-use skep_proto::{ObjectRef, PlanResponse, PlannedObject, PlannedPlacement, WriteResult};
+use anyhow::bail;
+use serde_json::Value;
+use skep_api::{Kind, convert::struct_from_value};
+use skep_client::{Context, qualified_singular};
+use skep_proto::{
+    ObjectRef, PlanRequest, PlanResponse, PlannedObject, PlannedPlacement, Validation, WriteResult,
+};
+
+/// The server's limit for one plan.
+pub(crate) const OBJECTS_MAX: usize = 1000;
 
 /// Longer values are cut in the output.
 const VALUE_CHARS_MAX: usize = 200;
@@ -15,6 +22,26 @@ const CLIENTS_MAX: usize = 5;
 /// The effects, and the revision of the plan.
 pub fn text(plan: &PlanResponse) -> String {
     format!("{}\nrevision: {}\n", effects(plan), plan.revision)
+}
+
+/// Has the server plan at least one manifest.
+pub(crate) async fn request(ctx: &Context, manifests: Vec<Value>) -> anyhow::Result<PlanResponse> {
+    let request = PlanRequest {
+        objects: manifests.into_iter().filter_map(struct_from_value).collect(),
+        validation: Validation::Strict.into(),
+    };
+    Ok(ctx.client().await?.plan(request).await?.into_inner())
+}
+
+/// Fails if the server would refuse an object.
+pub(crate) fn check(plan: &PlanResponse) -> anyhow::Result<()> {
+    match plan.objects.iter().find(|object| !object.error.is_empty()) {
+        Some(object) => bail!(
+            "no manifest was applied, because the cluster would refuse one: {}",
+            object.error
+        ),
+        None => Ok(()),
+    }
 }
 
 /// The plan's changes, placements, preemptions and obstacles.

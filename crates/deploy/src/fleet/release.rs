@@ -19,7 +19,7 @@ use crate::{
     app::{self, Content, Origin, Record, entry},
     apply::apply_strictly,
     bundle::{self, Site},
-    marks,
+    marks, plan,
     release::{self, InstallOptions, is_transient},
     rollout,
 };
@@ -161,9 +161,15 @@ impl<'a> Manifests<'a> {
             let mut changed = apply_all(ctx, namespaces).await?;
             record.begin(content, &content.manifests, &[]).await?;
             record.claim(&wanted).await?;
-            let stopped =
-                app::stop_predecessors(record, (&wanted, &[]), &content.manifests, options.pruning, say)
-                    .await?;
+            let stopped = app::stop_predecessors(
+                record,
+                (&wanted, &[]),
+                &content.manifests,
+                check_all(ctx, others),
+                options.pruning,
+                say,
+            )
+            .await?;
             changed += apply_all(ctx, others).await?;
             let pruned =
                 app::make_way(record, (&wanted, &[]), &content.manifests, options.pruning, say).await?;
@@ -219,6 +225,16 @@ fn check_skipped(record: &Record<'_>, documents: &[Document], skipped: &[PathBuf
                 app.metadata.name
             );
         }
+    }
+    Ok(())
+}
+
+/// Fails if the server would refuse one of them.
+async fn check_all(ctx: &Context, documents: &[Document]) -> anyhow::Result<()> {
+    let documents = marks::updatable(ctx, documents.to_vec()).await?;
+    for batch in documents.chunks(plan::OBJECTS_MAX) {
+        let manifests = batch.iter().map(|document| document.value.clone()).collect();
+        plan::check(&plan::request(ctx, manifests).await?)?;
     }
     Ok(())
 }

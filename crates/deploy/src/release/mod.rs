@@ -340,9 +340,15 @@ impl<'a> Installation<'a> {
         let is_moving = wanted.iter().any(leaves_chart);
         session.retry(async || record.claim(&wanted).await).await?;
         let stop = async || {
-            app::stop_predecessors(record, (&self.planned, &names), &self.all, self.pruning, |line| {
-                session.say(line)
-            })
+            let acceptance = std::future::ready(objects.check());
+            app::stop_predecessors(
+                record,
+                (&self.planned, &names),
+                &self.all,
+                acceptance,
+                self.pruning,
+                |line| session.say(line),
+            )
             .await
         };
         session.retry(stop).await?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
-use skep_api::{ApplicationObject, Kind, convert::struct_from_value};
+use skep_api::{ApplicationObject, Kind};
 use skep_client::{
     Context, ResourceId,
     documents::{self, Document},
@@ -13,7 +13,7 @@ use skep_client::{
     live, reads,
     writes::write_options,
 };
-use skep_proto::{PlanRequest, PlanResponse, Validation};
+use skep_proto::{PlanResponse, Validation};
 
 use super::{
     Reuse,
@@ -77,16 +77,12 @@ impl Objects {
             if needs_replacement(ctx, &document).await? {
                 replaced.push(document.id.clone());
             } else {
-                objects.extend(struct_from_value(document.value.clone()));
+                objects.push(document.value.clone());
             }
             documents.push(document);
         }
         if !objects.is_empty() {
-            let request = PlanRequest {
-                objects,
-                validation: Validation::Strict.into(),
-            };
-            self.plan = ctx.client().await?.plan(request).await?.into_inner();
+            self.plan = plan::request(ctx, objects).await?;
         }
         (self.documents, self.replaced) = (documents, replaced);
         Ok(())
@@ -145,13 +141,7 @@ impl Objects {
 
     /// Fails if the server would refuse an object.
     pub(super) fn check(&self) -> anyhow::Result<()> {
-        match self.plan.objects.iter().find(|object| !object.error.is_empty()) {
-            Some(object) => bail!(
-                "no manifest was applied, because the cluster would refuse one: {}",
-                object.error
-            ),
-            None => Ok(()),
-        }
+        plan::check(&self.plan)
     }
 
     /// Also creates the namespace of the application's record, and that of a Helm release if a chart has it among its templates.

@@ -138,16 +138,25 @@ fn a_renamed_workload_gets_its_claim_only_after_the_old_pods_have_ended() {
     ) + CLAIM;
     desk.bundle("shop-1", &old, "");
     desk.bundle("shop-2", &old.replace("web", "new"), "");
-    desk.ok("skep bundle install shop-1.bundle --wait=false");
+    desk.ok("skep bundle install shop-1.bundle --app shop --wait=false");
     cluster.watch_pods("app=web", "the old pod exists", WITHIN, |pods| {
         (!pods.is_empty()).then_some(())
     });
+    desk.write(
+        "refused.yaml",
+        old.replace("web", "new").replace("replicas: 1", "replicas: -1"),
+    );
+    desk.refuses(
+        "skep fleet apply -f refused.yaml --all --app shop",
+        "would refuse",
+    );
+    desk.ok("skep get deployment web");
     let hold = |finalizers: &str| {
         desk.ok(&format!(r#"skep patch $(skep get pods -l app=web -o name) --type merge -p '{{"metadata": {{"finalizers": {finalizers}}}}}'"#))
     };
     hold(r#"["example.com/slow"]"#);
     let mut install = desk
-        .command("skep bundle install shop-2.bundle --wait=false")
+        .command("skep bundle install shop-2.bundle --app shop --wait=false")
         .spawn()
         .unwrap();
     cluster.watch("deployment/web", "its deletion begins", WITHIN, |old| {

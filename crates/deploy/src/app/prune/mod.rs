@@ -107,40 +107,46 @@ pub(crate) async fn make_way(
     pruning: Pruning,
     say: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<Pruned> {
-    let needs = Needs::of(manifests);
+    let needs = Needs::of(manifests, wanted.0);
     let is_due = |dropped: &Dropped| {
         dropped.data.is_empty()
             && dropped.objects.iter().any(|(id, live)| match dropped.target {
-                Target::Object(_) => needs.is_obstacle(id.kind, live),
-                Target::Chart(_) => needs.is_contested_by(live) && !pruning.delete_claims,
+                Target::Object(_) => needs.is_obstacle(id, live),
+                Target::Chart(_) => needs.is_contested_by(id, live) && !pruning.delete_claims,
             })
     };
     prune_if(record, wanted, pruning, is_due, say).await
 }
 
 /// Before the release with these `manifests` is applied: deletes the dropped workloads whose claims, paths or ports it takes over, and waits
-/// for their pods, so that no two write the same data.
+/// for their pods, so that no two write the same data. The first deletion waits for `acceptance`, which fails if the server would refuse the release.
 pub(crate) async fn stop_predecessors(
-    record: &Record<'_>,
+    record: &mut Record<'_>,
     wanted: Wanted<'_>,
     manifests: &[Value],
+    acceptance: impl Future<Output = anyhow::Result<()>>,
     pruning: Pruning,
     say: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<usize> {
-    let needs = Needs::of(manifests);
+    let needs = Needs::of(manifests, wanted.0);
     let mut deleted = 0;
     if !record.exists() || needs.is_empty() {
         return Ok(deleted);
     }
+    let mut acceptance = Some(acceptance);
     for one in survey(record, wanted, pruning).await? {
         let (Target::Object(object), [(id, live)], Verdict::Delete) =
             (&one.target, &one.objects[..], &one.verdict)
         else {
             continue;
         };
-        if !object.chart.is_empty() || !one.data.is_empty() || !needs.is_contested_by(live) {
+        if !object.chart.is_empty() || !one.data.is_empty() || !needs.is_contested_by(id, live) {
             continue;
         }
+        if let Some(acceptance) = acceptance.take() {
+            acceptance.await?;
+        }
+        record.check_is_last().await?;
         let old = Deletion::of(id, live);
         let request = DeleteRequest {
             uid: old.uid.clone(),

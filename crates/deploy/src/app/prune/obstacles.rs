@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use skep_api::Kind;
+use skep_api::{ApplicationObject, Kind};
+use skep_client::ResourceId;
+
+use crate::stack::inventory::{items, text};
 
 /// Rules for pods. They hold nothing that a rollback would not bring back.
 const RULES: [Kind; 7] = [
@@ -20,8 +23,20 @@ const RULES: [Kind; 7] = [
 pub(super) struct Needs(BTreeSet<String>);
 
 impl Needs {
-    pub(super) fn of(manifests: &[Value]) -> Self {
-        Self(manifests.iter().flat_map(exclusive).collect())
+    /// A manifest without a namespace has that of its entry among the `listed` objects: a chart has a default of its own.
+    pub(super) fn of(manifests: &[Value], listed: &[ApplicationObject]) -> Self {
+        let mut needs = BTreeSet::new();
+        for manifest in manifests {
+            let meta = &manifest["metadata"];
+            let stated = text(&meta["namespace"]);
+            needs.extend(exclusive(stated, manifest));
+            for entry in listed {
+                if stated.is_empty() && meta["name"] == entry.name && manifest["kind"] == entry.kind {
+                    needs.extend(exclusive(&entry.namespace, manifest));
+                }
+            }
+        }
+        Self(needs)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -29,16 +44,18 @@ impl Needs {
     }
 
     /// True for a rule, and for a workload with one of the same claims, host paths, host ports or devices.
-    pub(super) fn is_obstacle(&self, kind: Kind, live: &Value) -> bool {
-        RULES.contains(&kind) || self.is_contested_by(live)
+    pub(super) fn is_obstacle(&self, id: &ResourceId, live: &Value) -> bool {
+        RULES.contains(&id.kind) || self.is_contested_by(id, live)
     }
 
-    pub(super) fn is_contested_by(&self, live: &Value) -> bool {
-        exclusive(live).iter().any(|used| self.0.contains(used))
+    pub(super) fn is_contested_by(&self, id: &ResourceId, live: &Value) -> bool {
+        exclusive(&id.namespace, live)
+            .iter()
+            .any(|used| self.0.contains(used))
     }
 }
 
-fn exclusive(workload: &Value) -> Vec<String> {
+fn exclusive(namespace: &str, workload: &Value) -> Vec<String> {
     let pod = workload
         .pointer("/spec/template/spec")
         .unwrap_or(&workload["spec"]);
@@ -47,7 +64,7 @@ fn exclusive(workload: &Value) -> Vec<String> {
         used.extend(
             volume["persistentVolumeClaim"]["claimName"]
                 .as_str()
-                .map(|name| format!("claim {name}")),
+                .map(|name| format!("claim {namespace}/{name}")),
         );
         used.extend(
             volume["hostPath"]["path"]
@@ -68,10 +85,6 @@ fn exclusive(workload: &Value) -> Vec<String> {
     used
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -82,13 +95,19 @@ mod tests {
     fn only_a_workload_with_the_same_claim_or_port_makes_way() {
         let workload = |claim: &str, port: u16| {
             let pod = json!({"volumes": [{"persistentVolumeClaim": {"claimName": claim}}], "containers": [{"ports": [{"hostPort": port}]}]});
-            json!({"spec": {"template": {"spec": pod}}})
+            json!({"kind": "Deployment", "metadata": {"name": "new"}, "spec": {"template": {"spec": pod}}})
         };
-        let needs = Needs::of(&[workload("data", 80)]);
-        let dropped = [workload("data", 81), workload("other", 80), workload("other", 81)];
-        assert_eq!(
-            dropped.map(|old| needs.is_obstacle(Kind::Deployment, &old)),
-            [true, true, false]
+        let needs = Needs::of(
+            &[workload("data", 80)],
+            &[ApplicationObject::new(Kind::Deployment, "shop", "new")],
         );
+        let dropped = [workload("data", 81), workload("other", 80), workload("other", 81)];
+        for (namespace, expected) in [("shop", [true, true, false]), ("other", [false, true, false])] {
+            let id = ResourceId::new(Kind::Deployment, namespace, "old");
+            assert_eq!(
+                dropped.each_ref().map(|old| needs.is_obstacle(&id, old)),
+                expected
+            );
+        }
     }
 }
