@@ -20,12 +20,15 @@ use crate::{
     apply::apply_strictly,
     bundle::{self, Site},
     marks, plan,
-    release::{self, InstallOptions, is_transient},
+    release::{self, InstallOptions, Session, is_transient},
     rollout,
 };
 
 /// For recording the end of a release, after the time for its workloads.
 const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+
+/// For workloads to stay ready, besides one timeout for their relapses and one for the pruning.
+const STEADY_MARGIN: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// What a fleet is brought to.
 pub enum Release {
@@ -189,14 +192,15 @@ impl<'a> Manifests<'a> {
             complete
                 .map_err(|_| anyhow!("{id} in namespace {} is not ready after {limit}", id.namespace))??;
         }
-        if is_pending {
-            rollout::until_steady(ctx, &wanted, options.timeout).await?;
-            let pruning = app::prune(record, (&wanted, &[]), options.pruning, say);
-            deleted += tokio::time::timeout(options.timeout, pruning)
-                .await
-                .map_err(|_| silent(options))??
-                .deleted;
-        }
+        let session = Session { ctx, options };
+        let ending =
+            session.prune_when_steady(record, (&wanted, &[]), is_pending.then_some(options.pruning), say);
+        deleted += tokio::time::timeout(
+            options.timeout.saturating_mul(2).saturating_add(STEADY_MARGIN),
+            ending,
+        )
+        .await
+        .map_err(|_| silent(options))??;
         let pruned = if deleted > 0 {
             format!(", {deleted} deleted")
         } else {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use skep_api::ApplicationObject;
 
-use super::{Installation, charts::ChartRelease};
+use super::{Installation, Session, charts::ChartRelease};
 use crate::{
-    app::{self, entry},
+    app::{self, Pruning, Record, entry},
     rollout,
 };
 
@@ -49,19 +49,13 @@ impl Installation<'_> {
             objects.wait(session).await.inspect_err(|_| if pruned.is_pending && !options.roll_back {
                 session.ctx.note("Pruning is not finished; if the release needs the room, --wait=false prunes at once.");
             })?;
+            session
+                .prune_when_steady(record, wanted, pruned.is_pending.then_some(*pruning), say)
+                .await?;
+        } else if pruned.is_pending {
+            session.retry(async || record.postpone_pruning().await).await?;
         }
-        if options.wait && (options.roll_back || pruned.is_pending) {
-            let steady = async || rollout::until_steady(session.ctx, wanted.0, options.timeout).await;
-            session.retry(steady).await?;
-        }
-        match (pruned.is_pending, options.wait) {
-            (false, _) => Ok(()),
-            (true, false) => session.retry(async || record.postpone_pruning().await).await,
-            (true, true) => session
-                .retry(async || app::prune(record, wanted, *pruning, say).await)
-                .await
-                .map(drop),
-        }
+        Ok(())
     }
 
     /// Only prunes, as the deployed release with this number. False if its workloads do not stay ready.
@@ -85,5 +79,25 @@ impl Installation<'_> {
         })
         .await
         .map(|_| true)
+    }
+}
+
+impl Session<'_> {
+    /// The end of a release whose workloads are ready. They have to stay so if a rollback or the `pending` pruning depends on it.
+    /// Returns the number of deletions.
+    pub(crate) async fn prune_when_steady(
+        &self,
+        record: &mut Record<'_>,
+        wanted: (&[ApplicationObject], &[String]),
+        pending: Option<Pruning>,
+        say: impl Fn(&str) -> anyhow::Result<()> + Copy,
+    ) -> anyhow::Result<usize> {
+        if self.options.roll_back || pending.is_some() {
+            let steady = async || rollout::until_steady(self.ctx, wanted.0, self.options.timeout).await;
+            self.retry(steady).await?;
+        }
+        let Some(pruning) = pending else { return Ok(0) };
+        let prune = async || app::prune(record, wanted, pruning, say).await;
+        Ok(self.retry(prune).await?.deleted)
     }
 }
