@@ -3,16 +3,21 @@
 use std::{collections::BTreeSet, path::Path};
 
 use anyhow::bail;
+use serde_json::json;
 use skep_api::{
-    Kind,
+    Application, Kind,
     stack::{SERVICE, STACK},
 };
-use skep_client::errors::if_permitted;
+use skep_client::{ResourceId, errors::if_permitted, live};
 
 use super::{
     deploy::Deploy,
     inventory::{self, Item, WORKLOADS, items, text},
 };
+use crate::app::Record;
+
+/// Annotation of an application, `true` for `--share-paths`: a pull or a rollback takes no flags.
+const SHARE_PATHS: &str = "skep.io/share-paths";
 
 /// These hold no data of a service.
 const SYSTEM_PATHS: [&str; 8] = [
@@ -28,10 +33,20 @@ const SYSTEM_PATHS: [&str; 8] = [
 
 impl Deploy<'_> {
     /// Services of different names may share a path, and a stack keeps the paths that it has.
-    pub(super) async fn check_duplicates(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+    pub(super) async fn check_duplicates(
+        &self,
+        app: &Application,
+        wanted: &[Item],
+        live: &[Item],
+    ) -> anyhow::Result<()> {
         let new =
             &BTreeSet::from_iter(wanted.iter().flat_map(writers)) - &live.iter().flat_map(writers).collect();
-        if new.is_empty() || self.options.shares_paths {
+        let is_allowed = app
+            .metadata
+            .annotations
+            .get(SHARE_PATHS)
+            .is_some_and(|value| value == "true");
+        if new.is_empty() || is_allowed || self.options.shares_paths {
             return Ok(());
         }
         let others = inventory::list(
@@ -47,13 +62,25 @@ impl Deploy<'_> {
             {
                 bail!(
                     "service {service} of the stack {other} writes to {path} already, and nothing was changed: `{}` is the name of a second \
-                     stack; run `skep stack deploy {other}` to update the first, or pass --share-paths",
+                     stack; run `skep stack deploy {other}` to update the first, or pass --share-paths; for a pull or a rollback, \
+                     give the application the annotation {SHARE_PATHS}=true",
                     self.stack,
                     other = other.id.namespace
                 );
             }
         }
         Ok(())
+    }
+
+    /// Keeps `--share-paths` for the later releases.
+    pub(super) async fn remember_sharing(&self, record: &Record<'_>) -> anyhow::Result<()> {
+        if !self.options.shares_paths || !record.exists() {
+            return Ok(());
+        }
+        let meta = &record.app().metadata;
+        let id = ResourceId::new(Kind::Application, &meta.namespace, &meta.name);
+        let patch = json!({"metadata": {"annotations": {SHARE_PATHS: "true"}}});
+        if_permitted(live::merge(self.ctx, &id, "", patch).await).map(drop)
     }
 
     /// True if the same path is known to be on another machine.

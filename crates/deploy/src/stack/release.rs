@@ -89,8 +89,6 @@ impl Deploy<'_> {
         wanted.iter_mut().for_each(|item| survey.restore(item));
         let live = self.live(&wanted).await?;
         check_requirements(ctx, stack, &converted.requirements, &live)?;
-        self.check_duplicates(&wanted, &live).await?;
-        survey.announce(ctx, (&wanted, &converted.adopted), options)?;
         let staying = self.staying(&wanted, &live).await?;
         let mut content = Content::of_manifests(wanted.iter().map(|item| item.object.clone()).collect());
         content.variables = variables;
@@ -102,6 +100,8 @@ impl Deploy<'_> {
             options.roll_back || content.has_site_values(),
         )
         .await?;
+        self.check_duplicates(record.app(), &wanted, &live).await?;
+        survey.announce(ctx, (&wanted, &converted.adopted), options)?;
         let is_kept_service =
             |object: &ApplicationObject| object.dropped && WORKLOADS.iter().any(|kind| object.is_of(*kind));
         let has_orphans = record.app().spec.objects.iter().any(is_kept_service);
@@ -110,7 +110,8 @@ impl Deploy<'_> {
             let begin = async || {
                 record.begin(&content, &content.manifests, &[]).await?;
                 // A stack's namespace may be an administrator's.
-                record.claim(&entries[1..]).await
+                record.claim(&entries[1..]).await?;
+                self.remember_sharing(&record).await
             };
             self.apply_all(&wanted, &live, begin).await?;
             self.fill_claims(&converted, upload).await?;

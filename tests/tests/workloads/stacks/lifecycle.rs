@@ -153,8 +153,21 @@ fn a_second_copy_of_a_service_writes_to_the_same_path_only_on_request() {
         "service db of the stack shop writes to",
     );
     assert_ne!(cluster.skep(&words("get namespace web")).code, 0);
-    for (flags, mode) in [(&[][..], "ro"), (&["--share-paths"], "rw"), (&[], "rw")] {
+    for (flags, mode) in [
+        (&[][..], "ro"),
+        (&["--share-paths"], "rw"),
+        (&[], "rw"),
+        (&[], "ro"),
+    ] {
         let outcome = deploy(&cluster, "web", flags, &file(mode));
         assert_eq!(outcome.code, 0, "{outcome:?}");
     }
+    cluster.ok(&words("app rollback web -n web --wait=false"));
+    let mounts = cluster.ok(&words(
+        "get deployment db -n web -o jsonpath={.spec.template.spec.containers[0].volumeMounts}",
+    ));
+    assert!(
+        mounts.contains("/data") && !mounts.contains("readOnly"),
+        "{mounts}"
+    );
 }
