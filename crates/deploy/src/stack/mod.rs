@@ -11,6 +11,7 @@ mod former;
 mod images;
 pub mod inventory;
 mod one_off;
+mod placement;
 mod plan;
 mod ports;
 mod release;

@@ -102,6 +102,7 @@ impl Deploy<'_> {
         .await?;
         self.check_duplicates(record.app(), &wanted, &live).await?;
         survey.announce(ctx, (&wanted, &converted.adopted), options)?;
+        self.check_placement(&wanted, &live).await?;
         let is_kept_service =
             |object: &ApplicationObject| object.dropped && WORKLOADS.iter().any(|kind| object.is_of(*kind));
         let has_orphans = record.app().spec.objects.iter().any(is_kept_service);

@@ -131,6 +131,20 @@ impl Project<'_> {
     }
 }
 
+/// The service has a dependency and a claim, for which its pod would wait first.
+fn a_service_without_a_node_stops_nothing(adopted: Project<'_>, theirs: Project<'_>) {
+    let path = theirs.cluster.path(theirs.name).join("compose.yaml");
+    let file = fs::read_to_string(&path).unwrap();
+    let seed = "  seed:\n    deploy: {placement: {constraints: [node.labels.rack == none]}}\n";
+    fs::write(&path, file.replace("  seed:\n", seed)).unwrap();
+    assert_refused(
+        &adopted.run("deploy --adopt", "2"),
+        "no node can run service seed",
+    );
+    assert!(theirs.try_shell("db", "true").is_some());
+    fs::write(path, file).unwrap();
+}
+
 #[test]
 fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
     let cluster = &Cluster::start_on(Engine::own("beside", 52));
@@ -187,6 +201,7 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
         &adopted.ok("deploy --dry-run second").stderr,
         "port 8002 of this machine is in use",
     );
+    a_service_without_a_node_stops_nothing(adopted, theirs);
     assert!(cluster.object("namespace/theirs").is_null());
     assert_contains(
         &adopted.ok("deploy --adopt --detach=false").stderr,
