@@ -33,8 +33,7 @@ impl<'a> Starts<'a> {
         for (undo, labels) in &self.0 {
             outcome = outcome.and(undo.apply().await);
             let service = text(&labels[SERVICE]);
-            let mut needs = self.0.iter().flat_map(|(_, labels)| dependencies(labels));
-            if needs.any(|need| need == (service, "service_healthy")) {
+            if self.must_be_healthy(service) {
                 ctx.note(format_args!("waiting for the health check of {service}"));
                 drop(tokio::time::timeout(HEALTH_TIMEOUT, until_checked(undo)).await);
             }
@@ -45,13 +44,25 @@ impl<'a> Starts<'a> {
             .iter()
             .filter(|(undo, _)| matches!(undo, Undo::Container { ran: true, .. }))
         {
-            let code = inspect(undo).await?["State"]["ExitCode"].take();
-            ensure!(
-                code == 0,
-                "service {} has ended with {code}",
-                text(&labels[SERVICE])
-            );
+            self.check(text(&labels[SERVICE]), &inspect(undo).await?["State"])?;
         }
+        Ok(())
+    }
+
+    fn must_be_healthy(&self, service: &str) -> bool {
+        let mut needs = self.0.iter().flat_map(|(_, labels)| dependencies(labels));
+        needs.any(|need| need == (service, "service_healthy"))
+    }
+
+    /// Judges the state of a container that was started.
+    fn check(&self, service: &str, state: &Value) -> anyhow::Result<()> {
+        let code = &state["ExitCode"];
+        ensure!(*code == 0, "service {service} has ended with {code}");
+        let health = text(&state["Health"]["Status"]);
+        ensure!(
+            !(matches!(health, "starting" | "unhealthy") && self.must_be_healthy(service)),
+            "service {service} is {health}, and others depend on its health"
+        );
         Ok(())
     }
 }
@@ -115,5 +126,20 @@ mod tests {
         let labelled = services.map(|(name, needs)| (name, json!({SERVICE: name, DEPENDS_ON: needs})));
         let names = ordered(labelled.into()).into_iter().map(|(name, _)| name);
         assert_eq!(Vec::from_iter(names), ["db", "api", "gateway", "loop"]);
+    }
+
+    #[test]
+    fn a_project_is_not_up_until_its_dependencies_are_healthy() {
+        let undo = Undo::Service { id: String::new() };
+        let starts = Starts(vec![(&undo, json!({DEPENDS_ON: "db:service_healthy:false"}))]);
+        for (service, health, is_up) in [
+            ("db", "healthy", true),
+            ("db", "unhealthy", false),
+            ("db", "starting", false),
+            ("web", "starting", true),
+        ] {
+            let state = json!({"ExitCode": 0, "Health": {"Status": health}});
+            assert_eq!(starts.check(service, &state).is_ok(), is_up, "{service} {health}");
+        }
     }
 }
