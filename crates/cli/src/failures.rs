@@ -37,14 +37,14 @@ impl Failures {
     }
 }
 
-/// Prints the error of a command and returns the exit code. A closed standard output is no error.
+/// Prints the error of a command and returns the exit code. A closed standard output is no error for a command that only reads.
 pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
     let broken_pipe = error.chain().any(|cause| {
         cause
             .downcast_ref::<io::Error>()
             .is_some_and(|io| io.kind() == io::ErrorKind::BrokenPipe)
     });
-    if broken_pipe {
+    if broken_pipe && crate::output::ends_with_reader() {
         return ExitCode::SUCCESS;
     }
     report(error);

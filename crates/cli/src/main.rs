@@ -112,6 +112,12 @@ async fn run(cli: Cli) -> anyhow::Result<ExitCode> {
     if cli.globals.no_color {
         output::refuse_color();
     }
+    if matches!(
+        cli.command,
+        Command::Events(_) | Command::Get(_) | Command::Status(_)
+    ) {
+        output::end_with_reader();
+    }
     let ctx = Context::new(cli.globals.into(), Arc::new(output::Terminal))?;
     commands::run(cli.command, &ctx).await
 }

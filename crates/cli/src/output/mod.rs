@@ -25,20 +25,15 @@ pub(crate) use spinner::waiting;
 pub(crate) use yaml::yaml;
 
 static IS_COLOR_REFUSED: AtomicBool = AtomicBool::new(false);
+static ENDS_WITH_READER: AtomicBool = AtomicBool::new(false);
 
 /// Reports results on standard output, and progress and warnings on standard error.
 #[derive(Debug)]
 pub(crate) struct Terminal;
 
 impl Reporter for Terminal {
-    /// A reader that has gone, such as `head`, does not leave an operation half done.
     fn print(&self, text: &str) -> anyhow::Result<()> {
-        match write(text) {
-            Err(error) if error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::BrokenPipe) => {
-                Ok(())
-            }
-            written => written,
-        }
+        write(text)
     }
 
     fn note(&self, line: &str) {
@@ -48,6 +43,17 @@ impl Reporter for Terminal {
     fn meter(&self, label: &str) -> Meter {
         meter::start(label)
     }
+}
+
+/// For commands that only read, and may never end: a closed standard output ends them with success. All others go on without
+/// their output, so that a reader such as `head` leaves no operation half done.
+pub(crate) fn end_with_reader() {
+    ENDS_WITH_READER.store(true, Relaxed);
+}
+
+/// True after [`end_with_reader`].
+pub(crate) fn ends_with_reader() -> bool {
+    ENDS_WITH_READER.load(Relaxed)
 }
 
 /// Applies `--no-color`.
@@ -65,7 +71,7 @@ pub(crate) fn color() -> bool {
 /// Writes text for people to standard output, with control characters escaped, and flushes it.
 ///
 /// # Errors
-/// If it cannot be written, for example because the reader is gone; to be returned to `main`, which handles it.
+/// If it cannot be written. A reader that is gone counts only after [`end_with_reader`].
 pub(crate) fn write(text: &str) -> anyhow::Result<()> {
     write_bytes(terminal::escape(text).as_bytes())
 }
@@ -101,7 +107,8 @@ pub(crate) fn write_styled(text: &str) -> anyhow::Result<()> {
 /// As [`write()`].
 pub(crate) fn write_bytes(bytes: &[u8]) -> anyhow::Result<()> {
     let mut stdout = io::stdout().lock();
-    stdout.write_all(bytes)?;
-    stdout.flush()?;
-    Ok(())
+    match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe && !ends_with_reader() => Ok(()),
+        written => Ok(written?),
+    }
 }

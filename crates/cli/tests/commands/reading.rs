@@ -163,6 +163,24 @@ fn a_reader_that_goes_away_is_no_error() {
 }
 
 #[test]
+fn without_a_reader_changes_are_finished_and_a_watch_ends() {
+    let cluster = Cluster::start();
+    let unread = |line: &str| {
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        cluster.command(line).stdout(writer).status().unwrap().code()
+    };
+    for name in ["a", "b"] {
+        cluster.write(&format!("{name}.yaml"), &super::config_map(name, "1"));
+    }
+    assert_eq!(unread("apply -f a.yaml -f b.yaml"), Some(0));
+    cluster.ok("get cm a b");
+    assert_eq!(unread("get cm --watch"), Some(0));
+    assert_eq!(unread("delete cm a b absent"), Some(1));
+    cluster.fails("get cm b");
+}
+
+#[test]
 fn kinds_and_fields_are_explained() {
     let cluster = Cluster::start();
     let kinds = cluster.ok("api-resources");

@@ -69,6 +69,7 @@ pub(super) async fn logs(args: &LogsArgs, ctx: &Context) -> anyhow::Result<ExitC
         since_seconds: None,
         timestamps: args.timestamps,
     };
+    output::end_with_reader();
     let mut chunks = client.logs(request).await?.into_inner();
     while let Some(chunk) = chunks.message().await? {
         output::write_bytes(&chunk.data)?;

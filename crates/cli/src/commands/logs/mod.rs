@@ -81,6 +81,7 @@ pub(crate) async fn run(args: LogsArgs, ctx: &Context) -> anyhow::Result<ExitCod
             args.max_log_requests
         );
     }
+    crate::output::end_with_reader();
     stream::print(&args, ctx, sources).await
 }
 
