@@ -10,6 +10,11 @@ use skep_client::{
     reads::{self, Listing},
 };
 
+use crate::{
+    marks,
+    stack::inventory::{items, text},
+};
+
 /// The kinds whose objects stand for data.
 const DATA: [Kind; 4] = [
     Kind::PersistentVolumeClaim,
@@ -34,12 +39,14 @@ struct Owned {
     id: ResourceId,
     /// Their uids.
     owners: Vec<String>,
+    /// True if a mark protects it from pruning.
+    is_kept: bool,
 }
 
 /// The data that goes with each of the objects that are deleted together.
 pub(crate) struct Losses<'a> {
     /// The deleted object, and the object with data.
-    pairs: Vec<(&'a ResourceId, &'a ResourceId)>,
+    pairs: Vec<(&'a ResourceId, &'a Owned)>,
     is_partial: bool,
 }
 
@@ -103,10 +110,10 @@ impl Cascade {
             pairs.extend(
                 causes
                     .filter(|cause| **cause != object.id)
-                    .map(|cause| (cause, &object.id)),
+                    .map(|cause| (cause, object)),
             );
         }
-        pairs.sort_by_key(|(_, data)| (data.kind, &data.namespace, &data.name));
+        pairs.sort_by_key(|(_, data)| (data.id.kind, &data.id.namespace, &data.id.name));
         Losses {
             pairs,
             is_partial: self.is_partial,
@@ -116,7 +123,7 @@ impl Cascade {
     /// Returns the owners that count. The claim of an ephemeral volume is meant to end with its pod.
     fn insert<'a>(&mut self, kind: Kind, object: &'a Value) -> Vec<&'a Value> {
         let meta = &object["metadata"];
-        let mut owners = Vec::from_iter(meta["ownerReferences"].as_array().into_iter().flatten());
+        let mut owners = Vec::from_iter(items(&meta["ownerReferences"]));
         owners.retain(|owner| owner["kind"] != "Pod" || owner["apiVersion"] != "v1");
         let owned = Owned {
             id: ResourceId::new(kind, text(&meta["namespace"]), text(&meta["name"])),
@@ -124,6 +131,7 @@ impl Cascade {
                 .iter()
                 .map(|owner| text(&owner["uid"]).to_owned())
                 .collect(),
+            is_kept: marks::against_deletion(object).is_some(),
         };
         self.objects.insert(text(&meta["uid"]).to_owned(), owned);
         owners
@@ -135,7 +143,8 @@ impl Cascade {
         let mut visited = BTreeSet::new();
         let mut pending = vec![(uid, false)];
         while let Some(step @ (uid, is_doomed)) = pending.pop() {
-            let Some(Owned { id, owners }) = self.objects.get(uid).filter(|_| visited.insert(step)) else {
+            let Some(Owned { id, owners, .. }) = self.objects.get(uid).filter(|_| visited.insert(step))
+            else {
                 continue;
             };
             let containers = [
@@ -164,13 +173,21 @@ impl Cascade {
 }
 
 impl Losses<'_> {
+    /// The first object with data that goes with one of the deleted objects, although a mark protects it.
+    pub(crate) fn kept(&self, deleted: &ResourceId) -> Option<&ResourceId> {
+        self.pairs
+            .iter()
+            .find(|(cause, data)| *cause == deleted && data.is_kept)
+            .map(|(_, data)| &data.id)
+    }
+
     /// Names the data that goes with one of the deleted objects.
     pub(crate) fn of(&self, deleted: &ResourceId) -> Option<String> {
         let mut lost = self
             .pairs
             .iter()
             .filter(|(cause, _)| *cause == deleted)
-            .map(|(_, data)| data);
+            .map(|(_, data)| &data.id);
         let names = Vec::from_iter(lost.by_ref().take(NAMED_MAX).map(ToString::to_string)).join(", ");
         let may_own = deleted.kind.is_custom() || deleted.kind == Kind::CustomResourceDefinition;
         match lost.count() {
@@ -191,10 +208,6 @@ pub(crate) fn resolve(kinds: &[Kind], typed: &Value, namespace: &str, name: &str
         .iter()
         .find(|kind| typed["kind"] == kind.as_str() && kind.group() == group)?;
     Some(ResourceId::new(*kind, namespace, name))
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 #[cfg(test)]

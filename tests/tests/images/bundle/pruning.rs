@@ -38,7 +38,13 @@ fn the_owner_of_a_claim_and_its_definition_go_only_with_consent() {
         "skep bundle install shop-2.bundle --delete-definitions",
         &["kept: --delete-claims deletes it, with persistentvolumeclaim/data"],
     );
+    desk.ok("skep annotate pvc/data helm.sh/resource-policy=keep");
+    desk.prints(
+        "skep bundle install shop-2.bundle --delete-definitions --delete-claims",
+        &["it would take persistentvolumeclaim/data along"],
+    );
     desk.ok("skep get applications.argoproj.io/shop pvc/data");
+    desk.ok("skep annotate pvc/data helm.sh/resource-policy-");
     desk.prints(
         "skep app rm shop --delete-claims --dry-run",
         &["is deleted, with persistentvolumeclaim/data"],

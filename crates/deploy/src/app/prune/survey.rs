@@ -128,14 +128,12 @@ impl Dropped {
             return Ok(dropped);
         };
         let id = ResourceId::new(*kind, &object.namespace, &object.name);
-        let mut listed = wanted
+        let listed = wanted
             .iter()
             .chain(record.others.iter().flat_map(|app| &app.spec.objects));
         match if_permitted(reads::find(record.ctx, &id).await)? {
             None => dropped.verdict = Verdict::Keep("you may not read it".to_owned()),
-            // A manifest only gives labels or taints to a node.
-            Some(_) if id.kind == Kind::Node || record.sharer(object).is_some() => {}
-            Some(Some(live)) if id.kind.namespaced() || !listed.any(|other| contains(&id, &live, other)) => {
+            Some(Some(live)) if record.sharer(object).is_none() && is_prunable(&id, &live, listed) => {
                 dropped.verdict = Verdict::Delete;
                 dropped.objects.push((id, live));
             }
@@ -176,7 +174,10 @@ impl Dropped {
     fn judge(&mut self, losses: &Losses<'_>, pruning: Pruning) {
         for (id, live) in &self.objects {
             let data = losses.of(id);
-            if let Some(why) = objection(id.kind, live, data.as_deref(), pruning) {
+            let kept = losses
+                .kept(id)
+                .map(|kept| format!("it would take {kept} along, which is kept"));
+            if let Some(why) = objection(id.kind, live, data.as_deref(), pruning).or(kept) {
                 self.verdict = Verdict::Keep(match self.target {
                     Target::Object(_) => why,
                     Target::Chart(_) => format!("it has {id}, and {why}"),
@@ -186,6 +187,15 @@ impl Dropped {
             self.data.extend(data);
         }
     }
+}
+
+/// False for a node, to which a manifest only gives labels or taints, and for the namespace or definition of a `listed` object.
+fn is_prunable<'a>(
+    id: &ResourceId,
+    live: &Value,
+    mut listed: impl Iterator<Item = &'a ApplicationObject>,
+) -> bool {
+    id.kind != Kind::Node && (id.kind.namespaced() || !listed.any(|other| contains(id, live, other)))
 }
 
 /// True for the namespace or the definition of an object.
@@ -247,5 +257,15 @@ mod tests {
             "Deployment PersistentVolumeClaim Namespace VolumeSnapshot"
         );
         assert_eq!(deleted(false, true), "Deployment CustomResourceDefinition");
+    }
+
+    #[test]
+    fn nodes_and_namespaces_in_use_are_never_pruned() {
+        let listed = [ApplicationObject::new(Kind::ConfigMap, "shop", "prices")];
+        let goes =
+            |kind, name: &str| is_prunable(&ResourceId::new(kind, "", name), &Value::Null, listed.iter());
+        assert!(!goes(Kind::Node, "old"));
+        assert!(!goes(Kind::Namespace, "shop"));
+        assert!(goes(Kind::Namespace, "old"));
     }
 }
