@@ -48,7 +48,15 @@ impl Installation<'_> {
                     other.spec.objects = next;
                 }
                 // Any dropped object may have moved there.
-                Some(Err(_)) if other.spec.deployed().is_some() => self.pruning.is_off = true,
+                Some(Err(_)) if other.spec.deployed().is_some() => {
+                    if drops_any && !self.pruning.is_off {
+                        self.session.ctx.warn(format_args!(
+                            "nothing is pruned, as the path of the application {} in {} cannot be read",
+                            other.metadata.name, other.metadata.namespace
+                        ));
+                    }
+                    self.pruning.is_off = true;
+                }
                 Some(Err(_)) | None => {}
             }
         }

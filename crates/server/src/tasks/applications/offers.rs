@@ -57,7 +57,7 @@ impl Offers {
             return look.clone();
         }
         let began = Instant::now();
-        let offer = match process::run(order, TIMEOUT).await {
+        let offer = match process::run(order, TIMEOUT).await.map(|(outcome, _)| outcome) {
             Ok(Outcome::Offered(text)) => Ok(text.into()),
             Ok(other) => Err(format!("unexpected answer {other:?}")),
             Err(why) => Err(why),

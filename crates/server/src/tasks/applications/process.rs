@@ -37,6 +37,9 @@ const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 /// The end of standard error that becomes the message.
 const MESSAGE_BYTES_MAX: usize = 2000;
 
+/// Starts each of the warnings, which come last on standard error.
+const WARNING: &str = "Warning: ";
+
 /// All that the process inherits.
 const VARIABLES: [&str; 10] = [
     "PATH",
@@ -55,7 +58,11 @@ const VARIABLES: [&str; 10] = [
 struct Group(Child);
 
 /// Has the process work in the cluster. It is ended when the application loses its source, or that is suspended.
-pub(super) async fn work(puller: &Puller, order: &Order, work: Work) -> Result<Outcome, String> {
+pub(super) async fn work(
+    puller: &Puller,
+    order: &Order,
+    work: Work,
+) -> Result<(Outcome, Option<String>), String> {
     let (source, limit) = (&order.source, FETCH_TIMEOUT + 2 * order.source.time_limit());
     let request = IssueTokenRequest {
         namespace: order.namespace.clone(),
@@ -89,7 +96,8 @@ pub(super) async fn work(puller: &Puller, order: &Order, work: Work) -> Result<O
 }
 
 /// Runs the process to its end. Only that for a folder, which an administrator has named, keeps the user of a server that is root.
-pub(super) async fn run(order: &Order, limit: Duration) -> Result<Outcome, String> {
+/// Returns its outcome and its warnings.
+pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Option<String>), String> {
     let mut command = Command::new(PROGRAM);
     command
         .args(["app", "pull"])
@@ -137,9 +145,15 @@ pub(super) async fn run(order: &Order, limit: Duration) -> Result<Outcome, Strin
             Ok(Outcome::Unapplied(cause)) => {
                 let separator = if errors.is_empty() { "" } else { "; " };
                 let cause = &cause[..cause.floor_char_boundary(MESSAGE_BYTES_MAX)];
-                Ok(Outcome::Unapplied(format!("{errors}{separator}{cause}")))
+                Ok((Outcome::Unapplied(format!("{errors}{separator}{cause}")), None))
             }
-            answer => answer.map_err(|error| format!("the answer of its process is damaged: {error}")),
+            Ok(outcome) => {
+                let warnings = errors
+                    .split_once(WARNING)
+                    .map(|(_, rest)| rest.replace(WARNING, ""));
+                Ok((outcome, warnings))
+            }
+            Err(error) => Err(format!("the answer of its process is damaged: {error}")),
         },
         status if status.code().is_some() && !errors.is_empty() => Err(errors),
         status => Err(format!(

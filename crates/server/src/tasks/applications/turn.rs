@@ -270,7 +270,17 @@ impl Turn<'_> {
         status: &mut SourceStatus,
     ) -> Result<(), Verdict> {
         let failed = |why| ("Failed", format!("{}: {why}", pull::short(&revision)));
-        let outcome = process::work(self.puller, order, work).await.map_err(failed)?;
+        let (outcome, warnings) = process::work(self.puller, order, work).await.map_err(failed)?;
+        if let Some(warnings) = warnings {
+            let message = format!("{}: {warnings}", pull::short(&revision));
+            self.note(EventNote::warning(
+                self.app,
+                COMPONENT,
+                "InstalledWithWarnings",
+                message,
+            ))
+            .await;
+        }
         let earlier = self
             .memory
             .unapplied
@@ -307,7 +317,7 @@ impl Turn<'_> {
         }
         let outcome = process::work(self.puller, order, Work::Compare { mend }).await;
         self.memory.compared_at = Some(Instant::now());
-        if let Outcome::Compared { drift, mended } =
+        if let (Outcome::Compared { drift, mended }, _) =
             outcome.map_err(|why| ("Failed", format!("cannot compare or mend the objects: {why}")))?
         {
             (status.drift, self.memory.is_compared) = (drift, true);

@@ -41,6 +41,20 @@ fn two_applications_exchange_their_objects_in_one_commit() {
     desk.ok("skep app sync one; skep app sync two");
     desk.has_maps("a=2 b=2");
     assert_eq!(uids(), before);
+    let hook = map("hook", "1").replace("metadata: {", "metadata: {annotations: {helm.sh/hook: test}, ");
+    site.commit(&[
+        ("one/m.yaml", &(map("c", "3") + &hook)),
+        ("two/m.yaml", "no: manifest"),
+    ]);
+    desk.ok("skep app sync one");
+    desk.has_maps("a=2 b=2 c=3");
+    desk.prints(
+        "skep get events -o json",
+        &[
+            "configmap/hook is not applied",
+            "nothing is pruned, as the path of the application two",
+        ],
+    );
     desk.ok("skep app rm one");
     desk.has_maps("a=2");
 }

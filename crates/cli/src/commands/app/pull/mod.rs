@@ -4,7 +4,11 @@
 mod ignore;
 mod tree;
 
-use std::{fs, io, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    fs, io,
+    sync::{Arc, Mutex},
+};
 
 use anyhow::{Context as _, ensure};
 use base64::{Engine, prelude::BASE64_STANDARD};
@@ -31,6 +35,7 @@ use skep_deploy::{
     release::{InstallOptions, Request, is_transient},
     source::{self, Fetched, Unacceptable},
 };
+use skep_sys::Locked;
 
 use crate::{commands::upgrade::upgrade_to, output};
 
@@ -41,9 +46,12 @@ const PROCESSOR_SECONDS_MAX: u64 = 120;
 /// More objects with drift are not named.
 const DRIFT_NAMED_MAX: usize = 10;
 
-/// Standard output is for the outcome, and standard error for the causes of a failure.
+/// Standard output is for the outcome, and standard error for the causes of a failure or the warnings of an installation.
 #[derive(Debug)]
-struct Quiet(Redactor);
+struct Quiet {
+    redactor: Redactor,
+    warnings: Mutex<BTreeSet<String>>,
+}
 
 /// One revision on its way into the cluster.
 struct Pull<'a> {
@@ -101,10 +109,20 @@ fn limit(order: &Order) -> anyhow::Result<()> {
 
 /// The causes go into the application's status, its events and the server's log.
 async fn redacted_work(order: &Order, work: &Work, access: &Access) -> anyhow::Result<Outcome> {
-    let ctx = connect(order, access)?;
+    let reporter = Arc::new(Quiet {
+        redactor: Redactor::of(order.values.iter().flat_map(|values| values.values())),
+        warnings: Mutex::default(),
+    });
+    let ctx = connect(order, access, reporter.clone())?;
     match Box::pin(work_in_cluster(&ctx, order, work)).await {
         Ok(Outcome::Rejected(why)) => Ok(Outcome::Rejected(ctx.redact(&why))),
         Ok(Outcome::Unapplied(why)) => Ok(Outcome::Unapplied(ctx.redact(&why))),
+        Ok(installed @ Outcome::Installed(_)) => {
+            for warning in &*reporter.warnings.locked() {
+                eprintln!("{warning}");
+            }
+            Ok(installed)
+        }
         Ok(outcome) => Ok(outcome),
         Err(error) => anyhow::bail!(ctx.redact(&one_line(&error))),
     }
@@ -244,7 +262,7 @@ async fn compare(ctx: &Context, app: &Application, mend: Option<InstallOptions>)
 }
 
 /// Helm reads the same file.
-fn connect(order: &Order, access: &Access) -> anyhow::Result<Context> {
+fn connect(order: &Order, access: &Access, reporter: Arc<Quiet>) -> anyhow::Result<Context> {
     let cluster =
         json!({ "server": access.server, "certificate-authority-data": BASE64_STANDARD.encode(&access.ca) });
     let config = json!({
@@ -266,12 +284,7 @@ fn connect(order: &Order, access: &Access) -> anyhow::Result<Context> {
         config: Some(path),
         ..Options::default()
     };
-    Context::new(
-        options,
-        Arc::new(Quiet(Redactor::of(
-            order.values.iter().flat_map(|values| values.values()),
-        ))),
-    )
+    Context::new(options, reporter)
 }
 
 impl Pull<'_> {
@@ -359,11 +372,13 @@ impl Reporter for Quiet {
         // Errors about single documents come before the error that sums them up.
         if line.starts_with("error") || line.starts_with("Error") || line.contains(": error: ") {
             eprintln!("{}", self.redact(line));
+        } else if line.starts_with("Warning: ") {
+            self.warnings.locked().insert(self.redact(line));
         }
     }
 
     fn redact(&self, message: &str) -> String {
-        self.0.redact(message)
+        self.redactor.redact(message)
     }
 
     fn meter(&self, _: &str) -> Meter {
