@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use skep_api::{Kind, Node, ObjectKey, Pod, PodPhase, Resource};
-use skep_state::{Change, DeleteOptions, State, StateEvent};
+use skep_api::{Kind, Node, Object, ObjectKey, Pod, PodPhase, Resource};
+use skep_state::{Change, DeleteOptions, State, StateEvent, Verb};
 
-use crate::{Context, Controller, EventNote, Reconciled, node::out_of_service};
+use crate::{Context, Controller, EventNote, Reconciled, node::out_of_service, status_change};
 
 const NAME: &str = "pod-garbage-collector";
 
@@ -61,11 +61,10 @@ impl Controller for PodGarbageCollector {
         {
             // A finalizer may keep the object, which must not keep the volumes.
             if !pod.spec.node_name.is_empty() && !pod.is_terminal() {
-                let mut ended = pod.clone();
-                ended.status.phase = PodPhase::Failed;
-                result.changes.push(Change::update_status(ended));
+                result.changes.push(fail_and_remove(pod));
+            } else {
+                remove(ctx.state, pod, &mut result);
             }
-            remove(ctx.state, pod, &mut result);
         }
         result
     }
@@ -120,14 +119,28 @@ fn remove_pods_of(ctx: &Context<'_>, node: &ObjectKey, result: &mut Reconciled) 
     }
 }
 
+/// One transaction: a pod that is removed without the status would not be looked at again.
+fn fail_and_remove(pod: &Pod) -> Change {
+    let mut ended = pod.clone();
+    ended.status.phase = PodPhase::Failed;
+    Change::new(Verb::All(vec![
+        status_change(ended),
+        removal(&pod.clone().into()),
+    ]))
+}
+
 fn remove(state: &State, pod: &Pod, result: &mut Reconciled) {
     if let Some(object) = state.object(Kind::Pod, &pod.key()) {
-        let options = DeleteOptions {
-            grace_seconds: Some(0),
-            ..DeleteOptions::default()
-        };
-        result.changes.push(Change::delete(object, options));
+        result.changes.push(removal(object));
     }
+}
+
+fn removal(pod: &Object) -> Change {
+    let options = DeleteOptions {
+        grace_seconds: Some(0),
+        ..DeleteOptions::default()
+    };
+    Change::delete(pod, options)
 }
 
 /// Removes terminated pods above the limit: evicted ones first, then the oldest.
@@ -150,4 +163,43 @@ fn sweep(ctx: &Context<'_>, result: &mut Reconciled) {
     } else {
         SWEEP
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::Namespace;
+    use skep_state::Entry;
+    use skep_testkit::{at, pod};
+
+    use super::*;
+
+    fn is_accepted(state: &mut State, change: Change) -> bool {
+        let entry = Entry {
+            request_id: String::new(),
+            sent: None,
+            now: at(0),
+            changes: vec![change],
+        };
+        state.apply(&entry)[0].is_ok()
+    }
+
+    #[test]
+    fn a_pod_whose_status_was_just_written_is_left_to_the_next_pass() {
+        let mut state = State::default();
+        let mut namespace = Namespace::default();
+        namespace.metadata.name = "default".into();
+        namespace.metadata.uid = "default".into();
+        is_accepted(&mut state, Change::create(namespace));
+        assert!(is_accepted(&mut state, Change::create(pod("a").build())));
+        let stored = |state: &State| state.list::<Pod>(None).next().cloned();
+        let mut seen = stored(&state).unwrap();
+        let late = fail_and_remove(&seen);
+        seen.status.reason = "Audited".into();
+        assert!(is_accepted(&mut state, Change::update_status(seen)));
+        assert!(!is_accepted(&mut state, late));
+        let seen = stored(&state).unwrap();
+        assert_eq!(seen.status.reason, "Audited");
+        assert!(is_accepted(&mut state, fail_and_remove(&seen)));
+        assert!(stored(&state).is_none());
+    }
 }

@@ -13,6 +13,7 @@ use skep_controllers::{
         AnyIssuer, COMPONENT, Content, Found, Step, TLS_SECRET, acme_names, check_issued, failed, filled,
         issued, issuing, key_of, labelled, next, next_try, status,
     },
+    status_change,
 };
 use skep_state::{Change, Refusal, State};
 use tonic::Status;
@@ -24,7 +25,7 @@ use super::{
 };
 use crate::{blocking::long, clock::now, failure::Failure, network::Network, replica::Replica};
 
-/// The most attempts to write a secret that others change at the same time.
+/// The most attempts to write an object that others change at the same time.
 const ATTEMPTS: u32 = 8;
 
 /// Does what a Certificate needs now; returns when it needs something again.
@@ -61,22 +62,21 @@ pub(super) async fn look(
         )
         .await;
     }
-    let status = status(&certificate, found.as_ref(), &step, now());
-    let mut changes = Vec::new();
-    let mut notes = Vec::new();
-    if status != stored.status {
+    let report = |current: &Certificate| status(current, found.as_ref(), &step, now());
+    if let (Step::Keep(_), Some(found)) = (&step, &found) {
+        let changes = Vec::from_iter(labelled(stored, found.secret).map(Change::update));
+        record::write(&network.replica, changes, &[]).await?;
+    }
+    if report(&certificate) != stored.status {
+        let mut notes = Vec::new();
         // An issuer tells itself why it is not ready.
         if let Step::Blocked { reason, message } = &step
             && *reason != "IssuerNotReady"
         {
             notes.push(EventNote::warning(stored, COMPONENT, reason, message));
         }
-        changes.push(with_status(stored, status));
+        write_status(&network.replica, &certificate, report, &notes).await?;
     }
-    if let (Step::Keep(_), Some(found)) = (&step, &found) {
-        changes.extend(labelled(stored, found.secret).map(Change::update));
-    }
-    record::write(&network.replica, changes, &notes).await?;
     Ok(match step {
         Step::Keep(at) | Step::Wait(at) => Some(at),
         Step::Blocked { .. } | Step::Issue(_) => None,
@@ -118,9 +118,9 @@ async fn issue(
     let (algorithm, _) = key_of(&certificate.spec);
     // Both take a while.
     if waiting.is_none() && (issuer.spec().acme.is_some() || algorithm == PrivateKeyAlgorithm::RSA) {
-        let change = with_status(certificate, issuing(certificate, why, now()));
+        let report = |current: &Certificate| issuing(current, why, now());
         let note = EventNote::normal(certificate, COMPONENT, "Issuing", why);
-        record::write(&network.replica, vec![change], &[note]).await?;
+        write_status(&network.replica, certificate, report, &[note]).await?;
     }
     let outcome = match make(network, (orders, waiting), state, certificate, issuer, found).await {
         Ok(None) => return Ok(Some(now().plus(orders::PAUSE))),
@@ -129,32 +129,63 @@ async fn issue(
             .map(|()| content),
         Err(why) => Err(why),
     };
-    let (status, note) = match &outcome {
+    let note = match &outcome {
         Ok(content) => {
             let message = format!(
                 "it is valid until {}, in secret {}",
                 content.not_after, certificate.spec.secret_name
             );
-            let note = EventNote::normal(certificate, COMPONENT, "Issued", message);
-            (issued(certificate, content, now()), note)
+            EventNote::normal(certificate, COMPONENT, "Issued", message)
         }
-        Err(why) => {
-            let note = EventNote::warning(certificate, COMPONENT, "Failed", why);
-            (failed(certificate, why, now()), note)
-        }
+        Err(why) => EventNote::warning(certificate, COMPONENT, "Failed", why),
+    };
+    let ended = now();
+    let report = |current: &Certificate| match &outcome {
+        Ok(content) => issued(current, content, ended),
+        Err(why) => failed(current, why, ended),
     };
     let again_at = match &outcome {
         Ok(content) => Some(content.renew_at(&certificate.spec)),
-        Err(_) => next_try(&status),
+        Err(_) => next_try(&report(certificate)),
     };
-    record::write(&network.replica, vec![with_status(certificate, status)], &[note]).await?;
+    write_status(&network.replica, certificate, report, &[note]).await?;
     Ok(again_at)
 }
 
-fn with_status(certificate: &Certificate, status: CertificateStatus) -> Change {
-    Change::update_status(Certificate {
-        status,
-        ..certificate.clone()
+/// Retries a conflict at once: another run would not know of an issuance or its failure, and would ask the issuer again.
+async fn write_status(
+    replica: &Replica,
+    seen: &Certificate,
+    report: impl Fn(&Certificate) -> CertificateStatus,
+    mut notes: &[EventNote],
+) -> Result<(), Failure> {
+    let key = seen.metadata.key();
+    for _ in 0..ATTEMPTS {
+        let state = replica.read(false).await?;
+        let stored = state.get::<Certificate>(&key);
+        let Some(stored) = stored.filter(|stored| stored.metadata.uid == seen.metadata.uid) else {
+            return Ok(());
+        };
+        let change = rebased(seen, stored, &report);
+        let outcomes = record::write(replica, vec![change], std::mem::take(&mut notes)).await?;
+        if !matches!(outcomes.first(), Some(Err(Refusal::Conflict { .. }))) {
+            return Ok(());
+        }
+    }
+    Err(Failure::Stale(format!("certificate {key} keeps changing")))
+}
+
+/// The report about the `seen` certificate, on top of the conditions that are `stored` now, to which clients may add their own.
+fn rebased(
+    seen: &Certificate,
+    stored: &Certificate,
+    report: &impl Fn(&Certificate) -> CertificateStatus,
+) -> Change {
+    let mut current = seen.clone();
+    current.status.conditions.clone_from(&stored.status.conditions);
+    status_change(Certificate {
+        status: report(&current),
+        ..stored.clone()
     })
 }
 
@@ -252,4 +283,33 @@ async fn store(
         }
     }
     Err(format!("secret {} is being changed by somebody else", key.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::{Condition, ConditionStatus, Resource};
+    use skep_state::Verb;
+
+    use super::*;
+
+    #[test]
+    fn a_condition_that_a_client_adds_during_an_issuance_stays() {
+        let seen = Certificate::default();
+        let mut stored = seen.clone();
+        stored.metadata.resource_version = "7".into();
+        stored
+            .status
+            .conditions
+            .push(Condition::new("Audited", ConditionStatus::True, "", ""));
+        let change = rebased(&seen, &stored, &|current: &Certificate| {
+            failed(current, "refused", now())
+        });
+        assert_eq!(change.only_if.revision, Some(7));
+        let Verb::UpdateStatus(object) = change.verb else {
+            panic!("it writes no status")
+        };
+        let written = &Certificate::from_object(&object).unwrap().status;
+        assert!(Condition::is_true(&written.conditions, "Audited"));
+        assert_eq!(written.failed_issuance_attempts, Some(1));
+    }
 }

@@ -4,8 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use skep_api::{Condition, ConditionStatus, Kind, ObjectKey, ObjectMeta, Secret, Time};
 use skep_certificates::Authority;
-use skep_controllers::certificates::{AnyIssuer, OWN_CA, TLS_SECRET, issuer_status};
-use skep_state::{Change, State};
+use skep_controllers::{
+    certificates::{AnyIssuer, OWN_CA, TLS_SECRET, issuer_status},
+    status_change,
+};
+use skep_state::{Change, Refusal, State};
 
 use super::{acme, certificate::authority, record};
 use crate::{clock::now, failure::Failure, replica::Replica};
@@ -58,8 +61,13 @@ pub(super) async fn look(
     }
     if status != *issuer.status() {
         let notes = outcome.err().map(|problem| issuer.warning(&problem));
-        let change = Change::update_status(issuer.with_status(status));
-        record::write(replica, vec![change], notes.as_slice()).await?;
+        let change = status_change(issuer.with_status(status));
+        let written = record::write(replica, vec![change], notes.as_slice())
+            .await?
+            .pop();
+        if let Some(Err(race @ Refusal::Conflict { .. })) = written {
+            return Err(race.into());
+        }
     }
     Ok(again_at)
 }

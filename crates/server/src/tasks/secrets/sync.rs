@@ -6,7 +6,7 @@ use skep_api::{
     Condition, ConditionStatus, ExternalSecret, Kind, Object, ObjectKey, Resource, SealedSecret, Secret,
     SecretSyncStatus, SecretTemplate, duration,
 };
-use skep_controllers::{EventNote, events};
+use skep_controllers::{EventNote, events, status_change};
 use skep_secrets::{Data, KeyRing, Sources, secret_change};
 use skep_state::{Change, Outcome, Refusal, State};
 
@@ -86,14 +86,19 @@ async fn sync<G: Generator>(
         owner.meta().generation,
         stored.as_ref().err(),
     );
-    let change = (reported != *owner).then(|| Change::update_status(reported.into_object()));
+    let change = (reported != *owner).then(|| status_change(reported.into_object()));
     let note = match &stored {
         Ok(written) => written.map(|_| EventNote::normal(owner, COMPONENT, "Synced", "Wrote the Secret")),
         Err((reason, message)) => change
             .is_some()
             .then(|| EventNote::warning(owner, COMPONENT, reason, message)),
     };
-    write(replica, change, note).await?;
+    let is_reported = change.is_some();
+    if let Some(Err(race @ Refusal::Conflict { .. })) = write(replica, change, note).await?
+        && is_reported
+    {
+        return Err(race.into());
+    }
     Ok(Done {
         again_in: stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX)),
         written: stored.ok().flatten(),
