@@ -124,6 +124,12 @@ impl Pair {
         let is_peer_primary = self.sides[1 - index].device.is_some_and(|peer| peer.is_primary);
         let side = &mut self.sides[index];
         let Some(device) = &mut side.device else {
+            if matches!(action, Action::Create | Action::Erase) {
+                *side = Side {
+                    is_inconsistent: true,
+                    ..Side::default()
+                };
+            }
             let disk = match side.is_inconsistent {
                 true => CopyDisk::Inconsistent,
                 false => CopyDisk::Consistent,

@@ -1,4 +1,4 @@
-//! The arbiter and two replicas with a model of DRBD, under power cuts, broken links, restarts, and delays of every message and command.
+//! The arbiter and two replicas with a model of DRBD, under power cuts, broken links, restarts, deleted Nodes, and delays of every message and command.
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod drbd;
@@ -17,7 +17,8 @@ use world::{Bug, Event, Fault, World};
 #[test]
 fn no_order_of_events_around_two_faults_loses_a_write() {
     let count = env::var("SKEP_MODEL_FAULTS").map_or(2, |count| count.parse().unwrap());
-    let states = search(None, &World::faults(), count).unwrap_or_else(|violation| panic!("{violation}"));
+    let states =
+        search(World::new(None), &World::faults(), count).unwrap_or_else(|violation| panic!("{violation}"));
     println!("{states} states");
     assert!(states > 1000, "{states}");
 }
@@ -59,13 +60,39 @@ fn each_bug_in_the_rules_is_noticed() {
         (Bug::RestartedSecondaryTakesOver, &power),
         (Bug::UnflushedPrimaryLeads, &power),
     ] {
-        assert!(search(Some(bug), faults, 2).is_err(), "{bug:?}");
+        assert!(search(World::new(Some(bug)), faults, 2).is_err(), "{bug:?}");
+    }
+}
+
+#[test]
+fn no_deletion_of_a_node_erases_the_last_copy() {
+    let faults = [Fault::DeleteNode(0), Fault::DeleteNode(1), Fault::CutPower(1)].map(Event::Fault);
+    let without_primary = |bug| search(World::with_nodes(bug, Some(0)), &faults, 2);
+    without_primary(None).unwrap_or_else(|violation| panic!("{violation}"));
+    for bug in [Bug::DeletedNodeIsForgotten, Bug::OldReportIsASource] {
+        assert!(without_primary(Some(bug)).is_err(), "{bug:?}");
+    }
+}
+
+#[test]
+fn a_node_that_registers_again_gets_a_new_copy_from_a_live_primary() {
+    let mut world = World::with_nodes(None, None);
+    let round = [world.progress(), vec![Event::Deliver(0); 4]].concat();
+    world.apply(Event::Fault(Fault::DeleteNode(1)));
+    for is_back in [false, true] {
+        for event in round.repeat(30) {
+            if is_back || event != Event::Register(1) {
+                world.apply(event);
+            }
+            assert_eq!(world.violation(), None, "{world}");
+        }
+        assert_eq!(world.is_healthy(), is_back, "{world}");
     }
 }
 
 /// Visits every state that up to `count` of the faults lead to; returns their number, or the first violation.
-fn search(bug: Option<Bug>, faults: &[Event], count: u32) -> Result<usize, String> {
-    let (mut visited, mut open) = (HashSet::new(), VecDeque::from([(World::new(bug), count)]));
+fn search(start: World, faults: &[Event], count: u32) -> Result<usize, String> {
+    let (mut visited, mut open) = (HashSet::new(), VecDeque::from([(start, count)]));
     while let Some((world, count)) = open.pop_front() {
         let progress = world.progress().into_iter().map(|event| (event, count));
         let failures = faults

@@ -1,10 +1,13 @@
 //! The log, two agents and their devices, and everything that can happen to them next.
 
+mod nodes;
+
 use std::fmt;
 
 use skep_api::{CopyDisk, CopyState, Handover, VolumeReplication};
 use skep_replication::{Action, Observed, Replica, Report, Request, Stored, arbiter};
 
+use self::nodes::Nodes;
 use crate::drbd::Pair;
 
 const NODES: [&str; 2] = ["a", "b"];
@@ -23,6 +26,8 @@ pub(crate) struct World {
     /// Counts the agents' processes, for their tokens.
     starts: u64,
     bug: Option<Bug>,
+    /// Without them, no controller runs and no disk is reported, which saves states.
+    nodes: Option<Nodes>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -45,6 +50,8 @@ pub(crate) enum Bug {
     SyncedBeforeResyncHasEnded,
     RestartedSecondaryTakesOver,
     UnflushedPrimaryLeads,
+    DeletedNodeIsForgotten,
+    OldReportIsASource,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +67,10 @@ pub(crate) enum Event {
     Notice(usize),
     Handshake,
     EndResync,
+    /// An agent creates its Node again.
+    Register(usize),
+    /// The controller of the copies runs.
+    Reconcile,
     Fault(Fault),
 }
 
@@ -70,6 +81,7 @@ pub(crate) enum Fault {
     /// The new process hears first from a server that lags by so many records.
     RestartAgent(usize, usize),
     Handover(Handover),
+    DeleteNode(usize),
 }
 
 impl World {
@@ -90,6 +102,7 @@ impl World {
             pair: Pair::synced(),
             starts: 0,
             bug,
+            nodes: None,
         }
     }
 
@@ -113,8 +126,9 @@ impl World {
         };
         let deliveries = (0..self.reports.len()).map(Deliver);
         deliveries
-            .chain((0..2).flat_map(of_node))
+            .chain(self.machines().flat_map(of_node))
             .chain([Handshake, EndResync])
+            .chain(self.node_events())
             .collect()
     }
 
@@ -149,6 +163,9 @@ impl World {
             Event::Notice(node) => self.pair.notice(node),
             Event::Handshake => self.pair.handshake(),
             Event::EndResync => self.pair.end_resync(),
+            Event::Register(node) => self.set_registered(node, true),
+            Event::Reconcile => self.reconcile(),
+            Event::Fault(Fault::DeleteNode(node)) => self.set_registered(node, false),
             Event::Fault(Fault::BreakLink) => self.pair.is_connected = false,
             Event::Fault(Fault::CutPower(node)) => {
                 self.pair.cut_power(node);
@@ -219,9 +236,16 @@ impl World {
         let report = Report {
             epoch: agent.record.epoch,
             request: step.request,
-            ..Report::default()
+            observed: self
+                .nodes
+                .map(|_| nodes::observation(node, device.disk))
+                .unwrap_or_default(),
         };
-        if report.request.is_some() {
+        let is_news = agent
+            .record
+            .copy(NODES[node])
+            .is_some_and(|own| own.observed != report.observed);
+        if report.request.is_some() || is_news {
             self.send(node, report);
         }
     }
@@ -265,9 +289,9 @@ impl World {
         let mut record = self.log().clone();
         change(&mut record);
         if record != *self.log() {
+            let lag = if self.nodes.is_some() { 0 } else { LAG_MAX };
             self.records.push(record);
-            self.records
-                .drain(..self.records.len().saturating_sub(LAG_MAX + 1));
+            self.records.drain(..self.records.len().saturating_sub(lag + 1));
             self.drop_late_reports();
         }
     }
