@@ -18,6 +18,8 @@ mod field_error;
 mod field_selector;
 pub mod format;
 pub mod hash;
+pub mod health;
+pub mod host_paths;
 pub mod image;
 mod implied;
 mod index_set;

@@ -1,9 +1,8 @@
 //! Judges the health of applications from their last release and their objects.
 
 use skep_api::{
-    Application, ApplicationObject, Condition, ConditionStatus, DaemonSetUpdateStrategyType, Job, Kind,
-    Object, ObjectKey, ReleasePhase, Resource, StatefulSetUpdateStrategyType,
-    rollout::{ROLLED_BACK, RolloutPhase},
+    Application, ApplicationObject, Condition, ConditionStatus, Kind, Object, ObjectKey, ReleasePhase,
+    Resource, health::Health,
 };
 use skep_state::{State, StateEvent};
 
@@ -131,57 +130,10 @@ fn health(state: &State, app: &Application) -> (&'static str, String) {
 }
 
 fn problem(object: Option<&Object>) -> Option<Problem> {
-    match object {
+    match object.map(Object::health) {
         None => Some(Problem::Missing),
-        Some(object) if has_failed(object) => Some(Problem::Failed),
-        Some(object) => (!is_ready(object)).then_some(Problem::Unready),
-    }
-}
-
-fn has_failed(object: &Object) -> bool {
-    let is_given_up = object.rollout().is_some_and(|rollout| {
-        rollout.phase == RolloutPhase::Failed
-            || rollout.revision == rollout.stable_revision
-                && object.meta().annotations.contains_key(ROLLED_BACK)
-    });
-    is_given_up
-        || match object {
-            Object::Job(job) => Condition::is_true(&job.status.conditions, Job::FAILED),
-            Object::Deployment(deployment) => Condition::find(&deployment.status.conditions, "Progressing")
-                .is_some_and(|condition| condition.reason == "ProgressDeadlineExceeded"),
-            _ => false,
-        }
-}
-
-/// As `kubectl rollout status` and `helm --wait-for-jobs` have it. Other kinds are ready when they exist.
-fn is_ready(object: &Object) -> bool {
-    let generation = object.meta().generation;
-    match object {
-        Object::Job(job) => job.end().is_some() || job.spec.is_suspended(),
-        Object::Deployment(deployment) => {
-            let (status, wanted) = (&deployment.status, deployment.spec.replicas);
-            status.observed_generation >= generation
-                && status.updated_replicas >= wanted.max(status.replicas)
-                && status.available_replicas >= wanted
-        }
-        Object::StatefulSet(set) => {
-            let (status, strategy) = (&set.status, &set.spec.update_strategy);
-            let held = strategy
-                .rolling_update
-                .as_ref()
-                .map_or(0, |update| update.partition);
-            status.observed_generation >= generation
-                && status.available_replicas >= set.spec.replicas
-                && (strategy.r#type == StatefulSetUpdateStrategyType::OnDelete
-                    || status.updated_replicas >= set.spec.replicas.saturating_sub(held))
-        }
-        Object::DaemonSet(set) => {
-            let (status, wanted) = (&set.status, set.status.desired_number_scheduled);
-            status.observed_generation >= generation
-                && status.number_available >= wanted
-                && (set.spec.update_strategy.r#type == DaemonSetUpdateStrategyType::OnDelete
-                    || status.updated_number_scheduled >= wanted)
-        }
-        _ => true,
+        Some(Health::Failed) => Some(Problem::Failed),
+        Some(Health::Updating | Health::Unavailable) => Some(Problem::Unready),
+        Some(Health::Healthy) => None,
     }
 }

@@ -279,6 +279,15 @@ fn a_backup_schedule_of_format_16_keeps_its_days() {
 }
 
 #[test]
+fn a_backup_schedule_of_format_17_keeps_its_paths() {
+    let spec = opened(17).object("backupschedule/nightly")["spec"].take();
+    assert_eq!(
+        [&spec["hostPaths"][0], &spec["excludePaths"][0]],
+        ["/srv", "/srv/media"]
+    );
+}
+
+#[test]
 fn an_application_of_format_12_goes_back_to_its_stored_release() {
     let cluster = opened(12);
     let value = || cluster.object("configmap/about")["data"].take();

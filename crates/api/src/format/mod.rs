@@ -18,7 +18,7 @@ use self::table::BUILT_IN;
 use crate::{Object, rollout};
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 16;
+pub const NEWEST: u32 = 17;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -34,6 +34,9 @@ pub const DEFINITION_CONDITIONS_SINCE: u32 = 9;
 
 /// The first format whose servers pass on a volume's data as a base and its changes.
 pub const VOLUME_CHANGES_SINCE: u32 = 16;
+
+/// The first format whose servers and agents save and restore paths and Docker volumes, and copy several volumes in one pause.
+pub const NODE_DATA_SINCE: u32 = 17;
 
 /// A part of a document that needs a newer format.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -204,4 +204,18 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
         ],
     ),
     (16, &["BackupScheduleSpec.fullEveryDays"]),
+    (
+        17,
+        &[
+            "BackupAttempt.dropped",
+            "BackupAttempt.images",
+            "BackupAttempt.leftOut",
+            "BackupAttempt.paths",
+            "BackupScheduleSpec.excludePaths",
+            "BackupScheduleSpec.hostPaths",
+            "BackupScheduleSpec.images",
+            "BackupScheduleStatus.damaged",
+            "BackupScheduleStatus.stalledSince",
+        ],
+    ),
 ];

@@ -7,7 +7,7 @@ use crate::{
     is_default, kind::Rules, names, path::Path, validate,
 };
 
-/// Saves the cluster's state and the data of claims to a repository of restic: encrypted, incremental, and checked.
+/// Saves the cluster's state and the data of claims and stacks to a repository of restic: encrypted, incremental, and checked.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -34,19 +34,28 @@ pub struct BackupScheduleSpec {
     /// True makes backups only on request.
     #[serde(skip_serializing_if = "is_default")]
     pub suspend: bool,
-    /// The absolute path of an existing folder on the server, or `s3:https://HOST/BUCKET[/PATH]`.
+    /// The absolute path of an existing folder on the server, `s3:https://HOST/BUCKET[/PATH]`, `sftp:USER@HOST:PATH` or `rest:https://HOST/PATH`.
     pub repository: String,
-    /// A Secret in `kube-system` with `RESTIC_PASSWORD`, and for S3 `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+    /// A Secret in `kube-system` with `RESTIC_PASSWORD`, and the credentials and `ca.crt` of the repository's server.
     pub secret_name: String,
     /// The server that makes the backups; the leader by default. Among several servers, a folder needs one.
     #[serde(skip_serializing_if = "is_default")]
     pub server: String,
-    /// The namespaces whose claims are saved, with `*` for any text; all by default. Objects are saved from all namespaces.
+    /// The namespaces whose data is saved, with `*` for any text; all by default. Objects are saved from all namespaces.
     #[serde(skip_serializing_if = "is_default")]
     pub namespaces: Vec<String>,
-    /// The claims that are saved; all by default.
+    /// The claims that are saved; all by default. The paths of a stack are selected with its claim `SERVICE-home`.
     #[serde(skip_serializing_if = "is_default")]
     pub claim_selector: Option<LabelSelector>,
+    /// Absolute paths: the `hostPath` volumes at or below them are saved too. The paths that stacks write to are saved anyway.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host_paths: Vec<String>,
+    /// Absolute paths: the mounted paths at or below them are not saved.
+    #[serde(skip_serializing_if = "is_default")]
+    pub exclude_paths: Vec<String>,
+    /// True saves the images that were pushed to the cluster or are pinned.
+    #[serde(skip_serializing_if = "is_default")]
+    pub images: bool,
     /// Claims are read in full only this often; in between, only the files that have changed since are. By default, every backup copies and sends all files.
     #[serde(skip_serializing_if = "is_default")]
     pub full_every_days: Option<i32>,
@@ -91,6 +100,12 @@ pub struct BackupScheduleStatus {
     /// The step of the backup that is under way.
     #[serde(skip_serializing_if = "is_default")]
     pub progress: String,
+    /// Since when the repository has neither taken nor sent data in that step.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stalled_since: Option<Time>,
+    /// True from a failed check of the repository until all its data has passed one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub damaged: bool,
     /// The latest attempt that has ended.
     #[serde(skip_serializing_if = "is_default")]
     pub last_attempt: Option<BackupAttempt>,
@@ -114,6 +129,18 @@ pub struct BackupAttempt {
     /// The claims that it has.
     #[serde(skip_serializing_if = "is_default")]
     pub claims: i32,
+    /// The paths of nodes that it has.
+    #[serde(skip_serializing_if = "is_default")]
+    pub paths: i32,
+    /// The images that it has.
+    #[serde(skip_serializing_if = "is_default")]
+    pub images: i32,
+    /// The data that it was not to save, each with the reason; at most 20 lines.
+    #[serde(skip_serializing_if = "is_default")]
+    pub left_out: Vec<String>,
+    /// The data that the good backup before it has, and that it no longer covers; at most 20 lines.
+    #[serde(skip_serializing_if = "is_default")]
+    pub dropped: Vec<String>,
     /// The size of the data that it has read.
     #[serde(skip_serializing_if = "is_default")]
     pub bytes: i64,
@@ -130,9 +157,55 @@ pub struct BackupAttempt {
     pub request: String,
 }
 
+/// The login of an `sftp:` repository. No part can pass for an option of `ssh`, or needs quoting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SftpLogin<'a> {
+    /// The account.
+    pub user: &'a str,
+    /// A name or an address, without brackets.
+    pub host: &'a str,
+    /// 22 unless the repository names another.
+    pub port: u16,
+}
+
+impl<'a> SftpLogin<'a> {
+    /// Of `sftp:USER@HOST:PATH` or `sftp://USER@HOST[:PORT]/PATH`; `None` for other texts.
+    pub fn of(repository: &'a str) -> Option<Self> {
+        let rest = repository.strip_prefix("sftp:")?;
+        let (authority, path) = match rest.strip_prefix("//") {
+            Some(url) => url.split_once('/')?,
+            None => rest.split_once(':')?,
+        };
+        let (user, address) = authority.split_once('@')?;
+        let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
+            Some((host, port)) => (host, port.parse().ok()?),
+            None => (address, 22),
+        };
+        let is_word = |word: &str| {
+            !word.is_empty()
+                && !word.starts_with('-')
+                && word
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+        };
+        let ipv6 = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        let ipv6 = ipv6.filter(|address| address.parse::<std::net::Ipv6Addr>().is_ok());
+        let is_valid = is_word(user) && (is_word(host) || ipv6.is_some()) && !path.is_empty();
+        is_valid.then(|| Self {
+            user,
+            host: ipv6.unwrap_or(host),
+            port,
+        })
+    }
+}
+
 impl BackupSchedule {
     /// Annotation: a new value asks for a backup now.
     pub const REQUEST: &'static str = "backup.skep.io/request";
+    /// Annotation: a new value ends the backup that is under way.
+    pub const CANCEL: &'static str = "backup.skep.io/cancel";
+    /// Service annotation: its load balancer's addresses in a backup, separated by commas. A pool prefers them while they are free.
+    pub const ADDRESSES: &'static str = "backup.skep.io/addresses";
     /// Pod annotation: a command for `sh`, run before a volume of the pod is copied.
     pub const BEFORE: &'static str = "backup.skep.io/before";
     /// Pod annotation: a command for `sh`, run after that, also if it has failed.

@@ -299,6 +299,12 @@ impl PersistentVolume {
             .filter(|_| driver.is_node_local(&source.volume_attributes))
     }
 
+    /// The node that has the only current copy of the data, if skep manages the volume.
+    pub fn only_node(&self) -> Option<&str> {
+        let is_redundant = self.replication().is_some_and(VolumeReplication::is_redundant);
+        self.home().filter(|_| self.is_usable() && !is_redundant)
+    }
+
     /// True if its node affinity includes the node.
     pub fn is_reachable_from(&self, node: &Node) -> bool {
         let affinity = self.spec.node_affinity.as_ref();

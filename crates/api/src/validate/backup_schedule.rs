@@ -3,7 +3,7 @@
 use http::Uri;
 
 use super::{cron_job, meta, selector};
-use crate::{BackupScheduleSpec, errors::Errors, names, path::Path};
+use crate::{BackupScheduleSpec, SftpLogin, errors::Errors, names, path::Path};
 
 pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Errors) {
     cron_job::schedule(&spec.schedule, &spec.time_zone, path, errors);
@@ -11,7 +11,7 @@ pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Err
     if !is_repository(spec) {
         errors.invalid(
             &path.field("repository"),
-            "must be a folder's absolute path, or `s3:https://HOST/BUCKET[/PATH]`; credentials belong in the Secret of `secretName`",
+            "must be a folder's absolute path, `s3:https://HOST/BUCKET[/PATH]`, `sftp:USER@HOST:PATH`, `sftp://USER@HOST:PORT/PATH` or `rest:https://HOST[/PATH]`; credentials belong in the Secret of `secretName`",
         );
     }
     meta::reference(&spec.secret_name, &path.field("secretName"), errors);
@@ -25,6 +25,17 @@ pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Err
             pattern,
             names::dns_label(&pattern.replace('*', "a")),
         );
+    }
+    for (field, paths) in [
+        ("hostPaths", &spec.host_paths),
+        ("excludePaths", &spec.exclude_paths),
+    ] {
+        let list = path.field(field);
+        for (index, text) in paths.iter().enumerate() {
+            if !text.starts_with('/') || text.contains('*') || text.split('/').any(|part| part == "..") {
+                errors.invalid(&list.index(index), "must be an absolute path without `*` and `..`, such as /srv/media: all below it counts too");
+            }
+        }
     }
     if let Some(wanted) = &spec.claim_selector {
         selector::check(wanted, &path.field("claimSelector"), errors);
@@ -53,17 +64,23 @@ pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Err
 }
 
 fn is_repository(spec: &BackupScheduleSpec) -> bool {
-    let is_bucket = |url: Uri| {
+    let is_server = |url: &Uri| {
         matches!(url.scheme_str(), Some("http" | "https"))
             && url
                 .authority()
                 .is_some_and(|to| !to.host().is_empty() && !to.as_str().contains('@'))
-            && url.path().len() > 1
             && url.query().is_none()
     };
-    let url = spec
-        .repository
-        .strip_prefix("s3:")
-        .and_then(|url| url.parse().ok());
-    (spec.has_folder() || url.is_some_and(is_bucket)) && !spec.repository.contains(char::is_control)
+    let url = |prefix: &str| {
+        spec.repository
+            .strip_prefix(prefix)?
+            .parse()
+            .ok()
+            .filter(is_server)
+    };
+    let is_known = spec.has_folder()
+        || url("s3:").is_some_and(|url| url.path().len() > 1)
+        || url("rest:").is_some()
+        || SftpLogin::of(&spec.repository).is_some();
+    is_known && !spec.repository.contains(char::is_control)
 }

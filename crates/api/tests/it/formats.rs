@@ -6,10 +6,10 @@ use serde_json::json;
 use skep_api::{Object, format};
 
 /// The released formats, with their members in `formats/N.txt`.
-const RELEASED: [u32; 15] = [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16];
+const RELEASED: [u32; 16] = [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17];
 
 /// The program's version when each format came. Members and upgrades tell programs apart by it.
-const VERSIONS: [(u32, &str); 11] = [
+const VERSIONS: [(u32, &str); 12] = [
     (6, "0.1.0"),
     (7, "0.2.0"),
     (8, "0.3.0"),
@@ -21,6 +21,7 @@ const VERSIONS: [(u32, &str); 11] = [
     (14, "0.13.0"),
     (15, "0.14.0"),
     (16, "0.15.0"),
+    (17, "0.16.0"),
 ];
 
 /// True for the members whose type has changed to one that holds all their valid values: the data of revisions in format 7,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 use skep_api::{
+    host_paths::is_of_system,
     stack::anonymous_claim,
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
@@ -20,32 +21,6 @@ use crate::{Files, Folder, Project, Upload, files, node::Node};
 
 /// Label of a service: the paths that all nodes share, such as those of a network file system, separated by commas.
 const SHARED_PATHS: &str = "skep.io/shared-paths";
-
-/// Paths that every machine has, and that hold no data of a service.
-const OF_SYSTEM: [&str; 12] = [
-    "/dev",
-    "/proc",
-    "/sys",
-    "/boot",
-    "/lib/modules",
-    "/etc/localtime",
-    "/etc/timezone",
-    "/run/dbus",
-    "/run/udev",
-    "/var/run/dbus",
-    "/var/lib/docker",
-    "/tmp/.X11-unix",
-];
-/// The same, for a service that only reads them.
-const OF_SYSTEM_IF_READ: [&str; 7] = [
-    "/etc",
-    "/usr",
-    "/lib",
-    "/run",
-    "/var/run",
-    "/var/log",
-    "/var/lib/dbus",
-];
 
 /// The absolute paths that a service may write to, but for text files of the project: those pass for configuration.
 pub(super) fn written(project: &Project, files: &dyn Files) -> BTreeSet<String> {
@@ -223,14 +198,6 @@ impl Converter<'_> {
 
 fn claim_name(source: &str) -> String {
     anonymous_claim("files", source.strip_prefix('.').unwrap_or(source))
-}
-
-fn is_of_system(path: &str, read_only: bool) -> bool {
-    let is_socket = [".sock", ".socket"].iter().any(|suffix| path.ends_with(suffix));
-    is_socket
-        || matches!(path, "/" | "/run" | "/var/run")
-        || files::ancestors(path)
-            .any(|above| OF_SYSTEM.contains(&above) || read_only && OF_SYSTEM_IF_READ.contains(&above))
 }
 
 fn is_shared(service: &Service<'_>, path: &str) -> bool {

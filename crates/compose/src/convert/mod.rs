@@ -43,9 +43,6 @@ pub const SPEC_HASH: &str = "skep.io/spec-hash";
 /// Job annotation: it stands for a service that is never restarted, and that may well run for ever.
 pub const RUNS_ONCE: &str = "skep.io/runs-once";
 
-/// Pod annotation: the data that keeps it on its node, for people.
-pub const STAYS_WITH: &str = "skep.io/stays-with";
-
 /// The longest name in a file: that of a host in DNS.
 const NAME_BYTES_MAX: usize = 253;
 

@@ -5,11 +5,11 @@ use std::{collections::BTreeMap, net::IpAddr};
 use serde_json::{Value as Json, json};
 use skep_api::{
     names,
-    stack::{CONTAINER_OPTIONS, SERVICE, STACK, object_name},
+    stack::{CONTAINER_OPTIONS, HOME_VOLUME, SERVICE, STACK, STAYS_WITH, object_name},
 };
 
 use super::{
-    Converter, STAYS_WITH, Service,
+    Converter, Service,
     discovery::Names,
     homes,
     output::flag,
@@ -55,7 +55,7 @@ impl Converter<'_> {
         let home = pod
             .home
             .iter()
-            .map(|claim| json!({"name": "home", "persistentVolumeClaim": {"claimName": claim}}));
+            .map(|claim| json!({"name": HOME_VOLUME, "persistentVolumeClaim": {"claimName": claim}}));
         let mut spec = self.pod_spec(pod);
         spec["containers"] = containers.into();
         spec["volumes"] = volumes.into_values().cloned().chain(home).collect();

@@ -12,7 +12,6 @@ use super::{
     inventory::{Item, STORAGE},
     remove,
     starts::Starts,
-    survey::FOLDER,
 };
 
 /// Namespace annotation: a list of [`Undo`], as JSON.
@@ -118,7 +117,13 @@ impl Survey {
     pub(super) async fn note_folder(&self, ctx: &Context, stack: &str) -> anyhow::Result<()> {
         match &self.site.folder {
             Folder::On { node, path } if self.site.node.as_ref() == Some(node) => {
-                annotate(ctx, stack, FOLDER, format!("{node}:{path}").into()).await
+                annotate(
+                    ctx,
+                    stack,
+                    skep_api::stack::FOLDER,
+                    format!("{node}:{path}").into(),
+                )
+                .await
             }
             _ => Ok(()),
         }

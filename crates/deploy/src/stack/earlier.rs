@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use skep_api::{
     FromValue, Kind, PodTemplateSpec,
     admit::{self, Validation},
-    stack::{CONTAINER_OPTIONS, anonymous_claim},
+    stack::{CONTAINER_OPTIONS, STAYS_WITH, anonymous_claim},
     well_known::OF_JOB,
 };
 use skep_client::Context;
-use skep_compose::{STAYS_WITH, Stack};
+use skep_compose::Stack;
 
 use super::{
     Survey,

@@ -4,10 +4,12 @@ use serde_json::Value;
 use skep_api::{
     FromValue, Kind, ObjectMeta,
     rollout::ROLLED_BACK,
-    stack::{ContainerOptions, IMAGE_VOLUMES, Lifetime, SERVICE, StartCondition, anonymous_claim},
+    stack::{
+        ContainerOptions, IMAGE_VOLUMES, Lifetime, SERVICE, STAYS_WITH, StartCondition, anonymous_claim,
+    },
 };
 use skep_client::Context;
-use skep_compose::{RUNS_ONCE, STAYS_WITH};
+use skep_compose::RUNS_ONCE;
 
 use super::{
     inventory::{self, Item, WORKLOADS, items, text},

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 use skep_api::{
     Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
-    stack::{CONTAINER_OPTIONS, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
+    stack::{CONTAINER_OPTIONS, DOCKER_VOLUME, FOLDER, MOUNT_PATH, SERVICE, STACK, member_name},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
 use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
@@ -20,9 +20,6 @@ use super::{
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
 };
-
-/// Namespace annotation: the project's folder that the stack mounts, as `NODE:PATH`.
-pub(super) const FOLDER: &str = "skep.io/project-folder";
 
 /// What a deployment meets.
 #[derive(Clone, Debug, Default)]
