@@ -19,7 +19,7 @@ mod source;
 mod store;
 mod stream;
 
-pub use archive::{Archive, docker_archive};
+pub use archive::{Archive, docker_archive, oci_archive};
 pub use copy::{CopyOptions, Plan, Progress, copy};
 pub use discover::NamedImages;
 pub use engine::{Engine, EngineFiles, EngineImage};

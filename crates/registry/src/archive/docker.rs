@@ -48,11 +48,11 @@ pub fn docker_archive(store: &Store, manifest: &Manifest, name: &str) -> Result<
     for (digest, size) in blobs {
         parts.push(tar_member(&digest.hex(), size, store.read(digest, 0)?)?);
     }
-    parts.push(zeros(2 * BLOCK_BYTES));
+    parts.push(tar_end());
     Ok(stream::iter(parts).flatten().boxed())
 }
 
-fn tar_member(path: &str, size: u64, content: ByteStream) -> Result<ByteStream> {
+pub(super) fn tar_member(path: &str, size: u64, content: ByteStream) -> Result<ByteStream> {
     let mut header = tar::Header::new_gnu();
     header.set_path(path).map_err(Error::disk(path.as_ref()))?;
     header.set_size(size);
@@ -63,6 +63,10 @@ fn tar_member(path: &str, size: u64, content: ByteStream) -> Result<ByteStream> 
         .chain(content)
         .chain(padding)
         .boxed())
+}
+
+pub(super) fn tar_end() -> ByteStream {
+    zeros(2 * BLOCK_BYTES)
 }
 
 fn zeros(count: u64) -> ByteStream {

@@ -1,6 +1,7 @@
 //! Images in files: OCI layouts and the output of `docker save`. Members are read in place, never extracted.
 
 mod docker;
+mod layout;
 mod members;
 
 use std::{collections::BTreeMap, fs::File, path::Path};
@@ -8,8 +9,8 @@ use std::{collections::BTreeMap, fs::File, path::Path};
 use async_trait::async_trait;
 use bytes::Bytes;
 
-pub use self::docker::docker_archive;
 use self::members::{Member, Members};
+pub use self::{docker::docker_archive, layout::oci_archive};
 
 use crate::{
     ByteStream, Descriptor, Digest, Error, MANIFEST_BYTES_MAX, Manifest, Reference, Result, Source,
@@ -63,7 +64,8 @@ impl Archive {
         self.members.get(&self.path_of(digest)).is_some()
     }
 
-    pub(crate) async fn from_file(file: File, label: String) -> Result<Self> {
+    /// As [`Archive::open`]; `label` names the file in errors.
+    pub async fn from_file(file: File, label: String) -> Result<Self> {
         let name = label.clone();
         Self::read(blocking(move || Members::of_tar(file, &name)).await?, label).await
     }
