@@ -112,10 +112,7 @@ async fn run(cli: Cli) -> anyhow::Result<ExitCode> {
     if cli.globals.no_color {
         output::refuse_color();
     }
-    if matches!(
-        cli.command,
-        Command::Events(_) | Command::Get(_) | Command::Status(_)
-    ) {
+    if matches!(cli.command, Command::Events(_) | Command::Get(_)) {
         output::end_with_reader();
     }
     let ctx = Context::new(cli.globals.into(), Arc::new(output::Terminal))?;

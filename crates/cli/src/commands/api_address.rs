@@ -151,6 +151,21 @@ fn check_unused(address: IpAddr, nodes: &[Node], members: &[MemberInfo]) -> anyh
     Ok(())
 }
 
+/// Warns of the addresses of pools that are outside this machine's networks, as after the site was renumbered.
+pub(super) async fn warn_of_stranded(ctx: &Context) {
+    const SHOWN_MAX: usize = 5;
+    let nodes = skep_client::reads::list::<Node>(ctx).await.unwrap_or_default();
+    let announced = nodes.iter().flat_map(|node| &node.status.load_balancer_ips);
+    let own = networks::of_machine();
+    let addresses = announced.filter_map(|text| text.parse().ok());
+    for address in addresses
+        .filter(|address| own.iter().all(|network| !network.block.contains(*address)))
+        .take(SHOWN_MAX)
+    {
+        drop(check_link(ctx, address, &nodes, &own));
+    }
+}
+
 /// Judges the address by this machine's networks, if the nodes are in one of them.
 fn check_link(ctx: &Context, address: IpAddr, nodes: &[Node], own: &[MachineNetwork]) -> anyhow::Result<()> {
     let addresses = nodes.iter().flat_map(|node| &node.status.addresses);

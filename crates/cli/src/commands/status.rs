@@ -21,6 +21,9 @@ pub(crate) struct StatusArgs {
     /// Refresh every 2 seconds
     #[arg(short, long)]
     watch: bool,
+    /// End with exit code 2 if anything needs attention
+    #[arg(long, conflicts_with = "watch")]
+    check: bool,
     /// Output format
     #[arg(short, long, value_name = "FORMAT", value_parser = ["json", "yaml"])]
     output: Option<String>,
@@ -32,15 +35,18 @@ pub(crate) struct StatusArgs {
 /// If the server cannot be reached at first, or refuses.
 pub(crate) async fn run(args: StatusArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let format = args.output.as_deref();
-    let mut text = fetch(ctx, format).await?;
+    let (mut text, is_ok) = fetch(ctx, format).await?;
     if !args.watch {
         output::write(&text)?;
         // Not everybody who may see the summary may list the servers.
         if let Ok(listed) = member::list(ctx).await {
             member::warn_of_disagreements(ctx, &listed.members);
         }
-        return Ok(ExitCode::SUCCESS);
+        // Without a quorum, its request would wait.
+        drop(tokio::time::timeout(REFRESH, super::api_address::warn_of_stranded(ctx)).await);
+        return Ok(ExitCode::from(if args.check && !is_ok { 2 } else { 0 }));
     }
+    output::end_with_reader();
     let separator = match format {
         Some("yaml") => "---\n",
         None if std::io::stdout().is_terminal() => CLEAR_SCREEN,
@@ -62,24 +68,32 @@ async fn refresh(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> 
             Err(error) if error.downcast_ref().is_some_and(is_transient) => {
                 eprintln!("the server does not answer; trying again");
             }
-            other => return other,
+            other => return other.map(|(text, _)| text),
         }
     }
 }
 
-async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> {
+/// With true if nothing needs attention.
+async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<(String, bool)> {
     let answer = super::top::client(ctx).await?.summary(SummaryRequest {}).await?;
     let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
-    match format {
-        Some("yaml") => output::yaml(&document),
-        Some(_) => output::json(&document),
-        None => Ok(format!(
-            "{}\n{}\n\n{}",
+    let summary: Summary = serde_json::from_value(document.clone())?;
+    let text = match format {
+        Some("yaml") => output::yaml(&document)?,
+        Some(_) => output::json(&document)?,
+        None => format!(
+            "{}
+{}
+
+{summary}",
             title(ctx),
-            "═".repeat(39),
-            serde_json::from_value::<Summary>(document)?
-        )),
-    }
+            "═".repeat(39)
+        ),
+    };
+    Ok((
+        text,
+        summary.attention.is_some_and(|attention| attention.total == 0),
+    ))
 }
 
 fn title(ctx: &Context) -> String {

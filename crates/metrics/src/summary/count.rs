@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 
 use skep_api::{
-    BackupSchedule, Certificate, Condition, ConditionStatus, DaemonSet, Deployment, Ingress, Namespace,
-    NetworkPolicy, Node, NodeCondition, NodeConditionType, NodePool, ObjectKey, PersistentVolume,
-    PersistentVolumeClaim, Pod, PodPhase, PolicyType, Resource, ResourceList, Service, StatefulSet, Time,
-    well_known,
+    BackupSchedule, Certificate, Ingress, Kind, Namespace, NetworkPolicy, Node, NodeCondition,
+    NodeConditionType, NodePool, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase,
+    PolicyType, Resource, ResourceList, Service, Time, well_known,
 };
 use skep_state::State;
 
-use super::{Backups, Cost, Counts, Health, Policies, Security, Summary, Utilization};
+use super::{Backups, Cost, Counts, Health, Policies, Security, Summary, Utilization, attention::is_failing};
 use crate::{Window, prometheus::float};
 
 const HOURS_PER_MONTH: f64 = 730.0;
@@ -32,6 +31,18 @@ fn backups(schedule: &BackupSchedule, now: Time) -> Backups {
             .as_ref()
             .map(|last| now.since(last.time).as_secs()),
         error: String::from_iter(status.last_attempt.as_ref().map(|last| last.error.as_str())),
+        suspended: schedule.spec.suspend,
+        damaged: status.damaged,
+        left_out: status
+            .last_success
+            .iter()
+            .flat_map(|last| last.left_out.clone())
+            .collect(),
+        dropped: status
+            .last_success
+            .iter()
+            .flat_map(|last| last.dropped.clone())
+            .collect(),
     }
 }
 
@@ -52,9 +63,7 @@ fn replicated_volumes(state: &State) -> Health {
 impl Summary {
     /// Everything but the store's health and the certificates of machines.
     pub fn of(state: &State, window: &Window, now: Time) -> Self {
-        let is_awake =
-            |node: &&Node| pool_of(state, node).is_none_or(|pool| !pool.is_asleep(&node.metadata.name));
-        let awake: Vec<&Node> = state.list::<Node>(None).filter(is_awake).collect();
+        let awake: Vec<&Node> = awake_nodes(state).collect();
         let is_ready =
             |node: &Node| NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready);
         let is_unready = |pod: &&Pod| {
@@ -73,13 +82,10 @@ impl Summary {
             pods_not_ready: state.list::<Pod>(None).filter(is_unready).count() as u64,
             pods_of_other_schedulers: of_other_schedulers(state),
             namespaces: counts(state, environment),
-            deployments: health(state, is_healthy),
-            stateful_sets: health(state, |set: &StatefulSet| {
-                set.status.available_replicas >= set.spec.replicas
-            }),
-            daemon_sets: health(state, |set: &DaemonSet| {
-                set.status.number_available >= set.status.desired_number_scheduled
-            }),
+            deployments: workloads(state, Kind::Deployment),
+            stateful_sets: workloads(state, Kind::StatefulSet),
+            daemon_sets: workloads(state, Kind::DaemonSet),
+            sole_copies: sole_copies(state),
             replicated_volumes: replicated_volumes(state),
             claims: health(state, |claim: &PersistentVolumeClaim| !claim.is_moving()),
             backups: state.list(None).map(|schedule| backups(schedule, now)).collect(),
@@ -152,10 +158,22 @@ fn environment(namespace: &Namespace) -> String {
     }
 }
 
-fn is_healthy(deployment: &Deployment) -> bool {
-    let progressing = Condition::find(&deployment.status.conditions, "Progressing");
-    deployment.status.available_replicas >= deployment.spec.replicas
-        && progressing.is_none_or(|condition| condition.status != ConditionStatus::False)
+fn workloads(state: &State, kind: Kind) -> Health {
+    state
+        .objects(kind, None)
+        .map(|object| (object.key(), !is_failing(state, object)))
+        .collect()
+}
+
+fn sole_copies(state: &State) -> Counts {
+    let mut counts = Counts::new();
+    for node in state
+        .list(None)
+        .filter_map(|claim| state.volume_of(claim)?.only_node())
+    {
+        *counts.entry(node.to_owned()).or_default() += 1;
+    }
+    counts
 }
 
 fn has_tls(ingress: &Ingress) -> bool {
@@ -213,4 +231,11 @@ fn cost(state: &State, nodes: &[&Node]) -> Option<Cost> {
 
 fn pool_of<'a>(state: &'a State, node: &Node) -> Option<&'a NodePool> {
     state.get(&ObjectKey::cluster(node.metadata.labels.get(well_known::POOL)?))
+}
+
+/// Without those that are powered off on purpose.
+pub(super) fn awake_nodes(state: &State) -> impl Iterator<Item = &Node> {
+    state
+        .list::<Node>(None)
+        .filter(|node| pool_of(state, node).is_none_or(|pool| !pool.is_asleep(&node.metadata.name)))
 }

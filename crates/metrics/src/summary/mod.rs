@@ -1,5 +1,6 @@
 //! [`Summary`]: a cluster at a glance, as `skep status` shows it.
 
+mod attention;
 mod count;
 mod security;
 mod text;
@@ -9,7 +10,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use skep_api::Time;
 
-pub use self::security::Security;
+pub use self::{
+    attention::{Attention, Finding},
+    security::Security,
+};
 
 /// Numbers of objects by group.
 pub type Counts = BTreeMap<String, u64>;
@@ -18,6 +22,8 @@ pub type Counts = BTreeMap<String, u64>;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Summary {
+    /// The verdict; set by [`Summary::judge`], and `None` from a server of an earlier release.
+    pub attention: Option<Attention>,
     /// By pool; the empty name counts the nodes without one.
     pub nodes: Counts,
     /// Without the nodes that are powered off on purpose.
@@ -47,6 +53,9 @@ pub struct Summary {
     pub replicated_volumes: Health,
     /// Failing while `skep volume move` has not ended.
     pub claims: Health,
+    /// The volumes of claims that have only one current copy, by its node. The paths of a stack count as one.
+    #[serde(skip_serializing_if = "Counts::is_empty")]
+    pub sole_copies: Counts,
     /// One for each BackupSchedule.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<Backups>,
@@ -93,6 +102,14 @@ pub struct Backups {
     pub age_seconds: Option<u64>,
     /// Why its latest attempt has failed; empty if it has not.
     pub error: String,
+    /// True if it makes backups only on request.
+    pub suspended: bool,
+    /// True after a failed check of its repository: any backup may be affected.
+    pub damaged: bool,
+    /// The data that its last good backup was not to save, each with the reason.
+    pub left_out: Vec<String>,
+    /// The data that its last good backup no longer covers.
+    pub dropped: Vec<String>,
 }
 
 /// Shares of a resource, in percent.

@@ -12,6 +12,9 @@ use super::{Backups, Cost, Counts, Expiry, Health, Security, StoreHealth, Summar
 
 impl Display for Summary {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if let Some(attention) = &self.attention {
+            writeln!(f, "{attention}")?;
+        }
         writeln!(f, "Nodes: {}", self.nodes_line())?;
         writeln!(f, "Pods: {}", self.pods_line())?;
         writeln!(
@@ -61,6 +64,13 @@ impl Display for Summary {
         writeln!(f, "\nStore: {}", or(self.store.as_ref(), "not checked"))?;
         if let Some(tolerance) = self.store.as_ref().and_then(StoreHealth::tolerance) {
             writeln!(f, "Fault tolerance: {tolerance}")?;
+        }
+        if !self.sole_copies.is_empty() {
+            let volumes = groups(&self.sole_copies, |node, count| format!("{count} on {node}"));
+            writeln!(f, "  Volumes that the loss of their node takes along: {volumes}")?;
+            if self.backups.is_empty() {
+                writeln!(f, "Backups: NONE of that data; see `skep explain backupschedule`")?;
+            }
         }
         for backups in &self.backups {
             writeln!(f, "Backups: {backups}")?;
@@ -233,13 +243,27 @@ impl Display for StoreHealth {
 impl Display for Backups {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self.age_seconds.map(Duration::from_secs) {
+            Some(age) if self.damaged => write!(
+                f,
+                "the last complete one of {} is {} old, and SUSPECT",
+                self.schedule,
+                human(age)
+            )?,
             Some(age) => write!(f, "the last good one of {} is {} old", self.schedule, human(age))?,
             None => write!(f, "{} has NO good one yet", self.schedule)?,
         }
-        match &self.error[..] {
-            "" => Ok(()),
-            error => write!(f, "; its last attempt FAILED: {error}"),
+        if !self.error.is_empty() {
+            write!(f, "; its last attempt FAILED: {}", self.error)?;
         }
+        if self.suspended {
+            write!(f, "; it is suspended")?;
+        }
+        self.left_out
+            .iter()
+            .try_for_each(|line| write!(f, "\n  Not saved: {line}"))?;
+        self.dropped
+            .iter()
+            .try_for_each(|line| write!(f, "\n  No longer covered: {line}"))
     }
 }
 

@@ -154,3 +154,41 @@ fn a_claim_is_named_until_its_move_has_ended() {
         "{moving}"
     );
 }
+
+#[test]
+fn the_verdict_comes_first_and_each_finding_has_its_remedy() {
+    let verdict = |objects: Vec<Object>| {
+        let state = state(objects);
+        let mut summary = Summary::of(&state, &Window::default(), at(90_000));
+        summary.judge(&state, at(90_000));
+        summary.to_string().split("\nNodes:").next().unwrap().to_owned()
+    };
+    let schedule = |name, seconds, error: &str| {
+        let attempt = json!({"time": at(seconds), "error": error});
+        object::<skep_api::BackupSchedule>(
+            name,
+            json!({"spec": {"schedule": "@hourly"}, "status": {"lastAttempt": attempt, "lastSuccess": attempt}}),
+        )
+    };
+    assert_eq!(
+        verdict(vec![schedule("fresh", 89_000, "")]),
+        "OK: nothing needs attention\n"
+    );
+    expect![[r#"
+        NEEDS ATTENTION (4)
+          BackupSchedule failing: its last attempt has failed: no room OK: nothing needs attention
+            -> mend that, then: skep backup now failing
+          BackupSchedule late: a backup is 24h overdue
+            -> see whether the server of spec.server runs
+          claim default/data: its volume is gone
+            -> skep backup restore SCHEDULE -n default
+          Deployment default/web: 0 of 2 pods are available
+            -> skep describe deployments web -n default
+    "#]]
+    .assert_eq(&verdict(vec![
+        schedule("failing", 89_000, "no room\nOK: nothing needs attention"),
+        schedule("late", 0, ""),
+        object::<PersistentVolumeClaim>("data", json!({"status": {"phase": "Lost"}})),
+        deployment("web", 2).object(),
+    ]));
+}

@@ -22,6 +22,7 @@ pub(crate) async fn summary(usage: &Usage) -> Summary {
         for (subject, not_after) in join::expiries(&usage.membership, &state) {
             summary.note_expiry(subject, not_after, now);
         }
+        summary.judge(&state, now);
         summary
     })
 }
