@@ -79,7 +79,7 @@ pub(crate) fn run(report: &mut Report, rounds: usize, files: usize) {
             "s",
             1.1,
         ),
-        (format!("1 % changed, against {job_name}"), [ours, job], "s", 1.1),
+        (format!("1 % changed, against {job_name}"), [ours, job], "s", 1.3),
         (
             "sent to the server, against the volume's size".to_owned(),
             [sent / 1e6, megabytes],

@@ -51,7 +51,10 @@ pub use config::{AccessConfig, Begin, ClusterConfig, NetworkConfig, OpenHook, Se
 pub use error::ServerError;
 pub use identity::server_name_in;
 pub use network::{MachineNetwork, check_ranges, free_ranges};
-pub use offline::{Kept, Recovered, check_home, holds_cluster, inspect, recover, restore, seal_home, survey};
+pub use offline::{
+    Kept, Recovered, check_home, holds_cluster, inspect, recover, restore, seal_home, sealing_keys,
+    service_range, survey,
+};
 pub use run::{Ready, Running, run};
 pub use seal::{Opener, key_file, label_of};
 pub use skep_access::{audit::Policy as AuditPolicy, oidc::OidcConfig};

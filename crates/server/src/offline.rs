@@ -4,6 +4,7 @@ mod living;
 
 use std::path::Path;
 
+use skep_api::{Kind, ObjectKey, Service};
 use skep_store::{Member, StoreConfig, Successor, Summary};
 use skep_trust::Keys;
 
@@ -99,6 +100,29 @@ pub fn recover(home: &Path, data_dir: &Path, keys: &mut Keys) -> Result<Recovere
 /// If the file cannot be read or decrypted, or is damaged.
 pub fn inspect(file: &Path, opener: &Opener) -> Result<Kept, ServerError> {
     Ok(skep_store::inspect(file, opener.vault())?.into())
+}
+
+/// The private keys of SealedSecrets in an unencrypted snapshot, in PEM; empty if it has none. Blocks.
+///
+/// # Errors
+/// If the file cannot be read, or is damaged.
+pub fn sealing_keys(file: &Path) -> Result<String, ServerError> {
+    let (_, state) = skep_store::load(file, None)?;
+    Ok(skep_secrets::KeyRing::of(&state).export())
+}
+
+/// The IPv4 range of cluster IPs in an unencrypted snapshot. It is a flag of each server, which a new machine has to be given. Blocks.
+///
+/// # Errors
+/// If the file cannot be read, or is damaged.
+pub fn service_range(file: &Path) -> Result<Option<String>, ServerError> {
+    let (_, state) = skep_store::load(file, None)?;
+    let ranges = state.object(Kind::ServiceCIDR, &ObjectKey::cluster(Service::api_key().name));
+    let ranges = ranges.map(|object| object.to_value()).unwrap_or_default();
+    Ok(ranges["spec"]["cidrs"][0]
+        .as_str()
+        .filter(|range| !range.contains(':'))
+        .map(str::to_owned))
 }
 
 /// Creates the data folder of a single-server cluster from a snapshot, encrypted with these keys. A machine with a server's

@@ -25,7 +25,7 @@ pub use error::RuntimeError;
 pub use import::EngineImport;
 pub(crate) use import::{engine_ids, engine_name, refuse_alias};
 pub use stats::{EngineStats, Stats};
-pub use storage::{EngineMount, EngineStorage, EngineVolume};
+pub use storage::{EngineMount, EngineStorage, EngineVolume, VolumeLocation};
 pub use stream::{AttachSpec, Exec, ExecInput, ExecSpec, LogOptions, Output};
 
 /// The engine's id of a container.

@@ -1,6 +1,9 @@
 //! The engine's part in persistent volumes: its own volumes, files of images, and pausing containers for a copy.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use async_trait::async_trait;
 
@@ -41,6 +44,9 @@ pub trait EngineStorage: Send + Sync {
     /// True if the volume exists.
     async fn has_volume(&self, name: &str) -> Result<bool, RuntimeError>;
 
+    /// Where the node has the volume's files; `None` if the volume does not exist.
+    async fn locate_volume(&self, name: &str) -> Result<Option<VolumeLocation>, RuntimeError>;
+
     /// Removes a volume that no container has, if it was created for its owner: it has that name, or [`Self::create_volume`] did
     /// not find it there. Succeeds if it does not exist.
     async fn remove_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError>;
@@ -59,4 +65,13 @@ pub trait EngineStorage: Send + Sync {
 
     /// True between [`Self::pause`] and [`Self::resume`].
     fn is_paused(&self, id: &str) -> bool;
+}
+
+/// The files of a Docker volume on the node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum VolumeLocation {
+    /// They are always in this directory.
+    Directory(PathBuf),
+    /// Its driver mounts them only for containers.
+    Driver,
 }

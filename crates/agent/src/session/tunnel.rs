@@ -106,7 +106,9 @@ async fn serve(
         Some(Purpose::Attach(start)) => attach::serve(&mut tunnel, &start).await,
         Some(Purpose::PortForward(start)) => port_forward::serve(&mut tunnel, &start).await,
         Some(Purpose::Copy(start)) => copy::serve(&mut tunnel, start).await,
-        Some(Purpose::Volume(task) | Purpose::VolumeChanges(task)) => volume::serve(&mut tunnel, task).await,
+        Some(Purpose::Volume(task) | Purpose::VolumeChanges(task) | Purpose::NodeData(task)) => {
+            volume::serve(&mut tunnel, task).await
+        }
         Some(Purpose::Ping(task)) => ping::serve(&mut tunnel, task).await,
         Some(Purpose::Blob(_)) => blob::serve(&mut tunnel).await,
         // Servers recognize an older agent by this message.

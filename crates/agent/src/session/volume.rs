@@ -1,69 +1,101 @@
-//! Serves the usage, backup and restore of a persistent volume.
+//! Serves the usage, backup and restore of persistent volumes and paths.
 
 use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt, stream};
 use skep_api::{FromValue, PersistentVolume, convert};
 use skep_proto::{
-    ArchiveForm, LISTING_BYTES_MAX, VolumeOperation, VolumeTask, tunnel_down::Message as Down,
+    ArchiveForm, LISTING_BYTES_MAX, Opened, VolumeOperation, VolumeTask, tunnel_down::Message as Down,
     tunnel_up::Message as Up,
 };
 use tokio::sync::mpsc;
 
 use super::tunnel::Tunnel;
 use crate::{
-    storage::{self, Compression, Form, Listing, Piece, StorageError},
+    storage::{self, Compression, Form, Listing, Piece, Source, StorageError, Upload},
     streams::Refusal,
 };
 
 pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), Refusal> {
-    let (operation, form) = (task.operation(), task.form());
-    let compression = if task.uncompressed {
-        Compression::None
-    } else {
-        Compression::Gzip
+    let done = match task.operation() {
+        VolumeOperation::Usage | VolumeOperation::Inspect => usage(tunnel, &task).await,
+        VolumeOperation::Backup | VolumeOperation::BackupTogether => back_up(tunnel, task).await,
+        VolumeOperation::Restore | VolumeOperation::RestoreInPlace => Box::pin(restore(tunnel, &task)).await,
     };
-    let volume = PersistentVolume::from_value(convert::value_from_struct(task.volume.unwrap_or_default()));
-    let volume = volume.map_err(|error| {
-        Refusal::new(
-            "BadRequest",
-            format!("this agent cannot read the volume: {error}"),
-        )
+    done.map_err(|error| {
+        let reason = match error {
+            StorageError::NoRoomForCopy(_) => "NoRoom",
+            StorageError::NextLayout => "TryAgain",
+            _ => "BadRequest",
+        };
+        Refusal::new(reason, error.to_string())
     })?;
-    let done = match operation {
-        VolumeOperation::Usage => usage(tunnel, &volume).await,
-        VolumeOperation::Backup => back_up(tunnel, volume, form, compression).await,
-        VolumeOperation::Restore => {
-            let storage = Arc::clone(&tunnel.handles.storage);
-            storage::restore(&storage, &volume, received(tunnel), form == ArchiveForm::Changes).await
-        }
-    };
-    done.map_err(|error| Refusal::new("BadRequest", error.to_string()))?;
     tunnel.send(Up::ExitCode(0)).await;
     Ok(())
 }
 
-async fn usage(tunnel: &mut Tunnel, volume: &PersistentVolume) -> Result<(), StorageError> {
-    let usage = storage::usage(&tunnel.handles.storage, volume).await?;
+fn source(task: &VolumeTask) -> Result<Source, StorageError> {
+    if !task.path.is_empty() {
+        return Ok(Source::Path(task.path.clone()));
+    }
+    PersistentVolume::from_value(convert::value_from_struct(
+        task.volume.clone().unwrap_or_default(),
+    ))
+    .map(|volume| Source::Volume(Box::new(volume)))
+    .map_err(|error| StorageError::NotNow(format!("this agent cannot read the volume: {error}")))
+}
+
+async fn usage(tunnel: &mut Tunnel, task: &VolumeTask) -> Result<(), StorageError> {
+    let usage = match task.operation() {
+        VolumeOperation::Inspect => source(task)?.inspect(&tunnel.handles.storage).await?,
+        _ => source(task)?.usage(&tunnel.handles.storage).await?,
+    };
     tunnel.send(Up::Usage(usage)).await;
     Ok(())
 }
 
-async fn back_up(
-    tunnel: &mut Tunnel,
-    volume: PersistentVolume,
-    form: ArchiveForm,
-    compression: Compression,
-) -> Result<(), StorageError> {
-    let form = match form {
-        ArchiveForm::Whole => Form::Whole(compression),
-        ArchiveForm::Base => Form::Base,
-        ArchiveForm::Changes => Form::Changes(listing(tunnel).await?),
+async fn restore(tunnel: &mut Tunnel, task: &VolumeTask) -> Result<(), StorageError> {
+    let storage = Arc::clone(&tunnel.handles.storage);
+    let upload = Upload {
+        pieces: Box::pin(received(tunnel)),
+        has_changes: task.form() == ArchiveForm::Changes,
+        existing: task.existing(),
     };
+    let aside = match (task.operation(), source(task)?) {
+        (VolumeOperation::Restore, Source::Volume(volume)) => {
+            storage::restore(&storage, &volume, upload).await?
+        }
+        (_, source) => storage::restore_in_place(&storage, &source, upload).await?,
+    };
+    if let Some(aside) = aside {
+        tunnel
+            .send(Up::Stderr(aside.display().to_string().into_bytes()))
+            .await;
+    }
+    Ok(())
+}
+
+async fn back_up(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), StorageError> {
+    let is_together = task.operation() == VolumeOperation::BackupTogether;
+    let is_base = task.form() == ArchiveForm::Base;
+    let mut sources = Vec::new();
+    for member in if is_together { task.members } else { vec![task] } {
+        let form = match member.form() {
+            ArchiveForm::Changes => Form::Changes(listing(tunnel).await?),
+            _ if member.uncompressed => Form::Whole(Compression::None),
+            _ => Form::Whole(Compression::Gzip),
+        };
+        sources.push((source(&member)?, form));
+    }
     let (out, mut chunks) = mpsc::channel(1);
     let volumes = Arc::clone(&tunnel.handles.storage);
     // A task of its own resumes the pods and removes its copy even if the session ends.
-    let packed = tokio::spawn(async move { storage::back_up(&volumes, &volume, form, &out).await });
+    let packed = tokio::spawn(async move {
+        match &sources[..] {
+            [(source, _)] if is_base => storage::read_base(&volumes, source, &out).await,
+            _ => storage::back_up(&volumes, sources, &out).await,
+        }
+    });
     loop {
         let chunk = tokio::select! {
             chunk = chunks.recv() => chunk,
@@ -75,7 +107,10 @@ async fn back_up(
         };
         let message = match chunk {
             Some(Piece::Data(data)) => Up::Stdout(data),
-            Some(Piece::End) => Up::StdoutClosed(true),
+            Some(Piece::Copied) if is_together => Up::Opened(Opened::default()),
+            Some(Piece::End) if is_together || is_base => Up::StdoutClosed(true),
+            // The exit code ends a single file.
+            Some(_) => continue,
             None => break,
         };
         if !tunnel.send(message).await {

@@ -43,6 +43,22 @@ pub(super) enum Selection<'a> {
     Changed(&'a Unchanged),
 }
 
+/// A message of a transfer, which may have several files.
+#[derive(Debug)]
+pub(crate) enum Piece {
+    Data(Vec<u8>),
+    /// Of a file.
+    End,
+    /// The pods of a backup run again; its files follow.
+    Copied,
+}
+
+impl From<Vec<u8>> for Piece {
+    fn from(data: Vec<u8>) -> Self {
+        Self::Data(data)
+    }
+}
+
 /// Sends the archive.
 pub(super) async fn pack<T: From<Vec<u8>>>(
     data: &Path,

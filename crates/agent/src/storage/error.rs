@@ -7,7 +7,9 @@ use crate::{runtime::RuntimeError, volumes::VolumeError};
 /// Why work on a persistent volume failed. The message goes into a status or an event, and the work is retried.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StorageError {
-    #[error("the data is missing: there is no {0}; bring it back, or give it up with `skep volume lost`")]
+    #[error(
+        "the data is missing: there is no {0}; bring it back, restore it with `skep backup restore`, or give it up with `skep volume lost`"
+    )]
     Missing(String),
     #[error("pod {0} still uses the volume")]
     InUse(String),
@@ -24,6 +26,12 @@ pub(crate) enum StorageError {
     NotPublished,
     #[error("the transfer was broken off")]
     BrokenOff,
+    #[error("the node has no room for a copy of {0} MiB above its eviction threshold: free some space")]
+    NoRoomForCopy(u64),
+    #[error(
+        "the files do not fit into a new file system of this size; the next attempt lays it out for them"
+    )]
+    NextLayout,
     /// The volume is not in a state for this.
     #[error("{0}")]
     NotNow(String),

@@ -14,7 +14,7 @@ use skep_sys::file::{Durability, rename, sync_dir};
 use super::{
     Result, StorageError,
     error::At,
-    loop_file,
+    loop_file::{self, Layout},
     mounts::{Opened, unique_folder},
     program, quota,
     replication::{self, Content},
@@ -67,11 +67,11 @@ impl Folder {
     }
 
     /// Begins an empty volume that every user can write to.
-    pub(super) fn draft(&self, bytes: u64) -> Result<Draft> {
+    pub(super) fn draft(&self, bytes: u64, layout: Layout) -> Result<Draft> {
         let target = self.place()?;
         let scratch = Scratch::beside(&target.path, "new")?;
         if self.is_loop() {
-            loop_file::create(&scratch.path.join(IMAGE), bytes)?;
+            loop_file::create(&scratch.path.join(IMAGE), bytes, layout)?;
         } else if self.wants_quota() && quota::begin(&scratch.path).is_some() {
             quota::limit(&scratch.path, bytes);
         }
@@ -171,7 +171,7 @@ impl Folder {
         self.source.driver == StorageDriver::Replicated.name()
     }
 
-    fn is_loop(&self) -> bool {
+    pub(super) fn is_loop(&self) -> bool {
         self.is_replicated() || self.source.attribute("limit") == "loop"
     }
 
@@ -208,17 +208,29 @@ impl Scratch {
     pub(super) fn beside(place: &Path, purpose: &str) -> Result<Self> {
         let parent = sibling(place, purpose);
         walk::remove(&parent).at("remove", &parent)?;
+        Self::within(&parent)
+    }
+
+    /// Beside those of other backups of the volume.
+    pub(super) fn for_backup(place: &Path) -> Result<Self> {
+        Self::within(&sibling(place, "backup"))
+    }
+
+    /// The parent is created, and goes with its last scratch directory.
+    pub(super) fn within(parent: &Path) -> Result<Self> {
         Ok(Self {
-            path: unique_folder(&parent)?,
+            path: unique_folder(parent)?,
         })
     }
 }
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        if let Some(Err(error)) = self.path.parent().map(walk::remove) {
+        if let Err(error) = walk::remove(&self.path) {
             tracing::warn!(path = %self.path.display(), %error, "cannot remove a temporary folder");
         }
+        // Fails while another backup has its copy there.
+        drop(self.path.parent().map(fs::remove_dir));
     }
 }
 

@@ -15,6 +15,7 @@ use super::{
     attach::{DEVICE, attached},
     error::At,
     manage::engine,
+    source::path_id,
     users::Use,
 };
 use crate::{
@@ -38,7 +39,8 @@ pub(crate) async fn hold(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<Held>
         let unmounted = || StorageError::NotNow(format!("volume {} is no longer mounted", source.name));
         uses.insert(source.name.clone(), found.ok_or_else(unmounted)?);
     }
-    let ids: BTreeSet<_> = uses.values().map(|(found, _)| found.volume_id.clone()).collect();
+    let mut ids: BTreeSet<_> = uses.values().map(|(found, _)| found.volume_id.clone()).collect();
+    ids.extend(pod.spec.data_paths().map(|mounted| path_id(&mounted.path)));
     let mut locks = Vec::new();
     for id in ids {
         locks.push(storage.lock_shared(&id).await);

@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use nix::fcntl::posix_fallocate;
+use nix::{fcntl::posix_fallocate, sys::statvfs::statvfs};
 
 use super::{
     Result, StorageError,
@@ -19,10 +19,43 @@ const BYTES_MIN: u64 = 16 << 20;
 /// The exit code of `e2fsck` after it has corrected something.
 const CORRECTED: i32 = 1;
 
-pub(super) fn create(image: &Path, bytes: u64) -> Result<()> {
+/// How a new file system spends its room. One that has grown keeps the small journal and the many inodes of its first size, so
+/// its files may need the same to fit into a new one of its present size.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Layout {
+    #[default]
+    Usual,
+    SmallJournal,
+    /// With a small journal too.
+    ManyInodes,
+}
+
+impl Layout {
+    /// The layout to try after filling this file system has failed; `None` if it is not full, or no other would help.
+    pub(super) fn after_failure(self, mounted: &Path) -> Option<Self> {
+        const FULL_BLOCKS: u64 = 256;
+        let disk = statvfs(mounted).ok()?;
+        match self {
+            Self::Usual | Self::SmallJournal if disk.files_free() == 0 => Some(Self::ManyInodes),
+            Self::Usual if disk.blocks_available() < FULL_BLOCKS => Some(Self::SmallJournal),
+            _ => None,
+        }
+    }
+
+    fn options(self) -> &'static [&'static str] {
+        match self {
+            Self::Usual => &[],
+            Self::SmallJournal => &["-J", "size=4"],
+            Self::ManyInodes => &["-J", "size=4", "-i", "4096"],
+        }
+    }
+}
+
+pub(super) fn create(image: &Path, bytes: u64, layout: Layout) -> Result<()> {
     reserve(image, image_bytes(bytes))?;
     run(command("mkfs.ext4")
         .args(["-q", "-F", "-m", "0", "-b", "4096", "-E", "nodiscard"])
+        .args(layout.options())
         .arg(image))?;
     record(image, bytes)
 }

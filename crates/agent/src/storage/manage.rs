@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use skep_api::{PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, VolumeLimit, well_known};
+use skep_api::{
+    PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, VolumeLimit, VolumePhase, well_known,
+};
 use skep_proto::VolumeReport;
 
 use super::{
     Result, Storage, StorageError,
     backend::Backend,
     folder::Folder,
-    id, pause, replication, size_bytes,
+    id, pause, replication, restore, size_bytes,
     strays::{self, Label},
     users,
 };
@@ -62,13 +64,17 @@ async fn advance(
                 .await
                 .map(|()| status.data = VolumeData::Erased);
         }
+        (_, Backend::Docker(_)) if is_new && restore::is_awaited(storage, volume) => return Ok(()),
         (_, Backend::Docker(own)) if is_new => engine(storage)?
             .create_volume(&own)
             .await
             .map(|()| VolumeLimit::None)?,
-        (_, Backend::Docker(own)) => check_docker(storage, volume, &own)
-            .await
-            .map(|()| VolumeLimit::None)?,
+        (_, Backend::Docker(own)) => {
+            restore::remove_mark(storage, volume);
+            check_docker(storage, volume, &own)
+                .await
+                .map(|()| VolumeLimit::None)?
+        }
         (_, Backend::Folder(folder)) => {
             if is_new && !provision(storage, volume, &folder).await? {
                 return Ok(());
@@ -118,17 +124,17 @@ async fn tidy(storage: &Storage, volume: &PersistentVolume, folder: Folder) -> R
 
 /// False while the volume waits for a backup.
 async fn provision(storage: &Arc<Storage>, volume: &PersistentVolume, folder: &Folder) -> Result<bool> {
-    let (place, folder, bytes) = (folder.clone(), folder.clone(), size_bytes(volume));
+    let place = folder.clone();
     let exists = blocking(move || place.exists()).await?;
     if exists || volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
         return Ok(exists);
     }
-    let draft = blocking(move || folder.draft(bytes)).await?;
+    let draft = restore::draft(storage, volume, folder).await?;
     let filled = match volume.metadata.annotations.get(well_known::COPY_OF) {
         Some(name) => copy(storage, name, &draft.data.path).await,
         None => Ok(()),
     };
-    blocking(move || filled.and_then(|()| draft.commit()))
+    restore::commit(storage, volume, folder, draft, filled)
         .await
         .map(|()| true)
 }
@@ -148,7 +154,6 @@ async fn copy(storage: &Arc<Storage>, name: &str, to: &std::path::Path) -> Resul
         pause::writers(storage, id(&source)).await?,
         &from.path,
         to,
-        std::future::pending(),
     )
     .await
 }
@@ -164,7 +169,16 @@ async fn erase(storage: &Storage, volume: &PersistentVolume, backend: Backend) -
             copy.metadata.name
         )));
     }
-    let _no_backup = storage.lock(&super::transfer::backup_lock(id(volume))).await;
+    // A Docker volume with a given name outlives the restore of its claim, and then has a second object.
+    let shares_data = |other: &Arc<PersistentVolume>| {
+        id(other) == id(volume)
+            && other.status.data == VolumeData::Provisioned
+            && other.status.phase == VolumePhase::Bound
+    };
+    if matches!(backend, Backend::Docker(_)) && storage.assigned.borrow().iter().any(shares_data) {
+        return Ok(());
+    }
+    let _no_backup = storage.lock(&super::backup::backup_lock(id(volume))).await;
     let (data_dir, id) = (storage.data_dir.clone(), id(volume).to_owned());
     if let Some(user) = blocking(move || users::of(&data_dir, &id)).await?.pop() {
         return Err(StorageError::InUse(user.pod_name));

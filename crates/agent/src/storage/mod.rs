@@ -7,12 +7,14 @@
 mod archive;
 mod attach;
 mod backend;
+mod backup;
 mod changes;
 pub(crate) mod csi;
 mod error;
 mod folder;
 mod fs_group;
 mod held;
+mod in_place;
 mod loop_file;
 mod manage;
 mod mounts;
@@ -21,8 +23,9 @@ mod program;
 mod quota;
 mod reconciler;
 pub(crate) mod replication;
+mod restore;
+mod source;
 mod strays;
-mod transfer;
 mod users;
 
 use std::{
@@ -36,16 +39,18 @@ use skep_sys::Locked;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 pub(crate) use self::{
-    archive::Compression,
+    archive::{Compression, Piece},
     attach::attach,
+    backup::{Form, back_up, read_base},
     changes::Listing,
     error::StorageError,
     held::{Held, complete, hold, note_use},
     mounts::clear as clear_mounts,
     pause::resume_paused,
     reconciler::reconcile,
+    restore::{Upload, restore, restore_in_place},
+    source::Source,
     strays::report_strays,
-    transfer::{Form, Piece, back_up, restore, usage},
 };
 use crate::{
     config::AgentConfig,
@@ -66,6 +71,8 @@ pub(crate) struct Storage {
     locks: Mutex<BTreeMap<String, Weak<RwLock<()>>>>,
     /// The id of the latest volume that is to leave the node.
     handovers: watch::Sender<String>,
+    /// By id, for new loop files into which their data did not fit: the layout of the next attempt.
+    layouts: Mutex<BTreeMap<String, loop_file::Layout>>,
     data_dir: PathBuf,
     config: Arc<AgentConfig>,
     events: Arc<Events>,
@@ -91,6 +98,7 @@ impl Storage {
             assigned: watch::Sender::default(),
             locks: Mutex::default(),
             handovers: watch::Sender::default(),
+            layouts: Mutex::default(),
             data_dir: config.data_dir.clone(),
             volumes: Volumes::new(&config.data_dir),
             config,

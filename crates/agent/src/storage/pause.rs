@@ -28,7 +28,11 @@ pub(super) async fn writers(storage: &Storage, id: &str) -> Result<Vec<Container
 
 /// The running containers of the pods with these uses.
 pub(super) async fn containers(storage: &Storage, uses: Vec<users::Use>) -> Result<Vec<Container>> {
-    let pods: BTreeSet<String> = uses.into_iter().map(|found| found.pod_uid).collect();
+    running(storage, uses.into_iter().map(|found| found.pod_uid).collect()).await
+}
+
+/// The running containers of the pods with these uids.
+pub(super) async fn running(storage: &Storage, pods: BTreeSet<String>) -> Result<Vec<Container>> {
     let mut running = Vec::new();
     for uid in pods {
         let all = storage
@@ -43,26 +47,24 @@ pub(super) async fn containers(storage: &Storage, uses: Vec<users::Use>) -> Resu
     Ok(running)
 }
 
-/// Copies the files of a volume whose lock the caller holds, unless `abandoned` ends first. Not to be cancelled while the agent runs.
-pub(super) async fn copy(
-    storage: &Storage,
-    writers: Vec<Container>,
-    from: &Path,
-    to: &Path,
-    abandoned: impl Future<Output = ()>,
-) -> Result<()> {
-    let (source, target) = (from.to_owned(), to.to_owned());
+/// Copies the files of a volume whose lock the caller holds. Not to be cancelled while the agent runs.
+pub(super) async fn copy(storage: &Storage, writers: Vec<Container>, from: &Path, to: &Path) -> Result<()> {
+    let source = from.to_owned();
+    let target = to.to_owned();
     blocking(move || folder::check_room(&target, folder::used_bytes(&source)?)).await?;
-    during(storage, writers, abandoned, folder::copy(from, to)).await
+    during(storage, writers, std::future::pending(), folder::copy(from, to)).await
 }
 
-/// As [`copy`], for any reading of the volume.
+/// As [`copy`], for any reading of volumes, unless `abandoned` ends first.
 pub(super) async fn during<T>(
     storage: &Storage,
     writers: Vec<Container>,
     abandoned: impl Future<Output = ()>,
     read: impl Future<Output = Result<T>>,
 ) -> Result<T> {
+    if writers.is_empty() {
+        return read.await;
+    }
     // One at a time: two volumes may belong to the same pod.
     let _alone = storage.lock("/pause").await;
     let record = storage.data_dir.join(RECORD);

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use skep_api::PersistentVolume;
 use skep_sys::file::{Durability, Mode, replace};
 
-use super::{FOLDER, Result, Storage, error::At, folder, id, transfer::backup_lock};
+use super::{FOLDER, Result, Storage, backup::backup_lock, error::At, folder, id};
 use crate::{blocking::blocking, volumes::walk};
 
 const LABEL: &str = "volume.json";

@@ -14,6 +14,7 @@ use super::{
     archive::{Compression, Selection, pack, unpack},
     folder::Folder,
     fs_group,
+    loop_file::Layout,
 };
 
 const MIB: u64 = 1 << 20;
@@ -45,12 +46,12 @@ async fn unpacked(data: &Path, archive: &[u8]) -> super::Result<()> {
 fn a_volume_exists_only_once_its_draft_is_committed() {
     let dir = tempdir().unwrap();
     let folder = folder(dir.path(), "none");
-    let interrupted = folder.draft(MIB).unwrap();
+    let interrupted = folder.draft(MIB, Layout::Usual).unwrap();
     fs::write(interrupted.data.path.join("half"), "").unwrap();
     std::mem::forget(interrupted);
     assert!(matches!(folder.open(), Err(StorageError::Missing(_))));
 
-    folder.draft(MIB).unwrap().commit().unwrap();
+    folder.draft(MIB, Layout::Usual).unwrap().commit().unwrap();
     assert_eq!(fs::read_dir(&folder.open().unwrap().path).unwrap().count(), 0);
     assert_eq!(folder.resize(MIB).unwrap(), VolumeLimit::None);
     folder.erase().unwrap();
@@ -60,7 +61,10 @@ fn a_volume_exists_only_once_its_draft_is_committed() {
 #[test]
 fn a_loop_file_beyond_the_disk_is_refused_at_once() {
     let dir = tempdir().unwrap();
-    let error = folder(dir.path(), "loop").draft(1 << 55).unwrap_err().to_string();
+    let error = folder(dir.path(), "loop")
+        .draft(1 << 55, Layout::Usual)
+        .unwrap_err()
+        .to_string();
     assert!(error.starts_with("there is no room"), "{error}");
 }
 

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::ObjectKey;
+use skep_api::{ObjectKey, PersistentVolume, StorageDriver};
 use skep_proto::ClaimUsage;
 use tokio::{
     sync::watch,
@@ -81,10 +81,15 @@ async fn round(handles: &Arc<Handles>, engine: &dyn EngineStats) -> DiskUsage {
 /// Only volumes on the node's own disks, and those that a CSI driver measures: every node would walk a shared one, over the network.
 async fn claim(objects: &Objects, storage: &Storage, key: ObjectKey) -> Option<ClaimUsage> {
     let volume = objects.volume(&objects.claim(&key)?.spec.volume_name)?;
-    if volume.home().is_none() && volume.external().is_none() {
+    // The size of a Docker volume means nothing, so it would look full.
+    let is_docker = matches!(volume.driver(), Some((StorageDriver::Docker, _)));
+    if is_docker || volume.home().is_none() && volume.external().is_none() {
         return None;
     }
-    let usage = storage::usage(storage, &volume).await.ok()?;
+    let usage = storage::Source::Volume(Box::new(PersistentVolume::clone(&volume)))
+        .usage(storage)
+        .await
+        .ok()?;
     let capacity_bytes = volume.size().units().unsigned_abs();
     Some(ClaimUsage {
         namespace: key.namespace,

@@ -1,12 +1,14 @@
-//! Which snapshots of a repository make up which backups, and which of them stay.
+//! Which snapshots of a repository make up which backups.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod retention;
+
+use std::collections::BTreeMap;
 
 use futures::{Stream, stream};
 use serde::Deserialize;
-use skep_api::{BackupRetention, ObjectKey};
 
-use crate::{Error, Label, Part, Repository, Saved};
+pub use self::retention::DROPPED_KEPT_DAYS;
+use crate::{Error, Label, Part, Repository, Saved, Source};
 
 /// The tag of all snapshots that skep makes; others are left alone.
 const OWN: &str = "skep";
@@ -16,18 +18,19 @@ const COMPLETE: &str = "complete";
 const PARTIAL: &str = "partial";
 const DAMAGED: &str = "damaged";
 
+/// The tags of a source's file, if its node has said whether it has files.
+const FILES: &str = "content=files";
+const EMPTY: &str = "content=empty";
+
 /// `restic repair snapshots` gives this tag to a snapshot from which it has cut the damaged pieces.
 const REPAIRED: &str = "repaired";
-
-/// The most snapshots on one command line.
-const IDS_MAX: usize = 1000;
 
 /// A backup that was made to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backup {
     /// Its identity.
     pub label: Label,
-    /// False if a claim could not be saved, the check has failed, or a base is missing.
+    /// False if a source could not be saved, the check has failed, or a base is missing.
     pub is_complete: bool,
     /// True if its check has found the repository damaged, and no check of all data has passed since.
     pub is_damaged: bool,
@@ -35,8 +38,10 @@ pub struct Backup {
     pub number: Option<u32>,
     /// Snapshot ids by the path of their file, with the bases of earlier backups that it needs.
     files: BTreeMap<String, String>,
-    /// For the claims that it has as changes, the name of the backup that has made the base.
-    bases: BTreeMap<ObjectKey, String>,
+    /// With the name of the backup that has made the base, for those that it has as changes.
+    sources: BTreeMap<Source, Option<String>>,
+    /// See [`Self::has_files`].
+    contents: BTreeMap<Source, bool>,
 }
 
 /// What goes into the marker of a backup.
@@ -61,19 +66,13 @@ struct Snapshot {
     tags: Vec<String>,
 }
 
-/// An entry of `restic forget --json`.
-#[derive(Debug, Deserialize)]
-struct Verdict {
-    keep: Option<Vec<Snapshot>>,
-}
-
 impl Repository {
     /// The backups, oldest first.
     pub(crate) async fn backups(&self) -> Result<Vec<Backup>, Error> {
         Ok(backups(&self.snapshots().await?))
     }
 
-    /// Adds a file to a backup.
+    /// Adds a file to a backup. See [`Backup::has_files`].
     ///
     /// # Errors
     /// restic's, or that of `content`; nothing is added then.
@@ -81,13 +80,14 @@ impl Repository {
         &self,
         label: &Label,
         part: &Part,
+        has_files: Option<bool>,
         content: impl Stream<Item = Result<Vec<u8>, String>>,
     ) -> Result<Saved, Error> {
-        let tags = match part {
-            Part::Changes(_, base) => format!("{OWN},base={base}"),
-            _ => OWN.to_owned(),
-        };
-        self.save(&label.options(&part.path(), &tags), content).await
+        let mut tags = part.tags();
+        tags.push(OWN.to_owned());
+        tags.extend(has_files.map(|has| if has { FILES } else { EMPTY }.to_owned()));
+        self.save(&label.options(&part.path(), &tags.join(",")), content)
+            .await
     }
 
     /// Makes a backup count. A file that a killed server has cut short would look whole to restic; such a backup never gets here.
@@ -158,75 +158,65 @@ impl Repository {
             .transpose()
     }
 
-    /// Removes the backups of the schedule and cluster of `latest` that are no longer wanted, and the remains of interrupted ones.
-    ///
-    /// # Errors
-    /// restic's.
-    pub async fn expire(&self, latest: &Label, retention: &BackupRetention) -> Result<(), Error> {
-        let rules = retention
-            .rules()
-            .map(|(rule, count)| format!("--keep-{rule}={count}"));
-        let (host, tags) = (
-            format!("--host={}", latest.cluster),
-            format!("--tag={OWN},{COMPLETE},schedule={}", latest.schedule),
-        );
-        let args = ["forget", "--dry-run", &host, &tags]
-            .into_iter()
-            .chain(rules.iter().map(String::as_str));
-        let args = Vec::from_iter(args);
-        let (verdicts, snapshots) = tokio::try_join!(self.json::<Vec<Verdict>>(&args), self.snapshots())?;
-        let kept = verdicts
-            .into_iter()
-            .flat_map(|verdict| verdict.keep.unwrap_or_default());
-        // restic goes by the machine's clock, which may have been set back.
-        let mut complete = backups(&snapshots);
-        complete.retain(|backup| backup.is_complete && backup.label.is_of_same_series(latest));
-        let last = complete
-            .into_iter()
-            .rev()
-            .take(retention.last.unsigned_abs() as usize);
-        let expired = expired(
-            &snapshots,
-            latest,
-            kept.filter_map(|marker| marker.label())
-                .chain(last.map(|backup| backup.label))
-                .collect(),
-        );
-        let mut batches = expired.chunks(IDS_MAX).peekable();
-        while let Some(ids) = batches.next() {
-            let prune = batches.peek().is_none().then_some("--prune");
-            self.run(&[&["forget", "--quiet"], prune.as_slice(), ids].concat())
-                .await?;
-        }
-        Ok(())
-    }
-
     async fn snapshots(&self) -> Result<Vec<Snapshot>, Error> {
         self.json(&["snapshots", "--no-lock", "--tag", OWN]).await
     }
 }
 
 impl Backup {
-    /// The claims whose data it has.
-    pub fn claims(&self) -> impl Iterator<Item = ObjectKey> {
-        let whole = self.files.keys().filter_map(|path| Part::claim_of(path, ".tar"));
-        whole.chain(self.bases.keys().cloned())
+    /// The claims and paths whose data it has.
+    pub fn sources(&self) -> impl Iterator<Item = &Source> {
+        self.sources.keys()
     }
 
-    /// If it has the claim as changes: the name of the backup that has made their base.
-    pub fn base(&self, claim: &ObjectKey) -> Option<&str> {
-        self.bases.get(claim).map(String::as_str)
+    /// True if it has this data.
+    pub fn has(&self, source: &Source) -> bool {
+        self.sources.contains_key(source)
+    }
+
+    /// False if the source was empty; `None` if it lacks the source, or an earlier release has saved it.
+    pub fn has_files(&self, source: &Source) -> Option<bool> {
+        self.contents.get(source).copied()
+    }
+
+    /// Its sources that the other backup lacks, or has empty although they have files here.
+    pub fn beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a Source> {
+        self.sources().filter(|source| {
+            !other.has(source)
+                || (self.has_files(source), other.has_files(source)) == (Some(true), Some(false))
+        })
+    }
+
+    /// The files with a source's data, in the order in which its node takes them.
+    pub fn parts(&self, source: &Source) -> Vec<Part> {
+        match self.base(source) {
+            Some(base) => vec![
+                Part::Base(source.clone()),
+                Part::Changes(source.clone(), base.to_owned()),
+            ],
+            None => vec![Part::Whole(source.clone())],
+        }
+    }
+
+    /// True if it has the cluster's images.
+    pub fn has_images(&self) -> bool {
+        self.files.contains_key(&Part::Images.path())
+    }
+
+    /// If it has the source as changes: the name of the backup that has made their base.
+    pub fn base(&self, source: &Source) -> Option<&str> {
+        self.sources.get(source)?.as_deref()
     }
 
     /// The same, if the next backup may build on it: not after a failed check, as only data that is read again can mend a repository.
-    pub fn reusable_base(&self, claim: &ObjectKey) -> Option<&str> {
-        let has_listing = self.files.contains_key(&Part::Listing(claim.clone()).path());
-        self.base(claim).filter(|_| has_listing && !self.is_damaged)
+    pub fn reusable_base(&self, source: &Source) -> Option<&str> {
+        let has_listing = self.files.contains_key(&Part::Listing(source.clone()).path());
+        self.base(source).filter(|_| has_listing && !self.is_damaged)
     }
 
-    /// Without its base, which somebody has removed with restic, a claim is not in the backup.
-    fn add_changes(&mut self, claim: ObjectKey, base: &str, of_base: &[&Snapshot]) {
-        let [archive, listing] = [Part::Base(claim.clone()), Part::Listing(claim.clone())].map(|part| {
+    /// Without its base, which somebody has removed with restic, a source is not in the backup.
+    fn add_changes(&mut self, source: Source, base: &str, of_base: &[&Snapshot]) {
+        let [archive, listing] = [Part::Base(source.clone()), Part::Listing(source.clone())].map(|part| {
             let path = part.path();
             let found = of_base
                 .iter()
@@ -238,7 +228,7 @@ impl Backup {
             return;
         }
         self.files.extend(archive.into_iter().chain(listing));
-        self.bases.insert(claim, base.to_owned());
+        self.sources.insert(source, Some(base.to_owned()));
     }
 }
 
@@ -249,6 +239,18 @@ impl Snapshot {
             cluster: self.hostname.clone(),
             schedule: self.value("schedule=")?.to_owned(),
         })
+    }
+
+    /// Its source, and whether that had files.
+    fn content(&self) -> Option<(Source, bool)> {
+        let file = self
+            .paths
+            .first()
+            .filter(|_| self.has_tag(FILES) || self.has_tag(EMPTY))?;
+        let source = [".tar", ".changes"]
+            .iter()
+            .find_map(|ending| Source::of_file(file, ending, &self.tags))?;
+        Some((source, self.has_tag(FILES)))
     }
 
     fn value(&self, prefix: &str) -> Option<&str> {
@@ -278,23 +280,27 @@ fn backups(snapshots: &[Snapshot]) -> Vec<Backup> {
         let files = whole.clone().filter_map(|one| Some((one.paths.first()?, *one)));
         let mut backup = Backup {
             label: label.clone(),
-            is_complete: marker.has_tag(COMPLETE) && whole.count() == group.len(),
+            is_complete: marker.has_tag(COMPLETE) && whole.clone().count() == group.len(),
             number: marker.value("number=").and_then(|number| number.parse().ok()),
             is_damaged: marker.has_tag(DAMAGED),
             files: files
                 .clone()
                 .map(|(path, one)| (path.clone(), one.id.clone()))
                 .collect(),
-            bases: BTreeMap::new(),
+            contents: whole.clone().filter_map(|one| one.content()).collect(),
+            sources: files
+                .clone()
+                .filter_map(|(path, one)| Some((Source::of_file(path, ".tar", &one.tags)?, None)))
+                .collect(),
         };
-        for (claim, base) in
-            files.filter_map(|(path, one)| Part::claim_of(path, ".changes").zip(one.value("base=")))
+        for (source, base) in files
+            .filter_map(|(path, one)| Source::of_file(path, ".changes", &one.tags).zip(one.value("base=")))
         {
             let maker = Label {
                 name: base.to_owned(),
                 ..label.clone()
             };
-            backup.add_changes(claim, base, groups.get(&maker).map_or(&[], Vec::as_slice));
+            backup.add_changes(source, base, groups.get(&maker).map_or(&[], Vec::as_slice));
         }
         Some(backup)
     });
@@ -318,26 +324,6 @@ fn in_order_of_numbers(mut backups: Vec<Backup>) -> Vec<Backup> {
 fn share(number: u32, percent: u32) -> Option<(u32, u32)> {
     let count = 100_u32.checked_div(percent)?.max(1);
     Some((number % count + 1, count))
-}
-
-/// The ids of the snapshots to remove, markers first. Partial backups never displace complete ones: of those since the last complete one,
-/// the latest few stay. A base stays as long as any backup needs it.
-fn expired<'a>(snapshots: &'a [Snapshot], latest: &Label, mut kept: BTreeSet<Label>) -> Vec<&'a str> {
-    const PARTIAL_KEPT: usize = 3;
-    let mut own = backups(snapshots);
-    own.retain(|backup| backup.label.is_of_same_series(latest));
-    let partial = own.iter().rev().take_while(|backup| !backup.is_complete);
-    kept.extend(partial.take(PARTIAL_KEPT).map(|backup| backup.label.clone()));
-    kept.insert(latest.clone());
-    own.retain(|backup| kept.contains(&backup.label));
-    let needed = BTreeSet::from_iter(own.iter().flat_map(|backup| backup.files.values()));
-    let is_expired = |one: &&Snapshot| {
-        let is_unwanted = |label: Label| label.is_of_same_series(latest) && !kept.contains(&label);
-        one.label().is_some_and(is_unwanted) && !needed.contains(&one.id)
-    };
-    let mut expired = Vec::from_iter(snapshots.iter().filter(is_expired));
-    expired.sort_by_key(|snapshot| !snapshot.is_marker());
-    expired.into_iter().map(|snapshot| snapshot.id.as_str()).collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,13 @@
 //! Which backups a list of snapshots has, and which of them expire.
 
-use super::*;
+use std::collections::BTreeSet;
+
+use skep_api::ObjectKey;
+
+use super::{
+    retention::{expired, protected},
+    *,
+};
 
 /// A file and, unless `state` is empty, a marker.
 fn backup(host: &str, name: &str, state: &str) -> Vec<Snapshot> {
@@ -37,8 +44,8 @@ fn only_the_unwanted_backups_of_this_cluster_expire() {
         ["1", "2", "3", "5", "6", "7", "8"]
     );
     assert_eq!(
-        Vec::from_iter(found[0].claims()),
-        [ObjectKey::new("shop", "db.v1")]
+        Vec::from_iter(found[0].sources()),
+        [&Source::Claim(ObjectKey::new("shop", "db.v1"))]
     );
     let expired = expired(&all, &found[6].label, [found[2].label.clone()].into());
     assert_eq!(expired, ["1!", "2!", "5!", "1", "2", "4", "5"]);
@@ -89,7 +96,7 @@ fn a_base_stays_until_its_last_backup_expires() {
 
 #[test]
 fn a_base_is_not_reused_after_a_failed_check_or_its_removal() {
-    let claim = ObjectKey::new("shop", "db");
+    let claim = Source::Claim(ObjectKey::new("shop", "db"));
     let only =
         |endings: &[&str], marker: &[&str]| backups(&with_changes("1", "1", endings, marker)).remove(0);
     assert_eq!(only(&FULL, &[PARTIAL]).reusable_base(&claim), Some("1"));
@@ -103,7 +110,7 @@ fn a_base_is_not_reused_after_a_failed_check_or_its_removal() {
         None
     );
     let without = only(&["listing", "changes"], &[COMPLETE]);
-    assert_eq!((without.is_complete, without.claims().count()), (false, 0));
+    assert_eq!((without.is_complete, without.sources().count()), (false, 0));
 }
 
 #[test]
@@ -140,4 +147,26 @@ fn a_file_from_which_restic_has_cut_damage_does_not_count() {
         let found = backups(&all).remove(0);
         assert!(!found.is_complete && found.files.values().all(|id| *id != all[0].id));
     }
+}
+
+#[test]
+fn a_backup_that_covers_less_displaces_nothing_and_the_last_one_with_the_data_stays_for_a_month() {
+    let made: [(&str, &[&str]); 4] = [
+        ("20260101", &["tar"]),
+        ("20260102", &["tar"]),
+        ("20260103", &[]),
+        ("20260104", &[]),
+    ];
+    let all = made
+        .iter()
+        .flat_map(|(name, endings)| with_changes(name, name, endings, &[COMPLETE]));
+    let all = backups(&Vec::from_iter(all));
+    let kept = |count: usize, day: &str| {
+        let kept = protected(&all[..count], 1, format!("{day}T00:00:00Z").parse().unwrap());
+        Vec::from_iter(kept.into_iter().map(|label| label.name))
+    };
+    assert_eq!(kept(2, "2026-01-02"), ["20260102"]);
+    assert_eq!(kept(3, "2026-01-03"), ["20260101", "20260102", "20260103"]);
+    assert_eq!(kept(4, "2026-01-04"), ["20260102", "20260104"]);
+    assert_eq!(kept(4, "2026-02-04"), ["20260104"]);
 }

@@ -73,6 +73,8 @@ pub(crate) async fn run(args: NodeArgs, ctx: &Context) -> anyhow::Result<ExitCod
 }
 
 async fn remove(name: &str, even_if_ready: bool, ctx: &Context) -> anyhow::Result<()> {
+    let consequence = "that data stays on its disk; `skep volume move` takes a claim off a live node, and `skep backup restore` brings the data back elsewhere";
+    skep_deploy::volume::warn_of_sole_copies(ctx, name, consequence).await;
     let request = RemoveNodeRequest {
         name: name.to_owned(),
         even_if_ready,

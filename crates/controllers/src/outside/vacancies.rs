@@ -5,7 +5,9 @@ use std::{
     net::IpAddr,
 };
 
-use skep_api::{AddressPool, Exposure, IpFamily, Node, ObjectKey, Resource, Service, ServiceType};
+use skep_api::{
+    AddressPool, BackupSchedule, Exposure, IpFamily, Node, ObjectKey, Resource, Service, ServiceType,
+};
 use skep_state::State;
 
 use super::{
@@ -43,6 +45,10 @@ impl Vacancies {
         demands.sort_by_key(|(service, _, demand)| {
             (
                 matches!(demand, Demand::Pools(_)),
+                !service
+                    .metadata
+                    .annotations
+                    .contains_key(BackupSchedule::ADDRESSES),
                 service.metadata.creation_timestamp,
             )
         });
@@ -96,7 +102,8 @@ impl<'a> Ledger<'a> {
                 None => Ok((address, pool)),
             },
             Demand::Pools(pools) => self
-                .shared(service, family, &pools)
+                .restored(service, family, &pools)
+                .or_else(|| self.shared(service, family, &pools))
                 .or_else(|| {
                     pools
                         .iter()
@@ -108,6 +115,23 @@ impl<'a> Ledger<'a> {
             self.holders.entry(address).or_default().push(service);
             (address, pool.metadata.name.clone())
         }))
+    }
+
+    /// The address that the Service had in a backup, if one of the pools has it, and no other namespace.
+    fn restored(
+        &self,
+        service: &Service,
+        family: IpFamily,
+        pools: &[&'a AddressPool],
+    ) -> Option<(IpAddr, &'a AddressPool)> {
+        let listed = service.metadata.annotations.get(BackupSchedule::ADDRESSES)?;
+        let address = listed
+            .split(',')
+            .filter_map(|text| text.parse().ok())
+            .find(|address| family.has(*address))?;
+        let pool = pools.iter().find(|pool| pool.spec.contains(address))?;
+        let is_foreign = sharing::is_foreign(service, &self.others(service, address));
+        (!is_foreign && self.obstacle(service, address).is_none()).then_some((address, *pool))
     }
 
     fn obstacle(&self, service: &Service, address: IpAddr) -> Option<String> {

@@ -4,7 +4,7 @@ use skep_api::{
     CsiVolumeSource, Kind, Node, NodeSelector, ObjectKey, ObjectMeta, PersistentVolume,
     PersistentVolumeClaim, PersistentVolumeSpec, PersistentVolumeStatus, ReclaimPolicy, STORAGE,
     StorageClass, StorageDriver, VolumeDataSource, VolumeMode, VolumeNodeAffinity, VolumePhase,
-    VolumeReplication, VolumeSnapshot, stack::DOCKER_VOLUME, well_known,
+    VolumeReplication, VolumeSnapshot, format::NODE_DATA_SINCE, stack::DOCKER_VOLUME, well_known,
 };
 use skep_state::State;
 
@@ -45,7 +45,8 @@ impl<'a> Provision<'a> {
             ));
         }
         let source = source(state, claim)?;
-        if driver == StorageDriver::Docker && (source.is_some() || is_from_backup(claim)) {
+        let is_too_early = is_from_backup(claim) && state.format() < NODE_DATA_SINCE;
+        if driver == StorageDriver::Docker && (source.is_some() || is_too_early) {
             return Err(format!(
                 "the Docker volumes of class {name} cannot start from a copy: name another class"
             ));
@@ -74,6 +75,15 @@ impl<'a> Provision<'a> {
             return Err(format!("its dataSource is on node {home}"));
         }
         check_topology(self.class, node)?;
+        // An older agent would create the volume empty, and report it as ready.
+        if self.driver == StorageDriver::Docker
+            && is_from_backup(self.claim)
+            && !node.supports_format(NODE_DATA_SINCE)
+        {
+            return Err(format!(
+                "the agent of node {name} cannot fill Docker volumes: upgrade it"
+            ));
+        }
         if self.driver == StorageDriver::Replicated && !node.has_driver(self.driver) {
             return Err(format!("node {name} {LACKS_DRBD}"));
         }

@@ -1,6 +1,7 @@
 //! Has a claim give up its volume, which is kept, and replaces the pods that have it.
 
 use anyhow::bail;
+use serde_json::Value;
 use skep_api::{
     ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, PersistentVolumeClaim, Pod, Resource,
     convert, well_known::ABANDONED_VOLUME,
@@ -32,10 +33,15 @@ pub async fn abandon(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Res
 pub(super) async fn give_up(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
     let pods = replaceable_pods(ctx, &claim).await?;
     let volume = std::mem::take(&mut claim.spec.volume_name);
-    claim
+    let abandoned = claim
         .metadata
         .annotations
-        .insert(ABANDONED_VOLUME.to_owned(), volume);
+        .entry(ABANDONED_VOLUME.to_owned())
+        .or_default();
+    // A claim that has got no volume since an earlier attempt still names the one that it gave up then.
+    if !volume.is_empty() {
+        *abandoned = volume;
+    }
     update(ctx, claim).await.map(|()| pods)
 }
 
@@ -54,8 +60,20 @@ pub(super) async fn update(ctx: &Context, claim: PersistentVolumeClaim) -> anyho
 /// If one would not come back.
 pub async fn replaceable_pods(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
     let mut pods = live::list_as::<Pod>(ctx, &claim.metadata.namespace, "").await?;
+    // The pod in which an image's volume was created does not list its claim.
+    let volumes = [
+        claim.spec.volume_name.as_str(),
+        claim.abandoned().unwrap_or_default(),
+    ];
+    let is_origin = |pod: &Pod| {
+        volumes
+            .iter()
+            .any(|name| name.starts_with(&format!("skep-{}-", pod.metadata.uid)))
+    };
     pods.retain(|pod| {
-        !pod.spec.node_name.is_empty() && !pod.is_terminal() && pod.claims().any(|key| key == claim.key())
+        !pod.spec.node_name.is_empty()
+            && !pod.is_terminal()
+            && (pod.claims().any(|key| key == claim.key()) || is_origin(pod))
     });
     if let Some(pod) = pods
         .iter()
@@ -100,6 +118,18 @@ pub async fn replace(ctx: &Context, pods: &[Pod]) -> anyhow::Result<()> {
         } else {
             format!("pod {} is replaced\n", id.name)
         })?;
+    }
+    Ok(())
+}
+
+/// As [`replace`], and returns once the pods are gone.
+pub(super) async fn replace_and_wait(ctx: &Context, pods: &[Pod]) -> anyhow::Result<()> {
+    replace(ctx, pods).await?;
+    for pod in pods {
+        let key = ResourceId::new(Kind::Pod, &pod.metadata.namespace, &pod.metadata.name);
+        let is_gone =
+            |found: Option<&Value>| found.is_none_or(|found| found["metadata"]["uid"] != *pod.metadata.uid);
+        live::follow(ctx, &key, async |found| Ok(is_gone(found).then_some(()))).await?;
     }
     Ok(())
 }

@@ -2,8 +2,7 @@
 
 use anyhow::ensure;
 use futures::{Stream, TryStreamExt, stream};
-use serde_json::Value;
-use skep_api::{Kind, PersistentVolumeClaim, Pod, PodPhase, format::VOLUME_CHANGES_SINCE};
+use skep_api::{PersistentVolumeClaim, Pod, PodPhase, format::VOLUME_CHANGES_SINCE};
 use skep_client::{
     Context, ResourceId, live,
     stream::{PodStream, input, next},
@@ -12,7 +11,7 @@ use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart, exec_input::Input, e
 use tonic::{Code, Status};
 
 use super::{
-    abandon::{replace, replaceable_pods},
+    abandon::{replace_and_wait, replaceable_pods},
     cluster_format,
     fill::{Uploader, upload},
     relocate::awaits_copy,
@@ -67,14 +66,7 @@ async fn stop_pods(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     let claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
     ensure!(awaits_copy(&claim), "another command has ended the move");
     let pods = replaceable_pods(ctx, &claim).await?;
-    replace(ctx, &pods).await?;
-    for pod in pods {
-        let key = ResourceId::new(Kind::Pod, &id.namespace, &pod.metadata.name);
-        let is_gone =
-            |found: Option<&Value>| found.is_none_or(|found| found["metadata"]["uid"] != *pod.metadata.uid);
-        live::follow(ctx, &key, async |found| Ok(is_gone(found).then_some(()))).await?;
-    }
-    Ok(())
+    replace_and_wait(ctx, &pods).await
 }
 
 async fn read(ctx: &Context, id: &ResourceId, form: ArchiveForm) -> anyhow::Result<PodStream> {

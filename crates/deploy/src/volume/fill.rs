@@ -15,7 +15,9 @@ use skep_client::{
     live,
     stream::{PodStream, input, next},
 };
-use skep_proto::{ArchiveForm, ExecInput, VolumeOperation, exec_input::Input};
+use skep_proto::{
+    ArchiveForm, ExecInput, VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output,
+};
 use tokio::{io::AsyncReadExt, sync::mpsc};
 
 use super::{check_node, start};
@@ -36,7 +38,7 @@ pub struct Target {
 /// Sends files to the node of a volume that waits for its data.
 pub(super) struct Uploader<'a> {
     ctx: &'a Context,
-    claim: &'a str,
+    label: &'a str,
     sender: mpsc::Sender<ExecInput>,
 }
 
@@ -102,6 +104,7 @@ async fn class(
     let Some(mut classes) = if_permitted(live::list_as::<StorageClass>(ctx, "", "").await)? else {
         return Ok(Some(wanted.to_owned()).filter(|wanted| !wanted.is_empty()));
     };
+    // A class of Docker's may stand for one volume with a given name, which a move would copy onto itself.
     classes.retain(|class| {
         class
             .driver()
@@ -157,11 +160,28 @@ pub(super) async fn upload(
     send: impl AsyncFnOnce(&Uploader<'_>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
-    let first = Input::Volume(start(id, VolumeOperation::Restore, form));
-    let PodStream { sender, mut answers } = PodStream::open(ctx, first).await?;
-    let claim = &id.name;
-    let uploader = Uploader { ctx, claim, sender };
-    tokio::try_join!(send(&uploader), async { Ok(next(&mut answers).await?) }).map(drop)
+    upload_to(ctx, start(id, VolumeOperation::Restore, form), &id.name, send).await
+}
+
+/// As [`upload`], for any restore; `label` names it in messages.
+pub(super) async fn upload_to(
+    ctx: &Context,
+    start: VolumeStart,
+    label: &str,
+    send: impl AsyncFnOnce(&Uploader<'_>) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let PodStream { sender, mut answers } = PodStream::open(ctx, Input::Volume(start)).await?;
+    let uploader = Uploader { ctx, label, sender };
+    let outcome = async {
+        while let Output::Stderr(aside) = next(&mut answers).await? {
+            ctx.warn(format_args!(
+                "the former files of {label} are now in {}: remove them once you are sure",
+                String::from_utf8_lossy(&aside)
+            ));
+        }
+        Ok(())
+    };
+    tokio::try_join!(send(&uploader), outcome).map(drop)
 }
 
 impl Uploader<'_> {
@@ -171,7 +191,7 @@ impl Uploader<'_> {
         file: impl Stream<Item = anyhow::Result<Vec<u8>>>,
         total: u64,
     ) -> anyhow::Result<()> {
-        let (mut file, mut meter, mut done) = (std::pin::pin!(file), self.ctx.meter(self.claim), 0);
+        let (mut file, mut meter, mut done) = (std::pin::pin!(file), self.ctx.meter(self.label), 0);
         while let Some(chunk) = file.try_next().await? {
             done += chunk.len() as u64;
             meter(done, total);

@@ -2,10 +2,10 @@
 
 mod abandon;
 mod copy;
-mod existing;
 mod fill;
 mod relocate;
 pub mod restore;
+mod sole;
 
 use anyhow::{bail, ensure};
 use skep_api::{Kind, Node, PersistentVolumeClaim, Resource};
@@ -24,6 +24,7 @@ pub use self::{
     abandon::{abandon, replace, replaceable_pods},
     fill::{Target, fill},
     relocate::{relocate, undo_move},
+    sole::warn_of_sole_copies,
 };
 
 /// The volume that a claim names.

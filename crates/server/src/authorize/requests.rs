@@ -47,8 +47,12 @@ pub(crate) fn of_stream(first: &Input) -> Option<Vec<Attributes>> {
             needed
         }
         Input::Volume(start) => {
+            // These reach the files of a node, or claims of other namespaces.
+            let everything = || Some(vec![Attributes::resource("*", "*", "*")]);
             let (verb, subresource) = match start.operation() {
-                VolumeOperation::Usage => ("get", ""),
+                _ if !start.path.is_empty() || start.existing != 0 => return everything(),
+                VolumeOperation::BackupTogether | VolumeOperation::RestoreInPlace => return everything(),
+                VolumeOperation::Usage | VolumeOperation::Inspect => ("get", ""),
                 VolumeOperation::Backup => ("get", "data"),
                 VolumeOperation::Restore => ("create", "data"),
             };

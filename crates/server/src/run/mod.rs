@@ -379,6 +379,8 @@ impl Server<'_> {
         if let (Some(home), Some(_)) = (self.home, &journal) {
             let runner = self.handles.monitor.runner.clone();
             let backups = Backups {
+                images: self.handles.images.clone(),
+                repositories: Default::default(),
                 streams: self.handles.streams.clone(),
                 server: Some(home.member().name),
             };

@@ -77,6 +77,8 @@ fn failed(error: TunnelError) -> Status {
         "NotFound" => Code::NotFound,
         "BadRequest" => Code::InvalidArgument,
         "ConnectionRefused" => Code::FailedPrecondition,
+        "NoRoom" => Code::ResourceExhausted,
+        "TryAgain" => Code::Aborted,
         "Unavailable" => Code::Unavailable,
         _ => Code::Internal,
     };

@@ -1,9 +1,10 @@
-//! Chooses the node that measures, backs up or restores the volume of a claim.
+//! Chooses the node that measures, backs up or restores the volume of a claim, or a path.
 
 use std::collections::BTreeSet;
 
 use skep_api::{
-    Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, PodPhase, Struct, well_known,
+    Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, PodPhase, Struct,
+    format::NODE_DATA_SINCE, well_known,
 };
 use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart, VolumeTask, open_tunnel::Purpose};
 use skep_state::State;
@@ -12,6 +13,78 @@ use super::Target;
 use crate::failure::Failure;
 
 pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Purpose), Failure> {
+    use VolumeOperation::{Backup, BackupTogether, Inspect, Restore, RestoreInPlace};
+    let operation = start.operation();
+    let is_new = matches!(operation, Inspect | BackupTogether | RestoreInPlace) || !start.path.is_empty();
+    if is_new && state.format() < NODE_DATA_SINCE {
+        return Err(Failure::BadRequest(format!(
+            "this needs all servers at format {NODE_DATA_SINCE}: upgrade them"
+        )));
+    }
+    let (node, task) = if operation == BackupTogether {
+        of_members(state, start)?
+    } else {
+        of_source(state, start)?
+    };
+    let purpose = match (ArchiveForm::try_from(start.form), operation) {
+        (Ok(ArchiveForm::Whole), _) if !is_new => Purpose::Volume(task),
+        (Ok(_), Backup) | (Ok(ArchiveForm::Changes), Restore) if !is_new => Purpose::VolumeChanges(task),
+        (Ok(ArchiveForm::Whole), _) | (Ok(_), Backup) | (Ok(ArchiveForm::Changes), RestoreInPlace) => {
+            Purpose::NodeData(task)
+        }
+        _ => {
+            return Err(Failure::BadRequest(
+                "form: a backup takes whole, base or changes, and a restore whole or changes".to_owned(),
+            ));
+        }
+    };
+    Ok((
+        Target {
+            node,
+            ..Target::default()
+        },
+        purpose,
+    ))
+}
+
+fn of_members(state: &State, start: &VolumeStart) -> Result<(String, VolumeTask), Failure> {
+    let members = start.members.iter().map(|member| of_source(state, member));
+    let (mut nodes, members): (BTreeSet<_>, Vec<_>) = members.collect::<Result<_, _>>()?;
+    let node = nodes.pop_first().filter(|_| nodes.is_empty());
+    let node = node.ok_or_else(|| Failure::BadRequest("members: they have to be on one node".to_owned()))?;
+    Ok((
+        node,
+        VolumeTask {
+            operation: start.operation,
+            members,
+            ..VolumeTask::default()
+        },
+    ))
+}
+
+fn of_source(state: &State, start: &VolumeStart) -> Result<(String, VolumeTask), Failure> {
+    let mut task = VolumeTask {
+        operation: start.operation,
+        uncompressed: start.uncompressed,
+        form: start.form,
+        existing: start.existing,
+        path: start.path.clone(),
+        ..VolumeTask::default()
+    };
+    if start.path.is_empty() {
+        let (node, volume) = of_claim(state, start)?;
+        task.volume = Struct::of(volume).ok();
+        return Ok((node.to_owned(), task));
+    }
+    if !start.path.starts_with('/') || start.path.split('/').any(|part| part == "..") {
+        return Err(Failure::BadRequest(
+            "path: must be absolute, and without `..`".to_owned(),
+        ));
+    }
+    Ok((start.node.clone(), task))
+}
+
+fn of_claim<'a>(state: &'a State, start: &VolumeStart) -> Result<(&'a str, &'a PersistentVolume), Failure> {
     let key = ObjectKey::new(&start.namespace, &start.claim);
     let claim = state.get::<PersistentVolumeClaim>(&key);
     let claim = claim.ok_or_else(|| Failure::NotFound(Kind::PersistentVolumeClaim, key.clone()))?;
@@ -45,32 +118,17 @@ pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Purpos
                 .ok_or("its volume does not wait for a backup")
         }
         _ if !volume.is_usable() => return Err(unbound()),
+        VolumeOperation::RestoreInPlace if volume.manager().is_some() => {
+            Err("skep has provisioned its volume, which a restore replaces with a new one")
+        }
         operation => reader(state, &key, volume, operation),
     };
-    let target = Target {
-        node: node.map_err(refused)?.to_owned(),
-        ..Target::default()
-    };
-    let task = VolumeTask {
-        operation: start.operation,
-        volume: Struct::of(volume).ok(),
-        uncompressed: start.uncompressed,
-        form: start.form,
-    };
-    match (ArchiveForm::try_from(start.form), start.operation()) {
-        (Ok(ArchiveForm::Whole), _) => Ok((target, Purpose::Volume(task))),
-        (Ok(_), VolumeOperation::Backup) | (Ok(ArchiveForm::Changes), VolumeOperation::Restore) => {
-            Ok((target, Purpose::VolumeChanges(task)))
-        }
-        _ => Err(refused(
-            "form: a backup takes whole, base or changes, and a restore whole or changes",
-        )),
-    }
+    Ok((node.map_err(refused)?, volume))
 }
 
 /// The node that would serve the request.
-pub(crate) fn volume_node(state: &State, start: &VolumeStart) -> Option<String> {
-    task(state, start).ok().map(|(target, _)| target.node)
+pub(crate) fn volume_node(state: &State, start: &VolumeStart) -> Result<String, Failure> {
+    task(state, start).map(|(target, _)| target.node)
 }
 
 /// The annotation is the user's: the volume has to name the claim too.

@@ -122,6 +122,8 @@ impl Leader {
                 self.membership.identity.as_ref().map(|_| String::new()),
             )),
             runner.run(Backups {
+                images: self.images.clone(),
+                repositories: Default::default(),
                 streams: self.streams.clone(),
                 server: self.membership.identity.as_ref().map(|_| String::new()),
             }),

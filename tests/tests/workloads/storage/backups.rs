@@ -359,6 +359,7 @@ fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_save
     assert_fails(&cluster.skep(&now), "restic check failed");
     let listed = cluster.ok(&words("backup ls nightly"));
     assert_eq!(states(&listed), ["suspect", "partial", "partial"]);
+    assert_contains(&cluster.ok(&["status"]), "its repository is damaged");
 
     restic(&folder, &format!("rm {pack}; restic rebuild-index"));
     let complaints = restic(&folder, "! restic check 2>&1");
@@ -375,7 +376,9 @@ fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_save
     assert_eq!(content(&cluster), saved);
 
     fs::remove_dir_all(folder_of(&cluster, "data-db-0")).unwrap();
-    assert_fails(&cluster.skep(&restore), "its data cannot be reached");
+    assert_fails(&cluster.skep(&now), "the data is missing");
+    assert_contains(&cluster.ok(&restore), "1 claims filled");
+    assert_eq!(content(&cluster), saved);
 }
 
 /// Before each run of restic in turn, the server is killed. Its restics go on, and so save files that are cut short.

@@ -18,7 +18,7 @@ use tokio_util::io::{StreamReader, SyncIoBridge};
 use super::{Docker, error, lifecycle};
 use crate::{
     blocking::joined,
-    runtime::{EngineMount, EngineStorage, EngineVolume, RuntimeError},
+    runtime::{EngineMount, EngineStorage, EngineVolume, RuntimeError, VolumeLocation},
 };
 
 /// Label of a volume: its [`EngineVolume::owner`]. The engine never changes the labels of a volume that exists.
@@ -47,6 +47,24 @@ impl EngineStorage for Docker {
             Err(failure) if error::is_not_found(&failure) => Ok(false),
             found => found.map(|_| true).map_err(error::from),
         }
+    }
+
+    async fn locate_volume(&self, name: &str) -> Result<Option<VolumeLocation>, RuntimeError> {
+        let volume = match self.client().await?.inspect_volume(name).await {
+            Err(failure) if error::is_not_found(&failure) => return Ok(None),
+            found => found.map_err(error::from)?,
+        };
+        let is_bind = volume
+            .options
+            .get("o")
+            .is_some_and(|all| all.split(',').any(|one| one.ends_with("bind")));
+        Ok(Some(
+            match (volume.driver.as_str(), volume.options.get("device")) {
+                ("local", None) => VolumeLocation::Directory(volume.mountpoint.into()),
+                ("local", Some(device)) if is_bind => VolumeLocation::Directory(device.into()),
+                _ => VolumeLocation::Driver,
+            },
+        ))
     }
 
     async fn remove_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError> {

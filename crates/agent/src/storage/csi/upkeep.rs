@@ -161,6 +161,7 @@ pub(in crate::storage) async fn usage(storage: &Storage, volume: &PersistentVolu
         needs_pod: true,
         used_bytes: bytes.used.try_into().unwrap_or(0),
         free_bytes: bytes.available.try_into().unwrap_or(0),
+        ..VolumeUsage::default()
     })
 }
 

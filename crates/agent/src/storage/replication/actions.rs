@@ -14,10 +14,10 @@ use crate::{
     blocking::blocking,
     storage::{
         Result, Storage, StorageError,
+        backup::{backup_lock, end_base},
         folder::Folder,
         id, size_bytes,
         strays::Label,
-        transfer::{backup_lock, end_base},
         users,
     },
 };

@@ -2,14 +2,20 @@
 
 mod restore;
 
-use std::{env, process::ExitCode};
+use std::{
+    env,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
-use skep_api::{BackupSchedule, Kind, Secret};
-use skep_backup::{Backup, PASSWORD, Repository};
+use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
+use skep_backup::{Backup, CA, DROPPED_KEPT_DAYS, PASSWORD, Part, Repository};
 use skep_client::{Context, ResourceId, live, writes::request_id};
+use skep_deploy::volume::restore::download;
+use tempfile::NamedTempFile;
 
 use crate::{
     output::{self, Table},
@@ -22,8 +28,10 @@ use crate::{
 Examples:
   skep backup now nightly
   skep backup ls nightly
-  skep backup restore nightly -n shop                   what the namespace lacks, from the last good backup
-  skep backup restore --repository /mnt/backup -A       a whole site, into a new cluster")]
+  skep backup restore nightly -n shop                         what the namespace lacks, from the last good backup
+  skep backup restore nightly -n shop --replace --dry-run     what going back to its data would do
+  skep backup restore nightly -n shop --claim db --to db-old  one claim, under another name
+  skep backup restore --repository /mnt/backup -A             a whole site, into a new cluster")]
 pub(crate) struct BackupArgs {
     #[command(subcommand)]
     action: Action,
@@ -39,8 +47,13 @@ enum Action {
         /// Name of the BackupSchedule
         schedule: String,
     },
-    /// Create the objects and the claims with their data that a backup has and the cluster lacks; nothing is overwritten
-    Restore(restore::RestoreArgs),
+    /// End the backup that is under way
+    Cancel {
+        /// Name of the BackupSchedule
+        schedule: String,
+    },
+    /// Bring back the objects and the data that a backup has and the cluster lacks; fails if data is missing afterwards
+    Restore(Box<restore::RestoreArgs>),
 }
 
 /// The repository to read: that of a schedule, or one named directly.
@@ -49,9 +62,12 @@ struct Source {
     /// The BackupSchedule that has made them
     #[arg(required_unless_present = "repository", conflicts_with = "repository")]
     schedule: Option<String>,
-    /// Without a schedule: a folder, or s3:https://HOST/BUCKET. RESTIC_PASSWORD, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are read
+    /// Without a schedule: a folder, or a location with s3:, sftp: or rest:. The environment has the credentials, under the keys of a schedule's Secret
     #[arg(long, value_name = "PLACE")]
     repository: Option<String>,
+    /// The certificates that the repository's HTTPS server is checked against
+    #[arg(long, value_name = "FILE", conflicts_with = "schedule")]
+    cacert: Option<PathBuf>,
     #[command(flatten)]
     passphrase: PassphraseArgs,
 }
@@ -64,6 +80,7 @@ pub(crate) async fn run(args: BackupArgs, ctx: &Context) -> anyhow::Result<ExitC
     match args.action {
         Action::Ls(source) => list(&source.open(ctx).await?.1)?,
         Action::Now { schedule } => now(ctx, &schedule).await?,
+        Action::Cancel { schedule } => cancel(ctx, &schedule).await?,
         Action::Restore(args) => return restore::run(&args, ctx).await,
     }
     Ok(ExitCode::SUCCESS)
@@ -83,26 +100,17 @@ impl Source {
                 )
                 .await?;
                 ensure!(
-                    !spec.has_folder() || std::path::Path::new(&spec.repository).is_dir(),
+                    !spec.has_folder() || Path::new(&spec.repository).is_dir(),
                     "this machine has no folder {}: run the command on the server that makes the backups",
                     spec.repository
                 );
-                Repository::new(&spec.repository, |key| secret.text(key))
+                Repository::new(&spec.repository, |key| secret.text(key))?
             }
-            (None, place) => {
-                let password = match env::var(PASSWORD) {
-                    Ok(password) if self.passphrase.passphrase_file.is_none() => password,
-                    _ => self.passphrase.read("Password of the repository: ")?,
-                };
-                let credential = |key: &str| {
-                    if key == PASSWORD {
-                        Some(password.clone())
-                    } else {
-                        env::var(key).ok()
-                    }
-                };
-                Repository::new(place.as_deref().unwrap_or_default(), credential)
-            }
+            (None, place) => repository_at(
+                place.as_deref().unwrap_or_default(),
+                self.cacert.as_deref(),
+                &self.passphrase,
+            )?,
         };
         let mut backups = repository.open().await?;
         backups.retain(|backup| {
@@ -112,6 +120,35 @@ impl Source {
         });
         Ok((repository, backups))
     }
+}
+
+/// A repository with the credentials of the environment, for which no cluster is needed.
+pub(super) fn repository_at(
+    place: &str,
+    cacert: Option<&Path>,
+    passphrase: &PassphraseArgs,
+) -> anyhow::Result<Repository> {
+    let read = |file: &Path| {
+        std::fs::read_to_string(file).with_context(|| format!("--cacert: cannot read {}", file.display()))
+    };
+    let ca = cacert.map(read).transpose()?;
+    let password = match env::var(PASSWORD) {
+        Ok(password) if passphrase.passphrase_file.is_none() => password,
+        _ => passphrase.read("Password of the repository: ")?,
+    };
+    let credential = |key: &str| match key {
+        PASSWORD => Some(password.clone()),
+        CA => ca.clone(),
+        _ => env::var(key).ok(),
+    };
+    Ok(Repository::new(place, credential)?)
+}
+
+/// The backup's snapshot of the state, in a temporary file that only its owner can read.
+pub(super) async fn state_of(repository: &Repository, backup: &Backup) -> anyhow::Result<NamedTempFile> {
+    let file = NamedTempFile::with_prefix("skep-state-").context("cannot create a temporary file")?;
+    download(repository, backup, &Part::State, file.as_file()).await?;
+    Ok(file)
 }
 
 fn list(backups: &[Backup]) -> anyhow::Result<()> {
@@ -133,15 +170,41 @@ fn list(backups: &[Backup]) -> anyhow::Result<()> {
             label.name,
             label.schedule,
             label.cluster,
-            backup.claims().count().to_string(),
+            backup.sources().count().to_string(),
             state.to_owned(),
         ]);
     }
     output::write(&table.render())
 }
 
+async fn cancel(ctx: &Context, name: &str) -> anyhow::Result<()> {
+    let id = schedule_id(name);
+    let before = live::get_as::<BackupSchedule>(ctx, &id).await?.status;
+    ensure!(!before.progress.is_empty(), "no backup of {name} is under way");
+    let patch = json!({"metadata": {"annotations": {BackupSchedule::CANCEL: request_id()}}});
+    live::merge(ctx, &id, "", patch).await?;
+    ctx.note(format_args!("cancelling at the step: {}", before.progress));
+    let last = live::follow(ctx, &id, async |document| {
+        let schedule: BackupSchedule =
+            live::typed(document.cloned().context("the schedule was deleted meanwhile")?)?;
+        Ok(schedule
+            .status
+            .last_attempt
+            .filter(|last| before.last_attempt.as_ref() != Some(last)))
+    });
+    match last.await?.backup.as_str() {
+        "" => output::write(
+            "the backup has ended; unless the schedule is suspended, it is tried again within 10 minutes\n",
+        ),
+        backup => output::write(&format!(
+            "backup {backup} was made before it could be cancelled\n"
+        )),
+    }
+}
+
 async fn now(ctx: &Context, name: &str) -> anyhow::Result<()> {
-    let (id, mut told) = (schedule_id(name), String::new());
+    let id = schedule_id(name);
+    let mut shown = String::new();
     let mut request = request_id();
     live::merge(
         ctx,
@@ -163,17 +226,38 @@ async fn now(ctx: &Context, name: &str) -> anyhow::Result<()> {
             schedule.request().clone_into(&mut request);
         }
         let status = schedule.status;
-        if status.progress != told && !status.progress.is_empty() {
-            ctx.note(&status.progress);
+        let step = match status.stalled_since {
+            Some(since) => format!(
+                "{}: no data has moved since {since}; `skep backup cancel {name}` ends it",
+                status.progress
+            ),
+            None => status.progress,
+        };
+        if step != shown && !step.is_empty() {
+            ctx.note(&step);
         }
-        told = status.progress;
+        shown = step;
         Ok(status.last_attempt.filter(|last| last.request == request))
     })
     .await?;
+    report(ctx, &attempt)
+}
+
+fn report(ctx: &Context, attempt: &BackupAttempt) -> anyhow::Result<()> {
+    for line in &attempt.left_out {
+        ctx.warn(format_args!("not saved: {line}"));
+    }
+    if !attempt.dropped.is_empty() {
+        ctx.warn(format_args!("it covers less than the good backup before it, which stays until it is {DROPPED_KEPT_DAYS} days old: {}", attempt.dropped.join(", ")));
+    }
+    let more = [(attempt.paths, "paths"), (attempt.images, "images")]
+        .into_iter()
+        .filter(|(count, _)| *count > 0);
+    let more = String::from_iter(more.map(|(count, noun)| format!(", {count} {noun}")));
     match (&attempt.backup[..], &attempt.error[..]) {
         ("", error) => bail!("no backup was made: {error}"),
         (backup, "") => output::write(&format!(
-            "backup {backup} made and checked: {} claims; {} were read, of which {} are new\n",
+            "backup {backup} made and checked: {} claims{more}; {} were read, of which {} are new\n",
             attempt.claims,
             output::size(attempt.bytes.unsigned_abs()),
             output::size(attempt.new_bytes.min(attempt.bytes).unsigned_abs())

@@ -3,11 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use skep_deploy::volume::restore::latest;
 use skep_server::{Kept, Successor};
 
 use super::{OpenArgs, opening};
 use crate::{
-    commands::server::DATA_DIR,
+    commands::{
+        backup::{repository_at, state_of},
+        server::DATA_DIR,
+    },
     output,
     passphrase::{self, PassphraseArgs},
 };
@@ -15,7 +19,17 @@ use crate::{
 #[derive(Args, Debug)]
 pub(super) struct RestoreArgs {
     /// File to restore
-    file: PathBuf,
+    #[arg(required_unless_present = "repository", conflicts_with = "repository")]
+    file: Option<PathBuf>,
+    /// In its place, the state in a repository of scheduled backups, as for `skep backup restore`
+    #[arg(long, value_name = "PLACE")]
+    repository: Option<String>,
+    /// The backup in that repository [default: the last good one]
+    #[arg(long, value_name = "NAME", conflicts_with = "file")]
+    backup: Option<String>,
+    /// The certificates that the repository's HTTPS server is checked against
+    #[arg(long, value_name = "FILE", conflicts_with = "file")]
+    cacert: Option<PathBuf>,
     /// Data folder of the new server
     #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
     data_dir: PathBuf,
@@ -42,9 +56,31 @@ enum Beside {
 /// # Errors
 /// If the file cannot be decrypted or is damaged, or the folder is in use.
 pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
-    let (home, folder) = (args.data_dir.clone(), args.data_dir.join("server"));
-    let opener = opening(&args.file, &args.opens).await?;
-    let (saved, living) = skep_server::survey(&args.file, &opener).await?;
+    let Some(place) = &args.repository else {
+        return from_file(args.file.clone().unwrap_or_default(), &args).await;
+    };
+    let repository = repository_at(place, args.cacert.as_deref(), &args.opens.passphrase)?;
+    let backups = repository.open().await?;
+    let backup = latest(&backups, args.backup.as_deref(), "")?;
+    let file = state_of(&repository, backup).await?;
+    from_file(file.path().to_owned(), &args).await?;
+    if let Some(range) = skep_server::service_range(file.path())? {
+        output::write(&format!(
+            "The site's Services had their addresses from: --service-cidr {range}\n"
+        ))?;
+    }
+    let label = &backup.label;
+    output::write(&format!(
+        "The data is not back yet. Once the nodes are ready, run: skep backup restore {} -A --backup {}\n",
+        label.schedule, label.name
+    ))
+}
+
+async fn from_file(file: PathBuf, args: &RestoreArgs) -> anyhow::Result<()> {
+    let home = args.data_dir.clone();
+    let folder = home.join("server");
+    let opener = opening(&file, &args.opens).await?;
+    let (saved, living) = skep_server::survey(&file, &opener).await?;
     let keys = passphrase::keys_of(&folder, &PassphraseArgs::default()).await?;
     let beside = beside(args.new_cluster, living, &saved, home.join("agent").exists());
     let successor = match beside {
@@ -52,7 +88,7 @@ pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
         Some(_) => Successor::NewCluster,
     };
     let text = told(&saved, beside.as_ref(), &home);
-    let restore = move || skep_server::restore(&args.file, &opener, (&home, &folder), &keys, successor);
+    let restore = move || skep_server::restore(&file, &opener, (&home, &folder), &keys, successor);
     tokio::task::spawn_blocking(restore).await??;
     output::write(&text)
 }

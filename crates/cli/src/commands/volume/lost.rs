@@ -47,12 +47,14 @@ pub(super) async fn run(args: &LostArgs, ctx: &Context) -> anyhow::Result<()> {
             bail!(
                 "choose what becomes of claim {name}:\n  \
                  skep volume lost {name} -n {namespace} --use-copy NODE     go on with the copy there; the writes that it lacks are lost for good\n  \
+                 skep backup restore SCHEDULE -n {namespace} --claim {name} --replace   go on from a scheduled backup; both copies are kept\n  \
                  skep volume restore FILE {name} -n {namespace} --replace   go on from a backup; both copies are kept\n  \
                  skep volume lost {name} -n {namespace} --empty             start over without the data; both copies are kept"
             );
         }
         bail!(
             "choose what becomes of claim {name}; its old volume is kept in any case:\n  \
+             skep backup restore SCHEDULE -n {namespace} --claim {name} --replace   go on from a scheduled backup\n  \
              skep volume restore FILE {name} -n {namespace} --replace   go on from a backup\n  \
              skep volume lost {name} -n {namespace} --now-on NODE       the disk is in another node, or the node was renamed\n  \
              skep volume lost {name} -n {namespace} --empty             start over without the data"

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures::{Stream, StreamExt, stream};
 use skep_api::{BackupSchedule, Pod, PodPhase};
 use skep_proto::{ExecInput, ExecStart, exec_input::Input, exec_output::Output};
+use tonic::Status;
 
 use crate::streams::{self, Streams};
 
@@ -45,25 +46,20 @@ pub(super) async fn run(streams: &Arc<Streams>, pods: &[Pod], annotation: &str) 
 pub(super) async fn open(
     streams: &Arc<Streams>,
     inputs: Vec<Input>,
-) -> Result<impl Stream<Item = Result<Output, String>> + use<>, String> {
+) -> Result<impl Stream<Item = Result<Output, Status>> + use<>, Status> {
     let inputs = stream::iter(inputs)
         .map(|input| Ok(ExecInput { input: Some(input) }))
         .chain(stream::pending());
-    let outputs = streams::exec(streams, inputs.boxed())
-        .await
-        .map_err(|status| status.message().to_owned())?;
-    let outputs = outputs.map(|answer| {
-        answer
-            .map(|answer| answer.output)
-            .map_err(|status| status.message().to_owned())
-    });
+    let outputs = streams::exec(streams, inputs.boxed()).await?;
+    let outputs = outputs.map(|answer| answer.map(|answer| answer.output));
     Ok(outputs.filter_map(|output| std::future::ready(output.transpose())))
 }
 
 async fn exec(streams: &Arc<Streams>, start: ExecStart) -> Result<(), String> {
-    let (mut outputs, mut said) = (open(streams, vec![Input::Start(start)]).await?, Vec::new());
+    let mut outputs = open(streams, vec![Input::Start(start)]).await.map_err(message)?;
+    let mut said = Vec::new();
     while let Some(output) = outputs.next().await {
-        match output? {
+        match output.map_err(message)? {
             Output::ExitCode(0) => return Ok(()),
             Output::ExitCode(code) => {
                 let said = String::from_utf8_lossy(&said).replace(char::is_control, " ");
@@ -77,4 +73,8 @@ async fn exec(streams: &Arc<Streams>, start: ExecStart) -> Result<(), String> {
         }
     }
     Err("its node broke off".to_owned())
+}
+
+pub(super) fn message(error: impl Into<Status>) -> String {
+    error.into().message().to_owned()
 }

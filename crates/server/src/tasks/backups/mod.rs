@@ -1,26 +1,39 @@
-//! Makes the backups that BackupSchedules ask for, one at a time. The data of claims comes from the agents, and goes to `restic` on this server.
+//! Makes the backups that BackupSchedules ask for, one at a time for each repository. The data comes from the agents, and goes to `restic` on this server.
 
-mod claim;
+mod data;
 mod due;
 mod hooks;
+mod plan;
 mod repository;
 mod run;
+mod writer;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
 
 use skep_api::{BackupSchedule, BackupScheduleStatus, Kind, ObjectKey, Resource};
 use skep_state::{Change, State, StateEvent};
+use skep_sys::Locked;
 
 use self::run::Run;
 use super::{
     queue::{Again, KeyedQueue, WakeFilter},
     runner::{Runner, Task},
 };
-use crate::{clock::now, failure::Failure, replica::Replica, streams::Streams};
+use crate::{clock::now, failure::Failure, images::Images, replica::Replica, streams::Streams};
+
+/// How often a schedule looks whether another one is done with its repository.
+const BUSY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The task for the schedules that name one server, or none.
 pub(crate) struct Backups {
     pub streams: Arc<Streams>,
+    pub images: Arc<Images>,
+    /// The repositories with a backup under way, whose check needs them alone.
+    pub repositories: Mutex<BTreeMap<String, Weak<()>>>,
     /// Empty on the leader; `None` in a cluster of one machine, which takes all schedules.
     pub server: Option<String>,
 }
@@ -43,6 +56,16 @@ impl Backups {
             .is_none_or(|own| own == wanted || own.is_empty() && is_unknown())
     }
 
+    /// `None` while another schedule has the repository.
+    fn reserve(&self, repository: &str) -> Option<Arc<()>> {
+        let mut busy = self.repositories.locked();
+        busy.retain(|_, holder| holder.strong_count() > 0);
+        let location = repository.trim_end_matches('/');
+        let guard = (!busy.contains_key(location)).then(Arc::default)?;
+        busy.insert(location.to_owned(), Arc::downgrade(&guard));
+        Some(guard)
+    }
+
     fn check_server(&self, schedule: &BackupSchedule) -> Result<(), String> {
         let (spec, members) = (&schedule.spec, members(&self.streams.replica));
         match &self.server {
@@ -61,6 +84,7 @@ impl Backups {
 
 impl Task for Backups {
     const NAME: &'static str = "backups";
+    const CONCURRENCY: usize = 8;
     const BUDGET: Option<Duration> = None;
 
     type Queue = KeyedQueue<Wakes>;
@@ -79,27 +103,39 @@ impl Task for Backups {
             Some(time) if time <= now() => {}
             later => {
                 // An attempt may have been interrupted.
-                write_status(replica, &schedule, |status| status.progress.clear()).await?;
+                write_status(replica, &schedule, |status| set_progress(status, "")).await?;
                 return Ok(later.map_or(Again::OnChange, Again::At));
             }
         }
-        // A cluster that cannot record a backup would make one after the other.
-        write_status(replica, &schedule, |status| {
-            "beginning".clone_into(&mut status.progress);
-        })
-        .await?;
-        let run = Run::new(&self.streams, &schedule);
-        let (attempt, is_good) = match self.check_server(&schedule) {
-            Ok(()) => Box::pin(run.make()).await,
-            Err(why) => (run.refused(why), false),
+        let Some(_repository) = self.reserve(&schedule.spec.repository) else {
+            write_status(replica, &schedule, |status| {
+                set_progress(status, "waiting for another schedule's backup to this repository");
+            })
+            .await?;
+            return Ok(Again::After(BUSY_INTERVAL));
         };
-        if !attempt.error.is_empty() {
-            tracing::warn!(schedule = key.name, error = attempt.error, "a backup has failed");
+        // A cluster that cannot record a backup would make one after the other.
+        write_status(replica, &schedule, |status| set_progress(status, "beginning")).await?;
+        let run = Run::new(&self.streams, &self.images, &schedule);
+        let report = match self.check_server(&schedule) {
+            Ok(()) => Box::pin(run.make()).await,
+            Err(why) => run.refused(why),
+        };
+        if !report.attempt.error.is_empty() {
+            tracing::warn!(
+                schedule = key.name,
+                error = report.attempt.error,
+                "a backup has failed"
+            );
         }
         write_status(replica, &schedule, |status| {
-            status.progress.clear();
-            status.last_success = is_good.then(|| attempt.clone()).or(status.last_success.take());
-            status.last_attempt = Some(attempt);
+            set_progress(status, "");
+            status.damaged = report.is_damaged;
+            status.last_success = report
+                .is_good
+                .then(|| report.attempt.clone())
+                .or(status.last_success.take());
+            status.last_attempt = Some(report.attempt);
         })
         .await?;
         Ok(Again::After(Duration::ZERO))
@@ -129,6 +165,11 @@ fn members(replica: &Replica) -> Vec<String> {
         .iter()
         .map(|member| member.name.clone())
         .collect()
+}
+
+fn set_progress(status: &mut BackupScheduleStatus, step: &str) {
+    step.clone_into(&mut status.progress);
+    status.stalled_since = None;
 }
 
 /// Only this task writes the status, so the write needs no revision.

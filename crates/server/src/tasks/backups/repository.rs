@@ -3,17 +3,15 @@
 use std::path::Path;
 
 use skep_api::{BackupSchedule, ObjectKey, Secret};
-use skep_backup::{Backup, CREDENTIALS, PASSWORD, Repository};
+use skep_backup::{Backup, CREDENTIALS, PASSWORD, Repository, SSH_KEYS};
 use skep_controllers::SYSTEM_NAMESPACE;
 
 use crate::replica::Replica;
 
-/// Returns its backups too, and removes stale locks. A repository that has had a backup is not created again: its disk may only be unmounted.
-pub(super) async fn open(
-    replica: &Replica,
-    schedule: &BackupSchedule,
-) -> Result<(Repository, Vec<Backup>), String> {
-    let (spec, name) = (&schedule.spec, &schedule.spec.secret_name);
+/// The repository, which has not been contacted yet, and the keys of the Secret that restic does not get.
+pub(super) fn of(replica: &Replica, schedule: &BackupSchedule) -> Result<(Repository, Vec<String>), String> {
+    let spec = &schedule.spec;
+    let name = &spec.secret_name;
     let has_password = |secret: &Secret| {
         secret
             .text(PASSWORD)
@@ -32,28 +30,42 @@ pub(super) async fn open(
             spec.repository
         ));
     }
-    let repository = Repository::new(&spec.repository, |key| secret.text(key));
+    let lacking = SSH_KEYS.iter().find(|key| !secret.data.contains_key(**key));
+    if let Some(key) = lacking.filter(|_| spec.repository.starts_with("sftp:")) {
+        return Err(format!(
+            "spec.secretName: Secret {name} lacks the key {key}: sftp needs ssh-privatekey, and known_hosts as `ssh-keyscan HOST` prints it"
+        ));
+    }
+    let repository =
+        Repository::new(&spec.repository, |key| secret.text(key)).map_err(|error| error.to_string())?;
+    let unused = secret
+        .data
+        .keys()
+        .filter(|key| !CREDENTIALS.contains(&key.as_str()));
+    Ok((repository, unused.cloned().collect()))
+}
+
+/// Returns its backups, and removes stale locks. A repository that has had a backup is not created again: its disk may only be unmounted.
+pub(super) async fn open(
+    repository: &Repository,
+    schedule: &BackupSchedule,
+    unused_keys: &[String],
+) -> Result<Vec<Backup>, String> {
     let opened = async {
         match &schedule.status.last_success {
-            Some(last) if last.repository == spec.repository => {
+            Some(last) if last.repository == schedule.spec.repository => {
                 tokio::try_join!(repository.open(), repository.unlock())
             }
             _ => Ok((repository.open_or_create().await?, repository.unlock().await?)),
         }
     };
-    let (backups, ()) = opened.await.map_err(|error| with_unused_keys(&error, &secret))?;
-    Ok((repository, backups))
-}
-
-fn with_unused_keys(error: &skep_backup::Error, secret: &Secret) -> String {
-    let keys = secret.data.keys().map(String::as_str);
-    let unused = Vec::from_iter(keys.filter(|key| !CREDENTIALS.contains(key)));
-    if unused.is_empty() {
-        return error.to_string();
+    match opened.await {
+        Ok((backups, ())) => Ok(backups),
+        Err(error) if unused_keys.is_empty() => Err(error.to_string()),
+        Err(error) => Err(format!(
+            "{error}; restic gets only {} from the Secret, not {}",
+            CREDENTIALS.join(", "),
+            unused_keys.join(", ")
+        )),
     }
-    format!(
-        "{error}; restic gets only {} from the Secret, not {}",
-        CREDENTIALS.join(", "),
-        unused.join(", ")
-    )
 }

@@ -1,275 +1,323 @@
-//! Makes one backup: the state, the objects, each claim, a check of the repository, the marker, and the removal of old backups.
+//! Makes one backup: the state, the data, the images, a check of the repository, the marker, and the removal of old backups.
 
-use std::{
-    slice,
-    sync::{Arc, Mutex},
-};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use futures::{Stream, StreamExt, stream};
-use skep_api::{
-    BackupAttempt, BackupSchedule, ClaimPhase, Namespace, Object, PersistentVolume, PersistentVolumeClaim,
-    Pod, Resource, Secret, names, well_known::FROM_BACKUP,
-};
-use skep_backup::{Backup, Label, Outcome, Part, Repository, Saved};
+use skep_api::{BackupAttempt, BackupSchedule, Resource, Time};
+use skep_backup::{Backup, Label, Outcome, Repository, Source};
 use skep_state::State;
-use skep_sys::Locked;
 
 use super::{
-    claim::{self, Claims},
-    repository, write_status,
+    data::{Saver, Tally},
+    plan::Plan,
+    repository, set_progress, write_status,
+    writer::Writer,
 };
-use crate::{clock::now, join, members::backup, streams::Streams};
+use crate::{blocking::long, clock::now, images::Images, replica::Replica, streams::Streams};
 
 const CHECK_PERCENT: i32 = 10;
 
 /// The most errors in the status; the marker has all.
 const ERRORS_SHOWN: usize = 3;
+const NAMES_SHOWN: usize = 19;
+
+/// A repository that moves no data for this long is reported.
+const STALL_SHOWN: Duration = Duration::from_secs(60);
+const SUPERVISION_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Run<'a> {
     streams: &'a Arc<Streams>,
+    images: &'a Arc<Images>,
     schedule: &'a BackupSchedule,
     label: Label,
-    attempt: BackupAttempt,
+    report: Report,
+    errors: Vec<String>,
 }
 
-/// Adds files to the backup, and counts their bytes.
-pub(super) struct Writer<'a> {
-    pub repository: &'a Repository,
-    pub label: &'a Label,
-    total: Mutex<Saved>,
+/// The result of a run, for the schedule's status.
+pub(super) struct Report {
+    pub attempt: BackupAttempt,
+    /// True if the backup has everything, even if old ones could not be removed.
+    pub is_good: bool,
+    pub is_damaged: bool,
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(streams: &'a Arc<Streams>, schedule: &'a BackupSchedule) -> Self {
+    pub(super) fn new(
+        streams: &'a Arc<Streams>,
+        images: &'a Arc<Images>,
+        schedule: &'a BackupSchedule,
+    ) -> Self {
         let time = now();
+        let attempt = BackupAttempt {
+            time: time.whole_secs(),
+            repository: schedule.spec.repository.clone(),
+            observed_generation: schedule.metadata.generation,
+            request: schedule.request().to_owned(),
+            ..BackupAttempt::default()
+        };
         Self {
             streams,
+            images,
             schedule,
             label: Label {
                 name: Label::name_at(time),
                 cluster: streams.replica.store.cluster_id().to_owned(),
                 schedule: schedule.metadata.name.clone(),
             },
-            attempt: BackupAttempt {
-                time: time.whole_secs(),
-                repository: schedule.spec.repository.clone(),
-                observed_generation: schedule.metadata.generation,
-                request: schedule.request().to_owned(),
-                ..BackupAttempt::default()
+            report: Report {
+                attempt,
+                is_good: false,
+                is_damaged: schedule.status.damaged,
             },
+            errors: Vec::new(),
         }
     }
 
-    pub(super) fn refused(self, error: String) -> BackupAttempt {
-        BackupAttempt {
-            error,
-            ..self.attempt
-        }
+    pub(super) fn refused(mut self, error: String) -> Report {
+        self.report.attempt.error = error;
+        self.report
     }
 
-    /// True with the attempt if the backup has everything, even if old ones could not be removed.
-    pub(super) async fn make(mut self) -> (BackupAttempt, bool) {
-        let mut errors = self.unknown_namespaces();
-        let made = self.save_all(&mut errors).await;
-        let is_good = made.is_ok() && errors.is_empty();
-        match made {
-            Ok(Some(repository)) => {
-                self.report("removing old backups").await;
-                let expired = repository
-                    .expire(&self.label, &self.schedule.spec.retention())
-                    .await;
-                errors.extend(
-                    expired
-                        .err()
-                        .map(|error| format!("old backups are not removed: {error}")),
-                );
-            }
-            Ok(None) => {}
-            Err(error) => errors.insert(0, error),
-        }
-        if errors.len() > ERRORS_SHOWN {
-            let more = errors.drain(ERRORS_SHOWN..).count();
-            errors.push(format!("{more} more"));
-        }
-        (self.refused(errors.join("; ")), is_good)
-    }
-
-    /// A claim that fails does not stop the others. Returns the repository unless its check has failed, as nothing may be removed from it then.
-    async fn save_all(&mut self, errors: &mut Vec<String>) -> Result<Option<Repository>, String> {
-        let (replica, spec) = (&self.streams.replica, &self.schedule.spec);
-        self.report("saving the cluster's state").await;
-        let (repository, backups) = repository::open(replica, self.schedule).await?;
-        let writer = Writer {
-            repository: &repository,
-            label: &self.label,
-            total: Mutex::default(),
+    pub(super) async fn make(mut self) -> Report {
+        let (repository, unused_keys) = match repository::of(&self.streams.replica, self.schedule) {
+            Ok(found) => found,
+            Err(why) => return self.refused(why),
         };
-        let state = State::clone(&replica.view());
-        let previous = backups
-            .iter()
-            .rfind(|one| one.label.is_of_same_series(&self.label));
-        // First, so that no pod is paused for a repository that takes nothing.
-        self.save_state(&writer, state.clone()).await?;
-        let claims = self.save_claims(&writer, state, previous, errors).await;
-        let total = *writer.total.locked();
-        (self.attempt.claims, self.attempt.bytes, self.attempt.new_bytes) =
-            (claims, total.bytes, total.new_bytes);
-        self.report("checking the repository").await;
-        if !errors.is_empty() {
-            // A restic that was killed has left its lock.
-            repository.unlock().await.map_err(|error| error.to_string())?;
+        let supervision = supervise(&self.streams.replica, self.schedule, &repository);
+        let made = tokio::select! {
+            made = self.run_steps(&repository, &unused_keys) => made,
+            never = supervision => match never {},
+        };
+        let mut errors = std::mem::take(&mut self.errors);
+        if let Err(why) = made {
+            // The other errors follow from it.
+            errors.retain(|error| !error.contains(&why));
+            errors.insert(0, why);
         }
-        let series = backups
-            .iter()
-            .filter(|one| one.label.is_of_same_series(&self.label));
+        self.refused(shortened(errors, ERRORS_SHOWN).join("; "))
+    }
+
+    async fn run_steps(&mut self, repository: &Repository, unused_keys: &[String]) -> Result<(), String> {
+        self.progress("opening the repository").await;
+        let backups = repository::open(repository, self.schedule, unused_keys).await?;
+        self.report.is_damaged = backups.iter().any(|backup| backup.is_damaged);
+        let series = Vec::from_iter(
+            backups
+                .iter()
+                .filter(|one| one.label.is_of_same_series(&self.label)),
+        );
+        self.save(repository, series.last().copied(), self.last_good(&backups))
+            .await?;
         let number = series
+            .iter()
             .filter_map(|one| one.number)
             .max()
             .unwrap_or(0)
             .saturating_add(1);
-        let checked = repository
-            .verify(
-                &backups,
-                number,
-                spec.check_percent.unwrap_or(CHECK_PERCENT).unsigned_abs(),
-            )
-            .await;
-        errors.extend(checked.as_ref().err().map(ToString::to_string));
-        let is_damaged = checked.as_ref().is_err_and(|error| !error.is_locked());
+        let has_passed = self
+            .check_and_commit(repository, &backups, number)
+            .await
+            .map_err(|error| error.to_string())?;
+        // Nothing is removed from a repository whose check has failed.
+        if has_passed && self.may_expire(&series) {
+            self.progress("removing old backups").await;
+            let expired = repository
+                .expire(&self.label, &self.schedule.spec.retention(), now())
+                .await;
+            self.errors.extend(
+                expired
+                    .err()
+                    .map(|error| format!("old backups are not removed: {error}")),
+            );
+        }
+        Ok(())
+    }
+
+    /// A cluster that was restored from a backup may have a new id. Its schedule is then older than the backups of the former id.
+    fn last_good<'b>(&self, backups: &'b [Backup]) -> Option<&'b Backup> {
+        let good = || {
+            backups
+                .iter()
+                .filter(|one| one.is_complete && one.label.schedule == self.label.schedule)
+        };
+        let created = self
+            .schedule
+            .metadata
+            .creation_timestamp
+            .map(Label::name_at)
+            .unwrap_or_default();
+        let is_only_cluster = |found: &&Backup| good().all(|one| one.label.cluster == found.label.cluster);
+        good()
+            .rfind(|one| one.label.cluster == self.label.cluster)
+            .or_else(|| {
+                good()
+                    .rfind(|one| one.label.name >= created)
+                    .filter(is_only_cluster)
+            })
+    }
+
+    /// Data that cannot be saved does not stop the rest.
+    async fn save(
+        &mut self,
+        repository: &Repository,
+        previous: Option<&Backup>,
+        last_good: Option<&Backup>,
+    ) -> Result<(), String> {
+        let replica = &self.streams.replica;
+        let state = State::clone(&replica.view());
+        let plan = long(|| Plan::of(&state, &self.schedule.spec, last_good));
+        let writer = Writer::new(repository, &self.label);
+        let saver = Saver {
+            streams: self.streams,
+            writer: &writer,
+            previous,
+            last_good,
+            full_every_days: self.schedule.spec.full_every_days,
+        };
+        let mut tally = Tally {
+            saved: Vec::new(),
+            left_out: plan.left_out,
+            dropped: plan.dropped,
+            errors: plan.errors,
+        };
+        self.progress("saving the cluster's state").await;
+        let save_data = async {
+            for (index, moment) in plan.moments.iter().enumerate() {
+                let names = shortened(
+                    moment.sources.iter().map(Source::to_string).collect(),
+                    ERRORS_SHOWN,
+                )
+                .join(", ");
+                self.progress(&format!(
+                    "saving {names} ({} of {})",
+                    index + 1,
+                    plan.moments.len()
+                ))
+                .await;
+                saver.save(moment, &mut tally).await;
+                writer.check_writable().await?;
+            }
+            Ok(())
+        };
+        // No more than two of restic at a time: each holds the repository's index in memory. Neither is killed, or its lock would stay.
+        let (state_saved, data_saved) = tokio::join!(writer.add_state(replica, state), save_data);
+        state_saved.and(data_saved)?;
+        let mut images = 0;
+        if !plan.images.is_empty() {
+            self.progress(&format!("saving {} images", plan.images.len()))
+                .await;
+            match writer
+                .add_images(self.images, &plan.images, &mut tally.errors)
+                .await
+            {
+                Ok(count) => images = count,
+                Err(why) => tally.errors.push(format!("images: {why}")),
+            }
+        }
+        let attempt = &mut self.report.attempt;
+        let paths = tally
+            .saved
+            .iter()
+            .filter(|source| matches!(source, Source::Path(_)))
+            .count();
+        [attempt.claims, attempt.paths, attempt.images] =
+            [tally.saved.len() - paths, paths, images].map(|count| i32::try_from(count).unwrap_or(i32::MAX));
+        attempt.bytes = writer.total().bytes;
+        attempt.new_bytes = writer.total().new_bytes;
+        attempt.left_out = shortened(tally.left_out, NAMES_SHOWN);
+        attempt.dropped = shortened(tally.dropped, NAMES_SHOWN);
+        self.errors = tally.errors;
+        Ok(())
+    }
+
+    /// True if the check has passed.
+    async fn check_and_commit(
+        &mut self,
+        repository: &Repository,
+        earlier: &[Backup],
+        number: u32,
+    ) -> Result<bool, skep_backup::Error> {
+        self.progress("checking the repository").await;
+        if !self.errors.is_empty() {
+            // A restic that was killed has left its lock.
+            repository.unlock().await?;
+        }
+        let percent = self.schedule.spec.check_percent.unwrap_or(CHECK_PERCENT);
+        let checked = repository.verify(earlier, number, percent.unsigned_abs()).await;
+        self.errors
+            .extend(checked.as_ref().err().map(ToString::to_string));
+        let is_damaged = checked.as_ref().is_err_and(skep_backup::Error::may_be_damage);
+        self.report.is_damaged = is_damaged || self.report.is_damaged && checked.is_err();
         repository
             .commit(
                 &self.label,
                 Outcome {
-                    errors,
+                    errors: &self.errors,
                     number,
                     is_damaged,
                 },
             )
-            .await
-            .map_err(|error| error.to_string())?;
-        self.attempt.backup.clone_from(&self.label.name);
-        Ok(checked.is_ok().then_some(repository))
+            .await?;
+        self.report.attempt.backup.clone_from(&self.label.name);
+        self.report.is_good = self.errors.is_empty();
+        Ok(checked.is_ok())
     }
 
-    /// A misspelt name must not give good backups without data, which would displace those that have it.
-    fn unknown_namespaces(&self) -> Vec<String> {
-        let state = self.streams.replica.view();
-        let is_known = |pattern: &String| {
-            let mut all = state.list::<Namespace>(None);
-            all.any(|one| names::is_selected(slice::from_ref(pattern), &one.metadata.name))
-        };
-        let unknown = self
-            .schedule
-            .spec
-            .namespaces
-            .iter()
-            .filter(|pattern| !is_known(pattern));
-        unknown
-            .map(|pattern| format!("spec.namespaces: there is no namespace {pattern}: correct or remove it"))
-            .collect()
-    }
-
-    async fn save_state(&self, writer: &Writer<'_>, state: State) -> Result<(), String> {
-        let objects = objects(state);
-        let pieces = backup::stream(&self.streams.replica).map(|piece| {
-            piece
-                .map(|piece| piece.data)
-                .map_err(|status| status.message().to_owned())
-        });
-        // No more than two of restic at a time: each holds the repository's index in memory. Neither is killed, or its lock would stay.
-        let (state, objects) = tokio::join!(
-            writer.add(&Part::State, pieces),
-            writer.add(&Part::Objects, objects)
-        );
-        state.and(objects)
-    }
-
-    /// Returns the number of saved claims.
-    async fn save_claims(
-        &self,
-        writer: &Writer<'_>,
-        state: State,
-        previous: Option<&Backup>,
-        errors: &mut Vec<String>,
-    ) -> i32 {
-        let covered = state
-            .list(None)
-            .filter(|claim| is_lasting(&state, claim) && self.schedule.spec.covers(claim));
-        let (usable, others): (Vec<_>, Vec<_>) =
-            covered.partition(|claim| state.volume_of(claim).is_some_and(PersistentVolume::is_usable));
-        // Backups without them must not displace those that have their data.
-        for claim in others {
-            let why = match claim.status.phase {
-                _ if claim.metadata.annotations.contains_key(FROM_BACKUP) => {
-                    "its move or restore has not ended: repeat that command"
-                }
-                ClaimPhase::Lost => "its volume is gone: restore the claim, or delete it",
-                _ => continue,
-            };
-            errors.push(format!("claim {}: {why}", claim.key()));
-        }
-        let keys = Vec::from_iter(usable.into_iter().map(Resource::key));
-        drop(state);
-        let claims = Claims {
-            streams: self.streams,
-            writer,
-            previous,
-            bases_since: claim::bases_since(self.schedule, self.attempt.time),
-        };
-        let mut count = 0;
-        for (key, number) in keys.iter().zip(1..) {
-            self.report(&format!("saving claim {key} ({number} of {})", keys.len()))
-                .await;
-            let saved = claims.save(key).await;
-            count += i32::from(saved.is_ok());
-            errors.extend(saved.flatten().err().map(|why| format!("claim {key}: {why}")));
-        }
-        count
+    /// False if `keep.last` alone keeps all backups, and no failed attempt has left files.
+    fn may_expire(&self, earlier: &[&Backup]) -> bool {
+        let status = &self.schedule.status;
+        !status.progress.is_empty()
+            || status
+                .last_attempt
+                .as_ref()
+                .is_none_or(|last| !last.error.is_empty())
+            || earlier.len() >= self.schedule.spec.retention().last.unsigned_abs() as usize
     }
 
     /// The backup goes on if this cannot be written.
-    async fn report(&self, step: &str) {
+    async fn progress(&self, step: &str) {
         drop(
             write_status(&self.streams.replica, self.schedule, |status| {
-                step.clone_into(&mut status.progress);
+                set_progress(status, step);
             })
             .await,
         );
     }
 }
 
-impl Writer<'_> {
-    pub(super) async fn add(
-        &self,
-        part: &Part,
-        content: impl Stream<Item = Result<Vec<u8>, String>>,
-    ) -> Result<(), String> {
-        let saved = self.repository.add(self.label, part, content).await;
-        let (saved, mut total) = (saved.map_err(|error| error.to_string())?, self.total.locked());
-        total.bytes += saved.bytes;
-        total.new_bytes += saved.new_bytes;
-        Ok(())
+/// Reports a stalled repository, and ends the run when it is cancelled or its schedule is deleted.
+async fn supervise(replica: &Replica, schedule: &BackupSchedule, repository: &Repository) -> Infallible {
+    let cancellation = |one: &BackupSchedule| {
+        (
+            one.metadata.uid.clone(),
+            one.metadata.annotations.get(BackupSchedule::CANCEL).cloned(),
+        )
+    };
+    let mut was_stalled = false;
+    loop {
+        tokio::time::sleep(SUPERVISION_INTERVAL).await;
+        if replica.view().get(&schedule.key()).map(cancellation) != Some(cancellation(schedule)) {
+            repository.abort("it was cancelled");
+        }
+        let stalled_for = repository.stalled_for();
+        let is_stalled = stalled_for >= STALL_SHOWN;
+        if is_stalled != was_stalled {
+            let since = is_stalled
+                .then(|| Time::from_secs(now().as_millis() / 1000 - stalled_for.as_secs().cast_signed()));
+            if write_status(replica, schedule, |status| status.stalled_since = since)
+                .await
+                .is_ok()
+            {
+                was_stalled = is_stalled;
+            }
+        }
     }
 }
 
-/// Ephemeral volumes end with their pod. A deleted claim lasts as long as a pod goes on with it, which may be weeks.
-fn is_lasting(state: &State, claim: &PersistentVolumeClaim) -> bool {
-    let is_ephemeral = claim
-        .metadata
-        .controller()
-        .is_some_and(|owner| owner.kind == Pod::KIND.as_str());
-    let is_used = || {
-        state
-            .pods_mounting(&claim.key())
-            .any(|pod| !pod.metadata.is_deleting())
-    };
-    !is_ephemeral && (!claim.metadata.is_deleting() || is_used())
-}
-
-/// Without the cluster's own keys and tokens, which another cluster must not take over.
-fn objects(state: State) -> impl Stream<Item = Result<Vec<u8>, String>> {
-    let is_own = |object: &Object| Secret::from_object(object).is_some_and(join::is_own);
-    let all = Vec::from_iter(state.all_objects().filter(|object| !is_own(object)).cloned());
-    drop(state);
-    stream::iter(all).map(|object| Ok(format!("{}\n", object.to_value()).into_bytes()))
+fn shortened(mut lines: Vec<String>, count: usize) -> Vec<String> {
+    if lines.len() > count {
+        let more = lines.drain(count..).count();
+        lines.push(format!("{more} more"));
+    }
+    lines
 }

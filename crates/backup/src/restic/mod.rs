@@ -1,33 +1,23 @@
 //! Runs `restic`, 0.14 or newer. Dropping a future kills its process. Each run spends half a second on deriving the key.
 
+mod access;
+mod process;
+
 use std::{
-    collections::BTreeMap,
-    env, io,
-    process::{Output, Stdio},
-    sync::OnceLock,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use futures::{Stream, StreamExt, stream};
 use serde::{Deserialize, de::DeserializeOwned};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    process::{Child, Command},
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+pub use self::access::{CA, CREDENTIALS, PASSWORD, SSH_KEYS};
+use self::{
+    access::Access,
+    process::{Process, Supervisor},
 };
-
 use crate::Backup;
-
-/// The variable, and the key of a Secret, with the repository's password.
-pub const PASSWORD: &str = "RESTIC_PASSWORD";
-
-/// The keys of a Secret that restic gets. No others: restic has variables that run commands.
-pub const CREDENTIALS: [&str; 5] = [
-    PASSWORD,
-    "AWS_ACCESS_KEY_ID",
-    "AWS_SECRET_ACCESS_KEY",
-    "AWS_SESSION_TOKEN",
-    "AWS_DEFAULT_REGION",
-];
 
 /// restic would try an unreachable server for a quarter of an hour.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,13 +26,12 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 const PROBE_AFTER: Duration = Duration::from_secs(10);
 
 const CHUNK_BYTES: usize = 256 << 10;
-const MESSAGE_BYTES_MAX: usize = 900;
 
 /// A repository and its credentials.
 #[derive(Clone)]
 pub struct Repository {
-    location: String,
-    credentials: BTreeMap<&'static str, String>,
+    access: Arc<Access>,
+    supervisor: Arc<Supervisor>,
     /// True if restic can wait for the lock of another process, as from 0.16 on. Set when the repository is opened.
     waits_for_locks: OnceLock<bool>,
 }
@@ -61,15 +50,18 @@ pub enum Error {
         /// Its complaints, shortened.
         said: String,
     },
+    /// It was ended, on request or as it made no progress.
+    #[error("{0}")]
+    Aborted(String),
     /// The data that was to be saved did not arrive whole.
     #[error("{0}")]
     Source(String),
 }
 
 impl Error {
-    /// True if restic has done nothing, as another process has locked the repository.
-    pub fn is_locked(&self) -> bool {
-        matches!(self, Self::Failed { said, .. } if said.contains("repository is already locked"))
+    /// True if a check with this error may have found damage. It has not if it was ended, or another process had the lock.
+    pub fn may_be_damage(&self) -> bool {
+        matches!(self, Self::Failed { said, .. } if !said.contains("repository is already locked"))
     }
 }
 
@@ -85,16 +77,37 @@ pub struct Saved {
 }
 
 impl Repository {
-    /// `credential` looks up a variable of restic by name. Line breaks at the end, as files have them, do not count.
-    pub fn new(location: &str, credential: impl Fn(&str) -> Option<String>) -> Self {
-        let found = CREDENTIALS
-            .into_iter()
-            .filter_map(|name| Some((name, credential(name)?.trim().to_owned())));
-        Self {
-            location: location.to_owned(),
-            credentials: found.collect(),
+    /// `credential` looks up the [`CREDENTIALS`] by name. Line breaks at the end, as files have them, do not count.
+    ///
+    /// # Errors
+    /// If a CA or a key cannot be written to the temporary directory.
+    pub fn new(location: &str, credential: impl Fn(&str) -> Option<String>) -> Result<Self, Error> {
+        let access = Access::new(location, credential).map_err(|error| {
+            Error::Aborted(format!(
+                "cannot write restic's credentials to the temporary directory: {error}"
+            ))
+        })?;
+        Ok(Self {
+            access: Arc::new(access),
+            supervisor: Arc::default(),
             waits_for_locks: OnceLock::new(),
-        }
+        })
+    }
+
+    /// Ends the running operations with this message, and fails all later ones.
+    pub fn abort(&self, why: &str) {
+        self.supervisor.abort(why);
+    }
+
+    /// # Errors
+    /// After [`Repository::abort`], or once an operation has made no progress for too long.
+    pub fn check_not_aborted(&self) -> Result<(), Error> {
+        self.supervisor.check_not_aborted()
+    }
+
+    /// The longest time for which a running operation has made no progress.
+    pub fn stalled_for(&self) -> Duration {
+        self.supervisor.stalled_for()
     }
 
     /// Returns the backups, oldest first.
@@ -121,8 +134,10 @@ impl Repository {
     /// If it can be neither opened nor created.
     pub async fn open_or_create(&self) -> Result<Vec<Backup>, Error> {
         match self.open().await {
-            // restic 0.14 asks this if it finds no file `config`.
-            Err(Error::Failed { said, .. }) if said.contains("Is there a repository") => {
+            // restic 0.14 asks this if it finds no file `config`; 0.18 keeps trying a missing bucket.
+            Err(Error::Failed { said, .. })
+                if said.contains("Is there a repository") || said.contains("bucket does not exist") =>
+            {
                 self.run_briefly(&["init"]).await.map(|()| Vec::new())
             }
             opened => opened,
@@ -154,9 +169,9 @@ impl Repository {
         let args = ["backup", "--json", "--quiet", "--stdin"]
             .into_iter()
             .chain(options.iter().map(String::as_str));
-        let mut child = self.spawn(&Vec::from_iter(args))?;
-        let mut input = child.stdin.take().expect("it is piped");
-        let mut ended = Box::pin(child.wait_with_output());
+        let mut process = self.spawn(&Vec::from_iter(args))?;
+        let mut input = process.child.stdin.take().expect("it is piped");
+        let mut ended = Box::pin(process.output(None));
         let feed = async {
             let mut content = std::pin::pin!(content);
             // If restic stops reading, its own message says why.
@@ -167,14 +182,14 @@ impl Repository {
         };
         let fed = tokio::select! {
             fed = feed => fed,
-            output = &mut ended => return outcome("backup", output).and(Err(failed("backup", "it has ended early"))),
+            output = &mut ended => return output.and(Err(failed("backup", "it has ended early"))),
         };
         if let Err(why) = fed {
             drop(ended);
             return Err(Error::Source(why));
         }
         drop(input);
-        let output = outcome("backup", ended.await)?;
+        let output = ended.await?;
         let mut lines = output.split(|byte| *byte == b'\n').rev();
         let summary = lines.find_map(|line| serde_json::from_slice(line).ok());
         summary.ok_or_else(|| failed("backup", "it has printed no summary"))
@@ -186,16 +201,19 @@ impl Repository {
         snapshot: &str,
         path: &str,
     ) -> Result<impl Stream<Item = Result<Vec<u8>, Error>> + use<>, Error> {
-        let mut child = self.spawn(&["dump", "--no-lock", snapshot, path])?;
-        let stdout = child.stdout.take().expect("it is piped");
+        let mut process = self.spawn(&["dump", "--no-lock", snapshot, path])?;
+        let stdout = process.child.stdout.take().expect("it is piped");
         // Its complaints are read meanwhile, so that their pipe does not fill. It ends when nobody reads its output any more.
-        let ended = tokio::spawn(child.wait_with_output());
+        let ended = tokio::spawn(process.output(None));
         Ok(stream::try_unfold(
             (stdout, ended),
             |(mut stdout, ended)| async move {
                 let mut chunk = Vec::with_capacity(CHUNK_BYTES);
                 match stdout.read_buf(&mut chunk).await {
-                    Ok(0) => outcome("dump", ended.await.map_err(io::Error::other).flatten()).map(|_| None),
+                    Ok(0) => ended
+                        .await
+                        .map_err(|error| failed("dump", &error.to_string()))?
+                        .map(|_| None),
                     Ok(_) => Ok(Some((chunk, (stdout, ended)))),
                     Err(error) => Err(failed("dump", &error.to_string())),
                 }
@@ -216,78 +234,20 @@ impl Repository {
     }
 
     pub(crate) async fn run(&self, args: &[&str]) -> Result<Vec<u8>, Error> {
-        outcome(args[0], self.spawn(args)?.wait_with_output().await)
+        self.spawn(args)?.output(None).await
     }
 
     async fn run_briefly(&self, args: &[&str]) -> Result<(), Error> {
-        let late = |_| {
-            Err(failed(
-                args[0],
-                &format!(
-                    "{} has not answered within {} s",
-                    self.location,
-                    OPEN_TIMEOUT.as_secs()
-                ),
-            ))
-        };
-        tokio::time::timeout(OPEN_TIMEOUT, self.run(args))
-            .await
-            .unwrap_or_else(late)
-            .map(drop)
+        self.spawn(args)?.output(Some(OPEN_TIMEOUT)).await.map(drop)
     }
 
-    /// The machine's proxies and CAs apply, but none of its settings for restic or S3.
-    fn spawn(&self, args: &[&str]) -> Result<Child, Error> {
-        let mut command = Command::new("restic");
-        let is_setting = |name: &str| name.starts_with("RESTIC_") || name.starts_with("AWS_");
-        for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_setting)) {
-            command.env_remove(name);
-        }
+    fn spawn(&self, args: &[&str]) -> Result<Process, Error> {
+        let mut command = self.access.command();
         command
-            .env("RESTIC_REPOSITORY", &self.location)
-            .envs(&self.credentials)
-            .arg("--no-cache")
             .args((self.waits_for_locks.get() == Some(&true)).then_some("--retry-lock=15m"))
-            .args(args)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true);
-        command.spawn().map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => Error::NotInstalled,
-            _ => failed(args[0], &error.to_string()),
-        })
+            .args(args);
+        Process::spawn(command, args[0], &self.access, &self.supervisor)
     }
-}
-
-fn outcome(command: &str, output: io::Result<Output>) -> Result<Vec<u8>, Error> {
-    let output = output.map_err(|error| failed(command, &error.to_string()))?;
-    if output.status.success() {
-        return Ok(output.stdout);
-    }
-    // With --json, newer releases complain in JSON too.
-    let plain = |line: &str| {
-        let document = serde_json::from_str::<serde_json::Value>(line).unwrap_or_default();
-        format!("{} ", document["message"].as_str().unwrap_or(line))
-    };
-    let complaints = String::from_iter(String::from_utf8_lossy(&output.stderr).lines().map(plain));
-    let words = complaints
-        .split(|c: char| c.is_whitespace() || c.is_control())
-        .filter(|word| !word.is_empty());
-    let said = Vec::from_iter(words).join(" ");
-    // The start names the damage, and the end the remedy.
-    let said = match said.len() {
-        0 => output.status.to_string(),
-        1..=MESSAGE_BYTES_MAX => said,
-        length => {
-            let start = &said[..said.floor_char_boundary(MESSAGE_BYTES_MAX / 3)];
-            format!(
-                "{start} ... {}",
-                &said[said.ceil_char_boundary(length - 2 * MESSAGE_BYTES_MAX / 3)..]
-            )
-        }
-    };
-    Err(failed(command, &said))
 }
 
 fn failed(command: &str, said: &str) -> Error {
@@ -299,7 +259,7 @@ fn failed(command: &str, said: &str) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::{fs, io};
 
     use super::*;
 
@@ -308,7 +268,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let password = |key: &str| (key == PASSWORD).then(|| "secret".to_owned());
         // It is never opened, and so does not wait for locks.
-        let repository = Repository::new(folder.path().to_str().unwrap(), password);
+        let repository = Repository::new(folder.path().to_str().unwrap(), password).unwrap();
         repository.run(&["init"]).await.unwrap();
         let check = async {
             let is_whole = |lock: io::Result<fs::DirEntry>| lock.unwrap().file_name().len() == 64;
@@ -316,7 +276,7 @@ mod tests {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
             let error = repository.check(None).await.unwrap_err();
-            assert!(error.is_locked(), "{error}");
+            assert!(!error.may_be_damage(), "{error}");
             Ok(b"data".to_vec())
         };
         repository.save(&[], stream::once(check)).await.unwrap();
@@ -324,6 +284,6 @@ mod tests {
 
         fs::remove_dir_all(folder.path().join("index")).unwrap();
         fs::create_dir(folder.path().join("index")).unwrap();
-        assert!(!repository.check(None).await.unwrap_err().is_locked());
+        assert!(repository.check(None).await.unwrap_err().may_be_damage());
     }
 }

@@ -1,0 +1,308 @@
+//! The one answer to "where is the data?": the claims and the paths of nodes that a set of objects has. Pure.
+//!
+//! A backup asks it of the cluster's state, a restore of the saved objects, and a drain or removal of what a client has listed.
+
+mod coverage;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_api::{
+    Kind, Object, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim, Pod, PodSpec, Resource,
+    host_paths::is_within,
+    stack::{FOLDER, HOME_VOLUME, STAYS_WITH},
+};
+
+pub use self::coverage::{Coverage, is_of_docker_driver};
+use crate::{NodePath, Source};
+
+/// The data of a cluster.
+#[derive(Debug, Default)]
+pub struct Inventory<'a> {
+    /// Without the claims that end with their pod, or that are deleted and no longer used.
+    pub claims: BTreeMap<ObjectKey, Claim<'a>>,
+    /// Without sockets, devices and the system's paths.
+    pub paths: BTreeMap<NodePath, PathUse>,
+    /// The sources of each pod that has a node and has not ended.
+    uses: Vec<(&'a Pod, BTreeSet<Source>)>,
+}
+
+/// A claim, and where its data is.
+#[derive(Clone, Copy, Debug)]
+pub struct Claim<'a> {
+    /// The claim itself.
+    pub object: &'a PersistentVolumeClaim,
+    /// The volume that is bound to it.
+    pub volume: Option<&'a PersistentVolume>,
+    /// True if it has no data, and only marks the node of a stack's services.
+    pub is_home: bool,
+}
+
+/// How workloads use a path.
+#[derive(Clone, Debug, Default)]
+pub struct PathUse {
+    /// The homes of the services that stay with it; none for a plain `hostPath`.
+    pub homes: BTreeSet<ObjectKey>,
+    /// True if a container may write to it, or it is in the folder of a stack's project.
+    pub is_own: bool,
+}
+
+impl<'a> Inventory<'a> {
+    /// The kinds that [`Self::of`] needs.
+    pub const KINDS: [Kind; 8] = [
+        Kind::Namespace,
+        Kind::PersistentVolumeClaim,
+        Kind::PersistentVolume,
+        Kind::Pod,
+        Kind::Deployment,
+        Kind::StatefulSet,
+        Kind::Job,
+        Kind::CronJob,
+    ];
+
+    /// A stopped service has its paths too.
+    pub fn of(objects: &[&'a Object]) -> Self {
+        let mut volumes = BTreeMap::new();
+        let mut namespaces = BTreeMap::new();
+        for object in objects.iter().copied() {
+            volumes
+                .extend(PersistentVolume::from_object(object).map(|volume| (&volume.metadata.name, volume)));
+            if let Object::Namespace(namespace) = object {
+                namespaces.insert(&namespace.metadata.name, &namespace.metadata);
+            }
+        }
+        let mut inventory = Self::default();
+        for object in objects
+            .iter()
+            .copied()
+            .filter_map(PersistentVolumeClaim::from_object)
+        {
+            let volume = volumes.get(&object.spec.volume_name).copied();
+            let volume = volume.filter(|volume| volume.belongs_to(&object.metadata));
+            inventory.claims.insert(
+                object.key(),
+                Claim {
+                    object,
+                    volume,
+                    is_home: false,
+                },
+            );
+        }
+        let mut mounted = BTreeSet::new();
+        for object in objects.iter().copied() {
+            if let Some(namespace) = namespaces.get(&object.meta().namespace) {
+                inventory.add_workload(namespace, object, &mut mounted);
+            }
+        }
+        inventory.link_image_volumes();
+        inventory.keep_lasting(&mounted);
+        inventory
+    }
+
+    /// The data of which this node has the only current copy.
+    pub fn only_on(&self, node: &str) -> Vec<Source> {
+        let paths = self
+            .paths
+            .iter()
+            .filter(|(path, used)| path.node == node && used.is_own);
+        let claims = self.claims.iter().filter(|(_, claim)| {
+            !claim.is_home
+                && claim
+                    .volume
+                    .is_some_and(|volume| volume.only_node().or(pinned_node(volume)) == Some(node))
+        });
+        let paths = paths.map(|(path, _)| Source::Path(path.clone()));
+        claims
+            .map(|(key, _)| Source::Claim(key.clone()))
+            .chain(paths)
+            .collect()
+    }
+
+    /// The pods that have a node, have not ended, and use one of these sources.
+    pub fn users(&self, sources: &[Source]) -> Vec<&'a Pod> {
+        let uses = self
+            .uses
+            .iter()
+            .filter(|(_, own)| sources.iter().any(|source| own.contains(source)));
+        uses.map(|(pod, _)| *pod).collect()
+    }
+
+    /// The sources in the groups that have to be of one moment: those of one pod, and paths inside each other.
+    pub fn moments(&self, sources: &BTreeSet<Source>) -> Vec<Vec<Source>> {
+        let all = Vec::from_iter(sources);
+        let mut parents = Vec::from_iter(0..all.len());
+        let root = |parents: &[usize], mut index: usize| {
+            while parents[index] != index {
+                index = parents[index];
+            }
+            index
+        };
+        let mut join = |one: usize, other: usize| {
+            let [one, other] = [one, other].map(|index| root(&parents, index));
+            parents[one.max(other)] = one.min(other);
+        };
+        for (_, own) in &self.uses {
+            let indexes = Vec::from_iter(own.iter().filter_map(|source| all.binary_search(&source).ok()));
+            indexes.windows(2).for_each(|pair| join(pair[0], pair[1]));
+        }
+        for (index, outer) in all.iter().enumerate() {
+            let Source::Path(outer) = outer else { break };
+            for (later, inner) in all.iter().enumerate().skip(index + 1) {
+                match inner {
+                    Source::Path(inner)
+                        if inner.node == outer.node && is_within(&inner.path, &outer.path) =>
+                    {
+                        join(index, later);
+                    }
+                    Source::Path(inner)
+                        if inner.node == outer.node && inner.path.starts_with(&outer.path) => {}
+                    _ => break,
+                }
+            }
+        }
+        let mut groups: BTreeMap<usize, Vec<Source>> = BTreeMap::new();
+        for (index, source) in all.into_iter().enumerate() {
+            groups
+                .entry(root(&parents, index))
+                .or_default()
+                .push(source.clone());
+        }
+        groups.into_values().collect()
+    }
+
+    /// Adds the claims that its containers mount to `mounted`.
+    fn add_workload(
+        &mut self,
+        namespace: &ObjectMeta,
+        object: &'a Object,
+        mounted: &mut BTreeSet<ObjectKey>,
+    ) {
+        let pod = Pod::from_object(object);
+        let (meta, spec): (_, &PodSpec) = match (pod, object.pod_template()) {
+            (Some(pod), _) => (&pod.metadata, &pod.spec),
+            (_, Some((template, _))) if object.meta().controller().is_none() => {
+                (&template.metadata, &template.spec)
+            }
+            _ => return,
+        };
+        let stays_with = meta.annotations.get(STAYS_WITH).map(|list| format!(", {list}, "));
+        let mut home = None;
+        for volume in &spec.volumes {
+            let Some(claim) = &volume.persistent_volume_claim else {
+                continue;
+            };
+            let key = ObjectKey::new(&namespace.name, &claim.claim_name);
+            let mut mounts = spec
+                .all_containers()
+                .flat_map(|container| &container.volume_mounts);
+            if volume.name == HOME_VOLUME
+                && stays_with.is_some()
+                && mounts.all(|mount| mount.name != HOME_VOLUME)
+            {
+                home = Some(key);
+            } else {
+                mounted.insert(key);
+            }
+        }
+        let mut node = pod
+            .map(|pod| pod.spec.node_name.as_str())
+            .filter(|name| !name.is_empty());
+        if let Some(claim) = home.as_ref().and_then(|key| self.claims.get_mut(key)) {
+            claim.is_home = true;
+            // Only pods are refused there, so a template could name any path.
+            let is_confined = namespace
+                .labels
+                .get("pod-security.kubernetes.io/enforce")
+                .is_some_and(|level| level != "privileged");
+            node = node.or(claim
+                .volume
+                .and_then(PersistentVolume::home)
+                .filter(|_| !is_confined));
+        }
+        let Some(node) = node else { return };
+        let project = namespace
+            .annotations
+            .get(FOLDER)
+            .and_then(|text| text.split_once(':'));
+        let mut sources = BTreeSet::new();
+        for found in spec.data_paths() {
+            let is_listed = stays_with.as_ref().is_some_and(|list| {
+                ["", "/"]
+                    .iter()
+                    .any(|end| list.contains(&format!(", {}{end}, ", found.path)))
+            });
+            let is_own =
+                found.is_written || project.is_some_and(|(_, folder)| is_within(&found.path, folder));
+            let path = NodePath {
+                node: node.to_owned(),
+                path: found.path,
+                namespace: namespace.name.clone(),
+            };
+            let used = self.paths.entry(path.clone()).or_default();
+            used.is_own |= is_own;
+            used.homes.extend(home.clone().filter(|_| is_listed));
+            sources.insert(Source::Path(path));
+        }
+        if let Some(pod) = pod.filter(|pod| !pod.is_terminal() && !pod.spec.node_name.is_empty()) {
+            sources.extend(pod.claims().map(Source::Claim));
+            self.uses.push((pod, sources));
+        }
+    }
+
+    /// The first pod of a service has the volumes of its image before they have claims, and so does not list these.
+    fn link_image_volumes(&mut self) {
+        let by_uid = BTreeMap::from_iter(
+            self.uses
+                .iter()
+                .enumerate()
+                .map(|(index, (pod, _))| (pod.metadata.uid.clone(), index)),
+        );
+        for (key, claim) in &self.claims {
+            let origin = claim
+                .object
+                .spec
+                .volume_name
+                .strip_prefix("skep-")
+                .and_then(|rest| rest.rsplit_once('-'));
+            if let Some(index) = origin.and_then(|(uid, _)| by_uid.get(uid)) {
+                self.uses[*index].1.insert(Source::Claim(key.clone()));
+            }
+        }
+    }
+
+    /// A deleted claim lasts as long as a pod goes on with it, which may be weeks.
+    fn keep_lasting(&mut self, mounted: &BTreeSet<ObjectKey>) {
+        let staying = self.uses.iter().filter(|(pod, _)| !pod.metadata.is_deleting());
+        let used = BTreeSet::from_iter(staying.flat_map(|(_, sources)| sources));
+        self.claims.retain(|key, claim| {
+            claim.is_home &= !mounted.contains(key);
+            let meta = &claim.object.metadata;
+            let is_ephemeral = meta
+                .controller()
+                .is_some_and(|owner| owner.kind == Pod::KIND.as_str());
+            !is_ephemeral && (!meta.is_deleting() || used.contains(&Source::Claim(key.clone())))
+        });
+    }
+}
+
+/// The node of a volume that people manage, if its affinity names exactly one.
+pub fn pinned_node(volume: &PersistentVolume) -> Option<&str> {
+    let affinity = volume
+        .spec
+        .node_affinity
+        .as_ref()
+        .filter(|_| volume.manager().is_none())?;
+    let [term] = &affinity.required.node_selector_terms[..] else {
+        return None;
+    };
+    let by_label = term
+        .match_expressions
+        .iter()
+        .filter(|one| one.key == skep_api::well_known::HOSTNAME);
+    let requirement = term.match_fields.iter().chain(by_label).next()?;
+    match (&requirement.values[..], requirement.operator) {
+        ([name], skep_api::NodeSelectorOperator::In) => Some(name),
+        _ => None,
+    }
+}

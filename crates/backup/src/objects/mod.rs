@@ -1,0 +1,350 @@
+//! Which saved objects a restore creates, in which order, and without which fields. Pure.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use skep_api::{BackupSchedule, Exposure, FromValue, Service, well_known};
+
+/// Kinds that describe machines, a moment, or data that the backup lacks.
+const TRANSIENT: [&str; 13] = [
+    "CSINode",
+    "CSIStorageCapacity",
+    "CertificateSigningRequest",
+    "Event",
+    "IPAddress",
+    "Image",
+    "Lease",
+    "Node",
+    "ServiceCIDR",
+    "Upgrade",
+    "VolumeAttachment",
+    "VolumeSnapshot",
+    "VolumeSnapshotContent",
+];
+
+/// Kinds whose controller creates them again.
+const DERIVED: [&str; 3] = ["EndpointSlice", "Job", "Pod"];
+
+/// The earlier templates of a workload, which a paused or stuck rollout still runs. They are created just before their owner, which
+/// adopts them, and only with it.
+pub const REVISIONS: [&str; 2] = ["ControllerRevision", "ReplicaSet"];
+
+/// Kinds that others need and that start no pods, in the order of creation.
+const FIRST: [&str; 12] = [
+    "Namespace",
+    "CustomResourceDefinition",
+    "StorageClass",
+    "PriorityClass",
+    "RuntimeClass",
+    "WorkloadTier",
+    "AddressPool",
+    "ServiceAccount",
+    "Secret",
+    "ConfigMap",
+    "PersistentVolume",
+    "PersistentVolumeClaim",
+];
+
+/// Kinds that could refuse the others, or depend on pods that do not run yet.
+const LAST: [&str; 5] = [
+    "ResourceQuota",
+    "ValidatingAdmissionPolicyBinding",
+    "APIService",
+    "MutatingWebhookConfiguration",
+    "ValidatingWebhookConfiguration",
+];
+
+/// An object to create.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Restored<'a> {
+    /// Without status, owners, field managers, and what the new cluster assigns.
+    pub document: Value,
+    /// As the backup has it.
+    pub saved: &'a Value,
+}
+
+impl Restored<'_> {
+    /// Its uid in the old cluster.
+    pub fn uid(&self) -> &str {
+        text(&self.saved["metadata"]["uid"])
+    }
+
+    /// Its owner references there; they are added once the owners have their new uids.
+    pub fn owners(&self) -> impl Iterator<Item = &Value> {
+        owners(self.saved)
+    }
+
+    /// See [`own_kind`].
+    pub fn kind(&self) -> &str {
+        own_kind(&self.document)
+    }
+
+    /// True if it is created before the data is written.
+    pub fn is_prerequisite(&self) -> bool {
+        FIRST.contains(&self.kind())
+    }
+
+    /// True for a Job that has ended. It is created suspended and then given its status, so that it does not run again.
+    pub fn is_finished_job(&self) -> bool {
+        let mut conditions = self.saved["status"]["conditions"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        self.kind() == "Job"
+            && conditions
+                .any(|one| ["Complete", "Failed"].contains(&text(&one["type"])) && one["status"] == "True")
+    }
+}
+
+/// The objects of one namespace with the definitions and classes that they name, or else all. The volumes in `renewed` are left out:
+/// their claims get new ones.
+pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<&str>) -> Vec<Restored<'a>> {
+    let is_inside = |object: &Value| namespace.is_none_or(|name| object["metadata"]["namespace"] == name);
+    let inside = || saved.iter().filter(|object| is_inside(object));
+    let used: BTreeSet<(&str, &str)> = inside()
+        .map(|object| (group(object), text(&object["kind"])))
+        .collect();
+    let classes: BTreeSet<(&str, &str)> = inside().flat_map(classes).collect();
+    let is_needed = |object: &Value| match own_kind(object) {
+        "Namespace" => Some(name(object)) == namespace,
+        "CustomResourceDefinition" => used.contains(&(
+            text(&object["spec"]["group"]),
+            text(&object["spec"]["names"]["kind"]),
+        )),
+        "PersistentVolume" => object["spec"]["claimRef"]["namespace"].as_str() == namespace,
+        kind => classes.contains(&(kind, name(object))),
+    };
+    let index = Index::of(saved, renewed);
+    let wanted = saved
+        .iter()
+        .filter(|object| (is_inside(object) || is_needed(object)) && index.lasts(object));
+    let mut plan = Vec::from_iter(wanted.map(|object| index.restored(object)));
+    for class in plan
+        .iter_mut()
+        .filter(|object| namespace.is_some() && object.kind().ends_with("Class"))
+    {
+        // One namespace does not choose the defaults of a cluster.
+        remove(
+            &mut class.document,
+            "/metadata/annotations",
+            &[skep_api::StorageClass::IS_DEFAULT],
+        );
+        remove(&mut class.document, "", &["globalDefault"]);
+    }
+    plan.sort_by_key(|object| rank(own_kind(&object.document)));
+    plan
+}
+
+/// The kinds and names of the classes that a claim, a pod or a workload names.
+fn classes(object: &Value) -> impl Iterator<Item = (&str, &str)> {
+    let spec = &object["spec"];
+    let templates = spec["volumeClaimTemplates"].as_array().into_iter().flatten();
+    let specs = [
+        spec,
+        &spec["template"]["spec"],
+        &spec["jobTemplate"]["spec"]["template"]["spec"],
+    ];
+    specs
+        .into_iter()
+        .chain(templates.map(|claim| &claim["spec"]))
+        .flat_map(|spec| {
+            [
+                ("StorageClass", "storageClassName"),
+                ("PriorityClass", "priorityClassName"),
+                ("RuntimeClass", "runtimeClassName"),
+            ]
+            .map(|(kind, field)| (kind, text(&spec[field])))
+        })
+}
+
+/// Facts about other objects that decide on one.
+struct Index<'a> {
+    /// Names of the volumes that are provisioned anew.
+    renewed: &'a BTreeSet<&'a str>,
+    /// Namespaces and names of the Services whose Endpoints a controller writes.
+    selecting: BTreeSet<(&'a str, &'a str)>,
+    /// Namespaces and names of the claims that pods go on with, also after their deletion.
+    mounted: BTreeSet<(&'a str, &'a str)>,
+}
+
+impl<'a> Index<'a> {
+    fn of(saved: &'a [Value], renewed: &'a BTreeSet<&'a str>) -> Self {
+        let of_kind = |kind| saved.iter().filter(move |object| own_kind(object) == kind);
+        let selecting = of_kind("Service").filter(|service| service["spec"]["selector"].is_object());
+        let goes_on = |pod: &&Value| {
+            pod["metadata"]["deletionTimestamp"].is_null()
+                && pod["spec"]["nodeName"].is_string()
+                && !has_ended(pod)
+        };
+        let mounted = of_kind("Pod").filter(goes_on).flat_map(|pod| {
+            let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+            volumes.map(|volume| (key(pod).0, text(&volume["persistentVolumeClaim"]["claimName"])))
+        });
+        Self {
+            mounted: mounted.collect(),
+            renewed,
+            selecting: selecting.map(key).collect(),
+        }
+    }
+
+    fn lasts(&self, object: &Value) -> bool {
+        let kind = own_kind(object);
+        let meta = &object["metadata"];
+        let controller = owners(object).find(|owner| owner["controller"] == true);
+        let is_left_out = match kind {
+            "PersistentVolumeClaim" if self.mounted.contains(&key(object)) => false,
+            _ if TRANSIENT.contains(&kind) || !meta["deletionTimestamp"].is_null() => true,
+            _ if DERIVED.contains(&kind) && controller.is_some() => true,
+            // It would run again.
+            "Pod" => has_ended(object),
+            "PersistentVolume" => self.renewed.contains(name(object)),
+            "PersistentVolumeClaim" => controller.is_some_and(|owner| owner["kind"] == "Pod"),
+            "Endpoints" => self.selecting.contains(&key(object)),
+            "ConfigMap" => name(object) == well_known::ROOT_CA,
+            _ => false,
+        };
+        !is_left_out
+    }
+
+    fn restored<'s>(&self, saved: &'s Value) -> Restored<'s> {
+        let mut document = saved.clone();
+        remove(&mut document, "", &["status"]);
+        if let Some(meta) = document["metadata"].as_object_mut() {
+            let kept = ["name", "namespace", "labels", "annotations", "finalizers"];
+            meta.retain(|field, value| kept.contains(&field.as_str()) && !value.is_null());
+        }
+        forget_assignments(
+            &mut document,
+            self.renewed.contains(text(&saved["spec"]["volumeName"])),
+        );
+        let mut restored = Restored { document, saved };
+        if restored.is_finished_job() {
+            restored.document["spec"]["suspend"] = true.into();
+        }
+        if let Some(addresses) = pool_addresses(saved) {
+            restored.document["metadata"]["annotations"][BackupSchedule::ADDRESSES] = json!(addresses);
+        }
+        restored
+    }
+}
+
+/// The addresses that a Service has from an AddressPool, separated by commas.
+pub fn pool_addresses(object: &Value) -> Option<String> {
+    let service = Service::from_value(
+        Some(object)
+            .filter(|object| own_kind(object) == "Service")?
+            .clone(),
+    )
+    .ok()?;
+    let addresses = service
+        .status
+        .load_balancer
+        .ingress
+        .iter()
+        .map(|one| one.ip.as_str());
+    (service.exposure() == Some(Exposure::Pool)).then(|| Vec::from_iter(addresses).join(","))
+}
+
+/// Removes what the old cluster had chosen, and the new one chooses anew.
+fn forget_assignments(document: &mut Value, gets_new_volume: bool) {
+    const ANNOTATIONS: &str = "/metadata/annotations";
+    match own_kind(document) {
+        "Pod" => remove(document, "/spec", &["nodeName", "ephemeralContainers"]),
+        "Job" if document["spec"]["manualSelector"] != true => {
+            remove(document, "/spec", &["selector"]);
+            remove(document, "/metadata/labels", &well_known::OF_JOB);
+            remove(document, "/spec/template/metadata/labels", &well_known::OF_JOB);
+        }
+        "PersistentVolume" if document["spec"]["claimRef"].is_object() => {
+            remove(document, "/spec/claimRef", &["uid", "resourceVersion"]);
+            // The cluster may be a trial, whose provisioner is not to erase a volume of the one that goes on.
+            document["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into();
+        }
+        "PersistentVolumeClaim" if gets_new_volume => {
+            remove(
+                document,
+                "/spec",
+                &["volumeName", "dataSource", "dataSourceRef", "selector"],
+            );
+            remove(
+                document,
+                ANNOTATIONS,
+                &[
+                    well_known::ABANDONED_VOLUME,
+                    well_known::MOVING_FROM,
+                    well_known::SELECTED_NODE,
+                ],
+            );
+        }
+        "Secret" if document["type"] == "kubernetes.io/service-account-token" => {
+            remove(document, "", &["data"]);
+            remove(document, ANNOTATIONS, &["kubernetes.io/service-account.uid"]);
+        }
+        // The cluster may be a trial, and is not to write to the repository of the one that goes on.
+        "BackupSchedule" => {
+            document["spec"]["suspend"] = true.into();
+            remove(document, ANNOTATIONS, &[BackupSchedule::REQUEST]);
+        }
+        _ => {}
+    }
+}
+
+fn has_ended(pod: &Value) -> bool {
+    ["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]))
+}
+
+/// Services come before pods, which get their addresses as variables.
+fn rank(kind: &str) -> usize {
+    let order = || {
+        FIRST
+            .iter()
+            .chain(&["Service"])
+            .chain(&REVISIONS)
+            .chain(&["*"])
+            .chain(&LAST)
+    };
+    let position = |kind: &str| order().position(|one| *one == kind);
+    position(kind).or(position("*")).unwrap_or_default()
+}
+
+/// The kind; empty for one of another program, which may have the same name as one of Kubernetes or skep.
+pub fn own_kind(object: &Value) -> &str {
+    let group = group(object);
+    let is_own = !group.contains('.') || group.ends_with(".k8s.io") || group == "skep.io";
+    if is_own { text(&object["kind"]) } else { "" }
+}
+
+fn group(object: &Value) -> &str {
+    text(&object["apiVersion"])
+        .split_once('/')
+        .map_or("", |(group, _)| group)
+}
+
+fn owners(object: &Value) -> impl Iterator<Item = &Value> {
+    object["metadata"]["ownerReferences"]
+        .as_array()
+        .into_iter()
+        .flatten()
+}
+
+fn key(object: &Value) -> (&str, &str) {
+    (text(&object["metadata"]["namespace"]), name(object))
+}
+
+fn name(object: &Value) -> &str {
+    text(&object["metadata"]["name"])
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Removes fields of the mapping at this JSON pointer.
+pub fn remove(document: &mut Value, pointer: &str, names: &[&str]) {
+    if let Some(fields) = document.pointer_mut(pointer).and_then(Value::as_object_mut) {
+        fields.retain(|name, _| !names.contains(&name.as_str()));
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,88 @@
+//! The objects that a restore of one namespace creates.
+
+use expect_test::expect;
+
+use super::*;
+
+fn object(api_version: &str, kind: &str, name: &str, mut rest: Value) -> Value {
+    (rest["apiVersion"], rest["kind"]) = (api_version.into(), kind.into());
+    let (namespace, name) = name
+        .split_once('/')
+        .map_or((None, name), |(namespace, name)| (Some(namespace), name));
+    rest["metadata"]["namespace"] = json!(namespace);
+    (rest["metadata"]["name"], rest["metadata"]["uid"]) = (name.into(), "old".into());
+    rest
+}
+
+#[test]
+fn a_namespace_comes_back_without_what_its_cluster_had_made_or_chosen() {
+    let owned = json!({"metadata": {"ownerReferences": [{"controller": true}]}});
+    let saved = [
+        object(
+            "v1",
+            "Service",
+            "shop/web",
+            json!({"spec": {"clusterIP": "10.96.0.7", "selector": {}}}),
+        ),
+        object("v1", "Service", "other/web", json!({})),
+        object("v1", "Endpoints", "shop/web", json!({})),
+        object("v1", "Pod", "shop/web-1", owned.clone()),
+        object("example.com/v1", "Job", "shop/custom", owned),
+        object(
+            "batch/v1",
+            "Job",
+            "shop/done",
+            json!({"status": {"conditions": [{"type": "Complete", "status": "True"}]}}),
+        ),
+        object(
+            "v1",
+            "PersistentVolumeClaim",
+            "shop/data",
+            json!({"spec": {"volumeName": "pvc-1"}}),
+        ),
+        object(
+            "v1",
+            "PersistentVolume",
+            "pvc-1",
+            json!({"metadata": {"annotations": {"skep.io/node": "a"}}, "spec": {"claimRef": {"namespace": "shop"}}}),
+        ),
+        object(
+            "v1",
+            "PersistentVolume",
+            "nas",
+            json!({"spec": {"claimRef": {"namespace": "shop", "uid": "1"}}}),
+        ),
+        object(
+            "apiextensions.k8s.io/v1",
+            "CustomResourceDefinition",
+            "jobs.example.com",
+            json!({"spec": {"group": "example.com", "names": {"kind": "Job"}}}),
+        ),
+        object("v1", "Namespace", "shop", json!({})),
+        object(
+            "v1",
+            "PersistentVolumeClaim",
+            "shop/cloud",
+            json!({"spec": {"volumeName": "disk"}}),
+        ),
+        object(
+            "v1",
+            "PersistentVolume",
+            "disk",
+            json!({"spec": {"csi": {}, "claimRef": {"namespace": "shop", "name": "cloud"}}}),
+        ),
+    ];
+    let lines = plan(&saved, Some("shop"), &["disk", "pvc-1"].into())
+        .into_iter()
+        .map(|one| format!("{}\n", one.document));
+    expect![[r#"
+        {"apiVersion":"v1","kind":"Namespace","metadata":{"name":"shop"}}
+        {"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"jobs.example.com"},"spec":{"group":"example.com","names":{"kind":"Job"}}}
+        {"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"nas"},"spec":{"claimRef":{"namespace":"shop"},"persistentVolumeReclaimPolicy":"Retain"}}
+        {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"data","namespace":"shop"},"spec":{}}
+        {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"cloud","namespace":"shop"},"spec":{}}
+        {"apiVersion":"v1","kind":"Service","metadata":{"name":"web","namespace":"shop"},"spec":{"clusterIP":"10.96.0.7","selector":{}}}
+        {"apiVersion":"example.com/v1","kind":"Job","metadata":{"name":"custom","namespace":"shop"}}
+        {"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"done","namespace":"shop"},"spec":{"suspend":true}}
+    "#]].assert_eq(&String::from_iter(lines));
+}

@@ -1,0 +1,201 @@
+//! Adapts the saved objects to the selection of a restore, and to the nodes and classes of the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, ensure};
+use serde_json::{Value, json};
+use skep_api::{
+    Application, NodeSelector, ObjectKey, PersistentVolume, StorageClass, StorageDriver,
+    stack::{FOLDER, STACK},
+    well_known::{FROM_BACKUP, SELECTED_NODE},
+};
+use skep_backup::{Source, objects::Restored};
+use skep_client::{Context, errors, live};
+
+use super::{
+    Options, Restore,
+    decision::Action,
+    objects::{find, title},
+    placement::Nodes,
+    plan::{Role, Step},
+};
+use crate::volume::relocate::check_replicable;
+
+const CLAIM: &str = "PersistentVolumeClaim";
+
+/// For one claim or path, leaves only the objects that hold its data. A copy under another name belongs to no application.
+pub(super) fn select(options: &Options, objects: &mut Vec<Restored<'_>>, steps: &[Step<'_>]) {
+    if options.only.is_none() {
+        return;
+    }
+    let step_of = |reference: &Value| steps.iter().find(|step| step.source == claim(reference));
+    let is_used = |class: &Value| {
+        steps
+            .iter()
+            .filter_map(Step::volume)
+            .any(|volume| *class == *volume.spec.storage_class_name)
+    };
+    objects.retain(|object| match object.kind() {
+        CLAIM => step_of(&object.document["metadata"]).is_some(),
+        "PersistentVolume" => step_of(&object.document["spec"]["claimRef"]).is_some(),
+        "StorageClass" => is_used(&object.document["metadata"]["name"]) && !options.is_renamed(),
+        "Namespace" => !options.is_renamed(),
+        _ => false,
+    });
+    for object in objects.iter_mut().filter(|_| options.is_renamed()) {
+        if let Some(Step {
+            target: Source::Claim(to),
+            ..
+        }) = step_of(&object.document["metadata"])
+        {
+            object.document["metadata"] = json!({"namespace": to.namespace, "name": to.name});
+            object.saved = &Value::Null;
+        }
+    }
+}
+
+/// Leaves out the workloads and other objects that an application has dropped since the backup. A renamed workload would come back
+/// beside its successor, and write to the same data.
+pub(super) async fn drop_pruned(ctx: &Context, objects: &mut Vec<Restored<'_>>) -> anyhow::Result<()> {
+    let mut pruned = BTreeSet::new();
+    for object in objects.iter().filter(|object| object.kind() == "Application") {
+        let Some(live) = find(ctx, object).await else {
+            continue;
+        };
+        let now = live::typed::<Application>(live)?.spec;
+        for entry in live::typed::<Application>(object.saved.clone())?.spec.objects {
+            if !now.objects.is_empty() && now.position(entry.identity()).is_err() {
+                pruned.insert(format!("{} {}", entry.kind, entry.key()));
+            }
+        }
+    }
+    for object in objects.extract_if(.., |object| {
+        !object.is_prerequisite() && pruned.contains(&title(object))
+    }) {
+        ctx.note(format_args!(
+            "{} is left out, as its application has dropped it: `skep app rollback` brings it back",
+            title(&object)
+        ));
+    }
+    Ok(())
+}
+
+/// Has the claims wait for their data on their nodes.
+///
+/// # Errors
+/// If a claim could not be provisioned, and so would wait for ever.
+pub(super) async fn to_cluster(
+    restore: Restore<'_>,
+    objects: &mut Vec<Restored<'_>>,
+    steps: &[Step<'_>],
+    nodes: &Nodes,
+) -> anyhow::Result<()> {
+    let present = live::list_as::<StorageClass>(restore.ctx, "", "").await?;
+    let mut known = BTreeSet::from_iter(present.iter().map(|class| class.metadata.name.clone()));
+    let saved = objects.iter().filter(|object| object.kind() == "StorageClass");
+    known.extend(saved.map(|class| text(&class.document["metadata"]["name"])));
+    let steps = BTreeMap::from_iter(steps.iter().map(|step| (&step.target, step)));
+    let mut wanted = BTreeSet::new();
+    let mut added = Vec::new();
+    for object in objects.iter_mut() {
+        let kind = object.kind().to_owned();
+        let document = &mut object.document;
+        if kind == "Namespace"
+            && let Some((node, path)) = text(&document["metadata"]["annotations"][FOLDER]).split_once(':')
+        {
+            document["metadata"]["annotations"][FOLDER] = format!("{}:{path}", nodes.successor(node)).into();
+        } else if kind == "PersistentVolume"
+            && let Some(step) = steps.get(&claim(&document["spec"]["claimRef"]))
+            && matches!(step.role, Role::HandMade(false))
+        {
+            document["spec"]["nodeAffinity"] =
+                json!({"required": NodeSelector::of_names(vec![step.node.clone()])});
+        } else if kind == CLAIM
+            && let Some(step) = steps.get(&claim(&document["metadata"]))
+            && let Some(volume) = step.volume()
+        {
+            let mut class = class_name(restore.options, volume, &present)?;
+            if class.is_empty() {
+                class = format!(
+                    "{}.{}",
+                    text(&document["metadata"]["namespace"]),
+                    text(&document["metadata"]["name"])
+                );
+            }
+            if step.action != Action::Keep {
+                if known.insert(class.clone()) {
+                    ensure!(
+                        restore.options.class.is_none(),
+                        "--class: there is no storage class {class}: see `skep get storageclasses`"
+                    );
+                    added.push(Restored {
+                        document: class_of(volume, &class, document),
+                        saved: &Value::Null,
+                    });
+                }
+                wanted.insert(class.clone());
+            }
+            document["spec"]["storageClassName"] = class.into();
+            // Also if the backup lacks its data: nothing starts on an empty volume unless a person says so.
+            document["metadata"]["annotations"][FROM_BACKUP] = "true".into();
+            document["metadata"]["annotations"][SELECTED_NODE] = step.node.as_str().into();
+        }
+    }
+    objects.splice(0..0, added);
+    for class in wanted {
+        let checked = check_replicable(restore.ctx, &class, None).await;
+        checked.map_err(|error| errors::after("pass --class, or mend this", &error))?;
+    }
+    Ok(())
+}
+
+/// The claim that an object's metadata or a reference names.
+pub(super) fn claim(reference: &Value) -> Source {
+    Source::Claim(ObjectKey::new(
+        text(&reference["namespace"]),
+        text(&reference["name"]),
+    ))
+}
+
+/// Empty for the volume of an image, which had no class.
+fn class_name(
+    options: &Options,
+    volume: &PersistentVolume,
+    present: &[StorageClass],
+) -> anyhow::Result<String> {
+    let own = &volume.spec.storage_class_name;
+    match (&options.class, volume.driver()) {
+        (Some(class), _) => Ok(class.clone()),
+        // A class of Docker's may stand for the one volume that the original has.
+        (None, None | Some((StorageDriver::Docker, _))) if options.is_renamed() => {
+            let is_plain = |class: &&StorageClass| class.driver() == Some(StorageDriver::Local);
+            let class = present
+                .iter()
+                .filter(is_plain)
+                .max_by_key(|class| class.is_default());
+            Ok(class
+                .context("the copy needs a storage class: pass --class")?
+                .metadata
+                .name
+                .clone())
+        }
+        _ => Ok(own.clone()),
+    }
+}
+
+/// A class that provisions a volume like this one, which has none any more. It goes with the claim's stack.
+fn class_of(volume: &PersistentVolume, name: &str, claim: &Value) -> Value {
+    let source = volume.spec.csi.clone().unwrap_or_default();
+    let mut class = json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": name},
+        "provisioner": source.driver, "parameters": source.volume_attributes, "mountOptions": volume.spec.mount_options,
+    });
+    if let Some(stack) = claim["metadata"]["labels"].get(STACK) {
+        class["metadata"]["labels"][STACK] = stack.clone();
+    }
+    class
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}

@@ -1,0 +1,103 @@
+//! Which backup of a repository is restored.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, ensure};
+use skep_backup::Backup;
+use skep_client::Context;
+use skep_proto::InfoRequest;
+
+use super::Options;
+
+/// The backup of this name, or the last good one; for one claim or path, the last good one that has it. This cluster's own come first.
+///
+/// # Errors
+/// As [`latest`].
+pub async fn choose(
+    ctx: &Context,
+    mut backups: Vec<Backup>,
+    name: Option<&str>,
+    options: &Options,
+) -> anyhow::Result<Backup> {
+    let cluster = ctx
+        .client()
+        .await?
+        .info(InfoRequest {})
+        .await?
+        .into_inner()
+        .cluster_id;
+    if backups.iter().any(|backup| backup.is_damaged) {
+        ctx.warn("a check of the repository has failed: if this backup cannot be read, pass --backup with another of `skep backup ls`, also a partial one");
+    }
+    if options.only.is_some() && name.is_none() {
+        backups.retain(|backup| backup.sources().any(|source| options.covers(source)));
+        ensure!(
+            !backups.is_empty(),
+            "no backup has that claim or path: --dry-run without --claim and --path lists those of a backup"
+        );
+    }
+    let backup = latest(&backups, name, &cluster)?;
+    if backup.label.cluster != cluster {
+        ctx.note(format_args!(
+            "backup {} is of another cluster, {}",
+            backup.label.name, backup.label.cluster
+        ));
+    }
+    if name.is_none() {
+        warn_of_other_data(ctx, &backups, backup, options);
+    }
+    Ok(backup.clone())
+}
+
+/// The backup of this name, or the last good one: that of the `preferred` cluster, if it has any.
+///
+/// # Errors
+/// If there is none, or those of several other clusters: the latest may be another site's.
+pub fn latest<'a>(backups: &'a [Backup], name: Option<&str>, preferred: &str) -> anyhow::Result<&'a Backup> {
+    let mut backups = Vec::from_iter(
+        backups
+            .iter()
+            .filter(|backup| name.map_or(backup.is_complete, |name| backup.label.name == name)),
+    );
+    if backups.iter().any(|backup| backup.label.cluster == preferred) {
+        backups.retain(|backup| backup.label.cluster == preferred);
+    }
+    let clusters: BTreeSet<_> = backups.iter().map(|backup| &backup.label.cluster).collect();
+    ensure!(
+        clusters.len() < 2,
+        "the repository has backups of several clusters: pass --backup with one of `skep backup ls`"
+    );
+    backups.pop().with_context(|| match name {
+        Some(name) => format!("there is no backup {name}: see `skep backup ls`"),
+        None => "there is no good backup: pass --backup with a partial one of `skep backup ls`".to_owned(),
+    })
+}
+
+/// Names the partial backup that is newer, and the older ones with data that the chosen one lacks.
+fn warn_of_other_data(ctx: &Context, backups: &[Backup], chosen: &Backup, options: &Options) {
+    const SHOWN_MAX: usize = 10;
+    let series = || {
+        backups
+            .iter()
+            .rev()
+            .filter(|other| other.label.is_of_same_series(&chosen.label))
+    };
+    let mut newer = series().take_while(|other| other.label != chosen.label);
+    if let Some(partial) = newer.find(|other| other.sources().any(|source| options.covers(source))) {
+        ctx.warn(format_args!(
+            "the partial backup {} has newer data: --backup takes it",
+            partial.label.name
+        ));
+    }
+    let mut named = BTreeSet::new();
+    for other in series().filter(|other| other.is_complete) {
+        for source in other.beyond(chosen).filter(|source| options.covers(source)) {
+            if named.len() < SHOWN_MAX && named.insert(source) {
+                ctx.warn(format_args!(
+                    "this backup has no files of {source}; the last one with some is {}",
+                    other.label.name
+                ));
+            }
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! What a restore finds in the cluster. That a claim exists does not mean that its data does.
+
+use std::{pin::pin, time::Duration};
+
+use anyhow::{Context as _, bail};
+use futures::TryStreamExt;
+use skep_api::{
+    Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, format::NODE_DATA_SINCE,
+    well_known::FROM_BACKUP,
+};
+use skep_backup::{Source, objects::Restored};
+use skep_client::{
+    Context, ResourceId,
+    errors::if_permitted,
+    live::Deletion,
+    reads,
+    stream::{PodStream, next},
+};
+use skep_proto::{VolumeContent, VolumeOperation, exec_input::Input, exec_output::Output};
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use super::{
+    Restore,
+    decision::{Found, Lineage, Saved},
+    placement::Nodes,
+};
+use crate::{
+    fleet::one_line,
+    volume::{find, volume_id},
+};
+
+/// Several times the usual grace period of a pod.
+const DELETION_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// Waits until the namespaces and claims of the plan that are being deleted are gone.
+pub(super) async fn await_deletions(ctx: &Context, plan: &[Restored<'_>]) -> anyhow::Result<()> {
+    let deadline = Instant::now() + DELETION_TIMEOUT;
+    let ids = plan
+        .iter()
+        .filter_map(|object| ResourceId::of_document(&object.document));
+    for id in ids.filter(|id| matches!(id.kind, Kind::Namespace | Kind::PersistentVolumeClaim)) {
+        let live = if_permitted(reads::find(ctx, &id).await)?
+            .flatten()
+            .unwrap_or_default();
+        if live["metadata"]["deletionTimestamp"].is_null() {
+            continue;
+        }
+        ctx.note(format_args!("waiting for the deletion of {id}, which ends with its pods; for those of a dead node, run `skep node lost NODE`"));
+        let gone = Deletion::of(&id, &live).wait(ctx, deadline).await;
+        gone.with_context(|| format!("nothing was restored, as {id} is still being deleted"))?;
+    }
+    Ok(())
+}
+
+pub(super) fn claim_id(key: &ObjectKey) -> ResourceId {
+    ResourceId::new(Kind::PersistentVolumeClaim, &key.namespace, &key.name)
+}
+
+/// The state of a claim, and the node of its volume if that is ready. `saved` is its volume in the backup.
+pub(super) async fn claim(
+    restore: Restore<'_>,
+    nodes: &Nodes,
+    key: &ObjectKey,
+    saved: &PersistentVolume,
+) -> anyhow::Result<(Found, Option<String>)> {
+    let claim = find::<PersistentVolumeClaim>(restore.ctx, &claim_id(key)).await?;
+    let Some(claim) = claim.filter(|claim| !claim.metadata.is_deleting()) else {
+        return Ok((Found::Absent, None));
+    };
+    let volume = match claim.spec.volume_name.as_str() {
+        "" => None,
+        _ => find::<PersistentVolume>(restore.ctx, &volume_id(&claim)).await?,
+    };
+    let waits = claim.metadata.annotations.contains_key(FROM_BACKUP);
+    let volume = match volume {
+        _ if claim.is_moving() => return Ok((Found::Moving, None)),
+        Some(volume) if volume.belongs_to(&claim.metadata) => volume,
+        _ => return Ok((Found::Gone, None)),
+    };
+    let home = volume.home();
+    let found = match home {
+        Some(_) if volume.nodes().all(|node| nodes.get(node).is_none()) => Found::Gone,
+        Some(node) if !nodes.is_ready(node) => Found::Unreachable(format!("node {node} is not ready")),
+        _ if waits => Found::Waiting,
+        _ if !volume.is_usable() => Found::Empty(Lineage::New),
+        _ => {
+            let is_continued = volume.metadata.uid == saved.metadata.uid
+                || volume.manager().is_none()
+                || volume.metadata.annotations.contains_key(FROM_BACKUP);
+            let lineage = if is_continued {
+                Lineage::Continued
+            } else {
+                Lineage::New
+            };
+            match data(restore, &Source::Claim(key.clone()), lineage).await {
+                // The other copy may be whole.
+                Found::Gone if volume.replication().is_some() => {
+                    Found::Unreachable("its primary's copy is missing".to_owned())
+                }
+                found => found,
+            }
+        }
+    };
+    Ok((found, home.filter(|node| nodes.is_ready(node)).map(str::to_owned)))
+}
+
+/// Asks the node of a claim or path.
+pub(super) async fn data(restore: Restore<'_>, source: &Source, lineage: Lineage) -> Found {
+    match inspect(restore, source).await {
+        Ok(VolumeContent::Missing) => Found::Gone,
+        Ok(VolumeContent::Empty) => Found::Empty(lineage),
+        Ok(VolumeContent::Files | VolumeContent::Special) => Found::Files(lineage),
+        Err(error) => Found::Unreachable(one_line(&error)),
+    }
+}
+
+/// What the backup has of a source. It is read only if the place is empty, as the difference matters only then.
+pub(super) async fn saved(restore: Restore<'_>, source: &Source, found: &Found) -> anyhow::Result<Saved> {
+    /// An archive without files is one record of tar.
+    const EMPTY_BYTES_MAX: usize = 32 << 10;
+    let part = match restore.backup.parts(source).pop() {
+        _ if !restore.backup.has(source) => return Ok(Saved::Nothing),
+        Some(part) if matches!(found, Found::Empty(_)) => part,
+        _ => return Ok(Saved::Files),
+    };
+    let mut file = pin!(restore.read(&part)?);
+    let mut head = Vec::new();
+    while head.len() <= EMPTY_BYTES_MAX
+        && let Some(chunk) = file.try_next().await?
+    {
+        head.extend(chunk);
+    }
+    // Changes begin with the unchanged paths, and an empty line.
+    let archive = match restore.backup.base(source) {
+        Some(_) => head
+            .strip_prefix(
+                b"./lost+found
+",
+            )
+            .unwrap_or(&head)
+            .strip_prefix(
+                b"
+",
+            ),
+        None => Some(&head[..]),
+    };
+    let Some(archive) = archive else {
+        return Ok(Saved::Files);
+    };
+    let mut archive = tar::Archive::new(archive);
+    let is_empty = archive.entries()?.all(|entry| {
+        entry.is_ok_and(|entry| {
+            entry.size() == 0
+                && matches!(
+                    &*entry.path_bytes(),
+                    b"./" | b"./lost+found/" | b"./.skep-single-file"
+                )
+        })
+    });
+    Ok(if is_empty { Saved::Empty } else { Saved::Files })
+}
+
+/// Older servers and agents can only measure, which shows that the volume is there.
+async fn inspect(restore: Restore<'_>, source: &Source) -> anyhow::Result<VolumeContent> {
+    let request = async |operation| {
+        let mut stream = PodStream::open(restore.ctx, Input::Volume(source.start(operation))).await?;
+        match next(&mut stream.answers).await? {
+            Output::Usage(usage) => Ok(usage.content()),
+            _ => bail!("the agent sent no figures"),
+        }
+    };
+    if restore.format >= NODE_DATA_SINCE {
+        match request(VolumeOperation::Inspect).await {
+            Err(error) if error.downcast_ref::<Status>().map(Status::code) == Some(Code::Unimplemented) => {}
+            answer => return answer,
+        }
+    }
+    request(VolumeOperation::Usage).await
+}

@@ -1,0 +1,218 @@
+//! Restores a scheduled backup: reads it, compares it with the cluster, carries out the [`Plan`] that results, and compares again.
+//!
+//! Nothing is erased: a replaced volume is released, and the files of a replaced path are renamed. A restore can be repeated.
+
+mod adapt;
+mod choice;
+mod decision;
+mod existing;
+mod objects;
+mod placement;
+mod plan;
+mod site;
+mod transfer;
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, ensure};
+use futures::{Stream, TryStreamExt};
+use serde_json::Value;
+use skep_api::{
+    Object, ObjectKey,
+    format::{NODE_DATA_SINCE, VOLUME_CHANGES_SINCE},
+};
+use skep_backup::{
+    Backup, Part, Repository, Source,
+    inventory::Inventory,
+    objects::{Restored, own_kind},
+};
+use skep_client::{Context, errors};
+use skep_proto::ExistingFiles;
+
+pub use self::{
+    choice::{choose, latest},
+    site::download,
+};
+use self::{objects::Creator, plan::Plan};
+use super::cluster_format;
+
+/// What to restore, and how.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// `None` for the whole site.
+    pub namespace: Option<String>,
+    /// One piece of data of that namespace, without its objects.
+    pub only: Option<Selection>,
+    /// Replaces the classes of the claims.
+    pub class: Option<String>,
+    /// The node that takes the place of each of these nodes of the backup.
+    pub nodes: BTreeMap<String, String>,
+    /// What becomes of data that is there, and is not the backup's.
+    pub existing: ExistingFiles,
+    /// Prints the plan, and changes nothing.
+    pub dry_run: bool,
+    /// The backup's keys of SealedSecrets, in PEM; empty for none.
+    pub sealing_keys: String,
+}
+
+/// One piece of data, and the place that gets it.
+#[derive(Clone, Debug)]
+pub enum Selection {
+    /// The claim's name in the backup, and the claim to fill.
+    Claim(String, ObjectKey),
+    /// The path in the backup, and the path to fill.
+    Path(String, String),
+}
+
+/// The counts of a restore, or of its dry run.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Done {
+    /// New objects.
+    pub created: usize,
+    /// Objects that existed.
+    pub present: usize,
+    /// Claims that have got their data.
+    pub claims: usize,
+    /// Paths that have got their data.
+    pub paths: usize,
+    /// Errors, each of which has been reported.
+    pub failed: usize,
+}
+
+/// The backup and the cluster of one restore.
+#[derive(Clone, Copy)]
+struct Restore<'a> {
+    ctx: &'a Context,
+    repository: &'a Repository,
+    backup: &'a Backup,
+    options: &'a Options,
+    /// The format that all servers support.
+    format: u32,
+}
+
+/// One failure does not stop the rest; the pods of data that is missing wait.
+///
+/// # Errors
+/// If the backup is damaged or the cluster cannot take its data; nothing has been changed then.
+pub async fn run(
+    ctx: &Context,
+    repository: &Repository,
+    backup: &Backup,
+    options: &Options,
+) -> anyhow::Result<Done> {
+    let restore = Restore {
+        ctx,
+        repository,
+        backup,
+        options,
+        format: cluster_format(ctx).await?,
+    };
+    let needed = restore.needed_format();
+    // An older server would take a base for the whole.
+    ensure!(
+        restore.format >= needed,
+        "backup {} needs all servers at format {needed}: upgrade them",
+        backup.label.name
+    );
+    let saved = restore.saved_objects().await?;
+    let is_wanted = |document: &&Value| {
+        Inventory::KINDS
+            .iter()
+            .any(|kind| kind.as_str() == own_kind(document))
+    };
+    let typed = saved.iter().filter(is_wanted).cloned().map(Object::from_value);
+    let typed = typed
+        .collect::<Result<Vec<_>, _>>()
+        .context("the objects of the backup cannot be read")?;
+    let plan = Box::pin(Plan::of(restore, &saved, &Inventory::of(&Vec::from_iter(&typed)))).await?;
+    if options.dry_run {
+        return plan.print(restore).await;
+    }
+    transfer::check_readable(restore, &plan.steps).await?;
+    let mut done = Done::default();
+    Box::pin(site::restore(restore, &saved, &mut done)).await;
+    let (first, rest) = plan
+        .objects
+        .split_at(plan.objects.partition_point(Restored::is_prerequisite));
+    let mut creator = Creator::new(restore);
+    creator.create_all(first, &mut done).await;
+    Box::pin(transfer::run(restore, &plan, &mut done)).await;
+    creator.create_all(rest, &mut done).await;
+    creator.finish(&plan.objects, &mut done).await;
+    Ok(done)
+}
+
+impl Options {
+    /// True if the one piece of data goes to another place than its own.
+    fn is_renamed(&self) -> bool {
+        match &self.only {
+            Some(Selection::Claim(name, to)) => {
+                *name != to.name || self.namespace.as_ref() != Some(&to.namespace)
+            }
+            Some(Selection::Path(path, to)) => path != to,
+            None => false,
+        }
+    }
+
+    /// True if the restore is about this data of the backup.
+    fn covers(&self, source: &Source) -> bool {
+        self.namespace
+            .as_ref()
+            .is_none_or(|name| name == source.namespace())
+            && match (&self.only, source) {
+                (None, _) => true,
+                (Some(Selection::Claim(name, _)), Source::Claim(key)) => *name == key.name,
+                (Some(Selection::Path(path, _)), Source::Path(own)) => *path == own.path,
+                _ => false,
+            }
+    }
+}
+
+impl Done {
+    /// Reports and counts an error.
+    fn keep<T>(&mut self, ctx: &Context, result: anyhow::Result<T>) -> Option<T> {
+        result.inspect_err(|error| self.fail(ctx, error)).ok()
+    }
+
+    fn fail(&mut self, ctx: &Context, error: &anyhow::Error) {
+        self.failed += 1;
+        ctx.note(errors::describe(error));
+    }
+
+    fn count_filled(&mut self, source: &Source) {
+        match source {
+            Source::Claim(_) => self.claims += 1,
+            Source::Path(_) => self.paths += 1,
+        }
+    }
+}
+
+impl Restore<'_> {
+    /// The oldest format whose servers and agents can take the data.
+    fn needed_format(self) -> u32 {
+        let format = |source: &Source| match (source, self.backup.base(source)) {
+            (Source::Path(_), _) => NODE_DATA_SINCE,
+            (_, Some(_)) => VOLUME_CHANGES_SINCE,
+            (_, None) => 0,
+        };
+        self.backup
+            .sources()
+            .filter(|source| self.options.covers(source))
+            .map(format)
+            .max()
+            .unwrap_or(0)
+    }
+
+    fn read(self, part: &Part) -> anyhow::Result<impl Stream<Item = anyhow::Result<Vec<u8>>> + use<>> {
+        let file = self.repository.read(self.backup, part)?;
+        Ok(file.context("the backup has lost a file")?.err_into())
+    }
+
+    async fn saved_objects(self) -> anyhow::Result<Vec<Value>> {
+        let text = self.read(&Part::Objects)?.try_concat().await?;
+        let documents = serde_json::Deserializer::from_slice(&text).into_iter();
+        documents
+            .collect::<Result<_, _>>()
+            .context("the objects of the backup cannot be read")
+    }
+}

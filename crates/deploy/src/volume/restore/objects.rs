@@ -1,0 +1,367 @@
+//! Creates the objects of a restore, gives them back their owners and field managers, and compares them with the backup.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+use serde_json::{Value, json};
+use skep_api::{ObjectKey, stack::FOLDER};
+use skep_backup::objects::{REVISIONS, Restored, pool_addresses, remove};
+use skep_client::{
+    Context, ResourceId, errors, live, reads,
+    writes::{self, write_options},
+};
+use skep_proto::{Validation, WriteOptions};
+
+use super::{Done, Restore};
+
+/// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
+const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
+
+/// The field manager of a restored object until it has its own ones back, by this run or a repeated one.
+const MANAGER: &str = "skep-restore";
+
+/// Kinds of which a cluster creates objects by itself, and that people adjust.
+const ADJUSTED: [&str; 7] = [
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "IngressClass",
+    "Namespace",
+    "PriorityClass",
+    "ServiceAccount",
+    "StorageClass",
+];
+
+/// Kinds that a restore changes on purpose, or that controllers rewrite.
+const NOT_COMPARED: [&str; 6] = [
+    "BackupSchedule",
+    "Job",
+    "PersistentVolume",
+    "PersistentVolumeClaim",
+    "Pod",
+    "ReplicaSet",
+];
+
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
+const NAMES_MAX: usize = 10;
+
+pub(super) struct Creator<'a> {
+    restore: Restore<'a>,
+    /// The new uids of the objects that are in the cluster, by their uids in the backup.
+    uids: BTreeMap<String, Value>,
+    /// The objects that existed, and differ from the backup.
+    differing: Vec<String>,
+}
+
+impl<'a> Creator<'a> {
+    pub(super) fn new(restore: Restore<'a>) -> Self {
+        Self {
+            restore,
+            uids: BTreeMap::new(),
+            differing: Vec::new(),
+        }
+    }
+
+    /// An object that is refused is tried again after the others, which it may need.
+    pub(super) async fn create_all(&mut self, objects: &[Restored<'_>], done: &mut Done) {
+        let ctx = self.restore.ctx;
+        let by_uid = BTreeMap::from_iter(objects.iter().map(|object| (object.uid(), object)));
+        let mut refused = Vec::new();
+        for (index, object) in objects.iter().enumerate() {
+            if index % 500 == 499 {
+                ctx.note(format_args!(
+                    "creating objects ({} of {})",
+                    index + 1,
+                    objects.len()
+                ));
+            }
+            if REVISIONS.contains(&object.kind())
+                && let Some(owner) = object.owners().find(|owner| owner["controller"] == true)
+            {
+                match owner["uid"].as_str().and_then(|uid| by_uid.get(uid)) {
+                    Some(owner) if find(ctx, owner).await.is_none() => {}
+                    _ => continue,
+                }
+            }
+            if self.create(object, object.document.clone(), done).await.is_err() {
+                refused.push(object);
+            }
+        }
+        for object in refused {
+            let mut document = object.document.clone();
+            // Only now, so that it takes no address that another Service had.
+            if object.kind() == "Service" && document["spec"]["clusterIP"] != "None" {
+                remove(&mut document, "/spec", &["clusterIP", "clusterIPs"]);
+            }
+            let created = self.create(object, document, done).await;
+            done.keep(
+                ctx,
+                created.map_err(|error| errors::after(format!("cannot create {}", title(object)), &error)),
+            );
+        }
+    }
+
+    /// Reads each object back, completes it, and says what is not as in the backup.
+    pub(super) async fn finish(self, objects: &[Restored<'_>], done: &mut Done) {
+        let ctx = self.restore.ctx;
+        let planned = BTreeSet::from_iter(objects.iter().map(Restored::uid));
+        let deadline = tokio::time::Instant::now() + ADDRESS_TIMEOUT;
+        for object in objects
+            .iter()
+            .filter(|object| self.uids.contains_key(object.uid()))
+        {
+            match self.complete(object, &planned).await {
+                // Their controllers delete them when they have ended, or are too many.
+                Err(error)
+                    if errors::is_not_found(&error)
+                        && (["Job", "Pod"].contains(&object.kind())
+                            || REVISIONS.contains(&object.kind())) => {}
+                Ok(Some(id)) => warn_of_changes(ctx, object, &id, deadline).await,
+                Ok(None) => {}
+                Err(error) => done.fail(
+                    ctx,
+                    &errors::after(format!("cannot complete {}", title(object)), &error),
+                ),
+            }
+        }
+        if !self.differing.is_empty() {
+            let count = self.differing.len();
+            let names = self.differing[..count.min(NAMES_MAX)].join(", ");
+            ctx.warn(format_args!("{count} objects differ from the backup, and are left as they are (delete one to get it back): {names}"));
+        }
+    }
+
+    async fn create(
+        &mut self,
+        object: &Restored<'_>,
+        mut document: Value,
+        done: &mut Done,
+    ) -> anyhow::Result<()> {
+        let ctx = self.restore.ctx;
+        let options = WriteOptions {
+            field_manager: MANAGER.to_owned(),
+            ..write_options(Validation::Strict, false)
+        };
+        if object.owners().next().is_some() {
+            document["metadata"]["annotations"][LACKS_OWNERS] = "true".into();
+        }
+        let counts = usize::from(!REVISIONS.contains(&object.kind()));
+        let live = match writes::create(ctx, document, options).await {
+            Ok(written) => {
+                done.created += counts;
+                written.object
+            }
+            // The server may refuse an object for its ports or a quota before it sees that it exists.
+            Err(error) => {
+                let live = find(ctx, object).await.ok_or(error)?;
+                ensure!(
+                    live["metadata"]["deletionTimestamp"].is_null(),
+                    "it is being deleted: repeat the command when it is gone"
+                );
+                self.reconcile(object, &live).await?;
+                done.present += counts;
+                live
+            }
+        };
+        self.uids
+            .insert(object.uid().to_owned(), live["metadata"]["uid"].clone());
+        Ok(())
+    }
+
+    /// An object that exists stays as it is, unless it has only the cluster's defaults.
+    async fn reconcile(&mut self, object: &Restored<'_>, live: &Value) -> anyhow::Result<()> {
+        let Restore { ctx, options, .. } = self.restore;
+        let id = id_of(object)?;
+        let wanted = &object.document;
+        let holder = |volume: &Value| super::adapt::claim(&volume["spec"]["claimRef"]);
+        if object.kind() == "PersistentVolume"
+            && live["status"]["phase"] == "Released"
+            && object.saved["status"]["phase"] == "Bound"
+            && holder(live) == holder(wanted)
+        {
+            // It has outlived its claim, and is bound to the restored one.
+            live::merge(
+                ctx,
+                &id,
+                "",
+                json!({"spec": {"claimRef": {"uid": null, "resourceVersion": null}}}),
+            )
+            .await?;
+        }
+        let folder = |namespace: &Value| namespace["metadata"]["annotations"][FOLDER].clone();
+        if folder(live) == folder(object.saved) && folder(live) != folder(wanted) {
+            live::merge(
+                ctx,
+                &id,
+                "",
+                json!({"metadata": {"annotations": {FOLDER: folder(wanted)}}}),
+            )
+            .await?;
+        }
+        let was_edited = object.saved["metadata"]["managedFields"].is_array();
+        let is_in_scope = options.only.is_none()
+            && (options.namespace.is_none() || id.kind.namespaced() || object.kind() == "Namespace");
+        let is_adjusted =
+            ADJUSTED.contains(&object.kind()) && (was_edited || object.kind().ends_with("Class"));
+        if is_in_scope
+            && is_adjusted
+            && live["metadata"]["uid"] != object.uid()
+            && reads::with_managed_fields(ctx, id.kind, live).await?["metadata"]["managedFields"].is_null()
+            && live::edit(ctx, &id, |live| {
+                take_settings(live, wanted);
+                Ok(())
+            })
+            .await
+            .is_ok()
+        {
+            return self.restore_managers(object, &id).await;
+        }
+        if was_edited && !NOT_COMPARED.contains(&object.kind()) && content(live).ne(content(object.saved)) {
+            self.differing.push(title(object));
+        }
+        Ok(())
+    }
+
+    /// Returns the id of an object that a restore has created, and that is complete only now.
+    async fn complete(
+        &self,
+        object: &Restored<'_>,
+        planned: &BTreeSet<&str>,
+    ) -> anyhow::Result<Option<ResourceId>> {
+        let ctx = self.restore.ctx;
+        let id = id_of(object)?;
+        let live = reads::with_managed_fields(ctx, id.kind, &object.document).await?;
+        if !live["metadata"]["annotations"][LACKS_OWNERS].is_null() {
+            live::merge(ctx, &id, "", self.owners_patch(object, planned)).await?;
+        }
+        let mut managers = live["metadata"]["managedFields"].as_array().into_iter().flatten();
+        if !managers.any(|entry| entry["manager"] == MANAGER) {
+            return Ok(None);
+        }
+        if object.is_finished_job() {
+            live::merge(ctx, &id, "status", json!({"status": object.saved["status"]})).await?;
+            live::merge(
+                ctx,
+                &id,
+                "",
+                json!({"spec": {"suspend": object.saved["spec"]["suspend"]}}),
+            )
+            .await?;
+        }
+        self.restore_managers(object, &id).await.map(|()| Some(id))
+    }
+
+    /// In a write of its own, as each write takes over the fields that it changes. One empty entry removes all.
+    async fn restore_managers(&self, object: &Restored<'_>, id: &ResourceId) -> anyhow::Result<()> {
+        let entries = object.saved["metadata"]
+            .get("managedFields")
+            .cloned()
+            .unwrap_or_else(|| json!([{}]));
+        live::merge(
+            self.restore.ctx,
+            id,
+            "",
+            json!({"metadata": {"managedFields": entries}}),
+        )
+        .await
+        .map(drop)
+    }
+
+    /// While an owner has failed to come back, the object keeps its annotation.
+    fn owners_patch(&self, object: &Restored<'_>, planned: &BTreeSet<&str>) -> Value {
+        let mut owners = Vec::new();
+        let mut patch = json!({"metadata": {"annotations": {LACKS_OWNERS: null}}});
+        for owner in object.owners() {
+            let old = owner["uid"].as_str().unwrap_or_default();
+            if let Some(uid) = self.uids.get(old) {
+                let mut owner = owner.clone();
+                owner["uid"] = uid.clone();
+                owners.push(owner);
+            } else if planned.contains(old) {
+                patch["metadata"]["annotations"][LACKS_OWNERS] = "true".into();
+            }
+        }
+        if !owners.is_empty() {
+            patch["metadata"]["ownerReferences"] = owners.into();
+        }
+        patch
+    }
+}
+
+/// The cluster's object of the same name; `None` also if its kind is not defined yet.
+pub(super) async fn find(ctx: &Context, object: &Restored<'_>) -> Option<Value> {
+    reads::find(ctx, &id_of(object).ok()?).await.ok()?
+}
+
+pub(super) fn title(object: &Restored<'_>) -> String {
+    let text = |pointer| {
+        object
+            .document
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    };
+    format!(
+        "{} {}",
+        text("/kind"),
+        ObjectKey::new(text("/metadata/namespace"), text("/metadata/name"))
+    )
+}
+
+fn id_of(object: &Restored<'_>) -> anyhow::Result<ResourceId> {
+    ResourceId::of_document(&object.document).context("its kind is unknown")
+}
+
+/// The fields that people write, apart from the metadata.
+fn content(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let fields = object.as_object().into_iter().flatten();
+    fields.filter(|(name, _)| !["apiVersion", "metadata", "status"].contains(&name.as_str()))
+}
+
+fn take_settings(live: &mut Value, wanted: &Value) {
+    for (name, value) in content(wanted) {
+        live[name] = value.clone();
+    }
+    for field in ["labels", "annotations"] {
+        match wanted["metadata"].get(field) {
+            Some(value) => live["metadata"][field] = value.clone(),
+            None => remove(live, "/metadata", &[field]),
+        }
+    }
+}
+
+/// Says in what a restored object is not as it was.
+async fn warn_of_changes(
+    ctx: &Context,
+    object: &Restored<'_>,
+    id: &ResourceId,
+    deadline: tokio::time::Instant,
+) {
+    let name = title(object);
+    if object.kind() == "BackupSchedule" && object.saved["spec"]["suspend"] != true {
+        ctx.warn(format_args!(
+            "{name} is suspended, in case this cluster is a trial. To resume it: skep patch backupschedule {} --type=merge -p '{{\"spec\":{{\"suspend\":false}}}}'",
+            id.name
+        ));
+    }
+    if object.kind() != "Service" {
+        return;
+    }
+    let before = pool_addresses(object.saved);
+    if before.is_some() {
+        let has_address = live::follow(ctx, id, async |live| Ok(live.and_then(pool_addresses)));
+        drop(tokio::time::timeout_at(deadline, has_address).await);
+    }
+    let live = find(ctx, object).await.unwrap_or_default();
+    let cluster_ip = |service: &Value| service["spec"]["clusterIP"].as_str().map(str::to_owned);
+    for (before, now) in [
+        (before, pool_addresses(&live)),
+        (cluster_ip(object.saved), cluster_ip(&live)),
+    ] {
+        if let Some(before) = before.filter(|before| now.as_ref() != Some(before)) {
+            ctx.warn(format_args!("{name} had the address {before}, which is taken or outside this cluster's ranges; it now has {}", now.as_deref().unwrap_or("none")));
+        }
+    }
+}

@@ -1,0 +1,284 @@
+//! Carries out the steps of a plan: takes volumes from their pods, uploads the data, and has each node confirm that it is there.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::ready,
+    time::Duration,
+};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use futures::{TryStreamExt, stream};
+use serde_json::{Value, json};
+use skep_api::{
+    ClaimPhase, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, ReclaimPolicy, STORAGE,
+    well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
+};
+use skep_backup::Source;
+use skep_client::{ResourceId, errors, live};
+use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart};
+use tonic::{Code, Status};
+
+use super::{
+    Done, Restore, adapt,
+    decision::{Action, Found, Lineage, Saved},
+    existing::{self, claim_id},
+    plan::{Plan, Role, Step},
+};
+use crate::volume::{
+    abandon::{give_up, replace_and_wait},
+    fill::{self, Uploader},
+    replaceable_pods, volume_id,
+};
+
+/// A claim that can get a volume has it within moments.
+const BINDING_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A node has three layouts for the file system of a loop file.
+const ATTEMPTS_MAX: usize = 3;
+
+/// Reads the data that is to replace other data, before any pod is stopped for it.
+pub(super) async fn check_readable(restore: Restore<'_>, steps: &[Step<'_>]) -> anyhow::Result<()> {
+    for step in steps
+        .iter()
+        .filter(|step| step.action == Action::Replace && !matches!(step.role, Role::Home(_)))
+    {
+        restore
+            .ctx
+            .note(format_args!("checking the backup of {}", step.source));
+        for part in restore.backup.parts(&step.source) {
+            let read = restore.read(&part)?.try_for_each(|_| ready(Ok(()))).await;
+            read.with_context(|| {
+                format!(
+                    "nothing was restored, as the backup of {} cannot be read",
+                    step.source
+                )
+            })?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, done: &mut Done) {
+    let ctx = restore.ctx;
+    let claims = plan
+        .objects
+        .iter()
+        .filter(|object| object.kind() == "PersistentVolumeClaim");
+    let claims = BTreeMap::from_iter(
+        claims.map(|object| (adapt::claim(&object.document["metadata"]), &object.document)),
+    );
+    let about = |step: &Step<'_>, error: anyhow::Error| errors::after(&step.target, &error);
+    let mut failed = BTreeSet::new();
+    let mut pods = BTreeMap::new();
+    // All claims of a pod first: its successor must not start with an old one.
+    for step in &plan.steps {
+        let released = release(restore, step, claims.get(&step.target).copied()).await;
+        match done.keep(ctx, released.map_err(|error| about(step, error))) {
+            Some(own) => pods.extend(own.into_iter().map(|pod| (pod.metadata.uid.clone(), pod))),
+            None => drop(failed.insert(&step.target)),
+        }
+    }
+    if done
+        .keep(
+            ctx,
+            replace_and_wait(ctx, &Vec::from_iter(pods.into_values())).await,
+        )
+        .is_none()
+    {
+        return;
+    }
+    for step in &plan.steps {
+        let is_home = matches!(step.role, Role::Home(_));
+        let lacks_path = is_home
+            && plan
+                .steps
+                .iter()
+                .any(|path| path.has_home(step) && failed.contains(&path.target));
+        if failed.contains(&step.target) || lacks_path {
+            continue;
+        }
+        match done.keep(ctx, carry_out(restore, step).await) {
+            None => drop(failed.insert(&step.target)),
+            Some(_) if is_home => {}
+            Some(true) => done.count_filled(&step.target),
+            Some(false) if restore.backup.has(&step.source) => ctx.warn(format_args!(
+                "{} exists already: its data is left as it is; --replace goes back to the backup's",
+                step.target
+            )),
+            Some(false) => {}
+        }
+    }
+}
+
+/// Has a claim give up its volume, which is kept, and wait for a new one. Returns the pods that still have the old one.
+async fn release(restore: Restore<'_>, step: &Step<'_>, planned: Option<&Value>) -> anyhow::Result<Vec<Pod>> {
+    let ctx = restore.ctx;
+    let (Source::Claim(key), Some(volume), Some(planned)) = (&step.target, step.volume(), planned) else {
+        return Ok(Vec::new());
+    };
+    if !step.action.stops_pods() && step.found != Found::Waiting {
+        return Ok(Vec::new());
+    }
+    let mut claim = live::get_as::<PersistentVolumeClaim>(ctx, &claim_id(key)).await?;
+    if step.found == Found::Waiting {
+        // An interrupted restore may have left pods on the old volume.
+        if claim.abandoned().is_none() || claim.status.phase == ClaimPhase::Bound {
+            return Ok(Vec::new());
+        }
+        let mut pods = replaceable_pods(ctx, &claim).await?;
+        pods.retain(|pod| pod.status.phase == PodPhase::Running);
+        return Ok(pods);
+    }
+    if restore.options.class.is_some() || claim.spec.class().is_empty() {
+        claim.spec.storage_class_name = planned["spec"]["storageClassName"].as_str().map(str::to_owned);
+    }
+    let size = claim.spec.size().max(volume.size());
+    claim.spec.resources.requests.insert(STORAGE.to_owned(), size);
+    claim.spec.selector = None;
+    let annotations = &mut claim.metadata.annotations;
+    annotations.remove(MOVING_FROM);
+    annotations.insert(FROM_BACKUP.to_owned(), "true".to_owned());
+    annotations.insert(SELECTED_NODE.to_owned(), step.node.clone());
+    let old = claim.spec.volume_name.clone();
+    let pods = give_up(ctx, claim).await?;
+    if step.action == Action::Replace {
+        ctx.print(&format!(
+            "volume {old} of claim {key} is released; its data is kept\n"
+        ))?;
+    }
+    Ok(pods)
+}
+
+/// True if data was written.
+async fn carry_out(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool> {
+    let target = &step.target;
+    let written = match (&step.action, target, step.volume()) {
+        (Action::Fail(why), ..) => bail!("{target}: {why}"),
+        (Action::Keep, ..) => return Ok(false),
+        (_, Source::Claim(key), Some(volume)) => provision(restore, step, &claim_id(key), volume)
+            .await
+            .map(|()| true),
+        _ => fill_in_place(restore, step).await,
+    };
+    let written = written.map_err(|error| {
+        errors::after(
+            format!("{target} still waits for its data (repeat the command)"),
+            &error,
+        )
+    })?;
+    let found = existing::data(restore, target, Lineage::Continued).await;
+    let is_there = match &found {
+        Found::Files(_) => true,
+        Found::Empty(_) => existing::saved(restore, &step.source, &found).await? != Saved::Files,
+        Found::Unreachable(why) => bail!("{target} was restored, but its node cannot confirm that: {why}"),
+        _ => false,
+    };
+    ensure!(
+        is_there,
+        "{target} was restored, but its node finds no data there now"
+    );
+    Ok(written)
+}
+
+async fn provision(
+    restore: Restore<'_>,
+    step: &Step<'_>,
+    id: &ResourceId,
+    saved: &PersistentVolume,
+) -> anyhow::Result<()> {
+    let ctx = restore.ctx;
+    let claim = await_claim(restore, id, |claim| !claim.spec.volume_name.is_empty()).await?;
+    ensure!(
+        claim.metadata.annotations.contains_key(FROM_BACKUP),
+        "somebody else has created it meanwhile"
+    );
+    let mut settings = json!({"metadata": {"labels": saved.metadata.labels}});
+    if saved.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain {
+        settings["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into();
+    }
+    live::merge(ctx, &volume_id(&claim), "", settings).await?;
+    if !live::get_as::<PersistentVolume>(ctx, &volume_id(&claim))
+        .await?
+        .is_usable()
+    {
+        upload(restore, step, VolumeOperation::Restore).await?;
+    }
+    fill::finish(ctx, id).await
+}
+
+async fn fill_in_place(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool> {
+    if let Source::Claim(key) = &step.target {
+        await_claim(restore, &claim_id(key), |claim| {
+            claim.status.phase == ClaimPhase::Bound
+        })
+        .await?;
+        // The volume has outlived its claim, so its files are newer than the backup.
+        if matches!(step.role, Role::HandMade(true))
+            && restore.options.existing != skep_proto::ExistingFiles::SetAside
+            && matches!(
+                existing::data(restore, &step.target, Lineage::Continued).await,
+                Found::Files(_)
+            )
+        {
+            return Ok(false);
+        }
+    }
+    let since = skep_api::format::NODE_DATA_SINCE;
+    ensure!(
+        restore.format >= since,
+        "this needs all servers at format {since}: upgrade them"
+    );
+    upload(restore, step, VolumeOperation::RestoreInPlace)
+        .await
+        .map(|()| true)
+}
+
+async fn await_claim(
+    restore: Restore<'_>,
+    id: &ResourceId,
+    is_done: fn(&PersistentVolumeClaim) -> bool,
+) -> anyhow::Result<PersistentVolumeClaim> {
+    let waited = tokio::time::timeout(BINDING_TIMEOUT, fill::wait(restore.ctx, id, is_done)).await;
+    waited.map_err(|_| {
+        anyhow!(
+            "it gets no volume: `skep describe pvc {} -n {}` says why",
+            id.name,
+            id.namespace
+        )
+    })?
+}
+
+async fn upload(restore: Restore<'_>, step: &Step<'_>, operation: VolumeOperation) -> anyhow::Result<()> {
+    let label = step.target.to_string();
+    let mut start = VolumeStart {
+        existing: restore.options.existing.into(),
+        ..step.target.start(operation)
+    };
+    if matches!(step.role, Role::Home(_)) {
+        let empty_archive =
+            async |node: &Uploader<'_>| node.send(stream::iter([Ok(vec![0; 10240])]), 0).await;
+        return fill::upload_to(restore.ctx, start, &label, empty_archive).await;
+    }
+    if restore.backup.base(&step.source).is_some() {
+        start.set_form(ArchiveForm::Changes);
+    }
+    let mut attempts = 1;
+    loop {
+        restore.ctx.note(format_args!("restoring {label}"));
+        let send = async |node: &Uploader<'_>| {
+            for part in restore.backup.parts(&step.source) {
+                node.send(restore.read(&part)?, 0).await?;
+            }
+            Ok(())
+        };
+        match fill::upload_to(restore.ctx, start.clone(), &label, send).await {
+            Err(error)
+                if attempts < ATTEMPTS_MAX
+                    && error.downcast_ref::<Status>().map(Status::code) == Some(Code::Aborted) =>
+            {
+                attempts += 1;
+            }
+            sent => return sent,
+        }
+    }
+}

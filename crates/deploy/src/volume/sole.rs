@@ -1,0 +1,35 @@
+//! Names the data that a node takes with it when it is switched off or removed.
+
+use skep_api::{Kind, Object};
+use skep_backup::inventory::Inventory;
+use skep_client::{Context, reads::Listing};
+
+const SHOWN_MAX: usize = 20;
+
+/// Warns of the data whose only current copy is on the node, as far as the user may list it and the server knows its kinds.
+pub async fn warn_of_sole_copies(ctx: &Context, node: &str, consequence: &str) {
+    let mut objects = Vec::new();
+    for kind in Inventory::KINDS {
+        let mut listing = Listing::new(kind, "");
+        if kind == Kind::Pod {
+            listing.field_selector = format!("spec.nodeName={node}");
+        }
+        let documents = listing.objects(ctx).await.unwrap_or_default();
+        objects.extend(
+            documents
+                .into_iter()
+                .filter_map(|document| Object::from_value(document).ok()),
+        );
+    }
+    let sources = Inventory::of(&Vec::from_iter(&objects)).only_on(node);
+    let mut names = Vec::from_iter(sources.iter().take(SHOWN_MAX).map(ToString::to_string));
+    if sources.len() > SHOWN_MAX {
+        names.push(format!("{} more", sources.len() - SHOWN_MAX));
+    }
+    if !names.is_empty() {
+        ctx.warn(format_args!(
+            "node {node} has the only current copy of {}: {consequence}",
+            names.join(", ")
+        ));
+    }
+}
