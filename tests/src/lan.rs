@@ -77,7 +77,7 @@ impl Lan {
         format!("/run/netns/{}", self.hub)
     }
 
-    fn ip(&self, args: &[&str]) {
+    pub(crate) fn ip(&self, args: &[&str]) {
         run(Command::new("ip").args(["-n", &self.hub]).args(args));
     }
 }

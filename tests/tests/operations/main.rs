@@ -13,6 +13,7 @@ mod partitions;
 mod reset;
 mod server_identity;
 mod single_machine;
+mod site;
 mod slow_disk;
 mod support_bundle;
 mod telemetry;

@@ -1,0 +1,141 @@
+//! What users do with machines, in any order, and what happens to these. A majority of the servers always survives.
+
+use super::{
+    model::{AppState, Life, Machine, Promise, pick},
+    operations::{Operation, Step},
+};
+use crate::site::join;
+
+pub(super) const MACHINES: [u8; 4] = [1, 2, 3, 4];
+
+impl Life {
+    pub(super) fn add_machine(&mut self, is_server: bool) {
+        if let Some(number) = MACHINES
+            .into_iter()
+            .find(|number| !self.machines.contains_key(number))
+            && !self.join(number, is_server)
+            && self.is_well()
+        {
+            self.violate(Promise::CommandsWork, format!("m{number} cannot join"));
+        }
+    }
+
+    pub(super) fn change_machine(&mut self, step: Step) {
+        let servers = || self.machines.values().filter(|machine| machine.is_server);
+        let live_servers = servers().filter(|machine| machine.is_alive).count();
+        let fits = |machine: &Machine| {
+            machine.is_alive
+                && match step.operation {
+                    Operation::Lose | Operation::Reinstall => {
+                        !machine.is_server || 2 * (live_servers - 1) > servers().count()
+                    }
+                    Operation::Leave => machine.is_server && live_servers > 1,
+                    _ => true,
+                }
+        };
+        let candidates = self.machines.iter().filter(|(_, machine)| fits(machine));
+        let Some(number) = pick(candidates.map(|(number, _)| *number), step.choices[0]) else {
+            return;
+        };
+        match step.operation {
+            Operation::Drain => self.drain(step, number),
+            Operation::CutPower => {
+                self.site.cut_power(number);
+                self.site.boot(number);
+                assert!(self.site.up(number, "skep up"), "m{number} does not start again");
+            }
+            Operation::Leave => {
+                if self.site.run(number, "timeout 40 skep server leave").code == 0 {
+                    self.machines.insert(
+                        number,
+                        Machine {
+                            is_server: false,
+                            is_alive: true,
+                        },
+                    );
+                }
+            }
+            operation => {
+                self.site.destroy(number);
+                self.machines.get_mut(&number).expect("a member").is_alive = false;
+                self.set_state(number, AppState::Lost);
+                if operation == Operation::Reinstall {
+                    // Without removing its predecessor first.
+                    self.join(number, true);
+                }
+            }
+        }
+    }
+
+    /// Removes a dead machine, and restores what it had.
+    pub(super) fn remove_dead(&mut self, step: Step) {
+        let dead = self.machines.iter().filter(|(_, machine)| !machine.is_alive);
+        let Some((&number, machine)) = pick(dead, step.choices[0]) else {
+            return;
+        };
+        let server = if machine.is_server {
+            format!("skep member remove m{number}\n")
+        } else {
+            String::new()
+        };
+        if self
+            .run(&format!("{server}skep node remove m{number} --yes"))
+            .code
+            == 0
+        {
+            self.machines.remove(&number);
+        }
+        let lost = Vec::from_iter(
+            self.apps
+                .iter()
+                .filter(|(_, app)| app.state == AppState::Lost)
+                .map(|(name, _)| name.clone()),
+        );
+        for name in lost {
+            self.restore(step, Some(&name));
+        }
+    }
+
+    fn drain(&mut self, step: Step, number: u8) {
+        let before = self.apps.clone();
+        self.run_step(step, &format!("skep drain m{number} --timeout 60s"));
+        self.set_state(number, AppState::Impaired);
+        self.check();
+        self.run(&format!("skep uncordon m{number}"));
+        for (name, app) in &mut self.apps {
+            app.state = before[name].state;
+        }
+    }
+
+    fn join(&mut self, number: u8, is_server: bool) -> bool {
+        let desk = self.desk();
+        let has_joined = join(
+            &mut self.site,
+            desk,
+            number,
+            if is_server { "server" } else { "node" },
+        );
+        if has_joined {
+            self.machines.insert(
+                number,
+                Machine {
+                    is_server,
+                    is_alive: true,
+                },
+            );
+        } else {
+            self.site.destroy(number);
+        }
+        has_joined
+    }
+
+    fn set_state(&mut self, number: u8, state: AppState) {
+        for app in self
+            .apps
+            .values_mut()
+            .filter(|app| app.machine == number && app.state != AppState::Lost)
+        {
+            app.state = state;
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! The life of a site: a drawn sequence of operations on up to four machines, checked after each against what the user was told.
+//!
+//! `SKEP_SEED` repeats a life, `SKEP_BIN` runs it on another program, and `SKEP_SHRINK_MINUTES` bounds the search for a shorter one.
+
+mod checks;
+mod machines;
+mod model;
+mod operations;
+
+use std::{
+    env,
+    time::{Duration, Instant},
+};
+
+use skep_tests::SeededRng;
+
+use self::{
+    model::{Life, Violation},
+    operations::{Operation, Step},
+};
+
+#[test]
+fn a_short_life_keeps_its_promises() {
+    let (violations, script) = live(&draw(&mut SeededRng::new("life", 1), 12));
+    assert!(violations.is_empty(), "{script}\n{violations:#?}");
+}
+
+#[test]
+#[ignore = "a slice of the soak"]
+fn drawn_lives_keep_their_promises() {
+    let number = |name, default| env::var(name).map_or(default, |text| text.parse().expect("a number"));
+    let mut rng = SeededRng::new("lives", 2);
+    for _ in 0..number("SKEP_LIVES", 4) {
+        let steps = draw(&mut rng, 24);
+        let (violations, mut script) = live(&steps);
+        let Some(first) = violations.first() else { continue };
+        let deadline = Instant::now() + Duration::from_mins(number("SKEP_SHRINK_MINUTES", 10));
+        shrink(steps, |fewer| {
+            let found = (Instant::now() < deadline).then(|| live(fewer));
+            let same =
+                found.filter(|(violations, _)| violations.iter().any(|one| one.promise == first.promise));
+            same.map(|(_, shorter)| script = shorter).is_some()
+        });
+        panic!("{script}\n{violations:#?}");
+    }
+}
+
+#[test]
+fn a_failing_sequence_is_shrunk_to_its_cause() {
+    assert_eq!(
+        shrink(Vec::from_iter(0..20), |steps| steps.contains(&3)
+            && steps.contains(&11)),
+        [3, 11]
+    );
+}
+
+/// A life begins with applications and a backup, so that the rest has something to lose, and ends with a backup.
+fn draw(rng: &mut SeededRng, count: usize) -> Vec<Step> {
+    let pool = Vec::from_iter(
+        Operation::WEIGHTS
+            .into_iter()
+            .flat_map(|(operation, weight)| [operation].repeat(weight)),
+    );
+    let mut operations = [Operation::AddServer].repeat(2 * usize::from(rng.one_in(2)));
+    operations.extend([
+        Operation::Install,
+        Operation::Install,
+        Operation::Install,
+        Operation::BackUp,
+    ]);
+    operations.extend((0..count).map(|_| pool[rng.index(pool.len())]));
+    operations.push(Operation::BackUp);
+    let step = |operation| Step {
+        operation,
+        choices: [rng.index(60), rng.index(60)],
+        killed_after: rng
+            .one_in(4)
+            .then(|| Duration::from_millis(rng.between(200, 4000))),
+    };
+    operations.into_iter().map(step).collect()
+}
+
+fn live(steps: &[Step]) -> (Vec<Violation>, String) {
+    let mut life = Life::begin();
+    let mut takes_writes = true;
+    for step in steps {
+        life.site.note(&format!("{step:?}"));
+        life.perform(*step);
+        takes_writes = life.check();
+        if !takes_writes {
+            break;
+        }
+    }
+    if takes_writes {
+        life.check_backups();
+    }
+    (std::mem::take(&mut life.violations), life.site.script())
+}
+
+/// Leaves out ever smaller runs of steps for as long as the rest still fails.
+fn shrink<T: Clone>(mut steps: Vec<T>, mut fails: impl FnMut(&[T]) -> bool) -> Vec<T> {
+    let mut length = steps.len() / 2;
+    while length > 0 {
+        let mut end = steps.len();
+        while end > 0 {
+            let start = end.saturating_sub(length);
+            let fewer = [&steps[..start], &steps[end..]].concat();
+            if fails(&fewer) {
+                steps = fewer;
+            }
+            end = start;
+        }
+        length /= 2;
+    }
+    steps
+}

@@ -1,0 +1,153 @@
+//! Runs the numbered steps of the manual's page on recovery as they are written, and expects the output that it shows.
+
+use skep_tests::{Site, assert_contains};
+
+use super::{
+    apps::{Flavour, Release, exec},
+    founded, join, schedule,
+};
+
+const PAGE: &str = include_str!("../../../../docs/operate/recovery.md");
+
+#[test]
+fn a_lost_quorum_is_regained() {
+    let mut site = with_servers(3);
+    with_shop(&site, 1);
+    for machine in [2, 3] {
+        site.destroy(machine);
+    }
+    site.boot(2);
+    follow(&site, "Most servers are lost");
+    assert_has_rows(&site, 2);
+}
+
+#[test]
+fn a_lost_disk_is_replaced() {
+    let mut site = with_servers(3);
+    with_shop(&site, 2);
+    site.destroy(2);
+    site.boot(2);
+    follow(&site, "A machine's disk is lost");
+    assert_has_rows(&site, 1);
+}
+
+#[test]
+fn a_lost_site_comes_back_with_its_identity() {
+    let mut site = with_servers(2);
+    site.ok(
+        1,
+        "skep user add ada --file /mnt/ada --role view -A
+        skep seal key --from-literal word=sesame >/mnt/sealed.yaml",
+    );
+    site.ok(1, &Flavour::StackDocker.install("mail", Release::default()));
+    site.until(1, &exec("mail", "echo letters >/data/rows"));
+    with_shop(&site, 2);
+    for machine in [1, 2] {
+        site.destroy(machine);
+        site.boot(machine);
+    }
+    follow(&site, "The whole site is lost");
+    assert_has_rows(&site, 1);
+    assert_eq!(site.until(1, &exec("mail", "cat /data/rows")), "letters\n");
+    assert_contains(
+        &site.ok(2, "SKEP_CONFIG=/mnt/ada skep get pods -n shop -o wide"),
+        "m2",
+    );
+    site.until(1, "skep apply -f /mnt/sealed.yaml; skep get secret key");
+}
+
+#[test]
+fn a_damaged_repository_is_replaced() {
+    let site = founded();
+    with_shop(&site, 1);
+    site.ok(
+        1,
+        "rm $(ls -S /mnt/backup/data/*/* | head -n 1); ! skep backup now nightly",
+    );
+    follow(&site, "The repository is damaged");
+    site.ok(
+        1,
+        "skep stack rm --volumes shop; rm -r shop; skep backup restore nightly -n shop",
+    );
+    assert_has_rows(&site, 1);
+}
+
+/// With the files that an upgrade leaves, and one program for both releases.
+#[test]
+fn a_failed_upgrade_is_undone() {
+    let site = founded();
+    with_shop(&site, 1);
+    site.ok(1, "cd /var/lib/skep; mkdir -p programs server/backups; skep snapshot save server/backups/before-upgrade-1234.snapshot; skep create namespace later");
+    let containers = site.ok(1, "docker ps -q");
+    follow(&site, "An upgrade has failed");
+    assert_has_rows(&site, 1);
+    assert_eq!(
+        site.ok(1, "skep get namespace later --ignore-not-found; docker ps -q"),
+        containers
+    );
+}
+
+fn with_servers(count: u8) -> Site {
+    let mut site = founded();
+    for machine in 2..=count {
+        assert!(join(&mut site, 1, machine, "server"));
+    }
+    site
+}
+
+/// A stack with a path on this machine, and a backup.
+fn with_shop(site: &Site, machine: u8) {
+    site.ok(machine, &Flavour::StackPath.install("shop", Release::default()));
+    site.until(1, &exec("shop", "echo orders >/data/rows"));
+    site.ok(1, &(schedule("") + "skep backup now nightly"));
+}
+
+fn assert_has_rows(site: &Site, desk: u8) {
+    assert_eq!(site.until(desk, &exec("shop", "cat /data/rows")), "orders\n");
+}
+
+/// In the output of the page, `...` stands for any text; a command with it is the line that an earlier step has printed.
+fn follow(site: &Site, heading: &str) {
+    let section = PAGE
+        .split("\n## ")
+        .find(|section| section.starts_with(heading))
+        .expect("the section");
+    let parts = Vec::from_iter(section.split("```"));
+    assert!(parts.len() > 4, "{heading} has no steps");
+    let mut printed = String::new();
+    for [text, block] in parts.as_chunks().0 {
+        let machine = text.rsplit_once("On `m").expect("each step names its machine").1[..1]
+            .parse()
+            .expect("its number");
+        for exchange in block.split("$ ").skip(1) {
+            let (command, shown) = exchange.split_once('\n').expect("a whole line");
+            let command = match command.split_once("...") {
+                Some((start, _)) => &printed[printed.rfind(start).expect("an earlier step prints it")..],
+                None => command,
+            };
+            let command = command.lines().next().unwrap_or_default();
+            let expected = shown
+                .lines()
+                .flat_map(|line| line.split("..."))
+                .map(str::trim)
+                .filter(|part| !part.is_empty());
+            if command.starts_with("skep up") {
+                assert!(site.up(machine, command), "{command}");
+                continue;
+            }
+            // A person looks again until the cluster has settled.
+            let output = match command {
+                "skep status" => site.until(
+                    machine,
+                    &format!(
+                        "skep status >/run/status; grep -qF '{}' /run/status; cat /run/status",
+                        expected.clone().last().expect("the step shows a verdict")
+                    ),
+                ),
+                _ => site.ok(machine, &format!("exec 2>&1; {command}")),
+            };
+            expected.for_each(|part| assert_contains(&output, part));
+            printed += &output;
+        }
+    }
+}
