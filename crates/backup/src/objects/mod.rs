@@ -54,6 +54,19 @@ const LAST: [&str; 5] = [
     "ValidatingWebhookConfiguration",
 ];
 
+/// When an object is created. Each stage is complete before the next begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stage {
+    /// Before the data is written.
+    Prerequisites,
+    /// With all kinds that have no other stage.
+    Workloads,
+    /// One with a source pulls at once, and may change or prune the others.
+    Applications,
+    /// Quotas, policies and webhooks, which could refuse the writes of the restore.
+    Guards,
+}
+
 /// An object to create.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored<'a> {
@@ -79,9 +92,14 @@ impl Restored<'_> {
         own_kind(&self.document)
     }
 
-    /// True if it is created before the data is written.
-    pub fn is_prerequisite(&self) -> bool {
-        FIRST.contains(&self.kind())
+    /// A plan is sorted by it.
+    pub fn stage(&self) -> Stage {
+        match self.kind() {
+            kind if FIRST.contains(&kind) => Stage::Prerequisites,
+            kind if LAST.contains(&kind) => Stage::Guards,
+            "Application" => Stage::Applications,
+            _ => Stage::Workloads,
+        }
     }
 
     /// True for a Job that has ended. It is created suspended and then given its status, so that it does not run again.
@@ -300,7 +318,7 @@ fn rank(kind: &str) -> usize {
             .iter()
             .chain(&["Service"])
             .chain(&REVISIONS)
-            .chain(&["*"])
+            .chain(&["*", "Application"])
             .chain(&LAST)
     };
     let position = |kind: &str| order().position(|one| *one == kind);

@@ -162,7 +162,10 @@ fn objects_come_back_as_their_users_and_programs_knew_them() {
         for name in till admin; do
           skep expose deployment db0 -n paused --name $name --type LoadBalancer --port 8080
           skep wait service/$name -n paused --for 'jsonpath={.status.loadBalancer.ingress[0].ip}'
-        done"#);
+        done
+        skep apply -f - <<<'{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: absent}, webhooks: [{
+          name: absent.example.com, sideEffects: None, admissionReviewVersions: [v1], clientConfig: {service: {namespace: paused, name: absent}},
+          rules: [{apiGroups: [""], apiVersions: [v1], operations: ["*"], resources: [services]}]}]}'"#);
     let before = site.until(1, SETTINGS);
     site.ok(1, &(schedule("") + "skep backup now nightly"));
     site.destroy(1);

@@ -9,7 +9,10 @@ use skep_api::{
     stack::{FOLDER, STACK},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
-use skep_backup::{Source, objects::Restored};
+use skep_backup::{
+    Source,
+    objects::{Restored, Stage},
+};
 use skep_client::{Context, errors, live};
 
 use super::{
@@ -70,7 +73,7 @@ pub(super) async fn drop_pruned(ctx: &Context, objects: &mut Vec<Restored<'_>>) 
         }
     }
     for object in objects.extract_if(.., |object| {
-        !object.is_prerequisite() && pruned.contains(&title(object))
+        object.stage() != Stage::Prerequisites && pruned.contains(&title(object))
     }) {
         ctx.note(format_args!(
             "{} is left out, as its application has dropped it: `skep app rollback` brings it back",

@@ -1,4 +1,4 @@
-//! Restores a scheduled backup: reads it, compares it with the cluster, carries out the [`Plan`] that results, and compares again.
+//! Restores a scheduled backup: reads it, compares it with the cluster, carries out the plan that results, and compares again.
 //!
 //! Nothing is erased: a replaced volume is released, and the files of a replaced path are renamed. A restore can be repeated.
 
@@ -24,7 +24,7 @@ use skep_api::{
 use skep_backup::{
     Backup, Part, Repository, Source,
     inventory::Inventory,
-    objects::{Restored, own_kind},
+    objects::{Stage, own_kind},
 };
 use skep_client::{Context, errors};
 use skep_proto::ExistingFiles;
@@ -131,14 +131,13 @@ pub async fn run(
     transfer::check_readable(restore, &plan.steps).await?;
     let mut done = Done::default();
     Box::pin(site::restore(restore, &saved, &mut done)).await;
-    let (first, rest) = plan
-        .objects
-        .split_at(plan.objects.partition_point(Restored::is_prerequisite));
     let mut creator = Creator::new(restore);
-    creator.create_all(first, &mut done).await;
+    creator.run(&plan.objects, Stage::Prerequisites, &mut done).await;
     Box::pin(transfer::run(restore, &plan, &mut done)).await;
-    creator.create_all(rest, &mut done).await;
-    creator.finish(&plan.objects, &mut done).await;
+    for stage in [Stage::Workloads, Stage::Applications, Stage::Guards] {
+        creator.run(&plan.objects, stage, &mut done).await;
+    }
+    creator.warn_of_differences();
     Ok(done)
 }
 

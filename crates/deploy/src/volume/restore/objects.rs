@@ -1,14 +1,11 @@
 //! Creates the objects of a restore, gives them back their owners and field managers, and compares them with the backup.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::{ObjectKey, stack::FOLDER};
-use skep_backup::objects::{REVISIONS, Restored, pool_addresses, remove};
+use skep_backup::objects::{REVISIONS, Restored, Stage, pool_addresses, remove};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{self, write_options},
@@ -64,8 +61,15 @@ impl<'a> Creator<'a> {
         }
     }
 
+    /// Creates and completes the objects of one stage, and gives those of earlier stages their owners among them.
+    pub(super) async fn run(&mut self, all: &[Restored<'_>], stage: Stage, done: &mut Done) {
+        let own = Vec::from_iter(all.iter().filter(|object| object.stage() == stage));
+        self.create_all(&own, done).await;
+        self.complete_all(all, stage, done).await;
+    }
+
     /// An object that is refused is tried again after the others, which it may need.
-    pub(super) async fn create_all(&mut self, objects: &[Restored<'_>], done: &mut Done) {
+    async fn create_all(&mut self, objects: &[&Restored<'_>], done: &mut Done) {
         let ctx = self.restore.ctx;
         let by_uid = BTreeMap::from_iter(objects.iter().map(|object| (object.uid(), object)));
         let mut refused = Vec::new();
@@ -104,13 +108,19 @@ impl<'a> Creator<'a> {
     }
 
     /// Reads each object back, completes it, and says what is not as in the backup.
-    pub(super) async fn finish(self, objects: &[Restored<'_>], done: &mut Done) {
+    async fn complete_all(&self, objects: &[Restored<'_>], stage: Stage, done: &mut Done) {
         let ctx = self.restore.ctx;
-        let planned = BTreeSet::from_iter(objects.iter().map(Restored::uid));
+        let planned = BTreeMap::from_iter(objects.iter().map(|object| (object.uid(), object.stage())));
+        let is_due = |object: &Restored<'_>| {
+            let of_owners = object
+                .owners()
+                .filter_map(|owner| planned.get(owner["uid"].as_str()?).copied());
+            of_owners.fold(object.stage(), Stage::max) == stage
+        };
         let deadline = tokio::time::Instant::now() + ADDRESS_TIMEOUT;
         for object in objects
             .iter()
-            .filter(|object| self.uids.contains_key(object.uid()))
+            .filter(|object| is_due(object) && self.uids.contains_key(object.uid()))
         {
             match self.complete(object, &planned).await {
                 // Their controllers delete them when they have ended, or are too many.
@@ -126,10 +136,13 @@ impl<'a> Creator<'a> {
                 ),
             }
         }
+    }
+
+    pub(super) fn warn_of_differences(&self) {
         if !self.differing.is_empty() {
             let count = self.differing.len();
             let names = self.differing[..count.min(NAMES_MAX)].join(", ");
-            ctx.warn(format_args!("{count} objects differ from the backup, and are left as they are (delete one to get it back): {names}"));
+            self.restore.ctx.warn(format_args!("{count} objects differ from the backup, and are left as they are (delete one to get it back): {names}"));
         }
     }
 
@@ -228,7 +241,7 @@ impl<'a> Creator<'a> {
     async fn complete(
         &self,
         object: &Restored<'_>,
-        planned: &BTreeSet<&str>,
+        planned: &BTreeMap<&str, Stage>,
     ) -> anyhow::Result<Option<ResourceId>> {
         let ctx = self.restore.ctx;
         let id = id_of(object)?;
@@ -270,7 +283,7 @@ impl<'a> Creator<'a> {
     }
 
     /// While an owner has failed to come back, the object keeps its annotation.
-    fn owners_patch(&self, object: &Restored<'_>, planned: &BTreeSet<&str>) -> Value {
+    fn owners_patch(&self, object: &Restored<'_>, planned: &BTreeMap<&str, Stage>) -> Value {
         let mut owners = Vec::new();
         let mut patch = json!({"metadata": {"annotations": {LACKS_OWNERS: null}}});
         for owner in object.owners() {
@@ -279,7 +292,7 @@ impl<'a> Creator<'a> {
                 let mut owner = owner.clone();
                 owner["uid"] = uid.clone();
                 owners.push(owner);
-            } else if planned.contains(old) {
+            } else if planned.contains_key(old) {
                 patch["metadata"]["annotations"][LACKS_OWNERS] = "true".into();
             }
         }
