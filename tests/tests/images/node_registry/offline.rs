@@ -136,6 +136,8 @@ async fn a_damaged_layer_is_dropped_and_pushed_again(scene: &Scene) {
     scene.ok("delete pod rotten");
     scene.ok(&push);
     scene.start("fresh", "rotten:1", "");
+    // containerd may resume its damaged download once more; the next attempt succeeds.
+    scene.ok("wait pod/fresh --for condition=Ready --timeout 2m");
     scene.prints("fresh", "fresh");
 }
 
