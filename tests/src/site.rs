@@ -6,7 +6,6 @@ use std::{
     cell::RefCell,
     collections::BTreeMap,
     env, fs,
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     time::{Duration, Instant},
@@ -52,9 +51,15 @@ impl Site {
         for name in ["bin", "mnt/backup"] {
             fs::create_dir_all(dir.path().join(name)).expect("a writable directory");
         }
-        symlink(skep_binary(), dir.path().join("bin/skep")).expect("a link");
         let helm = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/clients/bin/helm-4");
-        symlink(helm, dir.path().join("bin/helm")).expect("a link");
+        // No symlinks: the repository may be in a directory that the machines cover with their own.
+        for (program, name) in [(skep_binary(), "bin/skep"), (helm, "bin/helm")] {
+            let program = program.canonicalize().expect("it is installed");
+            let copy = dir.path().join(name);
+            fs::hard_link(&program, &copy)
+                .or_else(|_| fs::copy(&program, &copy).map(drop))
+                .expect("room for a copy");
+        }
         Engine::shared().docker_lines(&[
             "save",
             "-o",

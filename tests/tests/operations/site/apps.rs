@@ -1,10 +1,17 @@
 //! One small application in each way of installing it: a pod `db` with `$VERSION` and its data in `/data`, in a namespace of its own.
 
+/// Serves the repositories in `/mnt/git` on a machine's loopback.
+pub(super) const SERVE_GIT: &str = r"mkdir -p /run/www/cgi-bin; cd /run/www
+printf '#!/bin/sh\nGIT_PROJECT_ROOT=/mnt/git GIT_HTTP_EXPORT_ALL=1 exec git http-backend\n' >cgi-bin/git; chmod +x cgi-bin/git
+busybox httpd -p 127.0.0.1:8000";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flavour {
     Manifest,
     Chart,
     Bundle,
+    /// Pulled from the server of [`SERVE_GIT`].
+    Git,
     /// With `./data`.
     StackPath,
     /// With a Docker volume of a given name.
@@ -24,10 +31,11 @@ pub(super) struct Release {
 }
 
 impl Flavour {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 7] = [
         Self::Manifest,
         Self::Chart,
         Self::Bundle,
+        Self::Git,
         Self::StackPath,
         Self::StackDocker,
         Self::StackJob,
@@ -58,6 +66,13 @@ impl Flavour {
                 ),
                 Self::Bundle => format!(
                     "rm -f {name}.bundle; skep bundle create --no-programs -f templates -o {name}.bundle\nskep bundle install {name}.bundle -q --app {name} -n {name} --wait --timeout {timeout}"
+                ),
+                Self::Git => format!(
+                    "git init -qb main /mnt/git/{name}; cp templates/* /mnt/git/{name}; cd /mnt/git/{name}; rm -f .git/*.lock
+git add .; git -c user.name=ci -c user.email=ci@example.com commit -qm next --allow-empty
+skep get namespace {name} >/dev/null 2>&1 || skep create namespace {name}
+skep app add {name} -n {name} --git http://127.0.0.1:8000/cgi-bin/git/{name}/.git --interval 24h --timeout {timeout} --wait=false
+skep app sync {name} -n {name} --timeout {timeout}"
                 ),
                 _ => format!("skep stack deploy {name} --detach=false --timeout {timeout}"),
             }

@@ -25,12 +25,14 @@ END
 fn founded() -> Site {
     let mut site = Site::new();
     site.found(1);
+    site.ok(1, apps::SERVE_GIT);
     site
 }
 
 /// Boots a machine, and runs the line of an invitation there; false if it is refused.
 fn join(site: &mut Site, inviter: u8, machine: u8, role: &str) -> bool {
     site.boot(machine);
+    site.ok(machine, apps::SERVE_GIT);
     let line = site.run(inviter, &format!("skep invite --role {role} --uses 1"));
     let has_joined = line.code == 0 && site.up(machine, &line.stdout);
     if has_joined {

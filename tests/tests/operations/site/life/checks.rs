@@ -8,7 +8,7 @@ use super::{
     machines::MACHINES,
     model::{App, AppState, Life, Machine, Promise},
 };
-use crate::site::apps::{Release, exec};
+use crate::site::apps::{Release, SERVE_GIT, exec};
 
 /// Longer than a silent node takes to count as not ready.
 const SETTLING: Duration = Duration::from_secs(75);
@@ -51,6 +51,7 @@ impl Life {
                 self.site.destroy(machine);
             }
             self.site.found(4);
+            self.site.ok(4, SERVE_GIT);
             self.machines = [(
                 4,
                 Machine {
@@ -70,7 +71,8 @@ impl Life {
                 );
                 continue;
             }
-            for (name, app) in apps {
+            for (name, mut app) in apps {
+                self.follow_git(&name, &mut app);
                 if let Err((_, detail)) = self.check_app(
                     &name,
                     &App {

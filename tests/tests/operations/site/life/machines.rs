@@ -4,7 +4,7 @@ use super::{
     model::{AppState, Life, Machine, Promise, pick},
     operations::{Operation, Step},
 };
-use crate::site::join;
+use crate::site::{apps::SERVE_GIT, join};
 
 pub(super) const MACHINES: [u8; 4] = [1, 2, 3, 4];
 
@@ -42,6 +42,7 @@ impl Life {
             Operation::CutPower => {
                 self.site.cut_power(number);
                 self.site.boot(number);
+                self.site.ok(number, SERVE_GIT);
                 assert!(self.site.up(number, "skep up"), "m{number} does not start again");
             }
             Operation::Leave => {

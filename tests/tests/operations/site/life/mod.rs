@@ -72,7 +72,7 @@ fn draw(rng: &mut SeededRng, count: usize) -> Vec<Step> {
     operations.push(Operation::BackUp);
     let step = |operation| Step {
         operation,
-        choices: [rng.index(60), rng.index(60)],
+        choices: [rng.index(420), rng.index(420)],
         killed_after: rng
             .one_in(4)
             .then(|| Duration::from_millis(rng.between(200, 4000))),

@@ -18,6 +18,8 @@ pub(super) struct Life {
     pub apps: BTreeMap<String, App>,
     /// The applications at the time of each backup that was reported as made and checked, by its name.
     pub backups: BTreeMap<String, BTreeMap<String, App>>,
+    /// The last release of each application that is pulled from Git.
+    pub commits: BTreeMap<String, Release>,
     /// True once a backup has reported damage.
     pub is_damaged: bool,
     /// Numbers rows, versions and applications.
@@ -87,6 +89,7 @@ impl Life {
             .into(),
             apps: BTreeMap::new(),
             backups: BTreeMap::new(),
+            commits: BTreeMap::new(),
             is_damaged: false,
             counter: 0,
             violations: Vec::new(),

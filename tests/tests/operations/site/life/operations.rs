@@ -73,8 +73,10 @@ impl Operation {
         app.state == AppState::Serving
             && match self {
                 Self::Update | Self::BreakAndRollBack => !app.is_frozen,
-                Self::Rename => !app.is_frozen && app.flavour == Flavour::Bundle,
-                Self::PauseRollouts | Self::Expand => has_plain_claim && !app.is_frozen,
+                Self::Rename => !app.is_frozen && matches!(app.flavour, Flavour::Bundle | Flavour::Git),
+                Self::PauseRollouts | Self::Expand => {
+                    has_plain_claim && app.flavour != Flavour::Git && !app.is_frozen
+                }
                 Self::Retain | Self::Move | Self::DeleteClaimInUse => has_plain_claim,
                 _ => true,
             }
@@ -129,6 +131,8 @@ impl Life {
         step.killed_after.take_if(|_| flavour == Flavour::Chart);
         if self.expect_success(&self.run_step(step, &flavour.install(name, release))) {
             self.app(name).release = release;
+            self.commits
+                .extend((flavour == Flavour::Git).then(|| (name.to_owned(), release)));
         } else {
             self.remove(name);
         }
@@ -203,6 +207,7 @@ impl Life {
     }
 
     fn break_and_roll_back(&mut self, name: &str, broken: Release) {
+        let before = self.app(name).release;
         let flavour = self.app(name).flavour;
         if self.run(&flavour.install(name, broken)).code == 0 {
             self.violate(
@@ -214,6 +219,7 @@ impl Life {
         self.check();
         let undone = self.run(&match flavour {
             Flavour::Manifest => format!("skep rollout undo deployment/db0 -n {name}"),
+            Flavour::Git => flavour.install(name, before),
             Flavour::Chart => format!("helm rollback db -n {name}"),
             _ => format!("skep app rollback {name} -n {name}"),
         });
@@ -286,7 +292,7 @@ impl Life {
         let name = name.clone();
         let saved = saved.clone();
         let has_succeeded = self.expect_success(&self.run_step(step, &command));
-        let app = match live {
+        let mut app = match live {
             None if has_succeeded => saved,
             Some(live) if has_succeeded && (goes_back || live.state == AppState::Lost) => App {
                 rows: saved.rows,
@@ -295,6 +301,15 @@ impl Life {
             },
             _ => return,
         };
+        self.follow_git(&name, &mut app);
         self.apps.insert(name, app);
+    }
+
+    /// A restored application goes on with its last commit, which may be newer than the backup.
+    pub(super) fn follow_git(&mut self, name: &str, app: &mut App) {
+        if let Some(release) = self.commits.get(name) {
+            app.release = *release;
+            self.expect_success(&self.run(&format!("skep app sync {name} -n {name}")));
+        }
     }
 }
