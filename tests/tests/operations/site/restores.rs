@@ -142,6 +142,8 @@ fn data_is_replaced_only_on_request_and_one_claim_can_have_another_name() {
     site.ok(1, &Flavour::Manifest.install("claim", Release::default()));
     site.ok(1, "skep backup restore nightly -n claim --claim data");
     assert_eq!(rows("claim"), "saved\n");
+    site.ok(1, "skep stack rm --volumes docker");
+    site.until(1, "[ -z \"$(docker volume ls -q)\" ]");
 }
 
 #[test]

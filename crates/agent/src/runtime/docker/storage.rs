@@ -73,7 +73,10 @@ impl EngineStorage for Docker {
             Ok(found) => found.labels,
             Err(failure) => return lifecycle::unless_gone(Err(failure)),
         };
-        if volume.name != volume.owner && labels.get(OWNER) != Some(&volume.owner) {
+        let is_own = labels
+            .get(OWNER)
+            .is_some_and(|creator| claim_uid(creator) == claim_uid(&volume.owner));
+        if volume.name != volume.owner && !is_own {
             return Ok(());
         }
         lifecycle::unless_gone(
@@ -178,6 +181,15 @@ pub(super) fn mount(volume: &EngineMount) -> Mount {
         read_only: Some(volume.read_only),
         ..volume_at(&volume.target, options)
     }
+}
+
+/// The volumes of one claim are `pvc-UID`, and `pvc-UID-N` after a restore, which goes on with a Docker volume of a given name.
+fn claim_uid(owner: &str) -> &str {
+    const UID_BYTES: usize = 36;
+    owner
+        .strip_prefix("pvc-")
+        .and_then(|rest| rest.get(..UID_BYTES))
+        .unwrap_or(owner)
 }
 
 fn volume_at(target: &str, options: MountVolumeOptions) -> Mount {
