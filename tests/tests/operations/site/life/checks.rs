@@ -91,6 +91,7 @@ impl Life {
                         ..app.release
                     };
                     self.expect_success(&self.run(&app.flavour.install(&name, next)));
+                    self.commits.entry(name).and_modify(|last| *last = next);
                 }
             }
         }
