@@ -243,7 +243,7 @@ impl Site {
         self.dir.path().join("mnt").join(name)
     }
 
-    /// All that was done so far, for people.
+    /// The commands run so far, as a shell script with comments.
     pub fn script(&self) -> String {
         self.script.borrow().join("\n")
     }

@@ -8,7 +8,7 @@ use crate::{
 /// From the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
-    /// It runs as its spec says.
+    /// The rollout is complete, and all wanted pods are available.
     Healthy,
     /// A rollout with enough available pods, or a Job that runs.
     Updating,

@@ -72,6 +72,6 @@ pub trait EngineStorage: Send + Sync {
 pub enum VolumeLocation {
     /// They are always in this directory.
     Directory(PathBuf),
-    /// Its driver mounts them only for containers.
+    /// A volume driver mounts the files only for containers, so the node has no directory.
     Driver,
 }

@@ -1,4 +1,4 @@
-//! What backups hold, and what restores make of it.
+//! Backups and restores of claims, paths, Docker volumes, images and objects.
 
 use skep_tests::{Site, assert_contains, assert_fails, released};
 

@@ -1,4 +1,4 @@
-//! Which backup of a repository is restored.
+//! Selects the backup to restore, and warns of data that only other backups have.
 
 use std::collections::BTreeSet;
 

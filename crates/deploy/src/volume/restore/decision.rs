@@ -25,11 +25,11 @@ pub(super) enum Found {
 pub(super) enum Lineage {
     /// It is the saved data, with the writes since; or it was restored or moved.
     Continued,
-    /// It has begun empty after the backup.
+    /// The volume or stack was created after the backup, without its data.
     New,
 }
 
-/// What the backup has.
+/// The backup's content for one claim or path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Saved {
     Nothing,

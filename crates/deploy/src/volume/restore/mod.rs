@@ -36,7 +36,7 @@ pub use self::{
 use self::{objects::Creator, plan::Plan};
 use super::cluster_format;
 
-/// What to restore, and how.
+/// The scope and the flags of a restore.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     /// `None` for the whole site.

@@ -53,7 +53,7 @@ pub(super) struct Saver<'a> {
     pub full_every_days: Option<i32>,
 }
 
-/// What has become of the sources so far.
+/// The saved, omitted and failed sources of a backup in progress.
 pub(super) struct Tally {
     pub saved: Vec<Source>,
     pub left_out: Vec<String>,

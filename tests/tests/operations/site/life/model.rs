@@ -171,7 +171,7 @@ impl Life {
     }
 }
 
-/// One of the candidates, by a drawn number.
+/// The candidate at `choice` modulo their count; `None` without candidates.
 pub(super) fn pick<T>(candidates: impl IntoIterator<Item = T>, choice: usize) -> Option<T> {
     let all = Vec::from_iter(candidates);
     let index = choice.checked_rem(all.len())?;
