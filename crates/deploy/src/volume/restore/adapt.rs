@@ -67,7 +67,12 @@ pub(super) async fn drop_pruned(ctx: &Context, objects: &mut Vec<Restored<'_>>) 
         };
         let now = live::typed::<Application>(live)?.spec;
         for entry in live::typed::<Application>(object.saved.clone())?.spec.objects {
-            if !now.objects.is_empty() && now.position(entry.identity()).is_err() {
+            let is_dropped = match now.position(entry.identity()) {
+                // A release marks an object first, and deletes it once it is healthy.
+                Ok(index) => now.objects[index].dropped && !entry.dropped,
+                Err(_) => !now.objects.is_empty(),
+            };
+            if is_dropped {
                 pruned.insert(format!("{} {}", entry.kind, entry.key()));
             }
         }

@@ -124,7 +124,7 @@ pub async fn run(
     let typed = typed
         .collect::<Result<Vec<_>, _>>()
         .context("the objects of the backup cannot be read")?;
-    let plan = Box::pin(Plan::of(restore, &saved, &Inventory::of(&Vec::from_iter(&typed)))).await?;
+    let mut plan = Box::pin(Plan::of(restore, &saved, &Inventory::of(&Vec::from_iter(&typed)))).await?;
     if options.dry_run {
         return plan.print(restore).await;
     }
@@ -134,6 +134,8 @@ pub async fn run(
     let mut creator = Creator::new(restore);
     creator.run(&plan.objects, Stage::Prerequisites, &mut done).await;
     Box::pin(transfer::run(restore, &plan, &mut done)).await;
+    // A pull may have installed a release during the transfer.
+    done.keep(ctx, adapt::drop_pruned(ctx, &mut plan.objects).await);
     for stage in [Stage::Workloads, Stage::Applications, Stage::Guards] {
         creator.run(&plan.objects, stage, &mut done).await;
     }
