@@ -9,11 +9,11 @@ from tiers import Test, Tiers, part
 
 TIERS = Tiers(
     sets={"clusters": ["tests::"], "main-path": ["tests::net::main"], "fixed": ["tests::net::"], "long": ["tests::net::long"]},
-    needs={"engine": ["tests::"], "nginx": ["ingress::nginx"]},
+    needs={"engine": ["tests::"], "nginx": ["net-ingress::nginx"]},
     quick_tools=["engine"],
     ci_parts=4,
 )
-UNIT, BESIDE_NGINX = Test("skep-ingress", "routes"), Test("skep-ingress", "nginx")
+UNIT, BESIDE_NGINX = Test("skep-net-ingress", "routes"), Test("skep-net-ingress", "nginx")
 MAIN, FIXED, LONG = (Test("skep-tests::net", name) for name in ("main", "fixed", "long"))
 TESTS = {UNIT, BESIDE_NGINX, MAIN, FIXED, LONG, *(Test("skep-tests::pods", f"case_{number}") for number in range(30))}
 
@@ -41,7 +41,7 @@ class TiersTest(unittest.TestCase):
         self.assertEqual(filtersets({MAIN}, TESTS), ["binary_id(=skep-tests::net) & (test(=main))"])
         self.assertEqual(
             filtersets({UNIT, BESIDE_NGINX, MAIN, FIXED}, TESTS),
-            ["binary_id(=skep-ingress)", "binary_id(=skep-tests::net) - (test(=long))"],
+            ["binary_id(=skep-net-ingress)", "binary_id(=skep-tests::net) - (test(=long))"],
         )
 
     def test_a_test_passes_only_if_each_of_its_runs_does(self) -> None:

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use skep_registry::Store;
+use skep_image_registry::Store;
 use skep_tests::{
     Cluster, Engine, manifest,
     registry::{Registry, small_image},

@@ -4,10 +4,10 @@ use std::{process::Command, time::Duration};
 
 use prost::Message;
 use skep_api::Object;
-use skep_metrics::Window;
+use skep_observe_metrics::Window;
 use skep_proto::{ContainerUsage, NetworkCounters, NetworkUsage, PodUsage, Usage, UsageReport};
 use skep_state::{Change, Entry, State};
-use skep_testkit::{at, deployment, namespace, node, pod, replica_set};
+use skep_test_kit::{at, deployment, namespace, node, pod, replica_set};
 use skep_tests::{Cluster, free_port, manifest};
 
 use crate::{
@@ -58,7 +58,7 @@ fn window(nodes: usize, pods: usize) -> (f64, f64) {
     for round in 0..ROUNDS {
         for (bytes, name) in &reports {
             let report = UsageReport::decode(&bytes[..]).expect("an encoded report");
-            skep_metrics::report::check(&report).expect("the pods fit on the nodes");
+            skep_observe_metrics::report::check(&report).expect("the pods fit on the nodes");
             window.record(&state, name, report, at(round * INTERVAL_SECONDS));
         }
     }

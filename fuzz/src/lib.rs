@@ -21,10 +21,10 @@ use skep_api::{
     labels, merge as merging, yaml,
 };
 use skep_cel::{Program, Scope};
-use skep_compose::{Input, Options, Report, Source};
+use skep_deploy_compose::{Input, Options, Report, Source};
+use skep_pki::{Bundle, Ca, Certificate, Identity, KeyPairFile, Token, Validity};
 use skep_proto::CreateRequest;
-use skep_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
-use skep_trust::{Bundle, Ca, Certificate, Identity, KeyPairFile, Token, Validity};
+use skep_server_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
 use table::Table;
 
 /// A target, and the name of its seeds' folder.
@@ -70,8 +70,8 @@ pub fn compose(bytes: &[u8]) {
             }],
             ..Input::default()
         };
-        let project = skep_compose::load(&input, &files, report)?;
-        let stack = skep_compose::convert(
+        let project = skep_deploy_compose::load(&input, &files, report)?;
+        let stack = skep_deploy_compose::convert(
             &project,
             &Options {
                 name,

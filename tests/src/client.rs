@@ -6,10 +6,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 use skep_api::convert;
 use skep_grpc::cluster_client::ClusterClient;
+use skep_pki::{Bundle, Connector, Credentials, KeyPairFile, Tls, endpoint, install_crypto};
 use skep_proto::{
     CreateRequest, GetRequest, ListRequest, ObjectRef, UpdateRequest, WatchEvent, WatchRequest, WriteOptions,
 };
-use skep_trust::{Bundle, Connector, Credentials, KeyPairFile, Tls, endpoint, install_crypto};
 use tonic::{Status, Streaming, transport::Channel};
 
 /// Timeout of a call, after which it is repeated.

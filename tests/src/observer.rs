@@ -154,7 +154,7 @@ impl Observer {
     fn connect(&self) -> anyhow::Result<Context> {
         // Without a config, the client would turn to a cluster that is installed on this machine.
         anyhow::ensure!(self.config.exists(), "the cluster has written no config");
-        skep_trust::install_crypto();
+        skep_pki::install_crypto();
         let options = Options {
             config: Some(self.config.clone()),
             ..Options::default()

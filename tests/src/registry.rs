@@ -10,7 +10,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use skep_registry::{
+use skep_image_registry::{
     Auth, CopyOptions, Credentials, Descriptor, Manifest, Plan, Platform, Progress, Reference, Remote, Sink,
     Store, digest_of, media_type,
 };

@@ -5,7 +5,7 @@ use std::{future::poll_fn, path::Path};
 use bytes::{Bytes, BytesMut};
 use http_body_util::{BodyExt, Full};
 use serde_json::Value;
-use skep_trust::{Connector, Tls, endpoint, install_crypto};
+use skep_pki::{Connector, Tls, endpoint, install_crypto};
 use tonic::{body::Body, client::GrpcService, codegen::http::Request, transport::Channel};
 
 use crate::client::credentials;

@@ -84,9 +84,9 @@ store sys telemetry trust upgrade",
 const UNCONSTRAINED: [&str; 6] = [
     "base2histogram",
     "skep-bench",
-    "skep-chaos",
+    "skep-test-sim",
     "skep-test-operator",
-    "skep-testkit",
+    "skep-test-kit",
     "skep-tests",
 ];
 

@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::{Value, json};
 use skep_api::convert;
-use skep_dataplane::Namespace;
+use skep_net_kernel::Namespace;
 use skep_proto::UpdateRequest;
 use skep_tests::{ControlPlane, Lan, Machine, SLEEPER, as_soon_as, manifest};
 use tokio::runtime::Runtime;

@@ -119,8 +119,8 @@ impl Peer {
 }
 
 fn line(etcd: &Etcd, member: usize) -> Channel {
-    let endpoint = skep_trust::endpoint(&etcd.addresses[member]).expect("an address");
-    endpoint.connect_with_connector_lazy(skep_trust::Connector::new(etcd.client_config()))
+    let endpoint = skep_pki::endpoint(&etcd.addresses[member]).expect("an address");
+    endpoint.connect_with_connector_lazy(skep_pki::Connector::new(etcd.client_config()))
 }
 
 fn key(number: usize) -> Bytes {

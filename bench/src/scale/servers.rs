@@ -9,9 +9,9 @@ use std::{
 
 use rustls::ClientConfig;
 use skep_grpc::cluster_client::ClusterClient;
+use skep_pki::Connector;
 use skep_proto::{InfoRequest, InfoResponse};
 use skep_tests::{ControlPlane, Loopback, as_soon_as};
-use skep_trust::Connector;
 use tokio::runtime::Runtime;
 use tonic::transport::Channel;
 
@@ -139,7 +139,7 @@ pub(crate) fn bytes_below(folder: &Path) -> u64 {
 
 /// A new connection to a server.
 pub(crate) fn client(address: &str, tls: &Arc<ClientConfig>) -> Cluster {
-    let endpoint = skep_trust::endpoint(address).expect("an address");
+    let endpoint = skep_pki::endpoint(address).expect("an address");
     let line = endpoint.connect_with_connector_lazy(Connector::new(tls.clone()));
     Cluster::new(line).max_decoding_message_size(usize::MAX)
 }

@@ -8,11 +8,11 @@ use std::{
 use rand::RngExt;
 use skep_api::convert;
 use skep_grpc::node_client::NodeClient;
+use skep_pki::{Connector, Tls};
 use skep_proto::{
     AgentMessage, Assignments, Heartbeat, Hello, PodReports, ServerMessage, agent_message::Message as Up,
     server_message::Message as Down,
 };
-use skep_trust::{Connector, Tls};
 use tokio::{
     sync::{Semaphore, SemaphorePermit, mpsc},
     time::{Instant, sleep_until},
@@ -104,7 +104,7 @@ impl SimAgent {
         &'a self,
         beginning: Option<SemaphorePermit<'a>>,
     ) -> Result<Session<'a>, SessionError> {
-        let endpoint = skep_trust::endpoint(&self.servers[0])?
+        let endpoint = skep_pki::endpoint(&self.servers[0])?
             .http2_keep_alive_interval(PING_EVERY)
             .keep_alive_timeout(PONG_WITHIN);
         let channel = endpoint

@@ -11,7 +11,7 @@ use std::{sync::Arc, time::Duration};
 use agent::SimAgent;
 use futures::{StreamExt, TryStreamExt, stream};
 pub(crate) use options::SimOptions;
-use skep_trust::{EnrollError, KeyPairFile, Tls, Token, TrustError, Wire};
+use skep_pki::{EnrollError, KeyPairFile, Tls, Token, TrustError, Wire};
 use stats::Counters;
 pub(crate) use stats::SimStats;
 use tokio::{
@@ -71,7 +71,7 @@ impl SimAgents {
         count: usize,
         options: SimOptions,
     ) -> Result<Self, SimError> {
-        skep_trust::install_crypto();
+        skep_pki::install_crypto();
         let token: Token = token.parse().map_err(SimError::Token)?;
         let names: Vec<String> = (0..count)
             .map(|number| format!("{}-{number}", options.prefix))
@@ -165,7 +165,7 @@ impl SimAgents {
 
 /// Generates a key for the agent, and requests a certificate with the token.
 async fn join(servers: &[String], token: &Token, name: &str) -> Result<Tls, SimError> {
-    let joined = skep_trust::join(
+    let joined = skep_pki::join(
         &Wire::default(),
         servers,
         token,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use skep_api::{ContainerImage, Node, NodeAddress, NodeAddressType, NodeSystemInfo};
-use skep_testkit::node;
+use skep_test_kit::node;
 
 /// The number of images that a node reports, typical for a machine in use.
 const IMAGES: usize = 10;

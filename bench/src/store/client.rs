@@ -64,10 +64,10 @@ pub(crate) struct Standing {
 impl Client {
     /// Connects on first use.
     pub(crate) fn new(dialect: Dialect, address: &str, tls: Arc<ClientConfig>) -> Self {
-        let endpoint = skep_trust::endpoint(address)
+        let endpoint = skep_pki::endpoint(address)
             .expect("an address")
             .timeout(CALL_LIMIT);
-        let line = endpoint.connect_with_connector_lazy(skep_trust::Connector::new(tls));
+        let line = endpoint.connect_with_connector_lazy(skep_pki::Connector::new(tls));
         let line = Line::Steady(line);
         Self { dialect, line }
     }

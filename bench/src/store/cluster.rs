@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rustls::ClientConfig;
+use skep_pki::{Bundle, Credentials, KeyPairFile, Tls};
 use skep_tests::{ControlPlane, Loopback, as_soon_as};
-use skep_trust::{Bundle, Credentials, KeyPairFile, Tls};
 use tokio::runtime::Runtime;
 
 use super::{

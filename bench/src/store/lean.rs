@@ -6,7 +6,7 @@ use bytes::Bytes;
 use h2::{RecvStream, client::SendRequest};
 use prost::Message;
 use rustls::ClientConfig;
-use skep_trust::{Connector, Patient};
+use skep_pki::{Connector, Patient};
 use tonic::{
     Status,
     codegen::http::{HeaderMap, Request, header},

@@ -56,13 +56,13 @@ pub(crate) fn run(report: &mut Report, rounds: Option<usize>) {
 
 /// The runtime for clients, the same for both.
 pub(crate) fn runtime() -> Runtime {
-    skep_trust::install_crypto();
+    skep_pki::install_crypto();
     Runtime::new().expect("a runtime")
 }
 
 /// A single-threaded runtime for load, which leaves the processors to the servers.
 fn load_runtime() -> Runtime {
-    skep_trust::install_crypto();
+    skep_pki::install_crypto();
     Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()

@@ -31,10 +31,10 @@ pub enum AgentError {
     Taken(PathBuf),
     /// The node's certificate, key or join token is invalid.
     #[error(transparent)]
-    Trust(#[from] skep_trust::TrustError),
+    Trust(#[from] skep_pki::TrustError),
     /// The cluster refused the node.
     #[error("the cluster refuses this machine")]
-    Join(#[from] skep_trust::EnrollError),
+    Join(#[from] skep_pki::EnrollError),
     /// A task of the agent ended unexpectedly; this is a bug.
     #[error("the agent's {0} ended unexpectedly")]
     PartEnded(&'static str),

@@ -55,7 +55,7 @@ pub use devices::{Gpu, parse_cpu_list};
 pub use error::AgentError;
 pub use node::{Uplink, identity::remembered_node_name};
 use runtime::Docker;
-pub use skep_resolver::DomainServers;
+pub use skep_net_dns::DomainServers;
 use tokio_util::sync::CancellationToken;
 
 /// The Unix socket (mode 0600) on which an agent with this data folder serves `skep.v1.Local`.
@@ -91,7 +91,7 @@ pub async fn run(config: AgentConfig, shutdown: CancellationToken) -> Result<(),
     let runtime = host
         .filter(|host| !host.is_empty())
         .map_or_else(Docker::default, |host| Docker::new(&host));
-    let dataplane = skep_dataplane::Kernel::new();
+    let dataplane = skep_net_kernel::Kernel::new();
     run::run(config, Arc::new(runtime), Arc::new(dataplane), shutdown).await
 }
 
@@ -102,7 +102,7 @@ pub async fn run(config: AgentConfig, shutdown: CancellationToken) -> Result<(),
 pub async fn run_with(
     config: AgentConfig,
     runtime: Arc<dyn runtime::Runtime>,
-    dataplane: Arc<dyn skep_dataplane::Dataplane>,
+    dataplane: Arc<dyn skep_net_kernel::Dataplane>,
     shutdown: CancellationToken,
 ) -> Result<(), AgentError> {
     run::run(config, runtime, dataplane, shutdown).await

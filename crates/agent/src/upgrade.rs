@@ -4,8 +4,8 @@ use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
 use skep_api::{Object, Struct, convert};
 use skep_grpc::upgrades_client::UpgradesClient;
+use skep_image_registry::Source;
 use skep_proto::{FollowUpgradeRequest, UpgradeOrder};
-use skep_registry::Source;
 use skep_upgrade::{Daemon, Host};
 use tokio::sync::watch;
 use tonic::Status;
@@ -23,7 +23,7 @@ pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) link: Arc<Link>,
-    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) exchange: skep_image_transfer::Node,
 }
 
 /// Runs for ever. `node` is the Node as the agent reports it.

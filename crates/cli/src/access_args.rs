@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
 use skep_client::text::read_text;
+use skep_pki::Bundle;
 use skep_server::{AccessConfig, AuditConfig, AuditPolicy, OidcConfig, ServerConfig};
-use skep_trust::Bundle;
 
 use crate::{dns01_args::Dns01Args, secret_args::SecretSourceArgs};
 

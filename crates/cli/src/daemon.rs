@@ -8,7 +8,7 @@ use nix::sys::{
     prctl,
     resource::{Resource, getrlimit, setrlimit},
 };
-use skep_trust::KeyFile;
+use skep_pki::KeyFile;
 use skep_upgrade::Host;
 
 use crate::up::notify;

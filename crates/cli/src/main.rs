@@ -43,7 +43,7 @@ const DAEMON_STACK_BYTES: usize = if cfg!(unoptimized) { 16 << 20 } else { 1 << 
 fn main() -> ExitCode {
     refuse_huge_pages();
     keep_exit_codes();
-    skep_trust::install_crypto();
+    skep_pki::install_crypto();
     let cli = match Cli::from_args() {
         Ok(cli) => cli,
         Err(error) => return usage(&error),

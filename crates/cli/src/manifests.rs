@@ -75,7 +75,7 @@ impl FileArgs {
     pub(crate) fn read(&self, failures: &mut Failures) -> Vec<(String, Vec<Value>)> {
         let mut files = Vec::new();
         if let Some(folder) = &self.kustomize {
-            let built = failures.keep(skep_kustomize::build(folder).map_err(anyhow::Error::from));
+            let built = failures.keep(skep_deploy_kustomize::build(folder).map_err(anyhow::Error::from));
             files.extend(built.map(|values| (folder.display().to_string(), values)));
         }
         for file in &self.files {

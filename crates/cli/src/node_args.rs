@@ -16,7 +16,7 @@ use skep_api::{
     Quantity, ResourceList, Taint, TaintEffect, duration, names, node_label,
     well_known::{POOL, ZONE},
 };
-use skep_metrics::report::{INTERVAL_MAX, INTERVAL_MIN};
+use skep_observe_metrics::report::{INTERVAL_MAX, INTERVAL_MIN};
 
 /// The most GPUs that can be declared, and the most containers that can share one.
 const GPUS_MAX: u32 = 64;

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
 use skep_client::text::read_text;
-use skep_trust::{KeyFile, Keys};
+use skep_pki::{KeyFile, Keys};
 
 /// The source of a passphrase.
 #[derive(Args, Clone, Debug, Default)]

@@ -3,7 +3,7 @@
 use std::path::{Component, PathBuf};
 
 use clap::Args;
-use skep_secrets::LocalSources;
+use skep_server_secrets::LocalSources;
 
 const HEADING: &str = "Secrets";
 

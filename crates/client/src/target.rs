@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hyper_util::rt::TokioIo;
-use skep_trust::{Bundle, Connection, Connector, Credentials, KeyPairFile, Tls, anonymous_client_config};
+use skep_pki::{Bundle, Connection, Connector, Credentials, KeyPairFile, Tls, anonymous_client_config};
 use tokio::net::UnixStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 

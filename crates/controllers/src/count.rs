@@ -67,7 +67,7 @@ pub(crate) fn at_a_glance(
 mod tests {
     use skep_api::{Object, Pod};
     use skep_state::{Change, Entry};
-    use skep_testkit::{at, namespace, pod, replica_set, start};
+    use skep_test_kit::{at, namespace, pod, replica_set, start};
 
     use super::*;
 

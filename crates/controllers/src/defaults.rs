@@ -227,7 +227,7 @@ mod tests {
     use expect_test::expect;
     use skep_api::{Resource, validate};
     use skep_state::{Entry, Verb};
-    use skep_testkit::{namespace, start};
+    use skep_test_kit::{namespace, start};
 
     use super::*;
 

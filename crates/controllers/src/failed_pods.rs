@@ -68,7 +68,7 @@ fn ended_at(pod: &Pod) -> Time {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::{at, pod};
+    use skep_test_kit::{at, pod};
 
     use super::*;
 

@@ -125,7 +125,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(gateway::GatewayController),
         Box::new(certificates::AnnotatedController(Kind::Ingress)),
         Box::new(certificates::AnnotatedController(
-            skep_gateway::GatewayKind::Gateway.kind(),
+            skep_net_gateway::GatewayKind::Gateway.kind(),
         )),
         Box::new(access::ServiceAccountController),
         Box::new(access::AggregationController),

@@ -169,7 +169,7 @@ fn sweep(ctx: &Context<'_>, result: &mut Reconciled) {
 mod tests {
     use skep_api::Namespace;
     use skep_state::Entry;
-    use skep_testkit::{at, pod};
+    use skep_test_kit::{at, pod};
 
     use super::*;
 

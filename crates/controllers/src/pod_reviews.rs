@@ -197,7 +197,7 @@ fn new_pod(change: &Change) -> Option<&Pod> {
 #[cfg(test)]
 mod tests {
     use skep_api::ObjectKey;
-    use skep_testkit::{at, pod};
+    use skep_test_kit::{at, pod};
 
     use super::*;
     use crate::Settings;

@@ -113,7 +113,7 @@ fn has_no_place(pod: &Pod) -> Option<(&str, &str)> {
 mod tests {
     use skep_api::Object;
     use skep_state::Entry;
-    use skep_testkit::{at, namespace, pod, replica_set, start};
+    use skep_test_kit::{at, namespace, pod, replica_set, start};
 
     use super::*;
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_api::Pod;
 use skep_client::{Context, errors, reads};
-use skep_exchange::Cluster;
+use skep_image_registry::{Reference, fetch_manifest};
+use skep_image_transfer::Cluster;
 use skep_proto::ImageEntry;
-use skep_registry::{Reference, fetch_manifest};
 
 /// The most pods that a line names.
 const NAMED_MAX: usize = 5;

@@ -52,7 +52,7 @@ impl NodeFit {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::{node, pod};
+    use skep_test_kit::{node, pod};
 
     use super::*;
 

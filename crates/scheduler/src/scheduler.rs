@@ -205,7 +205,7 @@ fn decision(pod: &Pod, outcome: Outcome) -> Decision {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::{node, pod, replica_set};
+    use skep_test_kit::{node, pod, replica_set};
 
     use super::*;
 
@@ -221,7 +221,7 @@ mod tests {
             bound()
                 .ready()
                 .label("app", "other")
-                .deleting(skep_testkit::at(5))
+                .deleting(skep_test_kit::at(5))
                 .build(),
             bound().succeeded().build(),
         ];

@@ -3,13 +3,13 @@
 use std::{net::SocketAddr, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
 use skep_access::oidc::OidcConfig;
-use skep_certificates::acme::dns01;
 use skep_controllers::{Rebalancing, Scoring};
-use skep_history::Retention;
-use skep_providers::config::AutoscalingConfig;
-use skep_secrets::LocalSources;
+use skep_observe_history::Retention;
+use skep_pki::Wire;
+use skep_server_certificates::acme::dns01;
+use skep_server_node_providers::config::AutoscalingConfig;
+use skep_server_secrets::LocalSources;
 use skep_store::BackupConfig;
-use skep_trust::Wire;
 use tokio::sync::Notify;
 
 use crate::audit::AuditConfig;

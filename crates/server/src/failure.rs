@@ -3,7 +3,7 @@
 use skep_api::{FieldError, Kind, ObjectKey, Reason};
 use skep_grpc::status;
 use skep_proto::{ErrorDetail, ObjectRef};
-use skep_rest::ApiError;
+use skep_server_rest::ApiError;
 use skep_state::Refusal;
 use tonic::{Code, Status};
 

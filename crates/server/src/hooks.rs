@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use sha2::Sha256;
 use skep_api::{Application, ApplicationSource, ObjectKey, Secret, image::Digest};
-use skep_rest::ApiError;
+use skep_server_rest::ApiError;
 use skep_state::{Change, State};
 use tonic::body::Body;
 

@@ -59,6 +59,6 @@ pub use run::{Ready, Running, run};
 pub use seal::{Opener, key_file, label_of};
 pub use skep_access::{audit::Policy as AuditPolicy, oidc::OidcConfig};
 pub use skep_controllers::{Rebalancing, Scoring};
-pub use skep_history::Retention;
-pub use skep_providers::config::AutoscalingConfig;
+pub use skep_observe_history::Retention;
+pub use skep_server_node_providers::config::AutoscalingConfig;
 pub use skep_store::{BackupConfig, Successor};

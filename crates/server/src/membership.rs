@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, sync::Arc, time::Instant};
 
 use skep_api::{Exposure, Service, format};
+use skep_pki::Tls;
 use skep_proto::InfoResponse;
-use skep_trust::Tls;
 use tokio::sync::watch;
 
 use crate::{identity::ServerIdentity, peers::Channels, replica::Replica, shared_settings::SharedSettings};

@@ -5,8 +5,8 @@ mod living;
 use std::path::Path;
 
 use skep_api::{Kind, ObjectKey, Service};
+use skep_pki::Keys;
 use skep_store::{Member, StoreConfig, Successor, Summary};
-use skep_trust::Keys;
 
 pub use self::living::survey;
 use crate::{Opener, ServerError, identity, seal};
@@ -108,7 +108,7 @@ pub fn inspect(file: &Path, opener: &Opener) -> Result<Kept, ServerError> {
 /// If the file cannot be read, or is damaged.
 pub fn sealing_keys(file: &Path) -> Result<String, ServerError> {
     let (_, state) = skep_store::load(file, None)?;
-    Ok(skep_secrets::KeyRing::of(&state).export())
+    Ok(skep_server_secrets::KeyRing::of(&state).export())
 }
 
 /// The IPv4 range of cluster IPs in an unencrypted snapshot. It is a flag of each server, which a new machine has to be given. Blocks.

@@ -1,4 +1,4 @@
-//! Connects the Kubernetes API of `skep_rest` to this server's reads, writes and streams.
+//! Connects the Kubernetes API of `skep_server_rest` to this server's reads, writes and streams.
 
 use std::{sync::Arc, time::Instant};
 
@@ -10,13 +10,13 @@ use serde_json::Value;
 use skep_access::{Attributes, Caller, jwt};
 use skep_api::{APIService, Kind, Object, ObjectKey, OperationType, Time};
 use skep_http::Connection;
-use skep_metrics::prometheus::Requests;
+use skep_observe_metrics::prometheus::Requests;
+use skep_observe_render::Layout;
 use skep_proto::{
     LogsRequest, UsageQuery,
     request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
 };
-use skep_render::Layout;
-use skep_rest::{
+use skep_server_rest::{
     ApiError, Backend, Destination, FrameCache, Page, Paging, Response, Selection, Table, WatchStream,
     extension,
     streams::{Connect, Inputs, Outputs},
@@ -60,7 +60,7 @@ pub(crate) async fn serve(rest: Arc<Rest>, request: http::Request<Incoming>) -> 
         rest: rest.clone(),
         caller: authorize::caller(request.extensions()),
     };
-    let (operation, response) = skep_rest::serve(Arc::new(backend), request.map(Body::new)).await;
+    let (operation, response) = skep_server_rest::serve(Arc::new(backend), request.map(Body::new)).await;
     let code = response.status().as_u16();
     rest.requests
         .observe(operation.verb, operation.resource, code, began.elapsed());

@@ -340,7 +340,7 @@ mod tests {
 
     use proptest::prelude::*;
     use serde_json::{Value, json};
-    use skep_testkit::{config_map, deployment, node, pod};
+    use skep_test_kit::{config_map, deployment, node, pod};
 
     use super::*;
 

@@ -8,10 +8,10 @@ use std::{error::Error, fs, path::Path, process::Command, sync::Arc, time::Insta
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 use skep_api::{Kind, Object};
+use skep_pki::Sealer;
 use skep_state::{Change, Entry};
 use skep_store::{Store, StoreConfig, Vault, VaultError};
-use skep_testkit::{namespace, start};
-use skep_trust::Sealer;
+use skep_test_kit::{namespace, start};
 
 #[path = "../../../bench/src/scale/objects.rs"]
 #[expect(dead_code, reason = "the benchmark of whole servers uses more of it")]

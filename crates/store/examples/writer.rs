@@ -9,7 +9,7 @@ use std::{
 
 use skep_state::{Change, Entry};
 use skep_store::{Store, StoreConfig};
-use skep_testkit::{config_map, namespace, start};
+use skep_test_kit::{config_map, namespace, start};
 
 const WRITERS: usize = 16;
 

@@ -110,7 +110,7 @@ fn refused(why: VaultError) -> io::Error {
 pub(crate) mod testing {
     //! A vault for unit tests.
 
-    use skep_trust::Sealer;
+    use skep_pki::Sealer;
 
     use super::{Arc, Seal, Vault, VaultError};
 

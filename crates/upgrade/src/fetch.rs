@@ -10,7 +10,7 @@ use std::{
 
 use flate2::read::MultiGzDecoder;
 use futures::TryStreamExt;
-use skep_registry::{Descriptor, Platform, Reference, Source, fetch_manifest};
+use skep_image_registry::{Descriptor, Platform, Reference, Source, fetch_manifest};
 use tokio::{
     fs::OpenOptions,
     io::AsyncWriteExt,
@@ -38,7 +38,7 @@ pub(crate) enum FetchError {
     #[error("{0}")]
     Unusable(String),
     #[error(transparent)]
-    Registry(#[from] skep_registry::Error),
+    Registry(#[from] skep_image_registry::Error),
     #[error("cannot store the program: {0}")]
     Disk(#[from] io::Error),
 }
@@ -92,7 +92,7 @@ async fn download(
     }
     let (mut content, mut reported) = (source.blob(image, layer, bytes).await?, Instant::now());
     while bytes < layer.size {
-        let cut = || skep_registry::Error::Unavailable("the download was cut".to_owned());
+        let cut = || skep_image_registry::Error::Unavailable("the download was cut".to_owned());
         let chunk = content.try_next().await?.ok_or_else(cut)?;
         file.write_all(&chunk).await?;
         file.flush().await?;
@@ -165,7 +165,7 @@ mod tests {
     use std::{io::Read, sync::Mutex};
 
     use flate2::{Compression, read::GzEncoder};
-    use skep_registry::{ByteStream, Manifest, Result, bytes_stream};
+    use skep_image_registry::{ByteStream, Manifest, Result, bytes_stream};
 
     use super::*;
 
@@ -230,7 +230,7 @@ mod tests {
                 .await
                 {
                     Ok(program) => return Ok(std::fs::read(programs.stored(&program)).unwrap()),
-                    Err(FetchError::Registry(skep_registry::Error::Unavailable(_))) => {}
+                    Err(FetchError::Registry(skep_image_registry::Error::Unavailable(_))) => {}
                     Err(error) => return Err(error.to_string()),
                 }
             }

@@ -3,8 +3,8 @@
 use std::{convert::Infallible, io, time::Duration};
 
 use skep_api::UpgradeStep as Step;
+use skep_image_registry::Source;
 use skep_proto::{UpgradeOrder, upgrade_order::Action};
-use skep_registry::Source;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},

@@ -9,7 +9,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use skep_registry::{Digest, Hasher};
+use skep_image_registry::{Digest, Hasher};
 use skep_sys::file::{Draft, Durability, Mode, rename};
 
 use crate::record::Record;

@@ -25,7 +25,7 @@ use hyper_util::{
 };
 use nix::mount::{MsFlags, mount, umount};
 use prost::Message;
-use skep_csi::messages::{
+use skep_volume_csi::messages::{
     Abilities, Ability, AbilityEntry, BYTES, Expand, NodeInfo, PluginInfo, Publish, Registration, Stage,
     Stats, Topology, Undo, Usage, ability,
 };

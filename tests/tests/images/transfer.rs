@@ -3,7 +3,7 @@
 use std::{fs, process::Stdio, time::Duration};
 
 use serde_json::json;
-use skep_registry::{Descriptor, Store};
+use skep_image_registry::{Descriptor, Store};
 use skep_tests::{
     ControlPlane, Engine, Lan, Loopback, Machine, as_soon_as, eventually, registry::small_image, words,
 };

@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::{Value, json};
 use skep_api::{Cidr, Ipv6Prefix};
-use skep_dataplane::Namespace;
+use skep_net_kernel::Namespace;
 use skep_tests::{Host, Lan, Machine, assert_contains};
 
 use crate::{

@@ -4,7 +4,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use skep_dataplane::Namespace;
+use skep_net_kernel::Namespace;
 use skep_tests::{ControlPlane, Host, Lan, Machine, WEB_V1, eventually};
 
 use super::sockets::End;

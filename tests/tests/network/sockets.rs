@@ -15,7 +15,7 @@ use std::{
 use nix::sys::socket::{
     AddressFamily, SockFlag, SockProtocol, SockType, setsockopt, socket, sockopt::RcvBufForce,
 };
-use skep_dataplane::Namespace;
+use skep_net_kernel::Namespace;
 
 /// The greeting of a server: its client's address, padded.
 const GREETING_BYTES: usize = 39;

@@ -3,8 +3,8 @@
 use std::{path::Path, process::Command, sync::Arc, time::Duration};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use skep_pki::{Connection, Connector, KeyPairFile, Tls, Token, Wire, pinned_client_config};
 use skep_tests::{ControlPlane, Host, eventually};
-use skep_trust::{Connection, Connector, KeyPairFile, Tls, Token, Wire, pinned_client_config};
 use tokio::{io::AsyncReadExt, runtime::Runtime};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -32,7 +32,7 @@ impl Host for Files {
 }
 
 fn server(files: &Files) -> (ControlPlane, Token) {
-    skep_trust::install_crypto();
+    skep_pki::install_crypto();
     // The clients are in this process.
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("a limit");
     setrlimit(Resource::RLIMIT_NOFILE, most, most).expect("up to the hard limit");
@@ -85,7 +85,7 @@ fn a_thousand_agents_talk_to_one_server() {
     };
     let (mut cluster, token) = server(&files);
     let (address, runtime) = (cluster.addresses[0].clone(), Runtime::new().expect("a runtime"));
-    let joined = runtime.block_on(skep_trust::join(
+    let joined = runtime.block_on(skep_pki::join(
         &Wire::default(),
         std::slice::from_ref(&address),
         &token,

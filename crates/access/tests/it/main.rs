@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use skep_access::{Attributes, User, default_role_changes};
 use skep_api::{Kind, Object};
 use skep_state::{Change, Entry, Format, State, Verb};
-use skep_testkit::{namespace, start};
+use skep_test_kit::{namespace, start};
 
 /// A state with the namespaces `shop` and `bank`, the default roles, and these objects.
 fn state(objects: impl IntoIterator<Item = Object>) -> State {

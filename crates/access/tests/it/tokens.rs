@@ -15,7 +15,7 @@ use skep_access::{
 };
 use skep_api::Kind;
 use skep_state::{Change, DeleteOptions};
-use skep_testkit::{at, start};
+use skep_test_kit::{at, start};
 
 use crate::{apply, object, state, user};
 

@@ -1,13 +1,13 @@
 //! Watches running containers while the cluster has an AlertPolicy, and reports alerts as events. The rules are in
-//! `skep_alerts`.
+//! `skep_observe_alerts`.
 
 mod procfs;
 mod sources;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use skep_alerts::{EVENT_REASON, Finding, Limiter, selects};
 use skep_api::{AlertPolicy, Cidr, Container, FromValue, Pod, convert};
+use skep_observe_alerts::{EVENT_REASON, Finding, Limiter, selects};
 use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_sys::Locked;
 use tokio::{sync::watch, time::Instant};

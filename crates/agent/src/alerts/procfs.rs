@@ -9,8 +9,8 @@ use std::{
     time::Duration,
 };
 
-use skep_alerts::{Process, Socket, rules::volume_of};
 use skep_api::Container;
+use skep_observe_alerts::{Process, Socket, rules::volume_of};
 
 use crate::clock;
 

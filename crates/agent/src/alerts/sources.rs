@@ -3,12 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::StreamExt;
-use skep_alerts::{
+use skep_api::{AlertRule, Cidr, Pod};
+use skep_observe_alerts::{
     falco::FalcoAlert,
     rules::{self, Scan},
     watches,
 };
-use skep_api::{AlertRule, Cidr, Pod};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 

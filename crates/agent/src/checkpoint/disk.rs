@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
+use skep_pki::{KeyFile, Sealer, TrustError};
 use skep_sys::file::{Durability, rename};
-use skep_trust::{KeyFile, Sealer, TrustError};
 
 use super::{
     attempts::Attempts,

@@ -12,7 +12,7 @@ pub(crate) enum CheckpointError {
         source: io::Error,
     },
     #[error("its key cannot be used")]
-    Key(#[source] skep_trust::SealError),
+    Key(#[source] skep_pki::SealError),
     #[error("the store failed")]
     Store(#[source] sled::Error),
     #[error("the store is still being closed")]

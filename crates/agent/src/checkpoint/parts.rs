@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_trust::Sealer;
+use skep_pki::Sealer;
 
 /// The largest value in bytes.
 pub(super) const VALUE_BYTES_MAX: usize = 4096;

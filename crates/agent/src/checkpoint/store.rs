@@ -7,7 +7,7 @@ use std::{
 };
 
 use sha2::{Digest, Sha256};
-use skep_trust::Sealer;
+use skep_pki::Sealer;
 
 use super::{
     error::CheckpointError,

@@ -29,7 +29,7 @@ fn secret(name: &str) -> Object {
 }
 
 fn pod(name: &str) -> Object {
-    let pod = skep_testkit::pod(name)
+    let pod = skep_test_kit::pod(name)
         .uid(&format!("uid-{name}"))
         .image("web:v1");
     pod.build().into()

@@ -13,9 +13,9 @@ use std::{
 };
 
 use skep_api::{ResourceList, Taint};
-use skep_resolver::DomainServers;
+use skep_net_dns::DomainServers;
+use skep_pki::Wire;
 use skep_sys::file::{Durability, Mode, replace};
-use skep_trust::Wire;
 
 pub(crate) use self::{devices::shared_ids, signal::Pressure};
 pub use self::{
@@ -233,7 +233,7 @@ impl TlsFiles {
 
     /// True once the node has joined a cluster, even if its files cannot be read now.
     pub fn has_joined(&self) -> bool {
-        !matches!(skep_trust::Credentials::load(&self.dir), Ok(None))
+        !matches!(skep_pki::Credentials::load(&self.dir), Ok(None))
     }
 
     /// Stores the known servers, each as `host:port`.

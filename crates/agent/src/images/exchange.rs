@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use skep_exchange::{Cluster, Peering, Uplink};
+use skep_image_transfer::{Cluster, Peering, Uplink};
 
 use crate::{
     config::AgentConfig,
@@ -18,7 +18,7 @@ pub(crate) fn attach(
     config: &AgentConfig,
     machine: &Machine,
     link: &Link,
-    exchange: &skep_exchange::Node,
+    exchange: &skep_image_transfer::Node,
     membership: Option<&Membership>,
 ) -> impl Future<Output = ()> + use<> {
     let upstream = link.upstream();

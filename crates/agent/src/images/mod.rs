@@ -59,7 +59,7 @@ impl Images {
     }
 
     /// Pulls through the cluster's registry.
-    pub(crate) fn with_exchange(self, node: skep_exchange::Node) -> Self {
+    pub(crate) fn with_exchange(self, node: skep_image_transfer::Node) -> Self {
         Self {
             registry: Some(Arc::new(Registry::new(node))),
             ..self

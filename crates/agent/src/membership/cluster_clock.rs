@@ -65,7 +65,7 @@ impl Membership {
         loop {
             let delay = Duration::from_secs_f64(rand::rng().random_range(SPREAD));
             sleep(delay).await;
-            if let Ok(time) = skep_trust::server_time(&self.wire, &self.servers.all(), &self.tls).await {
+            if let Ok(time) = skep_pki::server_time(&self.wire, &self.servers.all(), &self.tls).await {
                 self.clock.set(time);
                 self.report_skew(outbox, time);
             }

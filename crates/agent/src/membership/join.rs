@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use skep_pki::{Credentials, EnrollError, Token};
 use skep_sys::Backoff;
-use skep_trust::{Credentials, EnrollError, Token};
 
 use super::Membership;
 use crate::error::AgentError;
@@ -54,7 +54,7 @@ impl Membership {
     async fn join_once(&self, token: &Token) -> Result<(), AgentError> {
         let servers = self.servers.all();
         let key = Credentials::key_to_join(&self.files.dir)?;
-        let joined = skep_trust::join(&self.wire, &servers, token, &key, &self.node_name, "").await?;
+        let joined = skep_pki::join(&self.wire, &servers, token, &key, &self.node_name, "").await?;
         self.check(&joined.credentials)?;
         self.take(joined.credentials)?;
         self.servers.learn(&joined.servers);

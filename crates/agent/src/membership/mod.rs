@@ -9,7 +9,7 @@ mod servers;
 use std::{net::IpAddr, sync::Arc};
 
 pub(crate) use servers::Servers;
-use skep_trust::{Connector, Credentials, Identity, Tls, Token, TrustError, Wire};
+use skep_pki::{Connector, Credentials, Identity, Tls, Token, TrustError, Wire};
 use tokio::sync::Notify;
 
 use self::cluster_clock::ClusterClock;

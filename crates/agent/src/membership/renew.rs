@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use skep_pki::{Bundle, Credentials, EnrollError, KeyPairFile, TrustError};
 use skep_sys::Backoff;
-use skep_trust::{Bundle, Credentials, EnrollError, KeyPairFile, TrustError};
 
 use super::Membership;
 use crate::error::AgentError;
@@ -59,7 +59,7 @@ impl Membership {
             // The agent does not get here without a certificate.
             return std::future::pending().await;
         };
-        let at = skep_trust::renew_at(validity, rand::random());
+        let at = skep_pki::renew_at(validity, rand::random());
         tokio::select! {
             () = self.clock.sleep_until(at) => {}
             () = self.renew.notified() => {
@@ -71,7 +71,7 @@ impl Membership {
 
     async fn renew(&self) -> Result<(), AgentError> {
         let servers = self.servers.all();
-        match skep_trust::renew(&self.wire, &servers, &self.tls, "", self.clock.now()).await {
+        match skep_pki::renew(&self.wire, &servers, &self.tls, "", self.clock.now()).await {
             Ok(renewed) => {
                 self.check(&renewed.credentials)?;
                 // By the time of another server that is ahead, the new certificate would be due again.

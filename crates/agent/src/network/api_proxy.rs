@@ -12,8 +12,8 @@ use std::{
 
 use futures::{StreamExt, stream};
 use skep_api::{Exposure, Service};
-use skep_dataplane::NodeNetwork;
 use skep_grpc::node_client::NodeClient;
+use skep_net_kernel::NodeNetwork;
 use skep_proto::ApiChunk;
 use tokio::{
     io::AsyncWriteExt,

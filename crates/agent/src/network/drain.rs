@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use skep_network::facts::{Endpoint, Slice};
+use skep_net_plan::facts::{Endpoint, Slice};
 use tokio::sync::watch;
 
 use super::Network;
@@ -77,7 +77,7 @@ mod tests {
     use std::sync::Arc;
 
     use serde_json::json;
-    use skep_dataplane::Memory;
+    use skep_net_kernel::Memory;
     use tokio::time::Instant;
 
     use super::*;

@@ -6,8 +6,8 @@ use std::{
 };
 
 use skep_api::{Cidr, Object, ObjectKey, convert};
-use skep_gateway::Plan;
-use skep_network::{Planner, settings::Settings};
+use skep_net_gateway::Plan;
+use skep_net_plan::{Planner, settings::Settings};
 use skep_proto::{NetworkFacts, NetworkSettings, Removal};
 
 use super::NetworkManager;

@@ -12,7 +12,7 @@ use std::{
 };
 
 use skep_api::{Pod, Protocol};
-use skep_network::facts::number;
+use skep_net_plan::facts::number;
 use skep_sys::Locked;
 use tokio::{
     net::{TcpListener, TcpStream, UdpSocket},
@@ -250,7 +250,7 @@ mod tests {
 
     /// A pod with a port of the node that leads to one of its own.
     fn pod(name: &str, protocol: &str, host_port: u16, port: u16) -> Pod {
-        let mut pod = skep_testkit::pod(name).uid(name).build();
+        let mut pod = skep_test_kit::pod(name).uid(name).build();
         let ports =
             serde_json::json!([{ "containerPort": port, "hostPort": host_port, "protocol": protocol }]);
         pod.spec.containers[0].ports = serde_json::from_value(ports).unwrap();

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use skep_api::Protocol;
-use skep_network::{
+use skep_net_plan::{
     PortConflict, Ports,
     facts::{number, protocol_name},
 };

@@ -26,8 +26,8 @@ use std::{
 };
 
 use skep_api::{Ipv6Prefix, Object, Pod, PrimaryFamily, Service};
-use skep_dataplane::{Dataplane, Interface};
-use skep_network::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
+use skep_net_kernel::{Dataplane, Interface};
+use skep_net_plan::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
 use skep_proto::{NetworkFacts, NetworkSettings};
 use skep_sys::{Locked, RwLocked};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -210,7 +210,7 @@ impl Network {
             Ok(()) if answers_inside => Ok(()),
             Ok(()) => self.netd.serve(member).await,
             // Whoever waits for the process hears of its end from the engine.
-            Err(skep_dataplane::Error::Gone(_)) => Ok(()),
+            Err(skep_net_kernel::Error::Gone(_)) => Ok(()),
             Err(error) => {
                 self.command(Command::Repair(member.clone())).await;
                 Err(format!("cannot connect the pod: {}", with_causes(&error)))
@@ -219,7 +219,7 @@ impl Network {
     }
 
     /// A pod gets no interface before its proxy for mutual TLS, if it needs one.
-    async fn attach(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
+    async fn attach(&self, member: &Member) -> Result<(), skep_net_kernel::Error> {
         self.netd
             .protect(member, self.primary())
             .await
@@ -248,9 +248,9 @@ impl Network {
     }
 
     /// Brings the MTU and the IPv6 address of a connected pod up to date.
-    async fn fit(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
+    async fn fit(&self, member: &Member) -> Result<(), skep_net_kernel::Error> {
         match self.dataplane.fit(&self.interface(member)).await {
-            Err(skep_dataplane::Error::Gone(_)) => Ok(()),
+            Err(skep_net_kernel::Error::Gone(_)) => Ok(()),
             fitted => fitted,
         }
     }
@@ -287,7 +287,7 @@ impl Network {
     }
 
     /// Connects a pod again that has lost its interface.
-    async fn reconnect(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
+    async fn reconnect(&self, member: &Member) -> Result<(), skep_net_kernel::Error> {
         self.attach(member).await?;
         // Its questions came in by the interface that is gone.
         if member.interface.resolver.is_none()
@@ -383,8 +383,8 @@ impl Network {
     }
 }
 
-fn mesh_error(error: String) -> skep_dataplane::Error {
-    skep_dataplane::Error::Kernel {
+fn mesh_error(error: String) -> skep_net_kernel::Error {
+    skep_net_kernel::Error::Kernel {
         doing: "set up mutual TLS".to_owned(),
         source: std::io::Error::other(error),
     }

@@ -1,7 +1,7 @@
 //! Warns of networks of the machine that overlap the cluster's address ranges. The first server refuses such ranges, but knows only
 //! its own machine.
 
-use skep_dataplane::NodeNetwork;
+use skep_net_kernel::NodeNetwork;
 
 use super::Network;
 use crate::node::Events;

@@ -7,8 +7,8 @@ use std::{
 };
 
 use skep_api::{Node, ObjectKey};
-use skep_dataplane::Echoes;
-use skep_network::liveness::{Liveness, ROUND};
+use skep_net_kernel::Echoes;
+use skep_net_plan::liveness::{Liveness, ROUND};
 use skep_sys::Locked;
 use tokio::time::sleep;
 

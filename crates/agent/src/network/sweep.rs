@@ -9,8 +9,8 @@ use std::{
 };
 
 use futures::FutureExt;
-use skep_dataplane::Stale;
-use skep_network::Planner;
+use skep_net_kernel::Stale;
+use skep_net_plan::Planner;
 use skep_sys::RwLocked;
 
 use super::Network;

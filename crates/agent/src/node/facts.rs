@@ -11,7 +11,7 @@ use nix::{
     unistd::{SysconfVar, sysconf},
 };
 use skep_api::{NodeSystemInfo, Quantity, ResourceList};
-use skep_network::names::ResolvConf;
+use skep_net_plan::names::ResolvConf;
 
 use super::{
     address::{self, Hints, Uplink},

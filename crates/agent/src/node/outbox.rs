@@ -6,7 +6,7 @@ use std::{
 };
 
 use skep_api::{FromValue, PodStatus, Struct, convert};
-use skep_ingress::Traffic;
+use skep_net_ingress::Traffic;
 use skep_proto::{
     AgentMessage, EventReport, EventReports, IngressTraffic, NetworkApplied, PodReport, PodReports,
     RouteTraffic, UsageReport, VolumeReport, agent_message::Message,

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use skep_dataplane::gate;
+use skep_net_kernel::gate;
 
 use super::{Found, ResetError, mounts};
 use crate::{storage, volumes::Volumes};

@@ -17,7 +17,7 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
-use skep_dataplane::{Dataplane, Kernel};
+use skep_net_kernel::{Dataplane, Kernel};
 
 pub use files::Files;
 pub use owner::Elsewhere;

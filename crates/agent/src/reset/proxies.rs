@@ -22,7 +22,7 @@ pub(super) fn running(data_dir: &Path) -> Vec<i32> {
 
 fn is_proxy(id: i32, data_dir: &Path) -> bool {
     let sockets = [data_dir.to_owned(), data_dir.join("agent")]
-        .map(|folder| [socket(&folder), skep_netd::socket(&folder)])
+        .map(|folder| [socket(&folder), skep_net_daemon::socket(&folder)])
         .concat();
     let line = fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
     let words: Vec<&str> = line

@@ -5,7 +5,7 @@ mod tasks;
 
 use std::{sync::Arc, time::Duration};
 
-use skep_dataplane::Dataplane;
+use skep_net_kernel::Dataplane;
 use tokio_util::sync::CancellationToken;
 
 use self::{
@@ -123,7 +123,9 @@ async fn remove_unused_network(parts: &Parts) {
         }
         if parts.config.connects_pods() {
             // Without its socket, netd ends.
-            drop(std::fs::remove_file(skep_netd::socket(&parts.config.data_dir)));
+            drop(std::fs::remove_file(skep_net_daemon::socket(
+                &parts.config.data_dir,
+            )));
             return parts.network.tear_down(&parts.identity.owner()).await;
         }
         let removed = parts.runtime.remove_network(&parts.addresses.bridge_name()).await;

@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use skep_dataplane::{Dataplane, gate};
+use skep_net_kernel::{Dataplane, gate};
 use tokio::sync::Semaphore;
 
 use crate::{
@@ -70,7 +70,7 @@ pub(super) struct Parts {
     pub(super) volumes: Volumes,
     pub(super) storage: Arc<Storage>,
     pub(super) images: Arc<Images>,
-    pub(super) exchange: skep_exchange::Node,
+    pub(super) exchange: skep_image_transfer::Node,
     pub(super) devices: Arc<Devices>,
     pub(super) network: Arc<Network>,
     pub(super) ingress: Arc<Ingress>,
@@ -96,8 +96,8 @@ impl Parts {
         let (network, commands) = Network::new(&config, dataplane);
         let cpu_policy = CpuPolicy::of(&config).map_err(AgentError::Config)?;
         let devices = Devices::new(&config.devices, config.gpus.clone(), cpu_policy);
-        let store = skep_registry::Store::new(config.data_dir.join("images"));
-        let exchange = skep_exchange::Node::new(&config.node_name, store);
+        let store = skep_image_registry::Store::new(config.data_dir.join("images"));
+        let exchange = skep_image_transfer::Node::new(&config.node_name, store);
         let images = Images::new(runtime.clone(), &config.data_dir).with_exchange(exchange.clone());
         let (health, outbox) = (Arc::<NodeHealth>::default(), Arc::<Outbox>::default());
         let (roster, objects) = (Arc::<Roster>::default(), Arc::<Objects>::default());

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use skep_dataplane::Dataplane;
+use skep_net_kernel::Dataplane;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,

@@ -75,9 +75,9 @@ pub struct Credentials {
 
 impl Credentials {
     /// A user of the image's registry.
-    pub fn new(image: &skep_registry::Reference, user: skep_registry::Credentials) -> Self {
+    pub fn new(image: &skep_image_registry::Reference, user: skep_image_registry::Credentials) -> Self {
         Self {
-            server: skep_registry::Credentials::server(image),
+            server: skep_image_registry::Credentials::server(image),
             username: user.username,
             password: user.password,
         }

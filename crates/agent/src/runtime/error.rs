@@ -28,11 +28,11 @@ pub enum RuntimeError {
 }
 
 /// Never [`RuntimeError::Unavailable`], which is about the engine and is retried without backoff.
-impl From<skep_registry::Error> for RuntimeError {
-    fn from(error: skep_registry::Error) -> Self {
+impl From<skep_image_registry::Error> for RuntimeError {
+    fn from(error: skep_image_registry::Error) -> Self {
         match error {
-            skep_registry::Error::NotFound(message) => Self::NotFound(message),
-            skep_registry::Error::Denied(message) => Self::Unauthorized(message),
+            skep_image_registry::Error::NotFound(message) => Self::NotFound(message),
+            skep_image_registry::Error::Denied(message) => Self::Unauthorized(message),
             other => Self::Engine(other.to_string()),
         }
     }

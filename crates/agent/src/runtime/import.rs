@@ -1,7 +1,7 @@
 //! The engine's part in the node's registry.
 
 use async_trait::async_trait;
-use skep_registry::{Manifest, Reference, Store};
+use skep_image_registry::{Manifest, Reference, Store};
 
 use super::RuntimeError;
 

@@ -10,7 +10,7 @@ use std::{
 
 use hyper_util::rt::TokioIo;
 use skep_grpc::node_client::NodeClient;
-use skep_trust::{Connector, Stream};
+use skep_pki::{Connector, Stream};
 use tokio::net::{TcpStream, UnixStream};
 use tonic::{
     service::interceptor::InterceptedService,
@@ -74,11 +74,7 @@ impl Ends {
         Ok(TokioIo::new(tcp))
     }
 
-    async fn connect_tls(
-        self,
-        connector: Connector,
-        uri: Uri,
-    ) -> io::Result<TokioIo<skep_trust::Connection>> {
+    async fn connect_tls(self, connector: Connector, uri: Uri) -> io::Result<TokioIo<skep_pki::Connection>> {
         let connection = connector
             .connect(uri.authority().map_or("", |server| server.as_str()))
             .await?;
@@ -175,7 +171,7 @@ impl Dialer {
             }
             Way::Tls(connector, membership) => {
                 let server = membership.servers().current().ok_or(DialError::NoServer)?;
-                let endpoint = skep_trust::endpoint(&server).map_err(failed)?;
+                let endpoint = skep_pki::endpoint(&server).map_err(failed)?;
                 let endpoint = endpoint
                     .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
                     .http2_keep_alive_interval(PING_EVERY)

@@ -8,8 +8,8 @@ use std::{
 
 use prost::Message;
 use skep_api::{DnsPolicy, Pod};
-use skep_dataplane::Echoes;
-use skep_network::mesh::PROXY_MARK;
+use skep_net_kernel::Echoes;
+use skep_net_plan::mesh::PROXY_MARK;
 use skep_proto::{PingResponse, PingTask, Timing, tunnel_up::Message as Up};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::{

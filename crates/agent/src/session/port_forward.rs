@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skep_dataplane::{Namespace, tcp_socket};
+use skep_net_kernel::{Namespace, tcp_socket};
 use skep_proto::{Opened, PortForwardStart, tunnel_down::Message as Down, tunnel_up::Message as Up};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

@@ -30,7 +30,7 @@ pub(crate) struct TunnelHandles {
     pub(crate) roster: Arc<Roster>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) storage: Arc<Storage>,
-    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) exchange: skep_image_transfer::Node,
     pub(crate) network: Arc<Network>,
     pub(crate) streams: Arc<Streams>,
 }

@@ -2,7 +2,7 @@
 
 use std::{fmt, net::Ipv4Addr, path::Path};
 
-use skep_network::names::ResolvConf;
+use skep_net_plan::names::ResolvConf;
 
 use super::{Dns, RunAsNonRootError};
 use crate::runtime::{ImageInfo, Mount};

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use skep_api::Pod;
-use skep_network::names::ResolvConf;
+use skep_net_plan::names::ResolvConf;
 
 use super::{OwnNetwork, SpecError, network::hostname};
 use crate::runtime::{ContainerSpec, NetworkMode};

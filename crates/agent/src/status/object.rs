@@ -67,7 +67,7 @@ pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
     };
     let mut node = node(&view, clock::now());
     if handles.config.connects_pods() && handles.config.ingress.is_none() {
-        let key = skep_network::facts::NO_INGRESS.to_owned();
+        let key = skep_net_plan::facts::NO_INGRESS.to_owned();
         node.metadata.annotations.insert(key, "true".to_owned());
     }
     convert::to_struct(&node.into())

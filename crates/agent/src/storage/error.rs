@@ -20,7 +20,7 @@ pub(crate) enum StorageError {
     #[error("the CSI driver {driver} failed: {error}")]
     Driver {
         driver: String,
-        error: skep_csi::CallError,
+        error: skep_volume_csi::CallError,
     },
     #[error("its CSI driver mounts it only for a pod, and none has it on this node yet")]
     NotPublished,

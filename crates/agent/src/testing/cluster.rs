@@ -12,14 +12,14 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use skep_grpc::join_server::Join;
+use skep_pki::{
+    Bundle, Ca, Certificate, Credentials, Identity, KeyPairFile, Tls, Token, Validity, identity_of,
+    key_of_csr, verify_proof,
+};
 use skep_proto::{
     ClockRequest, ClockResponse, JoinRequest, JoinResponse, RejoinRequest, RenewRequest, RenewResponse,
 };
 use skep_sys::Locked;
-use skep_trust::{
-    Bundle, Ca, Certificate, Credentials, Identity, KeyPairFile, Tls, Token, Validity, identity_of,
-    key_of_csr, verify_proof,
-};
 use tokio::{net::TcpListener, task::JoinSet};
 use tokio_rustls::TlsAcceptor;
 use tonic::{Request, Response, Status, service::Routes};

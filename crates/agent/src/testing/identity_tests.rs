@@ -48,7 +48,7 @@ impl Before {
 }
 
 fn node_called(name: &str) -> Object {
-    skep_testkit::node(name).pod_cidr("10.9.1.0/24").build().into()
+    skep_test_kit::node(name).pod_cidr("10.9.1.0/24").build().into()
 }
 
 /// True if the node is not ready for this reason.

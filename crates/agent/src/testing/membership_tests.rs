@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_trust::{Certificate, Credentials, Identity, Validity};
+use skep_pki::{Certificate, Credentials, Identity, Validity};
 use tempfile::TempDir;
 
 use super::{
@@ -79,7 +79,7 @@ async fn a_machine_joins_with_its_token_and_needs_neither_token_nor_address_afte
 async fn a_token_that_is_refused_ends_the_agent_in_the_servers_words() {
     let (cluster, other, machine) = (FakeCluster::new(), FakeCluster::new(), Machine::new());
     let server = FakeServer::listen_tls(&cluster).await;
-    let revoked = skep_trust::Token::generate(cluster.token.ca());
+    let revoked = skep_pki::Token::generate(cluster.token.ca());
     let error = machine
         .agent(&[&server.address], Some(revoked.to_string()))
         .error()

@@ -1,7 +1,7 @@
 //! How pods get their network, and keep it: with and without a server, under other programs, and from earlier releases.
 
 use skep_api::{ConditionStatus, NodeConditionType, Object};
-use skep_dataplane::Notice;
+use skep_net_kernel::Notice;
 use tempfile::TempDir;
 
 use super::{

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use skep_api::{ConditionStatus, Object, Pod, PodPhase, PodStatus};
-use skep_dataplane::Memory;
+use skep_net_kernel::Memory;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -80,11 +80,11 @@ pub(super) fn socket(dir: &TempDir) -> PathBuf {
 }
 
 pub(super) fn node() -> Object {
-    skep_testkit::node("n1").pod_cidr("10.9.0.0/24").build().into()
+    skep_test_kit::node("n1").pod_cidr("10.9.0.0/24").build().into()
 }
 
 pub(super) fn pod(name: &str) -> Pod {
-    let mut pod = skep_testkit::pod(name)
+    let mut pod = skep_test_kit::pod(name)
         .uid(&format!("uid-{name}"))
         .image("web:v1")
         .node("n1")

@@ -14,13 +14,13 @@ use skep_grpc::{
     node_server::{Node, NodeServer},
     pod_tokens_server::{PodTokens, PodTokensServer},
 };
+use skep_pki::Identity;
 use skep_proto::{
     AgentMessage, ApiChunk, Assignments, ErrorDetail, EventReport, IssuedToken, NetworkFacts,
     NetworkSettings, OpenTunnel, PodReport, PodTokenRequest, Removal, ServerMessage, TunnelDown, TunnelUp,
     Welcome, agent_message::Message as Up, server_message::Message as Down,
 };
 use skep_sys::Locked;
-use skep_trust::Identity;
 use tokio::{
     net::{TcpListener, UnixListener},
     sync::{mpsc, watch},

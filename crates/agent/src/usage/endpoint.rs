@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode, header};
 use http_body_util::Full;
 use skep_http::Limits;
-use skep_metrics::{
+use skep_observe_metrics::{
     Received,
     prometheus::{self, Exposition, Labels, NodeReading},
 };

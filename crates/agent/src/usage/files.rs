@@ -7,8 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use skep_metrics::kernel::{self, CgroupFile};
-use skep_network::links::interface_of;
+use skep_net_plan::links::interface_of;
+use skep_observe_metrics::kernel::{self, CgroupFile};
 use skep_proto::{NetworkUsage, Usage};
 
 /// Holds any file of a container, so that one system call reads it.

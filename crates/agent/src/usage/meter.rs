@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_metrics::{
+use skep_observe_metrics::{
     kernel,
     report::{derive_network_rates, derive_rates},
 };

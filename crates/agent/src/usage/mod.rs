@@ -11,7 +11,7 @@ mod meter;
 
 use std::{sync::Arc, time::Duration};
 
-use skep_metrics::Received;
+use skep_observe_metrics::Received;
 use tokio::{
     net::TcpListener,
     sync::watch,

@@ -1,4 +1,4 @@
-//! The copies of a replicated volume. The rules that change this record are in `skep-replication`.
+//! The copies of a replicated volume. The rules that change this record are in `skep-volume-replication`.
 
 use serde::{Deserialize, Serialize};
 

@@ -6,7 +6,7 @@ use anyhow::ensure;
 use clap::Args;
 use skep_api::{ResourceList, convert, duration::human};
 use skep_client::Context;
-use skep_metrics::advice::{Advice, ContainerAdvice};
+use skep_observe_metrics::advice::{Advice, ContainerAdvice};
 use skep_proto::AdviseRequest;
 
 use crate::output::{self, Table};

@@ -10,7 +10,7 @@ use skep_api::{
     admit::{self, Validation},
 };
 use skep_client::Context;
-use skep_compose::Options;
+use skep_deploy_compose::Options;
 
 use super::stack::ProjectArgs;
 use crate::{failures::Failures, manifests::FileArgs, output};
@@ -98,7 +98,7 @@ fn routes(args: &ConvertArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
         return Err(anyhow!("`{name}` is no name for a Gateway: {fault}"));
     }
     let conversion =
-        skep_gateway::convert::ingresses(&ingresses, &services, &ObjectKey::new(namespace, name));
+        skep_net_gateway::convert::ingresses(&ingresses, &services, &ObjectKey::new(namespace, name));
     conversion
         .notes
         .0

@@ -277,7 +277,7 @@ fn row(event: &Event, now: Time) -> [String; 6] {
 mod tests {
     use expect_test::expect;
     use skep_api::ObjectReference;
-    use skep_testkit::at;
+    use skep_test_kit::at;
 
     use super::*;
 

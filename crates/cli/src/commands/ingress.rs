@@ -4,7 +4,7 @@ use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
 use clap::Args;
 use nix::sys::prctl;
-use skep_ingress::Options;
+use skep_net_ingress::Options;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{daemon, up::logging};
@@ -62,6 +62,6 @@ pub(crate) async fn run(args: IngressArgs) -> anyhow::Result<ExitCode> {
         access_log: args.access_log,
         threads,
     };
-    skep_ingress::run(options, tokio::io::stdin(), std::io::stdout(), end).await?;
+    skep_net_ingress::run(options, tokio::io::stdin(), std::io::stdout(), end).await?;
     Ok(ExitCode::SUCCESS)
 }

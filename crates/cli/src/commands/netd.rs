@@ -38,7 +38,7 @@ pub(crate) async fn run(args: NetdArgs) -> anyhow::Result<ExitCode> {
     let folder = args.socket.parent().context("--socket has no folder")?;
     let mut terminated = signal(SignalKind::terminate())?;
     tokio::select! {
-        served = skep_netd::run(folder.to_owned(), agent.try_into()?) => served?,
+        served = skep_net_daemon::run(folder.to_owned(), agent.try_into()?) => served?,
         _ = terminated.recv() => {}
     }
     Ok(ExitCode::SUCCESS)

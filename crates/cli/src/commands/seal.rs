@@ -12,7 +12,7 @@ use skep_api::{
     validate,
 };
 use skep_client::{Context, documents::Document, text::read_text};
-use skep_secrets::PublicKey;
+use skep_server_secrets::PublicKey;
 
 use super::{create::data::DataArgs, sealing_key};
 use crate::{failures::Failures, manifests::FileArgs, output};

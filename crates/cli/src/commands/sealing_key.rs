@@ -14,7 +14,7 @@ use skep_proto::{
     CurrentSealingKeyRequest, ExportSealingKeysRequest, PrivateSealingKeys, PublicSealingKey,
     RotateSealingKeyRequest,
 };
-use skep_secrets::PublicKey;
+use skep_server_secrets::PublicKey;
 use tempfile::NamedTempFile;
 
 use crate::output;

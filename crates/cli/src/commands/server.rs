@@ -144,7 +144,7 @@ pub(crate) fn server_address(text: &str) -> Result<String, String> {
     let is_address = address
         .rsplit_once(':')
         .is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0));
-    if is_address && skep_trust::endpoint(&address).is_ok() {
+    if is_address && skep_pki::endpoint(&address).is_ok() {
         Ok(address)
     } else {
         Err("write HOST or HOST:PORT, such as 10.0.0.1:7443".to_owned())

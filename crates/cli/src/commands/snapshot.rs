@@ -13,10 +13,10 @@ use clap::{Args, Subcommand};
 use restore::RestoreArgs;
 use skep_client::Context;
 use skep_grpc::members_client::MembersClient;
+use skep_pki::{KeyFile, PassphraseKey};
 use skep_proto::SaveSnapshotRequest;
 use skep_server::{Kept, Opener};
 use skep_sys::file::{Draft, Durability, Mode};
-use skep_trust::{KeyFile, PassphraseKey};
 
 use crate::{
     output,

@@ -5,7 +5,7 @@ use std::{io::IsTerminal, process::ExitCode, time::Duration};
 use clap::Args;
 use skep_api::convert;
 use skep_client::Context;
-use skep_metrics::Summary;
+use skep_observe_metrics::Summary;
 use skep_proto::SummaryRequest;
 use tonic::{Code, Status};
 

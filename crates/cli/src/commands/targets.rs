@@ -127,7 +127,7 @@ fn all(pod: &Pod) -> String {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::{at, pod};
+    use skep_test_kit::{at, pod};
 
     use super::*;
 

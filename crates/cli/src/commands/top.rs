@@ -8,7 +8,7 @@ use anyhow::bail;
 use clap::{Args, Subcommand, ValueEnum};
 use skep_client::{Connection, Context};
 use skep_grpc::metrics_client::MetricsClient;
-use skep_metrics::top::amounts;
+use skep_observe_metrics::top::amounts;
 use skep_proto::{NetworkCounters, TopRow, UsageQuery};
 
 use crate::output::{self, Table, size};

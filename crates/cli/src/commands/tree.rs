@@ -168,7 +168,7 @@ impl Tree {
 mod tests {
     use expect_test::expect;
     use skep_api::rollout::RolloutStatus;
-    use skep_testkit::{deployment, pod, replica_set};
+    use skep_test_kit::{deployment, pod, replica_set};
 
     use super::*;
 

@@ -13,11 +13,11 @@ use skep_client::{
     writes::{delete_if_present, write_options},
 };
 use skep_grpc::trust_client::TrustClient;
+use skep_pki::{Certificate, KeyPairFile};
 use skep_proto::{
     ApplyRequest, DeleteRequest, IssueUserRequest, RevokeCertificateRequest,
     revoke_certificate_request::Which,
 };
-use skep_trust::{Certificate, KeyPairFile};
 
 use crate::{
     duration,

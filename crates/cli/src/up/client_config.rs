@@ -10,9 +10,9 @@ use skep_client::{
     target::Target,
 };
 use skep_grpc::{members_client::MembersClient, trust_client::TrustClient};
+use skep_pki::KeyPairFile;
 use skep_proto::ListMembersRequest;
 use skep_server::Ready;
-use skep_trust::KeyPairFile;
 
 use crate::commands::member::server_urls;
 

@@ -10,8 +10,8 @@ use anyhow::{Context as _, bail, ensure};
 use skep_agent::{AgentConfig, TlsFiles};
 use skep_client::target::Target;
 use skep_grpc::trust_client::TrustClient;
+use skep_pki::{Bundle, Credentials, EnrollError, Token};
 use skep_proto::IssueNodeRequest;
-use skep_trust::{Bundle, Credentials, EnrollError, Token};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
@@ -95,7 +95,7 @@ impl Line {
         let key = Credentials::key_to_join(&data_dir.join(JOINING))?;
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         let joined = loop {
-            match skep_trust::join(&agent.wire, servers, &self.token, &key, &agent.node_name, "").await {
+            match skep_pki::join(&agent.wire, servers, &self.token, &key, &agent.node_name, "").await {
                 Err(EnrollError::Unreachable(why)) if Instant::now() < deadline => {
                     tracing::warn!(why, "no server answers: is its TCP port open for this machine?");
                     sleep(5 * PAUSE).await;

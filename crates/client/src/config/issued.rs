@@ -4,8 +4,8 @@ use std::path::Path;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
+use skep_pki::{ADMINS, KeyPairFile};
 use skep_proto::{IssueUserRequest, RenewResponse};
-use skep_trust::{ADMINS, KeyPairFile};
 
 use super::{ClusterEntry, UserEntry};
 

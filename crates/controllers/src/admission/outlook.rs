@@ -57,7 +57,7 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
         Object::Custom(custom) => {
             let of_metallb = outside::metallb_warnings(state, custom).into_iter();
             return Ok(of_metallb
-                .chain(skep_gateway::circle_warning(state, custom))
+                .chain(skep_net_gateway::circle_warning(state, custom))
                 .collect());
         }
         Object::Service(service) => return Ok(outside::service_warnings(state, service)),

@@ -23,7 +23,7 @@ pub(super) fn tolerate(pod: &mut Pod) {
 #[cfg(test)]
 mod tests {
     use skep_api::Taint;
-    use skep_testkit::pod;
+    use skep_test_kit::pod;
 
     use super::*;
 

@@ -98,7 +98,7 @@ mod tests {
     use expect_test::expect;
     use skep_api::{IpFamily, IpFamilyPolicy, Object, Protocol, TrafficPolicy};
     use skep_state::{Change, Entry, Format, Verb};
-    use skep_testkit::{ServiceBuilder, namespace, service, start};
+    use skep_test_kit::{ServiceBuilder, namespace, service, start};
 
     use super::*;
     use crate::Settings;

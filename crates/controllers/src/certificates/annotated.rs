@@ -8,7 +8,7 @@ use skep_api::{
     Certificate, CertificatePrivateKey, CertificateSpec, EventType, Ingress, IngressTls, IssuerReference,
     Kind, Object, ObjectKey, ObjectMeta, OwnerReference, Resource, custom::GATEWAYS_SINCE, validate,
 };
-use skep_gateway::{plan::Protocol, spec::GatewaySpec};
+use skep_net_gateway::{plan::Protocol, spec::GatewaySpec};
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
 use super::{COMPONENT, content::names};

@@ -97,7 +97,7 @@ pub fn names(spec: &CertificateSpec) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use skep_api::CertificatePrivateKey;
-    use skep_testkit::at;
+    use skep_test_kit::at;
 
     use super::*;
 

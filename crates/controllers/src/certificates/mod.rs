@@ -1,6 +1,6 @@
 //! Certificates: which are due, what their secrets hold, and how they are doing.
 //!
-//! There are neither keys nor connections here. `skep_certificates` reads secrets and signs; the leader does what [`next`] decides
+//! There are neither keys nor connections here. `skep_server_certificates` reads secrets and signs; the leader does what [`next`] decides
 //! and writes the statuses and secrets that this module makes.
 
 mod annotated;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use skep_api::{CustomObject, ObjectKey, ObjectMeta};
-use skep_gateway::{CONTROLLER, GatewayKind, Name, check_class};
+use skep_net_gateway::{CONTROLLER, GatewayKind, Name, check_class};
 use skep_state::{Change, State};
 
 use super::conditions::Conditions;

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use skep_api::{Condition, ConditionStatus, CustomObject, Time};
-use skep_gateway::Fault;
+use skep_net_gateway::Fault;
 
 use crate::Context;
 

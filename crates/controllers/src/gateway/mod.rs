@@ -10,7 +10,7 @@ mod warnings;
 use std::time::Duration;
 
 use skep_api::{ObjectKey, custom::GATEWAYS_SINCE};
-use skep_gateway::{GatewayKind, Name};
+use skep_net_gateway::{GatewayKind, Name};
 use skep_state::{State, StateEvent};
 
 pub(crate) use self::{service::future_service, warnings::warnings};
@@ -37,14 +37,16 @@ impl Controller for GatewayController {
                 .map(|one| GatewayKind::Gateway.named(one.metadata.key()).to_key())
                 .collect();
         }
-        skep_gateway::affected(state, event)
+        skep_net_gateway::affected(state, event)
             .iter()
             .map(Name::to_key)
             .collect()
     }
 
     fn all(&self, state: &State) -> Vec<ObjectKey> {
-        let names = skep_gateway::all(state).into_iter().chain(class::missing(state));
+        let names = skep_net_gateway::all(state)
+            .into_iter()
+            .chain(class::missing(state));
         names.map(|name| name.to_key()).collect()
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use skep_api::CustomObject;
-use skep_gateway::{BackendTlsPolicy, CONTROLLER, Fault, GROUP, Route};
+use skep_net_gateway::{BackendTlsPolicy, CONTROLLER, Fault, GROUP, Route};
 
 use super::conditions::{Conditions, listed};
 use crate::Context;

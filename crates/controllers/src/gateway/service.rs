@@ -9,7 +9,7 @@ use skep_api::{
     OwnerReference, Protocol, Resource, Service, ServicePort, ServiceType, TrafficDistribution, default,
     hash, names, validate,
 };
-use skep_gateway::{Fault, Gateway, GatewayKind, check_class, spec::GatewaySpec};
+use skep_net_gateway::{Fault, Gateway, GatewayKind, check_class, spec::GatewaySpec};
 use skep_state::{Change, State};
 
 use super::{NAME, class};

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use skep_api::{CustomObject, Object};
-use skep_gateway::{Fault, GROUP, Gateway, Listener, spec::GatewaySpec};
+use skep_net_gateway::{Fault, GROUP, Gateway, Listener, spec::GatewaySpec};
 use skep_state::{Change, DeleteOptions};
 
 use super::{
@@ -114,7 +114,7 @@ fn describe_tls(ctx: &Context<'_>, gateway: &Gateway<'_>, conditions: &mut Condi
         .map(|port| &port.tls)
         .chain([&frontend.default])
         .filter_map(|tls| tls.validation.as_ref());
-    if checks.any(skep_gateway::spec::ClientValidation::is_insecure) {
+    if checks.any(skep_net_gateway::spec::ClientValidation::is_insecure) {
         let message = "clients without a valid certificate are let in";
         conditions.state(
             "InsecureFrontendValidationMode",

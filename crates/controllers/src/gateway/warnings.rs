@@ -3,14 +3,14 @@
 
 use serde_json::Value;
 use skep_api::{CustomObject, ObjectKey};
-use skep_gateway::{CONTROLLER, Gateway, GatewayKind, Route};
+use skep_net_gateway::{CONTROLLER, Gateway, GatewayKind, Route};
 use skep_state::State;
 
 use super::conditions::listed;
 
 /// One line for each object that is not served as it is written.
 pub(crate) fn warnings(state: &State) -> Vec<String> {
-    let line = |name: skep_gateway::Name| {
+    let line = |name: skep_net_gateway::Name| {
         let object = name.get(state)?;
         let problem = match name.kind {
             GatewayKind::Gateway => of_gateway(state, object),
@@ -19,7 +19,10 @@ pub(crate) fn warnings(state: &State) -> Vec<String> {
         };
         Some(format!("{name}: {}", problem?))
     };
-    skep_gateway::all(state).into_iter().filter_map(line).collect()
+    skep_net_gateway::all(state)
+        .into_iter()
+        .filter_map(line)
+        .collect()
 }
 
 fn of_gateway(state: &State, gateway: &CustomObject) -> Option<String> {

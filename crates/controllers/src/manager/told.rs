@@ -69,7 +69,7 @@ fn together(first: &Pod, owner: &OwnerReference, pods: &[(&Pod, &str)]) -> Event
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::{pod, replica_set};
+    use skep_test_kit::{pod, replica_set};
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! The node autoscaler: orders machines for pending pods, and drains idle nodes.
 //!
 //! It has no memory but `status.machines` of the pools, and asks no provider: it moves machines to the phases Ordered, Waking and
-//! Deleting, where `skep_providers` (or the simulator) picks them up.
+//! Deleting, where `skep_server_node_providers` (or the simulator) picks them up.
 
 mod blockers;
 mod drain;

@@ -34,7 +34,7 @@ impl Observation {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::at;
+    use skep_test_kit::at;
 
     use super::*;
 

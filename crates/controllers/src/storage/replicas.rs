@@ -9,8 +9,8 @@ use skep_api::{
     PersistentVolumeClaim, Pod, PodPhase, Resource, StorageClass, StorageDriver, VolumeCopy, VolumeData,
     VolumeReplication, duration, well_known,
 };
-use skep_replication::arbiter;
 use skep_state::{Change, DeleteOptions, State, StateEvent};
+use skep_volume_replication::arbiter;
 
 use super::{is_node_change, room};
 use crate::{

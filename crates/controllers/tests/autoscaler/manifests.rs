@@ -6,7 +6,7 @@ use skep_api::{
     autoscaling::{Origin, Source},
 };
 use skep_controllers::autoscaler::query;
-use skep_testkit::service;
+use skep_test_kit::service;
 
 use super::*;
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use skep_api::ConditionStatus;
-use skep_testkit::pod;
+use skep_test_kit::pod;
 
 use super::*;
 

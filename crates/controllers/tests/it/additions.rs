@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use skep_api::{Job, Object, Pod};
 use skep_controllers::admission;
-use skep_testkit::{job, replica_set};
+use skep_test_kit::{job, replica_set};
 
 use crate::sim::{Sim, manifest};
 

@@ -449,6 +449,6 @@ fn a_cluster_issuers_secret_may_be_where_cert_manager_has_it() {
         AnyIssuer::Cluster(&ca).secret(&sim.state, "ca")
     };
     assert_eq!(key(&sim), ObjectKey::new("kube-system", "ca"));
-    sim.create(skep_testkit::secret("ca").namespace("cert-manager"));
+    sim.create(skep_test_kit::secret("ca").namespace("cert-manager"));
     assert_eq!(key(&sim), ObjectKey::new("cert-manager", "ca"));
 }

@@ -4,7 +4,7 @@ use skep_api::{
     ConfigMap, Deployment, Event, Kind, Namespace, Node, ObjectKey, OwnerReference, Pod, ReplicaSet, Resource,
 };
 use skep_state::{Change, Propagation, State};
-use skep_testkit::{config_map, deployment, namespace, node, pod, secret};
+use skep_test_kit::{config_map, deployment, namespace, node, pod, secret};
 
 use crate::sim::Sim;
 

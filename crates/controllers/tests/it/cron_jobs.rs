@@ -2,7 +2,7 @@
 
 use skep_api::{ConcurrencyPolicy, CronJob, Job, Pod, PodPhase, Time};
 use skep_state::Propagation;
-use skep_testkit::{cron_job, job, start};
+use skep_test_kit::{cron_job, job, start};
 
 use crate::sim::Sim;
 

@@ -2,7 +2,7 @@
 
 use skep_api::{DaemonSet, Node, Pod, TaintEffect};
 use skep_state::Propagation;
-use skep_testkit::{daemon_set, node, pod};
+use skep_test_kit::{daemon_set, node, pod};
 
 use crate::sim::Sim;
 
@@ -63,7 +63,7 @@ fn a_taint_keeps_new_pods_away_or_drives_all_out() {
     sim.advance(5);
     let taint = |effect| {
         move |node: &mut Node| {
-            node.spec.taints = skep_testkit::node("x")
+            node.spec.taints = skep_test_kit::node("x")
                 .taint("gpu", "yes", effect)
                 .build()
                 .spec

@@ -8,7 +8,7 @@ use skep_api::{
     Protocol, Resource, Service, TrafficDistribution,
 };
 use skep_state::Propagation;
-use skep_testkit::{PodBuilder, pod, service};
+use skep_test_kit::{PodBuilder, pod, service};
 
 use crate::sim::Sim;
 

@@ -3,7 +3,7 @@
 use skep_api::{Event, Kind, ObjectKey};
 use skep_controllers::{EventNote, events};
 use skep_state::{Entry, State};
-use skep_testkit::{at, namespace, node, pod};
+use skep_test_kit::{at, namespace, node, pod};
 
 /// Records events and applies the changes, with new uids.
 fn record(state: &mut State, notes: &[EventNote], secs: u64) {

@@ -3,8 +3,8 @@
 use serde_json::Value;
 use skep_api::{Node, NodeAddress, NodeAddressType, NodeIngress, Object, ObjectKey, admit::Validation, yaml};
 use skep_controllers::admission::privileges::{Request, check, warnings};
-use skep_gateway::GatewayKind;
-use skep_testkit::{namespace, service};
+use skep_net_gateway::GatewayKind;
+use skep_test_kit::{namespace, service};
 
 use crate::sim::Sim;
 

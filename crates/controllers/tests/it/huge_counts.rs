@@ -2,7 +2,7 @@
 
 use skep_api::{Condition, Deployment, Job, Kind, ReplicaSet, StatefulSet, SuccessPolicy, SuccessPolicyRule};
 use skep_state::Propagation;
-use skep_testkit::{deployment, job, node, replica_set, stateful_set};
+use skep_test_kit::{deployment, job, node, replica_set, stateful_set};
 
 use crate::sim::Sim;
 

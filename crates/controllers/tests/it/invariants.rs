@@ -4,7 +4,7 @@
 use proptest::prelude::*;
 use skep_api::{Deployment, IntOrString, Pod};
 use skep_state::State;
-use skep_testkit::deployment;
+use skep_test_kit::deployment;
 
 use crate::sim::Sim;
 

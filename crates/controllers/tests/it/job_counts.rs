@@ -5,7 +5,7 @@ use std::{cell::RefCell, rc::Rc};
 use proptest::prelude::*;
 use skep_api::{Job, Object, Pod, PodPhase, Resource, well_known};
 use skep_state::{Change, DeleteOptions, State};
-use skep_testkit::job;
+use skep_test_kit::job;
 
 use crate::sim::Sim;
 

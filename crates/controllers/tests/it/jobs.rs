@@ -9,7 +9,7 @@ use skep_api::{
     RestartPolicy, SuccessPolicy, SuccessPolicyRule, well_known,
 };
 use skep_state::{Change, DeleteOptions, Propagation, Verb};
-use skep_testkit::{at, job, pod, start};
+use skep_test_kit::{at, job, pod, start};
 
 use crate::sim::Sim;
 

@@ -7,7 +7,7 @@ use std::{
 
 use skep_controllers::{Manager, Moment, Settings};
 use skep_state::{Change, Entry, State};
-use skep_testkit::{namespace, node, pod, replica_set, start};
+use skep_test_kit::{namespace, node, pod, replica_set, start};
 
 fn apply(state: &mut State, changes: impl IntoIterator<Item = Change>) {
     let outcomes = state.apply(&Entry {

@@ -9,7 +9,7 @@ use skep_controllers::admission::{
     privileges::{Request, check},
 };
 use skep_state::{Change, DeleteOptions, Propagation};
-use skep_testkit::namespace;
+use skep_test_kit::namespace;
 
 use crate::{
     outside::{cluster, pool, told},
@@ -546,7 +546,7 @@ fn pools_are_left_to_a_metallb_that_runs_even_for_a_class_only() {
         "spec: {addresses: [192.168.1.8/30]}",
     );
     sim.create(balancer("web", "", &port(80)));
-    let mut controller = skep_testkit::deployment("metallb", 1).build();
+    let mut controller = skep_test_kit::deployment("metallb", 1).build();
     let template = &mut controller.spec.template;
     template
         .metadata

@@ -10,7 +10,7 @@ use skep_controllers::{
 };
 use skep_scheduler::Scheduler;
 use skep_state::{Change, Entry, State, Verb};
-use skep_testkit::{namespace, start};
+use skep_test_kit::{namespace, start};
 
 use crate::kubelet::Kubelet;
 

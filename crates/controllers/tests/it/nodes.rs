@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use expect_test::expect;
 use skep_api::{Condition, ConditionStatus, Deployment, Node, NodeConditionType, Pod, TaintEffect};
 use skep_state::{Change, Propagation};
-use skep_testkit::{deployment, node, pod};
+use skep_test_kit::{deployment, node, pod};
 
 use crate::{moving::Led, sim::Sim};
 
@@ -392,7 +392,7 @@ fn a_leader_that_could_not_write_evicts_nothing_for_a_lease() {
 #[test]
 fn the_lease_of_a_node_is_written_only_when_the_node_is_lost_or_back() {
     let mut sim = Sim::new();
-    sim.create(skep_testkit::namespace(skep_controllers::LEASE_NAMESPACE));
+    sim.create(skep_test_kit::namespace(skep_controllers::LEASE_NAMESPACE));
     sim.advance(5);
     let holds = |sim: &Sim| {
         let key = skep_api::ObjectKey::new(skep_controllers::LEASE_NAMESPACE, "a");
@@ -421,7 +421,7 @@ fn the_lease_of_a_node_is_written_only_when_the_node_is_lost_or_back() {
     assert!(!holds(&sim));
     sim.kubelet.dead.clear();
     sim.status::<skep_api::Node>("a", |one| {
-        one.status.conditions = skep_testkit::node("a").build().status.conditions;
+        one.status.conditions = skep_test_kit::node("a").build().status.conditions;
     });
     sim.advance(5);
     assert!(holds(&sim));

@@ -9,7 +9,7 @@ use skep_api::{
 };
 use skep_controllers::admission;
 use skep_state::Propagation;
-use skep_testkit::{ServiceBuilder, service};
+use skep_test_kit::{ServiceBuilder, service};
 
 use crate::sim::Sim;
 
@@ -360,7 +360,7 @@ fn load_balancers_are_left_to_metallb_while_it_is_installed() {
     ));
     sim.settle();
     assert_eq!(addresses(&sim), 3, "its definitions alone change nothing");
-    let mut controller = skep_testkit::deployment("metallb", 1).build();
+    let mut controller = skep_test_kit::deployment("metallb", 1).build();
     controller
         .spec
         .template

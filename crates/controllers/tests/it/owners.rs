@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_controllers::topmost_owner;
 use skep_state::Propagation;
-use skep_testkit::{config_map, deployment, job, namespace, pod, replica_set, secret};
+use skep_test_kit::{config_map, deployment, job, namespace, pod, replica_set, secret};
 
 use crate::sim::Sim;
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use skep_api::{Condition, Event, Pod};
-use skep_testkit::{node, pod};
+use skep_test_kit::{node, pod};
 
 use crate::moving::Led;
 

@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_controllers::{admission, missing_defaults};
 use skep_state::{Change, DeleteOptions, Propagation, Verb};
-use skep_testkit::{deployment, node, pod};
+use skep_test_kit::{deployment, node, pod};
 
 use crate::sim::Sim;
 
@@ -338,7 +338,7 @@ fn pods_keep_to_the_security_level_of_their_namespace() {
 fn apparmor_annotations_become_fields_and_count_for_the_standards() {
     let mut sim = Sim::new();
     sim.create(
-        skep_testkit::namespace("safe")
+        skep_test_kit::namespace("safe")
             .label("pod-security.kubernetes.io/enforce", "baseline")
             .object(),
     );

@@ -2,7 +2,7 @@
 
 use skep_api::{Namespace, Object, admit, yaml};
 use skep_controllers::admission::privileges::{Request, check, warnings};
-use skep_testkit::namespace;
+use skep_test_kit::namespace;
 
 use crate::sim::Sim;
 

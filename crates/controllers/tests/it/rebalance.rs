@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use serde_json::json;
 use skep_api::{Deployment, Node, ObjectKey, Pod, PodDisruptionBudget, ReplicaSet, TaintEffect};
 use skep_controllers::Rebalancing;
-use skep_testkit::{deployment, node, pod, replica_set};
+use skep_test_kit::{deployment, node, pod, replica_set};
 
 use crate::moving::{Led, Measure, moving, nobody_suffers};
 
@@ -475,7 +475,7 @@ fn budget(name: &str, kind: u8) -> Option<PodDisruptionBudget> {
     Some(budget)
 }
 
-fn zoned(index: usize) -> skep_testkit::NodeBuilder {
+fn zoned(index: usize) -> skep_test_kit::NodeBuilder {
     let zone = ["x", "y"][index % 2];
     let disk = ["ssd", "hdd"][usize::from(index % 3 == 2)];
     node(&format!("n{index}"))

@@ -2,7 +2,7 @@
 
 use skep_api::{Pod, PodPhase, ReplicaSet};
 use skep_state::Propagation;
-use skep_testkit::{pod, replica_set};
+use skep_test_kit::{pod, replica_set};
 
 use crate::sim::Sim;
 
@@ -63,7 +63,7 @@ fn deleted_and_failed_pods_are_replaced() {
     let first = names(&sim);
     sim.delete::<Pod>(&first[0], Propagation::Background);
     sim.status::<Pod>(&first[1], |pod| {
-        pod.status = skep_testkit::pod("x").failed(1).build().status;
+        pod.status = skep_test_kit::pod("x").failed(1).build().status;
     });
     sim.settle();
     let now = names(&sim);

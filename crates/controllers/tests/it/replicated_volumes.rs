@@ -6,9 +6,9 @@ use skep_api::{
     NodeConditionType, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, StorageDriver,
     VolumeData, VolumeReplication, well_known,
 };
-use skep_replication::{Report, Request, arbiter};
 use skep_state::{Change, DeleteOptions, Format, Verb};
-use skep_testkit::{node, quantity};
+use skep_test_kit::{node, quantity};
+use skep_volume_replication::{Report, Request, arbiter};
 
 use crate::{moving::Led, sim::manifest};
 

@@ -3,7 +3,7 @@
 use skep_api::{Condition, Pod, PodDisruptionBudget, ReplicationController as Controller};
 use skep_controllers::replaceable;
 use skep_state::Propagation;
-use skep_testkit::pod;
+use skep_test_kit::pod;
 
 use crate::sim::{Sim, manifest};
 

@@ -2,7 +2,7 @@
 
 use expect_test::{Expect, expect};
 use skep_api::{Condition, ConditionStatus, Deployment, IntOrString, Pod, ReplicaSet, Resource};
-use skep_testkit::deployment;
+use skep_test_kit::deployment;
 
 use crate::{
     moving::Led,
@@ -482,7 +482,7 @@ fn name_that_is_taken_does_not_stop_a_rollout() {
     let taken = other.state.list::<ReplicaSet>(None).next().unwrap().key().name;
 
     let mut sim = Sim::new();
-    let mut squatter = skep_testkit::replica_set(&taken, 0).build();
+    let mut squatter = skep_test_kit::replica_set(&taken, 0).build();
     squatter
         .spec
         .selector

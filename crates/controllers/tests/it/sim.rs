@@ -10,7 +10,7 @@ use skep_api::{Deployment, Kind, Node, Object, ObjectKey, Pod, ReplicaSet, Resou
 use skep_controllers::{Context, Controller, EventNote, Lease, Outages, Settings, Shared, events};
 use skep_scheduler::Scheduler;
 use skep_state::{Change, DeleteOptions, Entry, Format, Outcome, Precondition, Propagation, State, Verb};
-use skep_testkit::{namespace, node, start};
+use skep_test_kit::{namespace, node, start};
 
 use crate::kubelet::Kubelet;
 

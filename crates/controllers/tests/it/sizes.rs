@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use skep_api::Deployment;
-use skep_testkit::deployment;
+use skep_test_kit::deployment;
 
 use crate::sim::Sim;
 

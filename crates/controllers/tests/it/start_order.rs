@@ -1,7 +1,7 @@
 //! Scheduling gates that wait for other services of a stack.
 
 use skep_api::{Pod, PodSchedulingGate, stack::SERVICE};
-use skep_testkit::{job, pod};
+use skep_test_kit::{job, pod};
 
 use crate::sim::Sim;
 

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use skep_api::{Condition, ControllerRevision, Node, Pod, StatefulSet, StatefulSetOrdinals};
 use skep_state::{Change, DeleteOptions, Propagation};
-use skep_testkit::{daemon_set, pod, stateful_set};
+use skep_test_kit::{daemon_set, pod, stateful_set};
 
 use crate::sim::Sim;
 
@@ -155,12 +155,12 @@ fn an_update_waits_a_minute_for_a_pod_that_has_stopped_being_ready() {
     let mut sim = Sim::new();
     sim.create(stateful_set("web", 3).image("v1"));
     sim.advance(10);
-    let now = skep_testkit::at(10);
+    let now = skep_test_kit::at(10);
     sim.status::<Pod>("web-1", |pod| {
         let mut unready = Condition::new("Ready", skep_api::ConditionStatus::False, "", "");
         unready.last_transition_time = Some(now);
         Condition::set(&mut pod.status.conditions, unready);
-        pod.status.start_time = Some(skep_testkit::start());
+        pod.status.start_time = Some(skep_test_kit::start());
     });
     set_image(&mut sim, "v2");
     sim.advance(55);

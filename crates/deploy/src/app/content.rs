@@ -7,9 +7,9 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_api::{Object, merge, yaml};
-use skep_bundle::{Bundle, Chart, MANIFESTS};
 use skep_client::{Context, format::object_name, text::read_text};
-use skep_registry::{Reference, digest_of};
+use skep_deploy_bundle::{Bundle, Chart, MANIFESTS};
+use skep_image_registry::{Reference, digest_of};
 
 /// What is needed to apply a release again. Its JSON is stored in the cluster, so later programs have to read it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -9,8 +9,8 @@ use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{create, write_options},
 };
+use skep_image_registry::NamedImages;
 use skep_proto::Validation;
-use skep_registry::NamedImages;
 
 use super::{
     Content, Origin,
@@ -347,7 +347,7 @@ pub(super) fn images(objects: &[Value], more: Vec<String>) -> Vec<String> {
     let mut named = NamedImages::default();
     objects.iter().for_each(|object| named.search(object));
     let names = more.into_iter().chain(named.required);
-    let references = names.filter_map(|name| name.parse::<skep_registry::Reference>().ok());
+    let references = names.filter_map(|name| name.parse::<skep_image_registry::Reference>().ok());
     Vec::from_iter(BTreeSet::from_iter(
         references.map(|reference| reference.familiar()),
     ))

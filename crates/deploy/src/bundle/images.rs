@@ -7,16 +7,16 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_bundle::Image;
 use skep_client::{
     Context,
     format::{section, size},
 };
-use skep_exchange::Cluster;
-use skep_proto::NodeImages;
-use skep_registry::{
+use skep_deploy_bundle::Image;
+use skep_image_registry::{
     BlobState, CopyOptions, Descriptor, Digest, Error, NamedImages, Plan, Progress, Reference, Sink,
 };
+use skep_image_transfer::Cluster;
+use skep_proto::NodeImages;
 
 use super::{Transfer, upload};
 use crate::running::Running;

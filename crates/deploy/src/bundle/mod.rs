@@ -4,9 +4,9 @@ mod images;
 mod room;
 mod upload;
 
-use skep_bundle::Bundle;
 use skep_client::{Context, documents::Document};
-use skep_exchange::Cluster;
+use skep_deploy_bundle::Bundle;
+use skep_image_transfer::Cluster;
 
 pub(crate) use self::images::restore_images;
 use self::{images::Images, room::Room};

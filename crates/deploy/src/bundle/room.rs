@@ -2,8 +2,8 @@
 
 use anyhow::ensure;
 use skep_client::format::{section, size};
+use skep_image_registry::Plan;
 use skep_proto::{ImageProgress, NodeImages};
-use skep_registry::Plan;
 
 use super::{Transfer, images::Images};
 

@@ -4,9 +4,9 @@ use std::{cell::RefCell, collections::BTreeSet, ops::Range, sync::Arc};
 
 use anyhow::Context as _;
 use futures::{StreamExt, TryStreamExt, stream};
-use skep_bundle::Overlay;
 use skep_client::metered;
-use skep_registry::{Digest, Error, Plan, Progress};
+use skep_deploy_bundle::Overlay;
+use skep_image_registry::{Digest, Error, Plan, Progress};
 
 use super::Transfer;
 
@@ -94,7 +94,7 @@ fn holder_may_return(error: Error) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use skep_registry::digest_of;
+    use skep_image_registry::digest_of;
 
     use super::*;
 

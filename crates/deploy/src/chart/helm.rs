@@ -8,8 +8,8 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use skep_bundle::{Bundle, Tool};
 use skep_client::Context;
+use skep_deploy_bundle::{Bundle, Tool};
 use skep_sys::file::{Draft, Durability, Mode};
 use tokio::{net::TcpStream, process::Command, time::timeout};
 

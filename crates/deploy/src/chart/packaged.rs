@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, fs, path::Path};
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 use skep_api::{Kind, names, yaml};
-use skep_bundle::{Builder, Chart};
 use skep_client::text::parse_one;
+use skep_deploy_bundle::{Builder, Chart};
 
 use super::{
     helm::{Helm, capture},
@@ -29,7 +29,7 @@ pub struct Packaged {
 
 impl Packaged {
     /// Adds it to a bundle.
-    pub fn add_to(self, builder: &mut Builder) -> skep_registry::Result<()> {
+    pub fn add_to(self, builder: &mut Builder) -> skep_image_registry::Result<()> {
         builder.add_chart(self.chart);
         self.files
             .into_iter()

@@ -3,8 +3,8 @@
 use std::{ffi::OsString, fs};
 
 use anyhow::Context as _;
-use skep_bundle::{Bundle, Chart, ChartPackage};
-use skep_registry::{Digest, Hasher, digest_of};
+use skep_deploy_bundle::{Bundle, Chart, ChartPackage};
+use skep_image_registry::{Digest, Hasher, digest_of};
 use tempfile::TempDir;
 
 /// Dropping it removes the files.

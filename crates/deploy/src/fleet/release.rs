@@ -5,13 +5,13 @@ use std::{collections::BTreeSet, path::PathBuf};
 use anyhow::{anyhow, bail, ensure};
 use serde_json::Value;
 use skep_api::{ApplicationObject, duration, rollout::KINDS, yaml};
-use skep_bundle::Bundle;
 use skep_client::{
     Context,
     documents::{self, Document},
     errors,
     text::read_text,
 };
+use skep_deploy_bundle::Bundle;
 use skep_proto::WriteResult;
 use tokio::time::{Instant, timeout_at};
 

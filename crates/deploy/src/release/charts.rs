@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 use skep_api::{ApplicationObject, yaml};
-use skep_bundle::{Bundle, Chart};
 use skep_client::{
     documents::Document,
     format::object_name,
     live,
     writes::{delete_if_present, deletion},
 };
-use skep_registry::NamedImages;
+use skep_deploy_bundle::{Bundle, Chart};
+use skep_image_registry::NamedImages;
 use tokio::process::Command;
 
 use super::{

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 use skep_api::ApplicationObject;
-use skep_bundle::Bundle;
 use skep_client::{Context, documents::Document};
+use skep_deploy_bundle::Bundle;
 
 use self::{charts::ChartRelease, objects::Objects};
 pub use self::{handover::Siblings, session::is_transient};

@@ -11,7 +11,7 @@ use skep_client::{
     errors::{self, InFile},
     reads,
 };
-use skep_registry::Error;
+use skep_image_registry::Error;
 use tonic::Code;
 
 use super::InstallOptions;

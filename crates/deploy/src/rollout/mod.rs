@@ -169,7 +169,7 @@ fn reasons(description: &str) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use skep_api::ConditionStatus;
-    use skep_testkit::deployment;
+    use skep_test_kit::deployment;
 
     use super::*;
 

@@ -73,7 +73,7 @@ pub(super) fn daemon_set(set: &DaemonSet) -> anyhow::Result<Stage> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use skep_testkit::{daemon_set as daemons, stateful_set as stateful};
+    use skep_test_kit::{daemon_set as daemons, stateful_set as stateful};
 
     use super::*;
 

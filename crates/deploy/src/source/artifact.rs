@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use flate2::read::GzDecoder;
 use futures::TryStreamExt;
 use skep_api::pull::Order;
-use skep_registry::{Auth, Credentials, Reference, Remote, Source, fetch_manifest, verified};
+use skep_image_registry::{Auth, Credentials, Reference, Remote, Source, fetch_manifest, verified};
 
 use super::tree::{BYTES_MAX, Budget};
 
@@ -28,7 +28,7 @@ pub(super) async fn unpack(order: &Order, revision: &str, root: &Path) -> anyhow
         super::public_keys(order)?,
     );
     if !keys.is_empty() {
-        let signature = skep_provenance::verify(&remote, &image, &digest, &keys).await;
+        let signature = skep_image_policy::verify(&remote, &image, &digest, &keys).await;
         signature.map_err(|error| anyhow::anyhow!("the artifact {error}"))?;
     }
     let manifest = fetch_manifest(&remote, &image).await?;

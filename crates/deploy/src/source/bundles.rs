@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use anyhow::{Context as _, bail};
 use skep_api::{Time, pull::Order};
-use skep_bundle::{Bundle, Trust};
+use skep_deploy_bundle::{Bundle, Trust};
 
 /// The most files that are opened.
 const BUNDLES_MAX: usize = 100;

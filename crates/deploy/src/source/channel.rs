@@ -11,9 +11,9 @@ use std::{
 use anyhow::{Context as _, anyhow, ensure};
 use http::{Request, header};
 use skep_api::{Application, pull::Order};
-use skep_bundle::Bundle;
+use skep_deploy_bundle::Bundle;
 use skep_http::FetchError;
-use skep_registry::Digest;
+use skep_image_registry::Digest;
 use skep_sys::file::{self, Durability, Mode};
 
 use super::download;

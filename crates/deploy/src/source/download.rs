@@ -12,10 +12,10 @@ use http::{
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
 use skep_api::pull::Order;
-use skep_bundle::{Bundle, Trust};
 use skep_client::format::size;
+use skep_deploy_bundle::{Bundle, Trust};
 use skep_http::FetchError;
-use skep_registry::digest_of;
+use skep_image_registry::digest_of;
 use tokio::time::timeout;
 
 /// The longest silence of the server.

@@ -19,7 +19,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_api::{Application, PublicKey, Time, pull::Order};
-use skep_bundle::Bundle;
+use skep_deploy_bundle::Bundle;
 
 pub use self::{bundles::created, tree::BYTES_MAX};
 

@@ -4,7 +4,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::Kind;
 use skep_client::{Context, ResourceId, errors, live, reads};
-use skep_compose::{Adopted, Folder};
+use skep_deploy_compose::{Adopted, Folder};
 
 use super::{
     DeployOptions, RemoveOptions, Survey,

@@ -4,8 +4,8 @@ use std::{io, process::Stdio};
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_compose::Build;
-use skep_registry::Engine;
+use skep_deploy_compose::Build;
+use skep_image_registry::Engine;
 use tokio::{io::AsyncWriteExt, process::Command};
 
 use super::{docker, inventory::text};

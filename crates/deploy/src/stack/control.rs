@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{anyhow, bail};
 use skep_api::{Kind, Node, duration};
 use skep_client::{errors, reads};
-use skep_compose::CONTAINER_NAME;
+use skep_deploy_compose::CONTAINER_NAME;
 
 use super::{
     Services,

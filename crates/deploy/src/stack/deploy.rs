@@ -10,7 +10,7 @@ use skep_client::{
     reads,
     writes::{Written, write_options},
 };
-use skep_compose::{Stack, Upload};
+use skep_deploy_compose::{Stack, Upload};
 use skep_proto::{ApplyRequest, Validation, WriteResponse, WriteResult};
 
 use super::{

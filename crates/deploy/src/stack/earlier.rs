@@ -9,7 +9,7 @@ use skep_api::{
     well_known::OF_JOB,
 };
 use skep_client::Context;
-use skep_compose::Stack;
+use skep_deploy_compose::Stack;
 
 use super::{
     Survey,

@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_api::stack::member_name;
-use skep_compose::Project;
+use skep_deploy_compose::Project;
 
 use super::{
     docker,

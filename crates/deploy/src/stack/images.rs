@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, slice};
 
 use anyhow::{Context as _, bail};
 use skep_client::{Context, metered};
-use skep_compose::{Build, BuildPolicy};
-use skep_exchange::Cluster;
-use skep_registry::{CopyOptions, Engine, Error, Plan, Progress, Reference};
+use skep_deploy_compose::{Build, BuildPolicy};
+use skep_image_registry::{CopyOptions, Engine, Error, Plan, Progress, Reference};
+use skep_image_transfer::Cluster;
 
 use super::{DeployOptions, builder::Builder};
 

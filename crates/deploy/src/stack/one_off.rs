@@ -14,7 +14,7 @@ use skep_client::{
     ResourceId, live, reads,
     writes::{self, request_id, write_options},
 };
-use skep_compose::NO_ENTRYPOINT;
+use skep_deploy_compose::NO_ENTRYPOINT;
 use skep_proto::Validation;
 
 use super::{

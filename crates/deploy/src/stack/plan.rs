@@ -2,7 +2,7 @@
 
 use anyhow::bail;
 use skep_api::Kind;
-use skep_compose::SPEC_HASH;
+use skep_deploy_compose::SPEC_HASH;
 
 use super::inventory::{Item, NETWORK, STORAGE, WORKLOADS};
 
@@ -127,7 +127,7 @@ fn selects(item: &Item, workload: &Item) -> bool {
 mod tests {
     use std::collections::BTreeMap;
 
-    use skep_compose::{Input, Options, Report, Source};
+    use skep_deploy_compose::{Input, Options, Report, Source};
 
     use super::*;
 
@@ -137,7 +137,7 @@ mod tests {
             content: text.into(),
         }];
         let (files, report) = (BTreeMap::new(), &mut Report::default());
-        let project = skep_compose::load(
+        let project = skep_deploy_compose::load(
             &Input {
                 sources,
                 ..Input::default()
@@ -150,7 +150,7 @@ mod tests {
             name: "shop".to_owned(),
             ..Options::default()
         };
-        let stack = skep_compose::convert(&project, &options, &files, report).unwrap();
+        let stack = skep_deploy_compose::convert(&project, &options, &files, report).unwrap();
         stack
             .objects
             .into_iter()

@@ -8,7 +8,7 @@ use std::{
 use serde_json::Value;
 use skep_api::stack::LOCALHOST;
 use skep_client::Context;
-use skep_compose::Site;
+use skep_deploy_compose::Site;
 
 use super::inventory::{Item, items};
 

@@ -2,7 +2,7 @@
 
 use skep_api::ApplicationObject;
 use skep_client::Context;
-use skep_compose::{Stack, Upload};
+use skep_deploy_compose::{Stack, Upload};
 
 use super::{
     DeployOptions, Survey,

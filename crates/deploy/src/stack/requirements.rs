@@ -3,7 +3,7 @@
 use anyhow::bail;
 use skep_api::Kind;
 use skep_client::Context;
-use skep_compose::{Report, Requirement};
+use skep_deploy_compose::{Report, Requirement};
 
 use super::inventory::Item;
 

@@ -9,7 +9,7 @@ use skep_api::{
     },
 };
 use skep_client::Context;
-use skep_compose::RUNS_ONCE;
+use skep_deploy_compose::RUNS_ONCE;
 
 use super::{
     inventory::{self, Item, WORKLOADS, items, text},

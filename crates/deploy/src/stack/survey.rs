@@ -13,7 +13,7 @@ use skep_api::{
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
 use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
-use skep_compose::{Folder, KnownClaim, KnownService, Project, Site};
+use skep_deploy_compose::{Folder, KnownClaim, KnownService, Project, Site};
 
 use super::{
     docker, earlier,

@@ -1,8 +1,8 @@
 //! Names the data that a node takes with it when it is switched off or removed.
 
 use skep_api::{Kind, Object};
-use skep_backup::inventory::Inventory;
 use skep_client::{Context, reads::Listing};
+use skep_volume_backup::inventory::Inventory;
 
 const SHOWN_MAX: usize = 20;
 

@@ -4,7 +4,7 @@ use skep_api::{
     Kind, Object, ObjectMeta, ScanReport,
     image::{Digest, Reference},
 };
-use skep_provenance::{Evidence, Signature, Signatures};
+use skep_image_policy::{Evidence, Signature, Signatures};
 use skep_state::State;
 
 /// The kinds that carry signatures. Pods are last, as the most numerous.

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use futures::FutureExt as _;
 use skep_api::{ImagePolicy, Pod, Time};
-use skep_provenance::{Checker, Violation};
+use skep_image_policy::{Checker, Violation};
 use skep_state::State;
 
 use super::{evidence::Stored, selects};

@@ -6,7 +6,7 @@ mod impact;
 use std::collections::BTreeMap;
 
 use skep_api::{ImagePolicy, Namespace, ObjectKey, Pod};
-use skep_provenance::applies_to;
+use skep_image_policy::applies_to;
 use skep_state::State;
 
 pub use self::impact::*;

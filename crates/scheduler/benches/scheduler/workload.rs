@@ -4,7 +4,7 @@ use skep_api::{
     Affinity, LabelSelector, Node, NodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
     Pod, PodAffinity, PodAffinityTerm, PodAntiAffinity, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
-use skep_testkit::{node, pod, replica_set};
+use skep_test_kit::{node, pod, replica_set};
 
 /// A benchmark workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

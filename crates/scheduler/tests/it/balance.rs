@@ -3,7 +3,7 @@
 use expect_test::expect;
 use skep_api::{Pod, TaintEffect};
 use skep_scheduler::{Relocation, Scheduler, Unmoved};
-use skep_testkit::{node, pod, replica_set};
+use skep_test_kit::{node, pod, replica_set};
 
 use crate::cluster::cluster;
 

@@ -11,7 +11,7 @@ use skep_api::{
     WeightedPodAffinityTerm,
 };
 use skep_scheduler::Budget;
-use skep_testkit::{at, node, pod, quantity, replica_set};
+use skep_test_kit::{at, node, pod, quantity, replica_set};
 
 use crate::reference::World;
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use skep_api::{NodeConditionType, Protocol, TaintEffect};
-use skep_testkit::{node, pod};
+use skep_test_kit::{node, pod};
 
 use crate::cluster::{check, cluster};
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use skep_api::{Pod, Protocol, TaintEffect};
-use skep_testkit::{at, node, pod, replica_set};
+use skep_test_kit::{at, node, pod, replica_set};
 
 use crate::cluster::{check, cluster, told};
 

@@ -8,7 +8,7 @@ use skep_api::{
     ConditionStatus, ContainerPort, Node, NodeCondition, NodeConditionType, Pod, Quantity, TaintEffect,
 };
 use skep_scheduler::{Outcome, Scheduler};
-use skep_testkit::{NodeBuilder, PodBuilder, node, pod, replica_set};
+use skep_test_kit::{NodeBuilder, PodBuilder, node, pod, replica_set};
 
 use crate::cluster::{Cluster, told};
 

@@ -8,7 +8,7 @@ use skep_api::{
     PodSchedulingGate, PreemptionPolicy, TopologySpreadConstraint,
 };
 use skep_scheduler::{Budget, Outcome, Scheduler, SchedulerSettings, Scoring};
-use skep_testkit::{PodBuilder, node, pod};
+use skep_test_kit::{PodBuilder, node, pod};
 
 use crate::cluster::{Cluster, check, cluster, told};
 

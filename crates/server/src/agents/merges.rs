@@ -88,7 +88,7 @@ impl Round {
 mod tests {
     use skep_api::{Node, Resource};
     use skep_state::Entry;
-    use skep_testkit::{at, node};
+    use skep_test_kit::{at, node};
 
     use super::*;
 

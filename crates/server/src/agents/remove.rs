@@ -1,9 +1,9 @@
 //! Takes a node out of the cluster: its machine comes back with a new join token only.
 
 use skep_api::{Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, names};
+use skep_pki::Identity;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 use skep_state::{Change, DeleteOptions, Refusal, State};
-use skep_trust::Identity;
 
 use crate::{agents::Agents, failure::Failure, join};
 

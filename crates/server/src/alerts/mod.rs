@@ -70,7 +70,7 @@ pub(crate) fn forward(alerts: &Arc<Alerts>, node: &str, event: &EventReport) {
     for AlertPolicy { metadata, spec } in state.list::<AlertPolicy>(None) {
         if spec.webhook.is_some()
             && alert.policies.contains(&metadata.name)
-            && skep_alerts::watches(spec, &event.namespace)
+            && skep_observe_alerts::watches(spec, &event.namespace)
         {
             alerts
                 .queues

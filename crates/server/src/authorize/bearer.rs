@@ -11,9 +11,9 @@ use skep_access::{
     jwt::{Jwt, PublicKey, TokenError},
     token::{self, API_AUDIENCES, ISSUER},
 };
+use skep_pki::{Certificate, Identity};
 use skep_state::State;
 use skep_sys::Locked;
-use skep_trust::{Certificate, Identity};
 use tokio::time::Instant;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use skep_access::{Attributes, Caller, allows};
 use skep_api::{Kind, Object, yaml};
-use skep_render::related;
+use skep_observe_render::related;
 use skep_state::State;
 
 /// The object's own fields, if the caller may not see its whole description.

@@ -21,7 +21,7 @@ pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
 pub(crate) use revalidation::{Lost, Revalidator, watch_revocations};
 pub(crate) use reviews::review;
 use skep_access::{Attributes, Caller, User};
-use skep_trust::Identity;
+use skep_pki::Identity;
 pub(crate) use tokens::{
     issue as issue_token, issue_to as issue_token_to, session_token, sign as sign_token, token_request,
 };

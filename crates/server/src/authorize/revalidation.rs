@@ -4,8 +4,8 @@ use std::{future::pending, sync::Arc, time::Duration};
 
 use futures::future::Either;
 use skep_api::{Kind, Object};
+use skep_pki::{Certificate, Identity, Tls, TlsChanges};
 use skep_state::StateEvent;
-use skep_trust::{Certificate, Identity, Tls, TlsChanges};
 use tokio::{
     sync::watch,
     time::{Instant, sleep, sleep_until},

@@ -9,9 +9,9 @@ use skep_access::{
     token::{API_AUDIENCES, BINDING_CLAIM, Binding, ISSUER, Issued, session_claims},
 };
 use skep_api::{Kind, Object, ObjectKey, ObjectReference, Pod, Resource, ServiceAccount};
+use skep_pki::Ca;
 use skep_proto::{IssueTokenRequest, IssuedToken};
 use skep_state::State;
-use skep_trust::Ca;
 
 use super::{no_credentials, reviews::spec};
 use crate::{

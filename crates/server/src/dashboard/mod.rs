@@ -14,7 +14,7 @@ use http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
 pub(crate) use sign_in::{DashboardService, Links};
-use skep_rest::ApiError;
+use skep_server_rest::ApiError;
 use tonic::body::Body;
 
 use crate::{

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use skep_access::{Attributes, Caller};
 use skep_api::{Kind, Node, Pod, Resource, convert};
 use skep_grpc::{cluster_server::Cluster, metrics_server::Metrics};
-use skep_metrics::Summary;
+use skep_observe_metrics::Summary;
 use skep_proto::{ChangesRequest, GetRequest, ObjectRef, SummaryRequest};
-use skep_rest::ApiError;
+use skep_server_rest::ApiError;
 
 use super::{nodes::nodes, not_found};
 use crate::{

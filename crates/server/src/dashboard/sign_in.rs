@@ -121,7 +121,7 @@ impl Links {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::at;
+    use skep_test_kit::at;
 
     use super::*;
 

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use skep_api::{Kind, ObjectKey, Pod, ServiceAccount, convert};
 use skep_grpc::{access_server, pod_tokens_server::PodTokens};
+use skep_pki::{Certificate, Identity};
 use skep_proto::{AccessReview, IssueTokenRequest, IssuedToken, PodTokenRequest};
-use skep_trust::{Certificate, Identity};
 use tonic::{Request, Response, Status};
 
 use crate::{

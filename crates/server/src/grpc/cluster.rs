@@ -5,6 +5,7 @@ use std::sync::Arc;
 use skep_access::{Attributes, Caller};
 use skep_api::{Kind, Object, convert, explain};
 use skep_grpc::cluster_server::Cluster;
+use skep_pki::Identity;
 use skep_proto::{
     ApiResourcesRequest, ApiResourcesResponse, ApplyPlanRequest, ApplyPlanResponse, ApplyRequest,
     CanReachRequest, CanReachResponse, CreateRequest, DeleteRequest, DeleteResponse, DescribeResponse,
@@ -14,7 +15,6 @@ use skep_proto::{
     TableResponse, UpdateRequest, WatchEvent, WatchRequest, WriteResponse,
 };
 use skep_state::State;
-use skep_trust::Identity;
 use tokio_stream::{StreamExt as _, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -175,7 +175,7 @@ impl Cluster for ClusterService {
         };
         let usage = crate::usage::usage_of(&self.usage, &object);
         let text = restricted_description(&state, &caller, &object).unwrap_or_else(|| {
-            skep_render::describe_with_usage(
+            skep_observe_render::describe_with_usage(
                 &self.replica.settings,
                 &state,
                 &object,

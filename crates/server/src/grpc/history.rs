@@ -5,12 +5,12 @@ use std::{collections::HashMap, sync::Arc};
 use skep_access::{Attributes, Caller};
 use skep_api::{Kind, Object, Time, convert};
 use skep_grpc::history_server;
-use skep_history::{Query, Scope};
+use skep_observe_history::{Query, Scope};
 use skep_proto::{
     ChangesRequest, ChangesResponse, DescribeResponse, GetResponse, ListResponse, ObjectRef, PastGetRequest,
     PastListRequest, TableResponse,
 };
-use skep_rest::{Page, Paging};
+use skep_server_rest::{Page, Paging};
 use skep_state::State;
 use tonic::{Request, Response, Status};
 
@@ -55,8 +55,9 @@ impl history_server::History for HistoryService {
     async fn describe(&self, request: Request<PastGetRequest>) -> Answer<DescribeResponse> {
         let caller = caller(request.extensions());
         let Past { at, state, found } = object(self, request).await?;
-        let text = restricted_description(&self.replica.view(), &caller, &found)
-            .unwrap_or_else(|| skep_render::describe(&self.replica.settings, &state, &found, &[], at));
+        let text = restricted_description(&self.replica.view(), &caller, &found).unwrap_or_else(|| {
+            skep_observe_render::describe(&self.replica.settings, &state, &found, &[], at)
+        });
         Ok(Response::new(DescribeResponse { text }))
     }
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use skep_grpc::join_server::Join;
+use skep_pki::{Certificate, Identity};
 use skep_proto::{
     ClockRequest, ClockResponse, JoinRequest, JoinResponse, RejoinRequest, RenewRequest, RenewResponse,
 };
-use skep_trust::{Certificate, Identity};
 use tonic::{Request, Response, Status};
 
 use crate::{

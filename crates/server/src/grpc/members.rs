@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use skep_grpc::members_server::Members;
+use skep_pki::Identity;
 use skep_proto::{
     LeaveRequest, LeaveResponse, ListMembersRequest, ListMembersResponse, MemberRequest, OpenRequest,
     OpenResponse, SaveSnapshotRequest, SnapshotChunk,
 };
-use skep_trust::Identity;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 

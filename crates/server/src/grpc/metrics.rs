@@ -5,7 +5,7 @@ use std::sync::Arc;
 use skep_access::Attributes;
 use skep_api::{Kind, ObjectKey, Struct};
 use skep_grpc::metrics_server::Metrics;
-use skep_metrics::advice;
+use skep_observe_metrics::advice;
 use skep_proto::{
     AdviseRequest, AdviseResponse, PingRequest, PingResponse, SummaryRequest, SummaryResponse, TopResponse,
     UsageQuery,

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use skep_grpc::node_server;
+use skep_pki::Certificate;
 use skep_proto::{
     AgentMessage, ApiChunk, ServerMessage, ShipLogsRequest, ShipLogsResponse, TunnelDown, TunnelUp, tunnel_up,
 };
-use skep_trust::Certificate;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};

@@ -3,8 +3,8 @@
 use std::{io, net::SocketAddr};
 
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
+use skep_pki::Stream;
 use skep_proto::ApiChunk;
-use skep_trust::Stream;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::{
     bytes::Bytes,

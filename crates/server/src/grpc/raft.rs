@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::BoxStream};
 use skep_grpc::raft_server::Raft;
+use skep_pki::Identity;
 use skep_proto::PeerMessage;
-use skep_trust::Identity;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status, Streaming};
 

@@ -8,7 +8,7 @@ use skep_proto::{
     CurrentSealingKeyRequest, ExportSealingKeysRequest, PrivateSealingKeys, PublicSealingKey,
     RotateSealingKeyRequest,
 };
-use skep_secrets::{KeyRing, PrivateKey, SealingError};
+use skep_server_secrets::{KeyRing, PrivateKey, SealingError};
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 

@@ -4,13 +4,13 @@ use std::{sync::Arc, time::Duration};
 
 use skep_api::Time;
 use skep_grpc::trust_server::Trust;
+use skep_pki::{CaHash, Identity, Validity};
 use skep_proto::{
     AuthorityInfo, CertStatusRequest, CertStatusResponse, CreateTokenRequest, CreateTokenResponse,
     IssueNodeRequest, IssueUserRequest, ListTokensRequest, ListTokensResponse, RenewResponse,
     RevokeCertificateRequest, RevokeCertificateResponse, RevokeTokenRequest, RevokeTokenResponse,
     RotateCaRequest, RotateCaResponse, revoke_certificate_request::Which,
 };
-use skep_trust::{CaHash, Identity, Validity};
 use tonic::{Request, Response, Status};
 
 use crate::{

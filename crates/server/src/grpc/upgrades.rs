@@ -4,8 +4,8 @@ use std::{future::ready, sync::Arc};
 
 use futures::{StreamExt, stream::BoxStream};
 use skep_grpc::upgrades_server::Upgrades;
+use skep_pki::Identity;
 use skep_proto::{FollowUpgradeRequest, UpgradeOrder};
-use skep_trust::Identity;
 use skep_upgrade::Role;
 use tokio_stream::wrappers::WatchStream;
 use tonic::{Request, Response, Status};

@@ -8,7 +8,7 @@ use std::{
 };
 
 use skep_api::Time;
-use skep_history::{Archive, Continuity, HistoryError, Journal, Retention};
+use skep_observe_history::{Archive, Continuity, HistoryError, Journal, Retention};
 use skep_state::State;
 use skep_store::Vault;
 use tokio::{sync::Mutex, time};
@@ -101,7 +101,7 @@ impl History {
     pub(crate) async fn reseal(&self) -> io::Result<()> {
         let mut journal = self.journal.lock().await;
         *journal = None;
-        long(|| skep_history::reseal(&self.folder, self.vault.clone()))
+        long(|| skep_observe_history::reseal(&self.folder, self.vault.clone()))
     }
 
     async fn catch_up(&self, retention: Retention) -> Result<Continuity, HistoryError> {

@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_trust::{
+use skep_pki::{
     Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, Newcomer, SealError, SealedFolder, Sealer,
     Token, Validity, Wire,
 };
@@ -194,7 +194,7 @@ async fn ask(
     let deadline = Instant::now() + ANSWER_TIMEOUT;
     let mut told = String::new();
     loop {
-        match skep_trust::join_as(wire, servers, token, key, newcomer).await {
+        match skep_pki::join_as(wire, servers, token, key, newcomer).await {
             Ok(joined) => return Ok(joined),
             Err(EnrollError::Unreachable(why)) if Instant::now() < deadline => {
                 if why != told {
@@ -211,7 +211,7 @@ async fn ask(
 
 #[cfg(test)]
 mod tests {
-    use skep_trust::CaHash;
+    use skep_pki::CaHash;
 
     use super::*;
 

@@ -13,9 +13,9 @@ use std::{
     time::Duration,
 };
 
+use skep_pki::{Ca, Credentials, Newcomer, SealError, SealedFolder, Sealer, Tls, Wire};
 use skep_store::{Member, Start};
 use skep_sys::Locked;
-use skep_trust::{Ca, Credentials, Newcomer, SealError, SealedFolder, Sealer, Tls, Wire};
 
 use self::record::Record;
 pub(crate) use self::{folder::check_data, names::server_names, twin::check_twin};

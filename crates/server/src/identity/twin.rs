@@ -3,9 +3,9 @@
 use std::{path::Path, time::Duration};
 
 use skep_grpc::peer_client::PeerClient;
+use skep_pki::{Sealer, Tls, Wire};
 use skep_proto::CertificateRequest;
 use skep_store::Member;
-use skep_trust::{Sealer, Tls, Wire};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Request, metadata::MetadataValue};
 

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use skep_api::{FieldError, Kind, Object, PodSpec, Reason, ScanReport, image::Reference};
+use skep_image_policy::{Checker, Lookup, Signatures};
 use skep_policy::images::{self, evidence::Stored, policies_of};
-use skep_provenance::{Checker, Lookup, Signatures};
 use skep_state::State;
 use tokio::time::Instant;
 

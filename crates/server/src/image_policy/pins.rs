@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use skep_api::{Container, ImagePolicy, Object, Pod, PodSpec, Resource as _};
+use skep_image_policy::applies_to;
 use skep_policy::images::policies_of;
-use skep_provenance::applies_to;
 use skep_state::State;
 
 /// Pinned images, by the image as written.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use skep_api::{ObjectKey, PodSpec, Secret, ServiceAccount};
-use skep_provenance::FirstOf;
-use skep_registry::{Auth, Reference, Remote, pull_credentials};
+use skep_image_policy::FirstOf;
+use skep_image_registry::{Auth, Reference, Remote, pull_credentials};
 use skep_state::State;
 
 use crate::images::{self, Images};

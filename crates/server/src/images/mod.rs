@@ -1,4 +1,4 @@
-//! Runs the registry's hub (`skep_exchange`) on this server's state, sessions and permissions.
+//! Runs the registry's hub (`skep_image_transfer`) on this server's state, sessions and permissions.
 
 mod backend;
 mod objects;
@@ -7,8 +7,8 @@ mod replaced;
 use std::sync::Arc;
 
 use skep_access::{Caller, User};
-use skep_exchange::{Cluster, Hub};
 use skep_grpc::images_server::ImagesServer;
+use skep_image_transfer::{Cluster, Hub};
 use tonic::body::Body;
 use tower::util::MapRequest;
 
@@ -21,7 +21,7 @@ pub(crate) struct Images {
     pub authorizer: Arc<Authorizer>,
     pub streams: Arc<Streams>,
     pub reports: Reports,
-    pub blobs: skep_exchange::Tracker,
+    pub blobs: skep_image_transfer::Tracker,
 }
 
 pub(crate) fn hub(images: &Arc<Images>) -> Hub {

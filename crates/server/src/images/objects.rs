@@ -6,9 +6,9 @@ use skep_api::{
     Application, ConfigMap, Image, ImageSpec, Kind, Object, ObjectKey, Upgrade, image::Reference, validate,
 };
 use skep_controllers::SYSTEM_NAMESPACE;
-use skep_exchange::{Settings, object_name};
+use skep_image_registry::NamedImages;
+use skep_image_transfer::{Settings, object_name};
 use skep_proto::ImageEntry;
-use skep_registry::NamedImages;
 use skep_state::{Change, DeleteOptions, Precondition, State};
 
 use crate::failure::Failure;

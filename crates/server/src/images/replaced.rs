@@ -2,7 +2,7 @@
 
 use skep_api::{Pod, image::Reference};
 use skep_controllers::EventNote;
-use skep_exchange::RunningImages;
+use skep_image_transfer::RunningImages;
 use skep_proto::ImageEntry;
 use skep_state::State;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Serialize};
 use skep_api::{Kind, ObjectKey, ObjectMeta, Secret, Time};
+use skep_pki::{Bundle, Ca, CaHash, Validity};
 use skep_state::{Change, Refusal, State};
-use skep_trust::{Bundle, Ca, CaHash, Validity};
 
 use super::{ATTEMPTS, lifetimes};
 use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp};
@@ -171,7 +171,7 @@ impl Authorities {
     pub(crate) fn listed(&self, now: Time) -> Vec<(CaHash, Validity, Option<Time>)> {
         let mut listed = vec![(self.active.hash(), self.active.validity(), None)];
         for retiring in self.retiring.iter().filter(|retiring| retiring.until > now) {
-            if let Ok(certificate) = skep_trust::Certificate::from_pem(&retiring.certificate) {
+            if let Ok(certificate) = skep_pki::Certificate::from_pem(&retiring.certificate) {
                 let hash = CaHash::of(certificate.der());
                 listed.push((hash, certificate.validity, Some(retiring.until)));
             }

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use skep_api::{Node, NodeCondition, NodeConditionType, ObjectKey, Time};
 use skep_grpc::peer_client::PeerClient;
+use skep_pki::{CaHash, Certificate, Credentials, Identity};
 use skep_proto::{CertificateInfo, CertificateRequest, MachineCertificate, MachineKind};
 use skep_state::{Change, Refusal, State};
 use skep_store::Member;
-use skep_trust::{CaHash, Certificate, Credentials, Identity};
 use tonic::Status;
 
 use super::{ATTEMPTS, authorities::Authorities, denied};
@@ -289,7 +289,7 @@ fn machine(
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::node;
+    use skep_test_kit::node;
 
     use super::*;
 

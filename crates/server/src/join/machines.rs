@@ -1,12 +1,12 @@
 //! Admits machines and renews their certificates.
 
 use skep_api::names;
+use skep_pki::{Certificate, Identity, JoinRole, Token, TrustError, Validity, key_of_csr, verify_proof};
 use skep_proto::{
     IssueNodeRequest, JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest, RenewResponse,
 };
 use skep_state::State;
 use skep_store::Member;
-use skep_trust::{Certificate, Identity, JoinRole, Token, TrustError, Validity, key_of_csr, verify_proof};
 use tonic::Status;
 
 use super::{

@@ -3,11 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use skep_api::{ObjectKey, Service, Time};
+use skep_pki::{Ca, CaHash, Certificate, Credentials, Identity, KeyPairFile, TrustError, Validity, renew_at};
 use skep_state::State;
 use skep_store::Member;
-use skep_trust::{
-    Ca, CaHash, Certificate, Credentials, Identity, KeyPairFile, TrustError, Validity, renew_at,
-};
 
 use super::authorities::Authorities;
 use crate::{
@@ -146,7 +144,7 @@ fn check_clock(membership: &Membership, ca: &Ca) -> Result<(), String> {
     ))
 }
 
-fn renew(membership: &Membership, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, ServerError> {
+fn renew(membership: &Membership, ca: &Ca, bundle: skep_pki::Bundle) -> Result<Validity, ServerError> {
     let member = own_member(membership);
     let identity = Identity::Server {
         id: member.id,

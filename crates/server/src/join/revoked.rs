@@ -8,8 +8,8 @@ use std::time::Duration;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use sha2::{Digest, Sha256};
 use skep_api::{ObjectKey, ObjectMeta, Secret, Time};
+use skep_pki::{Certificate, Identity};
 use skep_state::{Change, DeleteOptions, Refusal, State};
-use skep_trust::{Certificate, Identity};
 
 use super::{
     ATTEMPTS,

@@ -5,9 +5,9 @@ use std::time::Duration;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use sha2::{Digest, Sha256};
 use skep_api::{ObjectKey, ObjectMeta, Secret, Time};
+use skep_pki::{CaHash, Certificate, Identity, JoinRole, Token};
 use skep_proto::{CreateTokenRequest, JoinRole as WireRole, TokenInfo};
 use skep_state::{Change, DeleteOptions, Refusal, State};
-use skep_trust::{CaHash, Certificate, Identity, JoinRole, Token};
 use tonic::Status;
 
 use super::{
@@ -104,7 +104,7 @@ pub(crate) async fn revoke(replica: &Replica, id: &str) -> Result<(), Failure> {
 /// # Errors
 /// If the CSR cannot be parsed or its signature is wrong.
 pub(super) fn bearer(csr_pem: &str, name: &str) -> Result<String, Failure> {
-    let key = skep_trust::key_of_csr(csr_pem).map_err(wrong)?;
+    let key = skep_pki::key_of_csr(csr_pem).map_err(wrong)?;
     Ok(bearer_of(&key, name))
 }
 

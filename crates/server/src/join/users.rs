@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_api::{CertificateSigningRequest, CertificateSigningRequestCondition};
+use skep_pki::{Ca, Identity, TrustError, Validity, identity_of_csr};
 use skep_state::{Change, State};
-use skep_trust::{Ca, Identity, TrustError, Validity, identity_of_csr};
 
 use super::{lifetimes::USER_LIFETIME, revoked};
 use crate::clock::now;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::request::Parts;
 use skep_access::{Caller, Credential, Source, User};
-use skep_trust::{Certificate, Identity};
+use skep_pki::{Certificate, Identity};
 
 use crate::{
     authorize::{

@@ -3,7 +3,7 @@
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rustix::process::{Resource, getrlimit};
-use skep_trust::{Listener, Stream};
+use skep_pki::{Listener, Stream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 

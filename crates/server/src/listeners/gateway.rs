@@ -12,8 +12,8 @@ use http::{
 };
 use hyper::body::Incoming;
 use skep_access::{Attributes, Caller, User, audit::Trail};
-use skep_rest::ApiError;
-use skep_trust::Identity;
+use skep_pki::Identity;
+use skep_server_rest::ApiError;
 use tokio::sync::{Semaphore, watch};
 use tonic::{Status, body::Body, service::Routes};
 use tower::Service;

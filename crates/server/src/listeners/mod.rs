@@ -14,7 +14,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use hyper_util::server::graceful::GracefulShutdown;
 pub(crate) use network::serve_network;
-use skep_trust::Stream;
+use skep_pki::Stream;
 pub(crate) use socket::{Socket, SocketError};
 pub(crate) use sockets::{Listeners, Local};
 use tonic::{service::Routes, transport::Server};

@@ -3,7 +3,7 @@
 use std::{future::pending, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
-use skep_trust::{Certificate, Identity, Io, Listener, Stream};
+use skep_pki::{Certificate, Identity, Io, Listener, Stream};
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tonic::service::Routes;

@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use skep_trust::Io;
+use skep_pki::Io;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     sync::oneshot::{self, error::TryRecvError},

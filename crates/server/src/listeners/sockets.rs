@@ -2,7 +2,7 @@
 
 use std::{io, net::SocketAddr};
 
-use skep_trust::{Io, Listener};
+use skep_pki::{Io, Listener};
 use tokio::{net::TcpListener, sync::mpsc};
 
 use super::{Socket, SocketError};

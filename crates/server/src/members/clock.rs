@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_trust::Wire;
+use skep_pki::Wire;
 use tokio::time::sleep;
 
 use crate::{
@@ -19,7 +19,7 @@ pub(crate) async fn follow_clocks(membership: &Membership, wire: &Wire) {
             .filter(|member| member.id != membership.replica.store.server_id())
         {
             let address = std::slice::from_ref(&member.address);
-            if let Ok(time) = skep_trust::server_time(wire, address, &membership.tls).await {
+            if let Ok(time) = skep_pki::server_time(wire, address, &membership.tls).await {
                 advance_to(time);
             }
         }

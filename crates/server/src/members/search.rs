@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use skep_trust::Wire;
+use skep_pki::Wire;
 use tokio::time::sleep;
 
 use crate::membership::Membership;

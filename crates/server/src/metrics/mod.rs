@@ -7,7 +7,7 @@ mod summary;
 
 use std::sync::{Arc, OnceLock};
 
-use skep_metrics::prometheus::Requests;
+use skep_observe_metrics::prometheus::Requests;
 
 pub(crate) use self::{
     scrape::{Slots, scraper, serve},

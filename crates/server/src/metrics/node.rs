@@ -8,11 +8,11 @@ use http_body_util::Full;
 use serde_json::{Value, json};
 use skep_access::Attributes;
 use skep_api::{Kind, Node, ObjectKey};
-use skep_metrics::{
+use skep_observe_metrics::{
     Received,
     prometheus::{self, Exposition, NodeReading},
 };
-use skep_rest::{ApiError, Response};
+use skep_server_rest::{ApiError, Response};
 use tonic::body::Body;
 
 use super::{Monitor, scrape::response};
@@ -76,7 +76,7 @@ pub(crate) fn serve(usage: &Usage, name: &str, path: &str) -> Result<Response, A
         "/metrics/cadvisor" => prometheus::cadvisor,
         "/metrics/resource" => prometheus::resource,
         "/stats/summary" => {
-            return Ok(document(&skep_metrics::stats::summary(
+            return Ok(document(&skep_observe_metrics::stats::summary(
                 name,
                 &report()?,
                 state.pods_on(name),
@@ -88,7 +88,7 @@ pub(crate) fn serve(usage: &Usage, name: &str, path: &str) -> Result<Response, A
             let pods = state
                 .pods_on(name)
                 .filter_map(|pod| state.object(Kind::Pod, &pod.metadata.key()));
-            let items: Value = pods.map(|pod| skep_rest::document(pod)).collect();
+            let items: Value = pods.map(|pod| skep_server_rest::document(pod)).collect();
             return Ok(document(
                 &json!({ "apiVersion": "v1", "kind": "PodList", "metadata": {}, "items": items }),
             ));

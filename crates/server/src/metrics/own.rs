@@ -1,7 +1,7 @@
 //! The metrics of this server itself: its store, requests, certificates and process.
 
 use skep_api::Ingress;
-use skep_metrics::{
+use skep_observe_metrics::{
     prometheus::{Exposition, Labels},
     summary::StoreHealth,
 };
@@ -134,7 +134,7 @@ fn ingresses(out: &mut Exposition<'_>, network: &Network, state: &State) {
 
 fn process(out: &mut Exposition<'_>, monitor: &Monitor) {
     let read = |name: &str| std::fs::read_to_string(format!("/proc/self/{name}")).unwrap_or_default();
-    let usage = skep_metrics::kernel::process(&read("stat"), &read("status"));
+    let usage = skep_observe_metrics::kernel::process(&read("stat"), &read("status"));
     let start = now().as_millis() as f64 / 1000.0 - monitor.membership.started.elapsed().as_secs_f64();
     // Computed once, because alerts take a change for a restart.
     let start = *monitor.start_seconds.get_or_init(|| start.round());

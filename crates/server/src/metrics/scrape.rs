@@ -15,7 +15,7 @@ use http_body_util::{Full, StreamBody};
 use hyper::body::{Frame, Incoming};
 use skep_access::Attributes;
 use skep_api::Node;
-use skep_metrics::prometheus::{self, Exposition, NodeReading};
+use skep_observe_metrics::prometheus::{self, Exposition, NodeReading};
 use skep_state::State;
 use tokio::{
     runtime::Handle,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_metrics::{Summary, summary::StoreHealth};
+use skep_observe_metrics::{Summary, summary::StoreHealth};
 use skep_store::{MemberStatus, Role};
 use tokio::time::{Instant, timeout};
 

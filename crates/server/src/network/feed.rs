@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use skep_api::{Kind, Object, ObjectKey, Struct, convert, custom::GATEWAYS_SINCE};
-use skep_gateway::Plan;
-use skep_network::facts::{PROXY_NAME, reduced};
+use skep_net_gateway::Plan;
+use skep_net_plan::facts::{PROXY_NAME, reduced};
 use skep_proto::Removal;
 use skep_state::State;
 
@@ -70,12 +70,12 @@ impl Feed {
         match state.changes_since(self.revision) {
             Ok(events) => {
                 for event in events {
-                    plans.extend(skep_gateway::affected(state, event));
+                    plans.extend(skep_net_gateway::affected(state, event));
                     // No object of the state may pass for a plan.
                     names.extend((!event.kind.is_custom()).then(|| (event.kind, (*event.key).clone())));
                 }
             }
-            Err(_) => (names, plans) = (self.all(state), BTreeSet::from_iter(skep_gateway::all(state))),
+            Err(_) => (names, plans) = (self.all(state), BTreeSet::from_iter(skep_net_gateway::all(state))),
         }
         names.extend(plans.iter().map(|plan| (Plan::kind(), plan.to_key())));
         for name in names {
@@ -164,7 +164,7 @@ impl Feed {
 
     fn content(&self, state: &State, (kind, key): &Name) -> Option<Object> {
         if *kind == Plan::kind() {
-            let name = skep_gateway::Name::from_key(key).filter(|_| state.format() >= GATEWAYS_SINCE)?;
+            let name = skep_net_gateway::Name::from_key(key).filter(|_| state.format() >= GATEWAYS_SINCE)?;
             return Some(Plan::of(state, &name)?.to_object(&name));
         }
         for_agents(
@@ -225,7 +225,7 @@ mod tests {
     use proptest::prelude::*;
     use skep_api::{Ingress, IngressTls, Secret, Time};
     use skep_state::{Change, DeleteOptions, Entry, Format, Verb};
-    use skep_testkit::{config_map, namespace, pod, secret, service};
+    use skep_test_kit::{config_map, namespace, pod, secret, service};
 
     use super::*;
 

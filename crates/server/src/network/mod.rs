@@ -18,7 +18,7 @@ pub(crate) use ranges::service_ranges;
 pub use ranges::{MachineNetwork, check_ranges, free_ranges};
 pub(crate) use requests::requests_for;
 use skep_api::convert;
-use skep_network::facts::NO_INGRESS;
+use skep_net_plan::facts::NO_INGRESS;
 use skep_proto::{Hello, NetworkSettings};
 use skep_state::State;
 use skep_sys::Locked;

@@ -138,7 +138,7 @@ async fn ask(membership: &Membership, member: &Member, ingress: &ObjectKey) -> O
 mod tests {
     use skep_api::{IngressBackend, IngressRule, Time};
     use skep_state::{Change, DeleteOptions, Entry, Format, Verb};
-    use skep_testkit::namespace;
+    use skep_test_kit::namespace;
 
     use super::*;
 

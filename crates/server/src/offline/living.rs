@@ -4,9 +4,9 @@ use std::{path::Path, time::Duration};
 
 use futures::future::join_all;
 use skep_api::{ObjectKey, Secret};
+use skep_pki::{Bundle, CaHash, Connector, pinned_client_config};
 use skep_state::State;
 use skep_store::Member;
-use skep_trust::{Bundle, CaHash, Connector, pinned_client_config};
 use tokio::{task::spawn_blocking, time::timeout};
 
 use super::Kept;

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use skep_api::{APIService, ObjectKey};
 use skep_http::{Connection, Trust};
-use skep_trust::{KeyPairFile, Validity};
+use skep_pki::{KeyPairFile, Validity};
 use tonic::Status;
 
 use super::tunnel::{Addresses, to_service};

@@ -9,7 +9,7 @@ use skep_api::ObjectKey;
 use skep_controllers::ready_pods;
 use skep_http::Connection;
 use skep_proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Output};
-use skep_rest::Destination;
+use skep_server_rest::Destination;
 use tokio_util::io::{ReaderStream, StreamReader};
 use tonic::Status;
 

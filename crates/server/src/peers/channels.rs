@@ -3,8 +3,8 @@
 use std::{collections::HashMap, sync::Mutex, time::Duration};
 
 use hyper_util::rt::TokioIo;
+use skep_pki::{Connector, Tls, Wire};
 use skep_sys::Locked;
-use skep_trust::{Connector, Tls, Wire};
 use tonic::transport::{Channel, Uri};
 
 use crate::peers::RemovalHints;
@@ -84,7 +84,7 @@ impl Channels {
     }
 
     fn channel(&self, address: &str) -> Result<Channel, String> {
-        let endpoint = skep_trust::endpoint(address)
+        let endpoint = skep_pki::endpoint(address)
             .map_err(|_| format!("`{address}` is no address of a server: write HOST:PORT"))?
             .http2_keep_alive_interval(PING_AFTER)
             .keep_alive_timeout(PING_AFTER)

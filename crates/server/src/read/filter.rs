@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use skep_access::Caller;
 use skep_api::{FieldSelector, Kind, LabelSelector, Object, ObjectKey, labels};
-use skep_rest::Selection;
+use skep_server_rest::Selection;
 use skep_state::{Compacted, State};
 
 use super::kind_named;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use skep_access::Caller;
 use skep_api::{Kind, Object, ObjectKey, Time, convert};
 use skep_controllers::with_renewal;
+use skep_observe_render::Layout;
 use skep_proto::{ListRequest, ListResponse, TableResponse, TableRow};
-use skep_render::Layout;
-use skep_rest::{Page, Paging};
+use skep_server_rest::{Page, Paging};
 use skep_state::State;
 
 use super::{

@@ -1,7 +1,7 @@
 //! What pods see when they look up names.
 
 use skep_api::{EndpointSlice, Kind, Namespace, ObjectKey, Pod, Resource, Service, default};
-use skep_network::{
+use skep_net_plan::{
     names::{Names, ResolvConf},
     settings::Settings,
 };

@@ -4,7 +4,7 @@ use skep_api::{
     EgressPolicy, EndpointSlice, Ingress, IngressClass, Kind, Namespace, NetworkPolicy, Node, Pod, Resource,
     Service, default,
 };
-use skep_network::{
+use skep_net_plan::{
     facts::Facts,
     names::Names,
     reach::{self, Answer, Client, Destination, Reason},
@@ -53,7 +53,7 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
         let judge = |to: Destination| {
             let traces = to
                 .question(target.as_deref())
-                .map(|question| skep_gateway::trace(&state, question));
+                .map(|question| skep_net_gateway::trace(&state, question));
             let mut answer = reach::can_reach_by(&facts, &from, &to, &traces.unwrap_or_default());
             let is_proxied = |reason: &Reason| matches!(reason, Reason::Proxy { .. } | Reason::Routed(_));
             if target.is_some() && answer.allowed && !answer.reasons.iter().any(is_proxied) {

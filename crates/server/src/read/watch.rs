@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use skep_access::Caller;
 use skep_api::Object;
+use skep_observe_render::Layout;
 use skep_proto::{TableColumn, WatchEvent, WatchRequest, watch_event::Type};
-use skep_render::Layout;
-use skep_rest::{ChangeType, WatchItem};
+use skep_server_rest::{ChangeType, WatchItem};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures::{Stream, stream};
 use skep_access::Caller;
 use skep_api::{Kind, Object, ObjectKey};
-use skep_rest::{Change, ChangeType, WatchItem};
+use skep_server_rest::{Change, ChangeType, WatchItem};
 use skep_state::{State, StateEvent};
 use tokio::{sync::watch, time::Instant};
 

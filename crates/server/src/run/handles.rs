@@ -79,7 +79,7 @@ impl Handles {
             authorizer: authorizer.clone(),
             streams: streams.clone(),
             reports: reports.clone(),
-            blobs: skep_exchange::Tracker::default(),
+            blobs: skep_image_transfer::Tracker::default(),
         });
         let alerts = Arc::new(Alerts {
             replica: replica.clone(),
@@ -186,7 +186,7 @@ impl Handles {
             streams: self.streams.clone(),
             usage: self.usage.clone(),
             frames: Arc::default(),
-            extensions: skep_rest::extension::Cache::default(),
+            extensions: skep_server_rest::extension::Cache::default(),
             requests: self.monitor.requests.clone(),
         };
         Handlers {

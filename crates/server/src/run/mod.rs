@@ -15,8 +15,8 @@ use std::{
 use skep_api::Cidr;
 use skep_controllers::Settings;
 use skep_grpc::seal_server::SealServer;
+use skep_pki::{Keys, Wire};
 use skep_store::{Member, Store, StoreConfig};
-use skep_trust::{Keys, Wire};
 use tokio::{
     sync::oneshot,
     task::{JoinError, JoinSet},

@@ -11,9 +11,9 @@ use std::{
 
 pub use opener::{Opener, label_of};
 pub(crate) use service::SealService;
+use skep_pki::{KeyFile, Keys, SealError, Sealer};
 use skep_store::{Vault, VaultError};
 use skep_sys::RwLocked;
-use skep_trust::{KeyFile, Keys, SealError, Sealer};
 use tokio_util::sync::CancellationToken;
 
 use crate::{ServerConfig, ServerError, history, listeners::Local};
@@ -105,7 +105,7 @@ pub(crate) async fn unlocked(
 /// # Errors
 /// If the key file cannot be written.
 pub(crate) fn forget_old(keys: &mut Keys, data_dir: &Path, vault: &Arc<KeyVault>) -> Result<(), ServerError> {
-    if let Err(error) = skep_history::reseal(&history::folder(data_dir), vault.clone()) {
+    if let Err(error) = skep_observe_history::reseal(&history::folder(data_dir), vault.clone()) {
         tracing::warn!(%error, "the history cannot be encrypted with the current key: older keys are kept");
         return Ok(());
     }

@@ -7,8 +7,8 @@ use std::{
     sync::Arc,
 };
 
+use skep_pki::{Keys, PassphraseKey};
 use skep_store::{SealedWriter, Vault};
-use skep_trust::{Keys, PassphraseKey};
 
 use super::{KeyVault, vault};
 use crate::ServerError;

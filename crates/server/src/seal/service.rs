@@ -3,11 +3,11 @@
 use std::sync::{Arc, RwLock};
 
 use skep_grpc::seal_server::Seal;
+use skep_pki::{KeyFile, Keys, SealError};
 use skep_proto::{
     ReloadRequest, ReloadResponse, SealStatus, SealStatusRequest, UnlockRequest, UnlockResponse,
 };
 use skep_sys::RwLocked;
-use skep_trust::{KeyFile, Keys, SealError};
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 

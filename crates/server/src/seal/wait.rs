@@ -9,10 +9,10 @@ use skep_grpc::{
     seal_server::{Seal, SealServer},
     trust_server::TrustServer,
 };
+use skep_pki::{Keys, LockedKey, SealError};
 use skep_proto::{
     ReloadRequest, ReloadResponse, SealStatus, SealStatusRequest, UnlockRequest, UnlockResponse,
 };
-use skep_trust::{Keys, LockedKey, SealError};
 use tokio::{
     sync::{Mutex, mpsc},
     time::Instant,

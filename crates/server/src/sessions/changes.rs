@@ -5,7 +5,7 @@ use skep_api::{
     Resource, Service, convert,
 };
 use skep_controllers::EventNote;
-use skep_gateway::GatewayKind;
+use skep_net_gateway::GatewayKind;
 use skep_proto::{EventReport, PodReport};
 use skep_state::{Change, DeleteOptions, State};
 
@@ -145,7 +145,7 @@ fn is_told(state: &State, kind: Kind, key: &ObjectKey, told: (&String, &String, 
 #[cfg(test)]
 mod tests {
     use skep_api::{ConditionStatus::True, PodPhase};
-    use skep_testkit::pod;
+    use skep_test_kit::pod;
 
     use super::*;
 

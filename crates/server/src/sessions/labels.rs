@@ -66,7 +66,7 @@ fn text(labels: &Labels) -> String {
 mod tests {
     use skep_api::Time;
     use skep_state::{Change, Entry};
-    use skep_testkit::node;
+    use skep_test_kit::node;
 
     use super::*;
 

@@ -105,7 +105,7 @@ fn is_advertised(node: &Node, resource: &str) -> bool {
 mod tests {
     use serde_json::json;
     use skep_api::{ConditionStatus, NodeConditionType};
-    use skep_testkit::at;
+    use skep_test_kit::at;
 
     use super::*;
 

@@ -5,10 +5,10 @@ use skep_api::{
     FieldError, Kind, Node, NodeSpec, Object, ObjectKey, ObjectMeta, Reason, convert, names, node_label,
     tunnels::Tunnels,
 };
+use skep_pki::Certificate;
 use skep_policy::{mesh, older_agents};
 use skep_proto::Hello;
 use skep_state::{Change, Refusal, State, Verb};
-use skep_trust::Certificate;
 use skep_upgrade::SERVER_NAME_ANNOTATION;
 use tonic::Status;
 
@@ -204,7 +204,7 @@ fn new_node(state: &State, reported: &Node) -> Node {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::node;
+    use skep_test_kit::node;
 
     use super::*;
 

@@ -5,11 +5,11 @@ use std::{sync::Arc, time::Duration};
 use futures::{StreamExt, stream::FuturesOrdered};
 use skep_api::{Kind, Node, NodeAddressType, convert, tunnels::Tunnels};
 use skep_controllers::{EventNote, heartbeat, is_taken_for_lost};
+use skep_pki::Certificate;
 use skep_proto::{
     Ack, AgentMessage, ServerMessage, TellAgain, agent_message::Message as Up, server_message::Message,
 };
 use skep_state::{Change, State};
-use skep_trust::Certificate;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::Instant,

@@ -4,8 +4,8 @@ use skep_api::{
     FromValue, Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, convert,
 };
 use skep_proto::VolumeReport;
-use skep_replication::{Report, Request, arbiter};
 use skep_state::{Change, Precondition, State};
+use skep_volume_replication::{Report, Request, arbiter};
 
 /// The longest error that is stored.
 const ERROR_BYTES_MAX: usize = 2048;

@@ -268,7 +268,7 @@ mod tests {
     use futures::FutureExt;
     use skep_api::{ObjectKey, Time};
     use skep_state::{Change, Entry, State};
-    use skep_testkit::{config_map, namespace, node, pod};
+    use skep_test_kit::{config_map, namespace, node, pod};
 
     use super::*;
 

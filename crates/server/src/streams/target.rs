@@ -180,7 +180,7 @@ mod tests {
     use expect_test::{Expect, expect};
     use skep_api::{Object, Time};
     use skep_state::{Change, Entry};
-    use skep_testkit::{PodBuilder, namespace, pod};
+    use skep_test_kit::{PodBuilder, namespace, pod};
 
     use super::*;
 

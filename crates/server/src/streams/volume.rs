@@ -176,7 +176,7 @@ mod tests {
     use serde_json::json;
     use skep_api::{Object, Time};
     use skep_state::{Change, Entry, Format, Verb};
-    use skep_testkit::{PodBuilder, namespace, pod};
+    use skep_test_kit::{PodBuilder, namespace, pod};
 
     use super::*;
 

@@ -8,9 +8,9 @@ use skep_api::{
     Service,
 };
 use skep_controllers::{SYSTEM_NAMESPACE, ready_pods};
-use skep_rest::extension::{self, AVAILABLE, EXTRA_HEADERS, GROUP_HEADER, UID_HEADER, USER_HEADER};
+use skep_pki::Ca;
+use skep_server_rest::extension::{self, AVAILABLE, EXTRA_HEADERS, GROUP_HEADER, UID_HEADER, USER_HEADER};
 use skep_state::{Change, Precondition, State, StateEvent, Verb};
-use skep_trust::Ca;
 
 use crate::{
     clock::now,

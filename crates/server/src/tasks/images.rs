@@ -6,7 +6,7 @@ use std::{
 };
 
 use skep_api::Kind;
-use skep_exchange::{Member, Settings};
+use skep_image_transfer::{Member, Settings};
 use skep_proto::ImageEntry;
 use skep_sys::Locked;
 use tokio::time::Instant;

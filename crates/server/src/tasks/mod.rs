@@ -26,8 +26,8 @@ mod wireguard;
 use std::{convert::Infallible, future::pending, sync::Arc};
 
 use futures::future::{BoxFuture, select_all};
-use skep_certificates::acme::dns01;
-use skep_secrets::LocalSources;
+use skep_server_certificates::acme::dns01;
+use skep_server_secrets::LocalSources;
 
 pub(crate) use self::{
     applications::Puller,

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_access::token::{Binding, ISSUER};
 use skep_api::{Kind, Object, ObjectKey, Resource, Secret, ServiceAccount};
+use skep_pki::Ca;
 use skep_state::{Change, State, StateEvent};
-use skep_trust::Ca;
 
 use crate::{
     authorize,

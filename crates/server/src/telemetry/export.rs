@@ -15,12 +15,12 @@ use skep_api::{
 };
 use skep_controllers::SYSTEM_NAMESPACE;
 use skep_http::{Options, Trust};
-use skep_state::{Change, Precondition};
-use skep_sys::Locked;
-use skep_telemetry::{
+use skep_observe_telemetry::{
     Attributes, Batch, Outlet, OutletStatus, Receiver,
     wire::{self, Verdict},
 };
+use skep_state::{Change, Precondition};
+use skep_sys::Locked;
 use tokio_util::sync::CancellationToken;
 
 use super::{Handles, Scraper};

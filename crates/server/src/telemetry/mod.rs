@@ -16,10 +16,10 @@ use std::{
 
 use futures::future::join_all;
 use skep_api::{Signal, TelemetryExport};
+use skep_observe_telemetry::OutletStatus;
 use skep_proto::{LogShipping, ShipLogsRequest};
 use skep_state::State;
 use skep_sys::Locked;
-use skep_telemetry::OutletStatus;
 use tokio::task::JoinSet;
 
 use self::export::Export;

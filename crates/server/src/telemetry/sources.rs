@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use skep_api::{Event, ObjectKey, Pod, Signal};
+use skep_observe_telemetry::{logs, metrics::Converter};
 use skep_proto::{ContainerLog, ShipLogsRequest};
-use skep_telemetry::{logs, metrics::Converter};
 use tokio::time::Instant;
 
 use super::{Families, Scraper, export::Export};

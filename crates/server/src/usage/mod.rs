@@ -7,7 +7,7 @@ mod share;
 
 use std::sync::{Arc, RwLock, RwLockReadGuard};
 
-use skep_metrics::Window;
+use skep_observe_metrics::Window;
 use skep_proto::UsageReport;
 use skep_sys::RwLocked;
 
@@ -46,7 +46,7 @@ impl Usage {
 /// # Errors
 /// The limit that the report exceeds.
 pub(crate) fn take_report(usage: &Usage, node: &str, report: UsageReport) -> Result<(), String> {
-    skep_metrics::report::check(&report)?;
+    skep_observe_metrics::report::check(&report)?;
     if usage.replica.store.peers().borrow().len() > 1 {
         usage.unshared.push(node, report.clone());
     }

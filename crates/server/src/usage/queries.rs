@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 use skep_api::{Kind, Object, ObjectKey, PodPhase, Struct};
-use skep_metrics::{advice::Advice, resource_api, top};
+use skep_observe_metrics::{advice::Advice, resource_api, top};
 use skep_proto::{TopRow, UsageQuery};
-use skep_rest::Selection;
+use skep_server_rest::Selection;
 use skep_state::State;
 
 use crate::{blocking::long, clock::now, failure::Failure, read::Filter, usage::Usage};

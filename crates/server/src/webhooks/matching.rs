@@ -72,7 +72,7 @@ fn with_ca(state: &State, configuration: &Object, mut webhook: Webhook) -> Webho
             state
                 .get::<Secret>(&ObjectKey::new(namespace, &certificate.spec.secret_name))?
                 .data
-                .get(skep_certificates::CA)
+                .get(skep_server_certificates::CA)
         });
     if let Some(ca) = ca {
         webhook.client_config.ca_bundle.clone_from(ca);

@@ -111,7 +111,8 @@ impl Bound {
             Ok(params) => {
                 let subject = Subject::new(state, request, &self.version, versions);
                 let namespace = state.object(Kind::Namespace, &ObjectKey::cluster(&request.key.namespace));
-                let namespace = namespace.map_or(Value::Null, |namespace| skep_rest::document(namespace));
+                let namespace =
+                    namespace.map_or(Value::Null, |namespace| skep_server_rest::document(namespace));
                 params
                     .iter()
                     .flat_map(|params| self.evaluate(request, &subject, params, &namespace))

@@ -11,7 +11,7 @@ use skep_api::{
     Resource,
 };
 use skep_controllers::topmost_owner;
-use skep_network::{
+use skep_net_plan::{
     facts::{self, Facts, number, protocol_name},
     policy::label_keys,
     reach::{self, Cuts, Group},

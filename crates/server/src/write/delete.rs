@@ -115,7 +115,7 @@ impl<'a> Deleter<'a> {
             ..Request::new(OperationType::Delete, kind, &key, &self.caller.user)
         };
         let warnings = webhooks::review(&self.writer.streams, state, review, Value::Null, || {
-            skep_rest::document(object)
+            skep_server_rest::document(object)
         })
         .await?;
         // A successor of the same name was neither selected nor reviewed.

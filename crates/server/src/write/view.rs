@@ -92,7 +92,7 @@ impl<'a> View<'a> {
         } else if object.kind().is_custom() {
             Ok(self.document(object))
         } else {
-            Ok(skep_rest::document(object))
+            Ok(skep_server_rest::document(object))
         }
     }
 
@@ -102,7 +102,7 @@ impl<'a> View<'a> {
 
     /// The inverse of [`Self::encode`]: what the client may not write here is taken from the live object.
     pub(super) fn decode(&self, mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
-        skep_rest::remove_additions(self.live, &mut document);
+        skep_server_rest::remove_additions(self.live, &mut document);
         let (Some(live), Some(before)) = (self.live, &self.before) else {
             return self.admit(self.without_status(document), validation);
         };

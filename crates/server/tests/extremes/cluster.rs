@@ -15,7 +15,7 @@ use skep_controllers::{
 };
 use skep_simulator::{Live, WhatIf};
 use skep_state::{Change, DeleteOptions, Entry, Format, Outcome, Propagation, State, Verb};
-use skep_testkit::{namespace, node, start};
+use skep_test_kit::{namespace, node, start};
 
 /// Passes of the leader in one run. Some clusters never rest, such as those whose pods keep failing.
 const PASSES: usize = 6;
@@ -173,7 +173,7 @@ impl Cluster {
 
     pub(crate) fn render(&self) {
         for object in self.state.all_objects() {
-            let (row, _) = skep_render::render(&self.settings, &self.state, object, self.now);
+            let (row, _) = skep_observe_render::render(&self.settings, &self.state, object, self.now);
             assert!(!row.is_empty());
         }
     }

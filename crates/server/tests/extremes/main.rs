@@ -126,6 +126,7 @@ fn one_wide_cell_does_not_pad_all_lines_of_a_description() {
         "spec": { "containers": [{ "name": "main", "image": "app", "env": env }] },
     });
     let (pod, state) = (Object::from_value(pod).unwrap(), Cluster::new().state);
-    let (_, description) = skep_render::render(&Settings::default(), &state, &pod, skep_testkit::start());
+    let (_, description) =
+        skep_observe_render::render(&Settings::default(), &state, &pod, skep_test_kit::start());
     assert!(description.len() < 100_000, "{} bytes", description.len());
 }

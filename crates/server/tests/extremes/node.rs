@@ -7,7 +7,7 @@ use skep_agent::{
     spec::{self, ContainerKind, Dns, Facts, Grant, Inputs, Sources},
 };
 use skep_api::{ConfigMap, ObjectKey, Pod, Secret, Service};
-use skep_network::{Planner, settings::Settings};
+use skep_net_plan::{Planner, settings::Settings};
 use skep_state::State;
 
 pub(crate) fn plan_network(state: &State) {

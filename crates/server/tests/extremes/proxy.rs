@@ -9,7 +9,7 @@ use std::{
 use prost::Message;
 use serde_json::json;
 use skep_api::{Ingress, Kind, Object, convert};
-use skep_ingress::{Options, Report};
+use skep_net_ingress::{Options, Report};
 use skep_proto::NetworkFacts;
 use skep_state::State;
 use tokio::{
@@ -29,7 +29,7 @@ pub(crate) struct Proxy {
 
 impl Proxy {
     pub(crate) fn new() -> Self {
-        skep_trust::install_crypto();
+        skep_pki::install_crypto();
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
@@ -78,7 +78,7 @@ impl Proxy {
             }
             drop(input);
         };
-        let proxy = skep_ingress::run(options, output, Lines(lines, Vec::new()), std::future::pending());
+        let proxy = skep_net_ingress::run(options, output, Lines(lines, Vec::new()), std::future::pending());
         self.runtime
             .block_on(async { tokio::join!(proxy, client) })
             .0

@@ -5,14 +5,14 @@ use std::time::Duration;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_api::Time;
 use skep_grpc::trust_client::TrustClient;
+use skep_pki::{
+    Bundle, Ca, Connector, Credentials, EnrollError, Identity, Joined, KeyPairFile, Tls, Token, Validity,
+    Wire, endpoint, join, pinned_client_config, renew,
+};
 use skep_proto::{
     CertStatusRequest, CertStatusResponse, CreateTokenRequest, IssueUserRequest, JoinRole, RotateCaRequest,
 };
 use skep_server::{Begin, ClusterConfig};
-use skep_trust::{
-    Bundle, Ca, Connector, Credentials, EnrollError, Identity, Joined, KeyPairFile, Tls, Token, Validity,
-    Wire, endpoint, join, pinned_client_config, renew,
-};
 use tonic::transport::Channel;
 
 use crate::{

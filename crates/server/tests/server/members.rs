@@ -4,12 +4,12 @@ use skep_grpc::{
     members_client::MembersClient, peer_client::PeerClient, raft_client::RaftClient,
     trust_client::TrustClient,
 };
+use skep_pki::{Connector, Credentials, KeyPairFile, Tls, Token, Wire, endpoint, join};
 use skep_proto::{
     CertificateRequest, CreateTokenRequest, DismissRequest, EnterRequest, HeardRequest, JoinRole,
     LeaveRequest, ListMembersRequest, MemberRequest, PeerMessage,
 };
 use skep_server::{Begin, ClusterConfig};
-use skep_trust::{Connector, Credentials, KeyPairFile, Tls, Token, Wire, endpoint, join};
 use tonic::{Code, Status, transport::Channel};
 
 use crate::harness::{Ask, Server, config_map, refusal, within};
@@ -181,7 +181,7 @@ async fn a_server_leaves_by_the_socket_of_its_machine_alone() {
         ..skep_proto::IssueUserRequest::default()
     };
     let issued = trust.issue_user(request).await.unwrap().into_inner();
-    let bundle = skep_trust::Bundle::from_pem(&issued.ca_bundle_pem).unwrap();
+    let bundle = skep_pki::Bundle::from_pem(&issued.ca_bundle_pem).unwrap();
     let credentials = Credentials::new(key, &issued.certificate_pem, bundle).unwrap();
     let mut members = MembersClient::new(first.dial(credentials).await);
     let status = members.leave(LeaveRequest {}).await.unwrap_err();

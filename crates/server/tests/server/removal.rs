@@ -3,8 +3,8 @@
 use expect_test::expect;
 use serde_json::json;
 use skep_grpc::nodes_client::NodesClient;
+use skep_pki::Tls;
 use skep_proto::{JoinRole, RemoveNodeRequest, RemoveNodeResponse};
-use skep_trust::Tls;
 use tonic::{Code, Status};
 
 use crate::{

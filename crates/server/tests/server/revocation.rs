@@ -3,11 +3,11 @@
 use expect_test::expect;
 use serde_json::json;
 use skep_grpc::{cluster_client::ClusterClient, members_client::MembersClient};
+use skep_pki::Tls;
 use skep_proto::{
     InfoRequest, ListMembersRequest, RevokeCertificateRequest, WatchRequest,
     revoke_certificate_request::Which,
 };
-use skep_trust::Tls;
 use tonic::{Status, transport::Channel};
 
 use crate::{

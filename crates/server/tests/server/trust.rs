@@ -4,11 +4,11 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use expect_test::expect;
 use serde_json::json;
 use skep_grpc::{cluster_client::ClusterClient, join_client::JoinClient, members_client::MembersClient};
+use skep_pki::{EnrollError, Identity, Joined, KeyPairFile, Tls, Token, Wire, join, prove};
 use skep_proto::{
     CertStatusResponse, InfoRequest, JoinRole, ListMembersRequest, ListTokensRequest, RejoinRequest,
     RevokeTokenRequest,
 };
-use skep_trust::{EnrollError, Identity, Joined, KeyPairFile, Tls, Token, Wire, join, prove};
 use tonic::{Code, transport::Channel};
 
 use crate::{

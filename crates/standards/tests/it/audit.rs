@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use skep_standards::audit::Report;
-use skep_testkit::{namespace, pod};
+use skep_test_kit::{namespace, pod};
 
 use crate::{standard, state};
 

@@ -12,7 +12,7 @@ use skep_api::{
 };
 use skep_standards::Standard;
 use skep_state::{Change, Entry, Format, State, Verb};
-use skep_testkit::{at, namespace};
+use skep_test_kit::{at, namespace};
 
 fn standard(text: &str) -> Standard {
     text.parse().unwrap()

@@ -4,7 +4,7 @@ use expect_test::expect;
 use serde_json::json;
 use skep_api::validate;
 use skep_standards::{Policy, harden, ineffective_labels};
-use skep_testkit::namespace;
+use skep_test_kit::namespace;
 
 use crate::{object, pod, standard, state};
 

@@ -2,7 +2,7 @@
 
 use skep_api::{ConditionStatus, Kind, Pod};
 use skep_state::{Change, Refusal};
-use skep_testkit::{pod, start};
+use skep_test_kit::{pod, start};
 
 use super::{Proposing, bind, delete, now, object, state};
 

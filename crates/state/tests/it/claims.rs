@@ -4,7 +4,7 @@ use skep_api::{
     Condition, ConditionStatus, Exposure, Kind, LoadBalancerIngress, ObjectKey, Service, ServiceType,
 };
 use skep_state::{Change, Claim, Format, Restore, State, Verb};
-use skep_testkit::{pod, service};
+use skep_test_kit::{pod, service};
 
 use super::{Proposing, delete, now, object, state};
 

@@ -2,7 +2,7 @@
 
 use skep_api::Kind;
 use skep_state::{Change, Effect, Precondition, Refusal, Verb, fold_copies};
-use skep_testkit::{config_map, namespace, node, pod, start};
+use skep_test_kit::{config_map, namespace, node, pod, start};
 
 use super::{Proposing, delete, entry, object, state};
 

@@ -5,7 +5,7 @@ use skep_state::{
     Change, Effect, Entry, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Precondition, Propagation, Refusal, State,
     Verb,
 };
-use skep_testkit::{at, config_map, deployment, namespace, pod};
+use skep_test_kit::{at, config_map, deployment, namespace, pod};
 
 use super::{Proposing, bind, delete, delete_by, delete_in, exists, now, object, state};
 

@@ -5,7 +5,7 @@ use skep_api::{
     PodDisruptionBudgetSpec, PodDisruptionBudgetStatus, UnhealthyPodEvictionPolicy,
 };
 use skep_state::{Change, DeleteOptions, Refusal, State, Verb};
-use skep_testkit::{PodBuilder, pod, start};
+use skep_test_kit::{PodBuilder, pod, start};
 
 use super::{Proposing, entry, now, state};
 

@@ -2,7 +2,7 @@
 
 use skep_api::{ObjectKey, ObjectMeta, Pod, ResourceQuota, ResourceQuotaSpec, format};
 use skep_state::{Change, Entry, Format, Refusal, Restore, RestoreError, State, Verb};
-use skep_testkit::{config_map, namespace, pod, quantity};
+use skep_test_kit::{config_map, namespace, pod, quantity};
 
 use super::{Proposing, delete_in, entry, now, object, state};
 

@@ -12,7 +12,7 @@ use skep_state::{
     Change, DeleteOptions, Effect, Entry, Outcome, PodCounts, Precondition, Propagation, Restore, Sent,
     State, StateEvent, Verb, fold_copies,
 };
-use skep_testkit::{at, config_map, deployment, namespace, node, pod, replica_set};
+use skep_test_kit::{at, config_map, deployment, namespace, node, pod, replica_set};
 
 const KINDS: [Kind; 6] = [
     Kind::Namespace,

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use skep_api::{Kind, Object, ObjectKey, Resource};
 use skep_state::{Applied, Change, DeleteOptions, Entry, Outcome, Propagation, Refusal, State, Verb};
-use skep_testkit::{namespace, start};
+use skep_test_kit::{namespace, start};
 
 /// A state with the namespace `default`.
 fn state() -> State {

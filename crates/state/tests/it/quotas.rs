@@ -4,7 +4,7 @@ use skep_api::{
     Kind, ObjectKey, ObjectMeta, Pod, Quantity, ResourceQuota, ResourceQuotaScope, ResourceQuotaSpec,
 };
 use skep_state::{Change, Restore, State};
-use skep_testkit::{config_map, pod, quantity};
+use skep_test_kit::{config_map, pod, quantity};
 
 use super::{Proposing, delete_in, entry, now, object, state};
 

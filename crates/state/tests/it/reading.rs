@@ -2,7 +2,7 @@
 
 use skep_api::{ConfigMap, Kind, ObjectKey};
 use skep_state::{Change, HISTORY_EVENTS_MAX, HISTORY_WEIGHT_MAX};
-use skep_testkit::{config_map, namespace, pod, replica_set};
+use skep_test_kit::{config_map, namespace, pod, replica_set};
 
 use super::{Proposing, delete, exists, now, object, state};
 

@@ -13,7 +13,7 @@ use skep_api::{
 use skep_state::{
     Change, DeleteOptions, Entry, Format, Outcome, Precondition, Propagation, Sent, State, Verb,
 };
-use skep_testkit::{at, config_map, deployment, namespace, node, pod, quantity, replica_set};
+use skep_test_kit::{at, config_map, deployment, namespace, node, pod, quantity, replica_set};
 
 const RELEASED: [u32; 16] = [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17];
 const ENTRIES: u64 = 200;

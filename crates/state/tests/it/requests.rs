@@ -4,7 +4,7 @@ use skep_api::Kind;
 use skep_state::{
     ANSWERS_MAX, ANSWERS_WEIGHT_MAX, Change, Entry, REQUESTS_MAX, Refusal, SENDERS_MAX, SENT_MAX, Sent, State,
 };
-use skep_testkit::{config_map, start};
+use skep_test_kit::{config_map, start};
 
 use super::{Proposing, delete, exists, object, state};
 

@@ -4,7 +4,7 @@ use skep_api::{
     ConditionStatus, ConfigMap, Deployment, Kind, Namespace, NamespacePhase, Pod, PodPhase, Time,
 };
 use skep_state::{Change, Effect, Refusal, Verb};
-use skep_testkit::{at, config_map, deployment, namespace, pod};
+use skep_test_kit::{at, config_map, deployment, namespace, pod};
 
 use super::{Proposing, delete, exists, now, object, state};
 

@@ -133,7 +133,7 @@ mod tests {
             state.apply(&skep_state::Entry {
                 request_id: format!("{number:0>200}"),
                 sent: None,
-                now: skep_testkit::start(),
+                now: skep_test_kit::start(),
                 changes: Vec::new(),
             });
         }

@@ -2,7 +2,7 @@
 
 use skep_state::{Change, Refusal};
 use skep_store::{Member, OpenError, ProposeError, Store, StoreConfig, inspect};
-use skep_testkit::{config_map, namespace};
+use skep_test_kit::{config_map, namespace};
 
 use super::{accepted, entry, folder, has, key, open, write};
 

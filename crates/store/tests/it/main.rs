@@ -13,7 +13,7 @@ mod sealed;
 use skep_api::{ConfigMap, Object, ObjectKey};
 use skep_state::{Applied, Change, Entry, Outcome, State};
 use skep_store::{ProposeError, Store, StoreConfig};
-use skep_testkit::{config_map, namespace, noise, start};
+use skep_test_kit::{config_map, namespace, noise, start};
 use tempfile::TempDir;
 
 fn folder() -> TempDir {

@@ -12,13 +12,13 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use skep_api::Object;
+use skep_pki::{SealError, Sealer};
 use skep_state::Change;
 use skep_store::{
     BackupConfig, Member, OpenError, Store, StoreConfig, Successor, Vault, VaultError, inspect,
     is_sealed_with, label_of, recover, restore,
 };
 use skep_sys::file::{Durability, rename};
-use skep_trust::{SealError, Sealer};
 use tempfile::TempDir;
 
 use super::{accepted, folder, has, open, write};

@@ -8,7 +8,7 @@ use nix::{
     sys::signal::{Signal, killpg},
     unistd::Pid,
 };
-use skep_registry::Store;
+use skep_image_registry::Store;
 use skep_tests::{
     Cluster, ControlPlane, SLEEPER, eventually,
     registry::{Registry, small_image},

@@ -1,6 +1,6 @@
 //! `skep bundle create`, `inspect` and `verify`, which need no cluster.
 
-use skep_registry::Store;
+use skep_image_registry::Store;
 use skep_tests::{
     Engine, manifest,
     registry::{Registry, multi_platform_image},

@@ -3,7 +3,7 @@
 use std::net::TcpStream;
 
 use serde_json::Value;
-use skep_registry::Store;
+use skep_image_registry::Store;
 use skep_tests::{
     Background, ControlPlane, eventually, free_port,
     registry::{Registry, small_image},

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use skep_api::Kind;
-use skep_registry::Store;
+use skep_image_registry::Store;
 use skep_tests::{
     Cluster, ControlPlane, Disk, Engine, Lan, Loopback,
     registry::{Registry, multi_platform_image, small_image},

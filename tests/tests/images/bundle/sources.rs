@@ -3,7 +3,7 @@
 use std::fs;
 
 use nix::sched::{CloneFlags, unshare};
-use skep_registry::{Descriptor, Reference, Store};
+use skep_image_registry::{Descriptor, Reference, Store};
 use skep_tests::{
     Background, ControlPlane, Engine, WEB_V1, WEB_V2, as_soon_as, eventually, manifest,
     registry::{Registry, small_image},

@@ -9,7 +9,7 @@ use std::{
 };
 
 use serde_json::json;
-use skep_registry::{Manifest, Store};
+use skep_image_registry::{Manifest, Store};
 use skep_tests::{
     Cluster, Disk, Engine, eventually,
     registry::{PASSWORD, Registry, USER, small_image},

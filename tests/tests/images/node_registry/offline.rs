@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 
-use skep_registry::{Digest, Store, digest_of};
+use skep_image_registry::{Digest, Store, digest_of};
 use skep_tests::{
     Cluster, Engine, manifest,
     registry::{Registry, multi_platform_image, small_image},

@@ -2,7 +2,7 @@
 
 use std::{process::Command, time::Duration};
 
-use skep_registry::Store;
+use skep_image_registry::Store;
 use skep_tests::{Cluster, as_soon_as, eventually, manifest};
 
 const TIMEOUT: Duration = Duration::from_secs(120);

@@ -11,9 +11,9 @@ use nix::sys::socket::{
 };
 use rustls::{ClientConnection, StreamOwned};
 use skep_grpc::mesh_client::MeshClient;
-use skep_network::mesh::PROXY_MARK;
+use skep_net_plan::mesh::PROXY_MARK;
+use skep_pki::{Bundle, Connector, Credentials, KeyPairFile, Tls, WorkloadTls, endpoint};
 use skep_proto::MeshCertificateRequest;
-use skep_trust::{Bundle, Connector, Credentials, KeyPairFile, Tls, WorkloadTls, endpoint};
 use tonic::Code;
 
 use crate::site::{ECHO, SOON, Site, until};

@@ -83,7 +83,7 @@ fn connections_keep_their_addresses_and_bytes(site: &Site) {
         assert!(echo.finish(&bytes) == bytes, "{server}");
     }
     assert!(site.web.echo(site.service).unwrap().repeats("to itself"));
-    for closed in [1, skep_network::mesh::INBOUND_PORT] {
+    for closed in [1, skep_net_plan::mesh::INBOUND_PORT] {
         assert!(site.client.is_refused(site.web.port(closed)), "{closed}");
     }
 }

@@ -1,9 +1,9 @@
 //! The policy matrix of the dataplane's tests, through a server, three agents and three engines: nine pods in three namespaces connect
 //! to each other at two ports over TCP and UDP, and exactly the connections that the definition allows arrive.
 
-#[path = "../../../../crates/network/tests/it/definition.rs"]
+#[path = "../../../../crates/net-plan/tests/it/definition.rs"]
 mod definition;
-#[path = "../../../../crates/dataplane/tests/it/matrix/policies.rs"]
+#[path = "../../../../crates/net-kernel/tests/it/matrix/policies.rs"]
 mod policies;
 
 use std::{
@@ -34,7 +34,7 @@ type Connection = (String, String, Protocol, u16);
 /// A pod, and sockets of the test in its network namespace.
 struct Member {
     pod: Pod,
-    network: skep_dataplane::Namespace,
+    network: skep_net_kernel::Namespace,
     sockets: [(u16, TcpListener, UdpSocket); 2],
 }
 
@@ -59,7 +59,7 @@ impl Member {
         ]);
         let container = engine.docker_lines(&["ps", "-q", "--latest"]);
         let pid = engine.docker_lines(&["inspect", "--format", "{{.State.Pid}}", &container[0]]);
-        let network = skep_dataplane::Namespace::of_process(pid[0].parse().unwrap()).unwrap();
+        let network = skep_net_kernel::Namespace::of_process(pid[0].parse().unwrap()).unwrap();
         Self {
             pod: get(cluster, namespace, &pod),
             sockets: network.run(|| PORTS.map(listen)).unwrap(),

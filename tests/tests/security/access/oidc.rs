@@ -11,15 +11,15 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use rustls::{ServerConfig, ServerConnection, StreamOwned, pki_types::PrivatePkcs8KeyDer};
 use serde_json::{Value, json};
-use skep_testkit::start;
+use skep_pki::{Ca, Certificate};
+use skep_test_kit::start;
 use skep_tests::{Outcome, assert_contains, kubernetes::in_repository, skep_binary};
-use skep_trust::{Ca, Certificate};
 
 use super::Site;
 
 /// Serves one document that is both the discovery and the key set; returns the URL and the server's certificate.
 fn provider(signer: &Ca) -> (String, String) {
-    skep_trust::install_crypto();
+    skep_pki::install_crypto();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}", listener.local_addr().unwrap());
     let point = Certificate::from_der(signer.certificate().clone())

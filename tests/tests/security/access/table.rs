@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use skep_grpc::pod_tokens_client::PodTokensClient;
+use skep_pki::{Connector, Credentials, KeyPairFile, Tls, Wire, endpoint};
 use skep_proto::PodTokenRequest;
 use skep_tests::{eventually, kubernetes::Tool, words};
-use skep_trust::{Connector, Credentials, KeyPairFile, Tls, Wire, endpoint};
 use tokio::runtime::Runtime;
 
 use super::{SOON, Site, verdict};
@@ -63,13 +63,13 @@ pub(crate) fn pod_token(site: &Site) -> PathBuf {
 }
 
 pub(crate) fn node_credentials(site: &Site) -> Credentials {
-    skep_trust::install_crypto();
+    skep_pki::install_crypto();
     let (wire, token, key) = (
         Wire::default(),
         site.0.token("agent").parse().unwrap(),
         KeyPairFile::generate(),
     );
-    let joined = skep_trust::join(&wire, &site.0.addresses, &token, &key, "worker", "");
+    let joined = skep_pki::join(&wire, &site.0.addresses, &token, &key, "worker", "");
     Runtime::new().unwrap().block_on(joined).unwrap().credentials
 }
 

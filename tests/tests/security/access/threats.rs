@@ -198,8 +198,8 @@ fn the_network_shows_no_secret_and_cannot_pose_as_a_server() {
     runtime.spawn(relay(listener, site.0.addresses[0].clone(), Arc::clone(&seen)));
     let token = site.0.token("agent");
     let join = |address: &String| {
-        let (wire, key) = (skep_trust::Wire::default(), skep_trust::KeyPairFile::generate());
-        runtime.block_on(skep_trust::join(
+        let (wire, key) = (skep_pki::Wire::default(), skep_pki::KeyPairFile::generate());
+        runtime.block_on(skep_pki::join(
             &wire,
             std::slice::from_ref(address),
             &token.parse().unwrap(),
@@ -215,7 +215,7 @@ fn the_network_shows_no_secret_and_cannot_pose_as_a_server() {
         fs::write(site.0.path("redirected"), config).unwrap();
         site.skep(&site.0.path("redirected"), READ_SECRET)
     };
-    skep_trust::install_crypto();
+    skep_pki::install_crypto();
 
     let impostor = Site::start(&[]);
     assert!(join(&impostor.0.addresses[0]).is_err());

@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf, process::Command};
 
 use serde_json::{Value, json};
-use skep_registry::{Auth, Digest, Reference, Remote, Sink as _, Store, fetch_manifest};
+use skep_image_registry::{Auth, Digest, Reference, Remote, Sink as _, Store, fetch_manifest};
 use skep_tests::{
     registry::{self, Registry},
     seconds_since_1970, words,
@@ -38,7 +38,7 @@ pub(crate) enum Form {
 
 impl Publisher {
     pub(crate) fn new(registry: Registry) -> Self {
-        skep_trust::install_crypto();
+        skep_pki::install_crypto();
         Self {
             registry: Some(registry),
             runtime: Runtime::new().unwrap(),

@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::json;
-use skep_registry::{
+use skep_image_registry::{
     Auth, Descriptor, Manifest, Remote, Sink as _, attachment, bytes_stream, fetch_manifest, read_blob,
 };
 use skep_tests::{
@@ -81,14 +81,14 @@ fn altered_payloads_attestations_and_copied_annotations_prove_nothing() {
     assert_fails(&site.try_image(&bad.name), "is an attestation");
 }
 
-async fn copy_with_altered_payload(signed: &Image, other: &Image) -> skep_registry::Result<()> {
+async fn copy_with_altered_payload(signed: &Image, other: &Image) -> skep_image_registry::Result<()> {
     let (remote, name) = (Remote::new(Auth::Anonymous), signed.reference());
     let manifest = fetch_manifest(&remote, &attachment(&name, signed.digest, ".sig")).await?;
     let layer = &manifest.layers[0];
     let payload = read_blob(&remote, &name, layer, 4096).await?;
     let payload = String::from_utf8_lossy(&payload).replace(&signed.digest.hex(), &other.digest.hex());
     let layer = Descriptor {
-        digest: skep_registry::digest_of(payload.as_bytes()),
+        digest: skep_image_registry::digest_of(payload.as_bytes()),
         ..layer.clone()
     };
     remote

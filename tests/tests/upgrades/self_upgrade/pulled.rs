@@ -73,7 +73,7 @@ fn a_delta_that_leaves_a_newer_skep_out_is_rejected() {
     let skep = shell(&cluster);
     let stamp = format!("# \0skep release 99.0.0 format {}\0", skep_api::format::NEWEST);
     let base = bundle(&cluster.path("config"), "newer", &stamp);
-    let program = format!("{}=~/newer", skep_registry::Platform::host().architecture);
+    let program = format!("{}=~/newer", skep_image_registry::Platform::host().architecture);
     let created = skep(&format!(
         "bundle create --program {program} --since {base} -o ~/stick/delta.bundle"
     ));

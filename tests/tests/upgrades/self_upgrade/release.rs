@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use skep_registry::Platform;
+use skep_image_registry::Platform;
 use skep_tests::released;
 
 /// Bundles the release `name` beside the client's `config`. Its program runs the shell code `prelude` at every start, also

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use skep_registry::{
+use skep_image_registry::{
     Digest, Error, Platform, Reference, Result, Sweep, Swept, attached_to, platform_manifest,
 };
 use tokio::time::timeout;
@@ -114,7 +114,7 @@ async fn sweep(handles: &Handles, bytes_to_free: u64) -> Result<Swept> {
 }
 
 /// Refreshes the setting, which comes with the answer to any look-up.
-pub(super) async fn is_offline(runtime: &dyn Runtime, exchange: &skep_exchange::Node) -> bool {
+pub(super) async fn is_offline(runtime: &dyn Runtime, exchange: &skep_image_transfer::Node) -> bool {
     if let (Some(_), Ok(any)) = (runtime.importer(), HOLDER_IMAGE.parse()) {
         drop(timeout(SERVER_TIMEOUT, Box::pin(exchange.resolve(&any))).await);
     }
@@ -122,7 +122,7 @@ pub(super) async fn is_offline(runtime: &dyn Runtime, exchange: &skep_exchange::
 }
 
 /// The engine's ids of the images that the store could import again.
-pub(super) async fn importable(exchange: &skep_exchange::Node) -> BTreeSet<String> {
+pub(super) async fn importable(exchange: &skep_image_transfer::Node) -> BTreeSet<String> {
     let store = exchange.store();
     let mut ids = BTreeSet::new();
     for (name, digest) in store.names().unwrap_or_default() {

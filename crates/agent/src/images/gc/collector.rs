@@ -37,7 +37,7 @@ pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) images: Arc<Images>,
-    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) exchange: skep_image_transfer::Node,
     pub(crate) devices: Arc<Devices>,
 }
 

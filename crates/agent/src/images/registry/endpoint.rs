@@ -3,11 +3,11 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use skep_exchange::Node;
-use skep_registry::{
+use skep_image_registry::{
     Auth, Manifest, Reference, Result, Store,
     serve::{Catalog, Server},
 };
+use skep_image_transfer::Node;
 use tokio::net::TcpListener;
 
 use super::Resolver;
@@ -18,7 +18,7 @@ const BIND_RETRY: Duration = Duration::from_secs(60);
 struct ClusterCatalog(Node);
 
 /// Runs for ever. Pods do not depend on this port.
-pub(crate) async fn serve(images: Arc<Images>, exchange: skep_exchange::Node, address: SocketAddr) {
+pub(crate) async fn serve(images: Arc<Images>, exchange: skep_image_transfer::Node, address: SocketAddr) {
     let listener = listen(address).await;
     if let Some(registry) = &images.registry {
         registry.address.get_or_init(|| address);

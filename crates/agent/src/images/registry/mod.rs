@@ -9,8 +9,8 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use skep_exchange::Node;
-use skep_registry::{Auth, Reference, Result, Source, serve::unprefixed};
+use skep_image_registry::{Auth, Reference, Result, Source, serve::unprefixed};
+use skep_image_transfer::Node;
 use tokio::sync::RwLock;
 
 pub(crate) use self::endpoint::serve;
@@ -51,7 +51,10 @@ impl Registry {
 }
 
 /// The manifests and signatures that a pod with these credentials may read.
-pub(crate) fn source(exchange: &skep_exchange::Node, credentials: Option<Credentials>) -> Arc<dyn Source> {
+pub(crate) fn source(
+    exchange: &skep_image_transfer::Node,
+    credentials: Option<Credentials>,
+) -> Arc<dyn Source> {
     Arc::new(Resolver::new(exchange.clone(), auth(credentials)))
 }
 
@@ -61,6 +64,6 @@ fn auth(credentials: Option<Credentials>) -> Auth {
         Auth::Machine,
         |Credentials {
              username, password, ..
-         }| Auth::Given(skep_registry::Credentials { username, password }),
+         }| Auth::Given(skep_image_registry::Credentials { username, password }),
     )
 }

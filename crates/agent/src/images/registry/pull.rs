@@ -1,7 +1,7 @@
 //! Pulls a pod's image through the node's store. The engine's own pull is the fallback.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skep_registry::{Auth, Error, Manifest, Platform, Reference, Sink, Source, platform_manifest};
+use skep_image_registry::{Auth, Error, Manifest, Platform, Reference, Sink, Source, platform_manifest};
 
 use super::{
     Registry, auth,

@@ -6,11 +6,11 @@
 use std::{sync::LazyLock, time::Duration};
 
 use async_trait::async_trait;
-use skep_exchange::Node;
-use skep_registry::{
+use skep_image_registry::{
     Auth, ByteStream, Descriptor, Digest, Error, Manifest, ManifestCache, Reference, Remote, Result, Sink,
     Source, attached_to, attachment, fetch_manifest,
 };
+use skep_image_transfer::Node;
 
 use crate::blocking::blocking;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use skep_api::{ConfigMap, IngressClass, Kind, Object, ObjectKey, convert};
-use skep_gateway::{GatewayKind, Name, Plan};
-use skep_network::facts::Facts;
+use skep_net_gateway::{GatewayKind, Name, Plan};
+use skep_net_plan::facts::Facts;
 use skep_proto::{NetworkFacts, Removal};
 
 use super::Ingress;

@@ -7,7 +7,7 @@ use nix::{
     unistd::Pid,
 };
 use prost::Message;
-use skep_ingress::Report;
+use skep_net_ingress::Report;
 use skep_proto::NetworkFacts;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use skep_api::NodeIngress;
-use skep_ingress::{Notice, Report};
+use skep_net_ingress::{Notice, Report};
 use skep_proto::{EventReport, NetworkFacts};
 use skep_sys::Backoff;
 use tokio::time::Instant;

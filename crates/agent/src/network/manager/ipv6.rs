@@ -3,7 +3,7 @@
 use std::{net::IpAddr, time::Duration};
 
 use skep_api::{Ipv6Prefix, PrimaryFamily};
-use skep_network::mesh;
+use skep_net_plan::mesh;
 
 use super::NetworkManager;
 use crate::network::{Ipv6, timer::Timer};

@@ -6,8 +6,8 @@ use std::{
 };
 
 use skep_api::tunnels::Generation;
-use skep_dataplane::PrivateKey;
-use skep_network::links::Slot;
+use skep_net_kernel::PrivateKey;
+use skep_net_plan::links::Slot;
 use skep_sys::file::{self, Durability, Mode};
 
 /// A private key. Its file has the key's 32 bytes, then the generation.

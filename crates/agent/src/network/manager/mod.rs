@@ -12,8 +12,8 @@ use std::{
 };
 
 use skep_api::IpFamily;
-use skep_dataplane::{Error, Notice};
-use skep_network::links::interface_of;
+use skep_net_kernel::{Error, Notice};
+use skep_net_plan::links::interface_of;
 use skep_proto::NetworkSettings;
 use tokio::{
     sync::mpsc,

@@ -2,7 +2,7 @@
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
-use skep_dataplane::{Error, NodeNetwork};
+use skep_net_kernel::{Error, NodeNetwork};
 
 use super::NetworkManager;
 use crate::{

@@ -7,8 +7,8 @@ use std::{
 };
 
 use skep_api::tunnels::{Encryption, Generation, Tunnels, WIREGUARD_PORTS};
-use skep_dataplane::Error;
-use skep_network::{Device, Observed, Pending, links::Slot};
+use skep_net_kernel::Error;
+use skep_net_plan::{Device, Observed, Pending, links::Slot};
 use skep_sys::Locked;
 use tokio::time::Instant;
 

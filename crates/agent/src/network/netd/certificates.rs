@@ -10,10 +10,10 @@ use std::{
 use futures::future::join_all;
 use skep_api::mtls::SpiffeId;
 use skep_grpc::mesh_client::MeshClient;
-use skep_netd::{Certificate, Order};
+use skep_net_daemon::{Certificate, Order};
+use skep_pki::KeyPairFile;
 use skep_proto::MeshCertificateRequest;
 use skep_sys::{Backoff, Locked};
-use skep_trust::KeyPairFile;
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout},

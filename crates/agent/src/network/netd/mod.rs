@@ -10,8 +10,8 @@ mod supervisor;
 use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 
 use skep_api::{Kind, Object, ObjectKey, Pod, PrimaryFamily};
-use skep_netd::{Asker, Call, MeshPod, Order, Process, line};
-use skep_network::Planner;
+use skep_net_daemon::{Asker, Call, MeshPod, Order, Process, line};
+use skep_net_plan::Planner;
 use skep_proto::Flow;
 use skep_sys::Locked;
 use tokio::{
@@ -62,7 +62,7 @@ impl Netd {
     pub(super) fn new(config: &AgentConfig) -> Self {
         let state = State {
             // That of the previous agent would go on with old facts.
-            is_needed: skep_netd::socket(&config.data_dir).exists(),
+            is_needed: skep_net_daemon::socket(&config.data_dir).exists(),
             ..State::default()
         };
         Self {
@@ -95,7 +95,7 @@ impl Netd {
             (Some(_), true) => state.send_facts(planner),
             (Some(_), false) => state.send(&Order::Commit),
             (None, _) => {
-                state.is_needed |= is_snapshot && skep_netd::has_balancers(planner.facts());
+                state.is_needed |= is_snapshot && skep_net_daemon::has_balancers(planner.facts());
                 self.wake.notify_one();
             }
         }
@@ -190,7 +190,7 @@ impl Netd {
 
     fn gateway(&self) -> Result<IpAddr, String> {
         let gateway = self.state.locked().gateway;
-        gateway.ok_or_else(|| skep_dataplane::Error::Unprepared.to_string())
+        gateway.ok_or_else(|| skep_net_kernel::Error::Unprepared.to_string())
     }
 
     fn send(&self, order: &Order) {

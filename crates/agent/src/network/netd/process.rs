@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use skep_netd::Report;
+use skep_net_daemon::Report;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
     net::{
@@ -54,7 +54,7 @@ impl Running {
         match program {
             Some(program) => running.spawn(program, &folder, theirs)?,
             None => {
-                let served = skep_netd::run(folder, UnixStream::from_std(theirs)?);
+                let served = skep_net_daemon::run(folder, UnixStream::from_std(theirs)?);
                 running
                     .tasks
                     .spawn(async { format!("has ended: {:?}", served.await) });
@@ -67,7 +67,7 @@ impl Running {
         let mut child = Command::new(program)
             .arg0("skep")
             .args(["netd", "--socket"])
-            .arg(skep_netd::socket(folder))
+            .arg(skep_net_daemon::socket(folder))
             .stdin(OwnedFd::from(socket))
             // With the agent's own, whoever reads them would wait for their end as long as pods run.
             .stdout(Stdio::null())

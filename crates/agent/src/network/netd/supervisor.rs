@@ -2,10 +2,10 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use skep_netd::{Certificate, Config, Event, Order, Report, Standing, Subject, line};
+use skep_net_daemon::{Certificate, Config, Event, Order, Report, Standing, Subject, line};
+use skep_pki::Tls;
 use skep_proto::EventReport;
 use skep_sys::{Backoff, Locked};
-use skep_trust::Tls;
 use tokio::{
     sync::oneshot,
     task::JoinSet,

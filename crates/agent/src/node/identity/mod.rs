@@ -11,8 +11,8 @@ use std::{
 };
 
 use skep_api::PodStatus;
+use skep_pki::{Credentials, Identity};
 use skep_sys::Locked;
-use skep_trust::{Credentials, Identity};
 use tokio::sync::watch;
 
 use self::record::{EngineId, Record, VERSION, path, read, write};

@@ -154,7 +154,9 @@ mod tests {
     }
 
     fn told(check: impl Fn(&Room<'_>) -> Vec<Option<Obstacle>>) -> String {
-        let node = skep_testkit::node("n1").resource("example.com/seat", "2").build();
+        let node = skep_test_kit::node("n1")
+            .resource("example.com/seat", "2")
+            .build();
         let others = [asks("cpu", "3"), listens("127.0.0.1", "TCP")];
         let room = Room {
             node: &node,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
-use skep_network::names::ResolvConf;
+use skep_net_plan::names::ResolvConf;
 
 use super::{execute::Job, image::lacks_tag, image_policy, name_files};
 use crate::{

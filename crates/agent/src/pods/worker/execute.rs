@@ -45,7 +45,7 @@ pub(crate) struct Executor {
     pub(crate) volumes: Volumes,
     pub(crate) storage: Arc<Storage>,
     pub(crate) images: Arc<Images>,
-    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) exchange: skep_image_transfer::Node,
     pub(crate) devices: Arc<Devices>,
     pub(crate) network: Arc<Network>,
     pub(crate) connector: Arc<Connector>,

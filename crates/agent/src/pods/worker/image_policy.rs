@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use skep_api::{
     Container, ImagePolicy, Kind, ObjectKey, ObjectMeta, Resource as _, ScanReport, image::Digest,
 };
-use skep_provenance::{Checker, Evidence, FirstOf, Lookup, Signature, Signatures, Verdict, applies_to};
+use skep_image_policy::{Checker, Evidence, FirstOf, Lookup, Signature, Signatures, Verdict, applies_to};
 use tokio::time::Instant;
 
 use super::{execute::Job, image::secrets, outcome::Problem};

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use skep_network::names::ResolvConf;
+use skep_net_plan::names::ResolvConf;
 use skep_sys::file::{Draft, Durability, Mode};
 
 use crate::runtime::{ContainerSpec, Mount};

@@ -12,7 +12,7 @@ use bollard::{
 };
 use futures::TryStreamExt;
 use skep_api::stack::HealthCheck;
-use skep_registry::Reference;
+use skep_image_registry::Reference;
 
 use super::error;
 use crate::runtime::{Credentials, ImageInfo, RuntimeError, engine_name};
@@ -37,7 +37,7 @@ pub(super) async fn pull(
 fn for_engine(credentials: &Credentials) -> DockerCredentials {
     let (secret, is_token) = (
         Some(credentials.password.clone()),
-        credentials.username == skep_registry::IDENTITY_TOKEN,
+        credentials.username == skep_image_registry::IDENTITY_TOKEN,
     );
     let (identitytoken, password) = if is_token { (secret, None) } else { (None, secret) };
     DockerCredentials {
@@ -183,7 +183,7 @@ mod tests {
     #[test]
     fn an_identity_token_is_no_password() {
         let sent = |username: &str| {
-            let user = skep_registry::Credentials {
+            let user = skep_image_registry::Credentials {
                 username: username.to_owned(),
                 password: "secret".to_owned(),
             };

@@ -11,7 +11,7 @@ use bollard::{
 };
 use futures::TryStreamExt;
 use skep_api::image::DEFAULT_REGISTRY;
-use skep_registry::{
+use skep_image_registry::{
     ByteStream, Descriptor, Error, Manifest, Reference, Source, Store, docker_archive, serve::Server,
 };
 use tokio::net::TcpListener;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use skep_network::names::ResolvConf;
+use skep_net_plan::names::ResolvConf;
 
 use super::{inputs, pod, pod_of};
 use crate::{

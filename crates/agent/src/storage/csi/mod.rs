@@ -18,8 +18,8 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use skep_api::{CsiVolumeSource, Node, NodeCsiDriver};
-use skep_csi::{CallError, Socket};
 use skep_sys::Locked;
+use skep_volume_csi::{CallError, Socket};
 use tokio::sync::{SetOnce, watch};
 
 pub(crate) use self::release::{release_pod, unmount_all};

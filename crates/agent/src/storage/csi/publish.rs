@@ -6,11 +6,11 @@ use skep_api::{
     Kind,
     csi::{Attachment, Lifecycle},
 };
-use skep_csi::{
+use skep_sys::Locked;
+use skep_volume_csi::{
     CallError, Socket,
     messages::{Abilities, Map, Publish, Stage, ability},
 };
-use skep_sys::Locked;
 
 use super::{Progress, Publication, Wanted, folder, save, upkeep, wanted::secrets};
 use crate::{

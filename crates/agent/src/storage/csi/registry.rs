@@ -10,11 +10,11 @@ use std::{
 };
 
 use skep_api::NodeCsiDriver;
-use skep_csi::{
+use skep_sys::{Backoff, Locked};
+use skep_volume_csi::{
     Socket,
     messages::{PluginInfo, Registration},
 };
-use skep_sys::{Backoff, Locked};
 use tokio::{task::JoinSet, time::sleep};
 
 use super::{Plugin, folder::REGISTRY};

@@ -3,8 +3,8 @@
 use std::{path::Path, sync::Arc};
 
 use nix::mount::{MntFlags, umount2};
-use skep_csi::{CallError, messages::Undo};
 use skep_sys::Locked;
+use skep_volume_csi::{CallError, messages::Undo};
 
 use super::{Progress, Publication, Slot, folder};
 use crate::{

@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use skep_api::{PersistentVolume, PersistentVolumeStatus, Quantity, STORAGE, Struct, Volume};
-use skep_csi::messages::{BYTES, Expand, Measure, Size, ability};
 use skep_proto::{VolumeReport, VolumeUsage};
 use skep_sys::{Backoff, Locked};
+use skep_volume_csi::messages::{BYTES, Expand, Measure, Size, ability};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep},

@@ -8,7 +8,7 @@ use skep_api::{
     SecretReference, Volume, VolumeMode,
     csi::{DriverSpec, FsGroupPolicy, Lifecycle},
 };
-use skep_csi::messages::{Abilities, Access, Capability, Map, Mount, ability, access};
+use skep_volume_csi::messages::{Abilities, Access, Capability, Map, Mount, ability, access};
 
 use super::Slot;
 use crate::{

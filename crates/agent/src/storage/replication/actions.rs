@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use skep_api::PersistentVolume;
-use skep_replication::Action;
+use skep_volume_replication::Action;
 
 use super::{
     drbd, fence, files,

@@ -1,4 +1,4 @@
-//! The task of one copy: observes, asks `skep-replication` for the next step, reports, and acts.
+//! The task of one copy: observes, asks `skep-volume-replication` for the next step, reports, and acts.
 
 use std::{
     collections::BTreeMap,
@@ -9,8 +9,8 @@ use std::{
 
 use skep_api::{CopyObservation, Handover, PersistentVolume, Struct, VolumeCopy, VolumeReplication};
 use skep_proto::VolumeReport;
-use skep_replication::{Action, Link, Observed, Replica, Report, Request};
 use skep_sys::Backoff;
+use skep_volume_replication::{Action, Link, Observed, Replica, Report, Request};
 use tokio::{sync::watch, time::Instant};
 
 use super::{Handles, actions::Target, local::Local, slot::Connection, status::Statuses};

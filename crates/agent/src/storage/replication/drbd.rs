@@ -3,7 +3,7 @@
 use std::{fs, net::SocketAddr, path::Path};
 
 use skep_api::CopyDisk;
-use skep_replication::Link;
+use skep_volume_replication::Link;
 
 use super::{
     files, helper,

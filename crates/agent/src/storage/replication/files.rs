@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use skep_replication::Stored;
+use skep_volume_replication::Stored;
 
 use crate::storage::{
     Result,

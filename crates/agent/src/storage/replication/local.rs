@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use skep_replication::Stored;
+use skep_volume_replication::Stored;
 
 use super::{
     files,

@@ -1,4 +1,4 @@
-//! The node's copies of replicated volumes. `skep-replication` decides; this module observes DRBD and carries the decisions out.
+//! The node's copies of replicated volumes. `skep-volume-replication` decides; this module observes DRBD and carries the decisions out.
 //!
 //! Each copy has a task that never waits for I/O on its volume, nor for a lock whose holder might: only that task can end a freeze.
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use skep_api::CopyDisk;
-use skep_replication::{Device, Link};
+use skep_volume_replication::{Device, Link};
 
 use crate::{
     storage::{Result, error::At},

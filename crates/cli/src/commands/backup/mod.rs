@@ -12,9 +12,9 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
-use skep_backup::{Backup, CA, DROPPED_KEPT_DAYS, PASSWORD, Part, Repository};
 use skep_client::{Context, ResourceId, live, writes::request_id};
 use skep_deploy::volume::restore::download;
+use skep_volume_backup::{Backup, CA, DROPPED_KEPT_DAYS, PASSWORD, Part, Repository};
 use tempfile::NamedTempFile;
 
 use crate::{

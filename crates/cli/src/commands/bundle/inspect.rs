@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::{Value, json};
-use skep_bundle::{Bundle, Chart, Image, MANIFESTS, Trust};
 use skep_client::{
     Context,
     format::{object_name, section},
 };
+use skep_deploy_bundle::{Bundle, Chart, Image, MANIFESTS, Trust};
 
 use super::TrustArgs;
 use crate::output::{self, size};

@@ -8,10 +8,10 @@ use std::{
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use skep_bundle::{Bundle, SigningKey, Trust};
 use skep_client::{Context, config::Config, text::read_text};
-use skep_provenance::PublicKey;
-use skep_registry::Error;
+use skep_deploy_bundle::{Bundle, SigningKey, Trust};
+use skep_image_policy::PublicKey;
+use skep_image_registry::Error;
 use tempfile::NamedTempFile;
 
 const PRIVATE: &str = "bundle.key";
@@ -35,7 +35,7 @@ impl TrustArgs {
     /// If the bundle is damaged, or no key fits.
     pub(crate) fn open(&self, ctx: &Context, path: &Path) -> anyhow::Result<Bundle> {
         ensure!(
-            skep_bundle::exists(path),
+            skep_deploy_bundle::exists(path),
             "there is no bundle at {0}, and no first part {0}.001",
             path.display()
         );

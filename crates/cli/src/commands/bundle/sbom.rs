@@ -5,8 +5,8 @@ use std::{fs, path::PathBuf};
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde_json::Value;
-use skep_bundle::{Bundle, SBOM, Trust};
-use skep_registry::Digest;
+use skep_deploy_bundle::{Bundle, SBOM, Trust};
+use skep_image_registry::Digest;
 
 use crate::output;
 

@@ -8,8 +8,8 @@ use skep_client::{
     target::credentials,
 };
 use skep_grpc::trust_client::TrustClient;
+use skep_pki::{Bundle, Certificate, Identity, KeyPairFile};
 use skep_proto::{IssueUserRequest, RenewResponse};
-use skep_trust::{Bundle, Certificate, Identity, KeyPairFile};
 
 use crate::{duration, output};
 
@@ -98,7 +98,7 @@ fn chosen(config: &Config, ctx: &Context) -> Option<ContextEntry> {
 #[cfg(test)]
 mod tests {
     use skep_api::Time;
-    use skep_trust::{Ca, Validity};
+    use skep_pki::{Ca, Validity};
 
     use super::*;
 

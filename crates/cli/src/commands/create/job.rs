@@ -141,7 +141,7 @@ fn template(image: &str, command: &[String], restart: Restart) -> Value {
 mod tests {
     use expect_test::expect;
     use skep_api::admit::{Validation, decode};
-    use skep_testkit::cron_job;
+    use skep_test_kit::cron_job;
 
     use super::*;
     use crate::output::yaml;

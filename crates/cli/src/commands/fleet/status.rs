@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use skep_api::convert::value_from_struct;
 use skep_client::Context;
 use skep_deploy::fleet::{Member, one_line};
-use skep_metrics::summary::{Health, StoreHealth};
+use skep_observe_metrics::summary::{Health, StoreHealth};
 use skep_proto::SummaryRequest;
 
 use super::{

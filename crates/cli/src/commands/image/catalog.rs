@@ -4,9 +4,9 @@ use clap::Args;
 use skep_api::Time;
 use skep_client::Context;
 use skep_deploy::running::Running;
-use skep_exchange::Cluster;
+use skep_image_registry::{Digest, Reference, attached_to};
+use skep_image_transfer::Cluster;
 use skep_proto::{ImageEntry, RemoveImagesRequest};
-use skep_registry::{Digest, Reference, attached_to};
 
 use crate::{
     duration,

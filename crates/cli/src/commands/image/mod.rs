@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use skep_client::Context;
-use skep_exchange::Cluster;
+use skep_image_transfer::Cluster;
 
 /// Arguments of `skep image`.
 #[derive(Args, Debug)]

@@ -3,9 +3,9 @@
 use clap::Args;
 use skep_client::Context;
 use skep_deploy::running::warn_of_outdated;
-use skep_exchange::Cluster;
+use skep_image_registry::Reference;
+use skep_image_transfer::Cluster;
 use skep_proto::NodeImages;
-use skep_registry::Reference;
 
 use crate::output::{self, Table};
 

@@ -11,10 +11,10 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use skep_client::Context;
 use skep_deploy::running::warn_of_outdated;
-use skep_exchange::Cluster;
-use skep_registry::{
+use skep_image_registry::{
     Archive, Auth, CopyOptions, Engine, Plan, Platform, Progress, Reference, Remote, Source, attached_to,
 };
+use skep_image_transfer::Cluster;
 
 use crate::output::{self, waiting};
 

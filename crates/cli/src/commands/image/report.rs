@@ -11,8 +11,8 @@ use std::{
 use anyhow::{Context as _, anyhow, bail, ensure};
 use skep_api::{Kind, Resource as _, ScanReport, VulnerabilitySeverity, yaml};
 use skep_client::{Context, ResourceId, live, reads, writes};
-use skep_provenance::scan::Scan;
-use skep_registry::{Digest, Manifest, Reference, fetch_manifest};
+use skep_image_policy::scan::Scan;
+use skep_image_registry::{Digest, Manifest, Reference, fetch_manifest};
 
 use super::verify::source_of;
 use crate::{
@@ -90,8 +90,9 @@ async fn pushed_digest(scan: &Scan, image: &Reference, ctx: &Context) -> anyhow:
         return Ok(root.digest);
     }
     for entry in root.manifests.iter().take(PLATFORMS_MAX) {
-        let platform =
-            skep_registry::Error::optional(fetch_manifest(source.as_ref(), &image.at(entry.digest)).await)?;
+        let platform = skep_image_registry::Error::optional(
+            fetch_manifest(source.as_ref(), &image.at(entry.digest)).await,
+        )?;
         if platform.is_some_and(|manifest| is_scanned(scan, &manifest)) {
             return Ok(root.digest);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use skep_exchange::Cluster;
+use skep_image_transfer::Cluster;
 use skep_proto::ImageSettings;
 
 use crate::output::{self, Table};

@@ -9,9 +9,9 @@ use std::{
 use anyhow::{anyhow, ensure};
 use skep_api::{ImagePolicy, Kind, Namespace, PublicKey, ScanReport};
 use skep_client::{Context, ResourceId, live, reads, text::read_text};
-use skep_exchange::Cluster;
-use skep_provenance::{Checker, Evidence, Lookup, Signature, applies_to};
-use skep_registry::{Auth, Digest, Reference, Remote, Source, fetch_manifest};
+use skep_image_policy::{Checker, Evidence, Lookup, Signature, applies_to};
+use skep_image_registry::{Auth, Digest, Reference, Remote, Source, fetch_manifest};
+use skep_image_transfer::Cluster;
 use tokio::time::Instant;
 
 use crate::output;
@@ -49,7 +49,7 @@ pub(super) async fn run(args: Args, ctx: &Context) -> anyhow::Result<ExitCode> {
     let source = Remote::new(Auth::Machine);
     let digest = fetch_manifest(&source, &args.image).await?.digest;
     let name = args.image.with_digest(digest).familiar();
-    skep_provenance::verify(&source, &args.image, &digest, &keys)
+    skep_image_policy::verify(&source, &args.image, &digest, &keys)
         .await
         .map_err(|error| anyhow!("{name} {error}"))?;
     output::write(&format!("{name} has a valid signature\n"))?;

@@ -94,7 +94,7 @@ fn of_pod(pod: &Pod, named: Option<&str>, all: bool, quiet: bool) -> anyhow::Res
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::pod;
+    use skep_test_kit::pod;
 
     use super::*;
 

@@ -84,7 +84,7 @@ fn told(node: &str, pods: &[String]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::{at, daemon_set, pod, stateful_set};
+    use skep_test_kit::{at, daemon_set, pod, stateful_set};
 
     use super::*;
 

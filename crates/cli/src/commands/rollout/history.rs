@@ -74,7 +74,7 @@ fn template(page: &str) -> String {
 mod tests {
     use expect_test::expect;
     use skep_api::Kind;
-    use skep_testkit::deployment;
+    use skep_test_kit::deployment;
 
     use super::*;
 

@@ -100,7 +100,7 @@ pub(super) fn current(workload: &ObjectMeta, revisions: &[Revision]) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use skep_testkit::{deployment, replica_set};
+    use skep_test_kit::{deployment, replica_set};
 
     use super::*;
 

@@ -95,7 +95,7 @@ fn go_back(document: &mut Value, target: &Revision) -> anyhow::Result<()> {
 mod tests {
     use serde_json::json;
     use skep_api::Kind;
-    use skep_testkit::deployment;
+    use skep_test_kit::deployment;
 
     use super::*;
 

@@ -10,8 +10,8 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use skep_client::target::Target;
 use skep_grpc::seal_client::SealClient;
+use skep_pki::{KeyFile, Keys};
 use skep_proto::{ReloadRequest, ReloadResponse, SealStatusRequest};
-use skep_trust::{KeyFile, Keys};
 
 use super::HereArgs;
 use crate::{output, passphrase::PassphraseArgs};
@@ -79,7 +79,7 @@ pub(super) async fn run(args: LockArgs) -> anyhow::Result<ExitCode> {
         if rotates {
             keys.rotate()?;
         }
-        Ok::<_, skep_trust::SealError>(keys)
+        Ok::<_, skep_pki::SealError>(keys)
     };
     let keys = tokio::task::spawn_blocking(work).await??;
     let socket = args.here.data_dir.join("skep.sock");

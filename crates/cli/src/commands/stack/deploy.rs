@@ -4,11 +4,11 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{ArgAction, Args};
 use skep_client::{Context, text::read_text};
-use skep_compose::{Options, Site};
 use skep_deploy::{
     app::{self, Origin},
     stack::{self, Building, DeployOptions, Survey},
 };
+use skep_deploy_compose::{Options, Site};
 
 use super::{FileArgs, registry_auth, stack_name, upload};
 use crate::duration;

@@ -133,7 +133,7 @@ impl RunArgs {
             Some((name, value)) => Some((name.to_owned(), value.to_owned())),
             None => Some((text.clone(), env::var(text).ok()?)),
         };
-        let entrypoint = match self.entrypoint.as_deref().map(skep_compose::split_command) {
+        let entrypoint = match self.entrypoint.as_deref().map(skep_deploy_compose::split_command) {
             Some(Err(problem)) => bail!("--entrypoint {problem}"),
             words => words.and_then(Result::ok),
         };

@@ -11,7 +11,9 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use skep_api::stack::object_name;
-use skep_compose::{Entry, FILE_BYTES_MAX, Files, Input, Options, Project, Report, Source, Stack, Variables};
+use skep_deploy_compose::{
+    Entry, FILE_BYTES_MAX, Files, Input, Options, Project, Report, Source, Stack, Variables,
+};
 
 /// In their order of preference.
 pub(crate) const DEFAULT_FILES: [&str; 4] = [
@@ -147,7 +149,7 @@ pub(crate) fn load_confined(
 impl Unloaded {
     /// The stack's name as far as it is known without the site's variables, for want of which the files may not load.
     pub(super) fn name(&self) -> String {
-        let project = skep_compose::load(&self.input, &self.directory, &mut Report::default());
+        let project = skep_deploy_compose::load(&self.input, &self.directory, &mut Report::default());
         let stated = self.input.sources.iter().rev().find_map(|source| {
             let document = skep_api::yaml::documents(&skep_api::yaml::decode(&source.content).ok()?)
                 .ok()?
@@ -168,7 +170,7 @@ impl Unloaded {
             let (name, content) = ("the site's variables".to_owned(), site_variables.into());
             input.variables = variables_in(&directory.0, &input.variables, &[Source { name, content }])?;
         }
-        let project = reported(|report| skep_compose::load(&input, &directory, report))?;
+        let project = reported(|report| skep_deploy_compose::load(&input, &directory, report))?;
         Ok(Loaded { project, directory })
     }
 }
@@ -188,7 +190,7 @@ impl Loaded {
 
     /// Converts the project, if it can, and prints nothing.
     pub(super) fn convert_silently(&self, options: &Options) -> Option<Stack> {
-        skep_compose::convert(&self.project, options, &self.directory, &mut Report::default())
+        skep_deploy_compose::convert(&self.project, options, &self.directory, &mut Report::default())
     }
 
     /// Checks that the project's names refer to something.
@@ -204,7 +206,7 @@ impl Loaded {
     /// # Errors
     /// If a part of it cannot be honoured.
     pub(crate) fn convert(&self, options: &Options) -> anyhow::Result<Stack> {
-        reported(|report| skep_compose::convert(&self.project, options, &self.directory, report))
+        reported(|report| skep_deploy_compose::convert(&self.project, options, &self.directory, report))
     }
 }
 
@@ -237,7 +239,7 @@ fn variables_in(
 ) -> anyhow::Result<Variables> {
     // Warnings are printed when the project is loaded.
     let (files, mut report) = (Directory(directory.to_owned(), None), Report::default());
-    let variables = skep_compose::variables(environment, env_files, &files, &mut report);
+    let variables = skep_deploy_compose::variables(environment, env_files, &files, &mut report);
     variables.filter(|_| !report.failed()).with_context(|| {
         eprint!("{report}");
         "the file of variables has errors"

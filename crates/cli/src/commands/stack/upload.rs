@@ -10,8 +10,8 @@ use flate2::{Compression, write::GzEncoder};
 use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::Kind;
 use skep_client::{Context, ResourceId};
-use skep_compose::Upload;
 use skep_deploy::volume;
+use skep_deploy_compose::Upload;
 
 pub(super) async fn run(ctx: &Context, stack: &str, directory: &str, upload: &Upload) -> anyhow::Result<()> {
     let Upload { source, claim } = upload;

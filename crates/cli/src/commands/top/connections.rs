@@ -5,7 +5,7 @@ use clap::{Args, ValueEnum};
 use skep_api::mtls::LABEL;
 use skep_client::Context;
 use skep_grpc::mesh_client::MeshClient;
-use skep_metrics::flows::{latency, names};
+use skep_observe_metrics::flows::{latency, names};
 use skep_proto::{ConnectionsQuery, Flow, FlowCounters};
 use tonic::Code;
 

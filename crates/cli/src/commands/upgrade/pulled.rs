@@ -4,9 +4,9 @@ use std::path::Path;
 
 use semver::Version;
 use skep_api::{Upgrade, UpgradePhase, UpgradeSpec, pull::Outcome};
-use skep_bundle::{Bundle, Tool};
 use skep_client::{Context, reads::list};
-use skep_registry::{CopyOptions, Plan};
+use skep_deploy_bundle::{Bundle, Tool};
+use skep_image_registry::{CopyOptions, Plan};
 
 use super::{find, start};
 

@@ -5,15 +5,15 @@ use std::{collections::BTreeMap, path::PathBuf, pin::pin, process::ExitCode, tim
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use skep_api::{Kind, Node, Object, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration, well_known};
-use skep_bundle::Bundle;
 use skep_client::{
     Context,
     reads::list,
     writes::{self, write_options},
 };
+use skep_deploy_bundle::Bundle;
 use skep_grpc::members_client::MembersClient;
+use skep_image_registry::{CopyOptions, Plan, Progress};
 use skep_proto::{DeleteRequest, ListMembersRequest};
-use skep_registry::{CopyOptions, Plan, Progress};
 use skep_upgrade::MANUAL_INSTALL;
 
 use super::{find, id, progress};
@@ -233,7 +233,7 @@ fn outline(upgrade: &Upgrade, nodes: &[Node]) -> String {
 }
 
 pub(super) async fn push(ctx: &Context, bundle: &Bundle, programs: &Plan) -> anyhow::Result<()> {
-    let cluster = skep_exchange::Cluster::new(ctx.connection().await?).with_origin("skep upgrade");
+    let cluster = skep_image_transfer::Cluster::new(ctx.connection().await?).with_origin("skep upgrade");
     let (progress, bar) = (Progress::default(), output::progress(programs.size()));
     let mut copying = pin!(programs.copy(bundle, &cluster, &programs.image, &progress));
     let copied = loop {

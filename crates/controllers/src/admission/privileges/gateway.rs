@@ -1,7 +1,7 @@
 //! The privileges of a Gateway: those of the Service and the Certificates that skep makes for it.
 
 use skep_api::{Object, Service};
-use skep_gateway::spec::GatewaySpec;
+use skep_net_gateway::spec::GatewaySpec;
 use skep_state::State;
 
 use super::{Hosts, Privilege, certificates, service};

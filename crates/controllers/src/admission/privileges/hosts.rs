@@ -4,7 +4,7 @@
 use std::{cell::OnceCell, collections::BTreeMap};
 
 use skep_api::Ingress;
-use skep_gateway::{Gateway, GatewayKind};
+use skep_net_gateway::{Gateway, GatewayKind};
 use skep_state::State;
 
 use super::{Privilege, Setting, grants::ALL};

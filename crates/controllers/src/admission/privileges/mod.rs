@@ -26,7 +26,7 @@ pub use self::warnings::warnings;
 
 /// The kinds that have privileges, or grant them.
 pub fn kinds() -> [Kind; 7] {
-    let gateway = skep_gateway::GatewayKind::Gateway.kind();
+    let gateway = skep_net_gateway::GatewayKind::Gateway.kind();
     [
         Kind::Service,
         Kind::Ingress,

@@ -7,7 +7,7 @@ use skep_api::{
 };
 use skep_controllers::admission;
 use skep_state::Change;
-use skep_testkit::{quantity, secret};
+use skep_test_kit::{quantity, secret};
 
 use super::{Store, claim, key, object};
 use crate::sim::Sim;

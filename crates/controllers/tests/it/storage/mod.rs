@@ -11,7 +11,7 @@ use skep_api::{
     Resource, VolumeData,
 };
 use skep_state::{Change, DeleteOptions};
-use skep_testkit::{node, quantity};
+use skep_test_kit::{node, quantity};
 
 use crate::{moving::Led, sim::manifest as object};
 

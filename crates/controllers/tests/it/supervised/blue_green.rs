@@ -5,7 +5,7 @@ use skep_api::{
     EndpointSlice, Kind, Pod,
     rollout::{AUTO_ROLLBACK, BLUE_GREEN, Request},
 };
-use skep_testkit::service;
+use skep_test_kit::service;
 
 use super::{Web, by_image};
 

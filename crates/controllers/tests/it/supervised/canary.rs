@@ -7,7 +7,7 @@ use skep_api::{
     rollout::{AUTO_ROLLBACK, CANARY, REQUEST, Request},
 };
 use skep_state::Propagation;
-use skep_testkit::node;
+use skep_test_kit::node;
 
 use super::{Web, each_kind};
 

@@ -9,7 +9,7 @@ use skep_api::{
     rollout::{CANARY, QUERIES_FROM, Request},
 };
 use skep_controllers::checks::{Answer, Due, Finding, PodRequest};
-use skep_testkit::{cron_job, namespace, pod, service};
+use skep_test_kit::{cron_job, namespace, pod, service};
 
 use super::{Web, each_kind};
 

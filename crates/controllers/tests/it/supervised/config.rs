@@ -6,7 +6,7 @@ use skep_api::{
     rollout::{CANARY, ROLL_ON_CONFIG_CHANGE, Request},
 };
 use skep_state::Propagation;
-use skep_testkit::{config_map, secret};
+use skep_test_kit::{config_map, secret};
 
 use super::{Sim, Web, each_kind};
 

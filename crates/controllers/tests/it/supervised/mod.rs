@@ -16,7 +16,7 @@ use skep_api::{
     rollout::{self, Request, RolloutPhase, RolloutStatus},
 };
 use skep_state::Change;
-use skep_testkit::{daemon_set, deployment, stateful_set};
+use skep_test_kit::{daemon_set, deployment, stateful_set};
 
 use crate::sim::Sim;
 

@@ -4,7 +4,7 @@ use skep_api::{
     EndpointSlice, Pod, format,
     rollout::{CANARY, Request, TrafficShare},
 };
-use skep_testkit::service;
+use skep_test_kit::service;
 
 use super::{Web, by_image, each_kind};
 

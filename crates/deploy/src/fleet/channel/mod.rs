@@ -17,9 +17,9 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use serde::{Serialize, de::DeserializeOwned};
 use skep_api::{SiteReport, Time, names};
-use skep_bundle::Bundle;
 use skep_client::Meter;
-use skep_registry::digest_of;
+use skep_deploy_bundle::Bundle;
+use skep_image_registry::digest_of;
 use skep_sys::file::{self, Durability, Mode};
 
 pub(crate) use self::stick::{offer_file, report_file};

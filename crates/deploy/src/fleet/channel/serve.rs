@@ -11,7 +11,7 @@ use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Limited, StreamBody, combinators::UnsyncBoxBody};
 use hyper::body::{Frame, Incoming};
 use skep_http::{Limits, ServerTls};
-use skep_registry::{ByteStream, Digest, file_stream};
+use skep_image_registry::{ByteStream, Digest, file_stream};
 use tokio::{net::TcpListener, sync::Semaphore, time::timeout};
 
 use super::{Channel, REPORT_BYTES_MAX, parse_report};
@@ -28,7 +28,7 @@ static DOWNLOADS: Semaphore = Semaphore::const_new(300);
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(30);
 
-type Body = UnsyncBoxBody<Bytes, skep_registry::Error>;
+type Body = UnsyncBoxBody<Bytes, skep_image_registry::Error>;
 type Refusal = (StatusCode, String);
 
 /// Answers the sites of these channels until the future is dropped. `log` gets a line for each refused request.

@@ -9,8 +9,8 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_api::{Time, pull};
-use skep_bundle::{Bundle, PART_BYTES_FAT32, Trust};
 use skep_client::Context;
+use skep_deploy_bundle::{Bundle, PART_BYTES_FAT32, Trust};
 use skep_sys::file::{self, Durability, Mode};
 
 use super::{Channel, REPORT_BYTES_MAX, now, parse_report};

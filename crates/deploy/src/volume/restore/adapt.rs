@@ -9,11 +9,11 @@ use skep_api::{
     stack::{FOLDER, STACK},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
-use skep_backup::{
+use skep_client::{Context, errors, live};
+use skep_volume_backup::{
     Source,
     objects::{Restored, Stage},
 };
-use skep_client::{Context, errors, live};
 
 use super::{
     Options, Restore,

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
-use skep_backup::Backup;
 use skep_client::Context;
 use skep_proto::InfoRequest;
+use skep_volume_backup::Backup;
 
 use super::Options;
 

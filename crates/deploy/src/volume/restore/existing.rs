@@ -8,7 +8,6 @@ use skep_api::{
     Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, format::NODE_DATA_SINCE,
     well_known::FROM_BACKUP,
 };
-use skep_backup::{Source, objects::Restored};
 use skep_client::{
     Context, ResourceId,
     errors::if_permitted,
@@ -17,6 +16,7 @@ use skep_client::{
     stream::{PodStream, next},
 };
 use skep_proto::{VolumeContent, VolumeOperation, exec_input::Input, exec_output::Output};
+use skep_volume_backup::{Source, objects::Restored};
 use tokio::time::Instant;
 use tonic::{Code, Status};
 

@@ -21,13 +21,13 @@ use skep_api::{
     Object, ObjectKey,
     format::{NODE_DATA_SINCE, VOLUME_CHANGES_SINCE},
 };
-use skep_backup::{
+use skep_client::{Context, errors};
+use skep_proto::ExistingFiles;
+use skep_volume_backup::{
     Backup, Part, Repository, Source,
     inventory::Inventory,
     objects::{Stage, own_kind},
 };
-use skep_client::{Context, errors};
-use skep_proto::ExistingFiles;
 
 pub use self::{
     choice::{choose, latest},

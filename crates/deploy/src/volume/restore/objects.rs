@@ -5,12 +5,12 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::{ObjectKey, stack::FOLDER};
-use skep_backup::objects::{REVISIONS, Restored, Stage, pool_addresses, remove};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{self, write_options},
 };
 use skep_proto::{Validation, WriteOptions};
+use skep_volume_backup::objects::{REVISIONS, Restored, Stage, pool_addresses, remove};
 
 use super::{Done, Restore};
 

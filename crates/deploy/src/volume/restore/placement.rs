@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::ensure;
 use serde_json::Value;
 use skep_api::Node;
-use skep_backup::objects::own_kind;
 use skep_client::live;
+use skep_volume_backup::objects::own_kind;
 
 use super::Restore;
 

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{anyhow, ensure};
 use serde_json::Value;
 use skep_api::{ObjectKey, PersistentVolume, well_known::FROM_BACKUP};
-use skep_backup::{
+use skep_proto::ExistingFiles;
+use skep_volume_backup::{
     NodePath, Source,
     inventory::{Claim, Inventory, PathUse, is_of_docker_driver, pinned_node},
     objects::{self, REVISIONS, Restored},
 };
-use skep_proto::ExistingFiles;
 
 use super::{
     Done, Restore, Selection, adapt,

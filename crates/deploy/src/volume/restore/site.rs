@@ -11,12 +11,12 @@ use anyhow::Context as _;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
 use skep_api::{Certificate, Kind};
-use skep_backup::{Backup, Part, Repository, objects::own_kind};
 use skep_client::{ResourceId, errors, live, reads};
-use skep_exchange::Cluster;
 use skep_grpc::sealing_keys_client::SealingKeysClient;
+use skep_image_registry::{Archive, CopyOptions, Progress, Reference, scratch};
+use skep_image_transfer::Cluster;
 use skep_proto::PrivateSealingKeys;
-use skep_registry::{Archive, CopyOptions, Progress, Reference, scratch};
+use skep_volume_backup::{Backup, Part, Repository, objects::own_kind};
 
 use super::{Done, Restore};
 
@@ -180,7 +180,9 @@ async fn images(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()> {
         let is_missing = match cluster.resolve(&name).await?.entry {
             Some(entry) => {
                 spec["digest"] == *entry.digest
-                    && skep_registry::Plan::read(&cluster, &name, &copy).await.is_err()
+                    && skep_image_registry::Plan::read(&cluster, &name, &copy)
+                        .await
+                        .is_err()
             }
             None => true,
         };
@@ -203,10 +205,11 @@ async fn images(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()> {
     let archive = Archive::from_file(file, format!("backup {}", backup.label.name)).await?;
     let mut outcome = Ok(());
     for (name, is_pinned) in missing {
-        let copied = match skep_registry::copy(&archive, &cluster, &name, &copy, &Progress::default()).await {
-            Ok(_) if is_pinned => cluster.pin(&name, true).await,
-            copied => copied.map(drop),
-        };
+        let copied =
+            match skep_image_registry::copy(&archive, &cluster, &name, &copy, &Progress::default()).await {
+                Ok(_) if is_pinned => cluster.pin(&name, true).await,
+                copied => copied.map(drop),
+            };
         outcome = outcome.and(copied);
     }
     Ok(outcome?)

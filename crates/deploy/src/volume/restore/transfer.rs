@@ -13,9 +13,9 @@ use skep_api::{
     ClaimPhase, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, ReclaimPolicy, STORAGE,
     well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
-use skep_backup::Source;
 use skep_client::{ResourceId, errors, live};
 use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart};
+use skep_volume_backup::Source;
 use tonic::{Code, Status};
 
 use super::{

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use serde_json::json;
 use skep_api::{Secret, Time, convert};
 use skep_state::{Change, Entry, Verb};
-use skep_testkit::{config_map, namespace, node, pod, secret};
+use skep_test_kit::{config_map, namespace, node, pod, secret};
 
 use super::*;
 use crate::sessions::wakes::Wakes;

@@ -7,7 +7,7 @@ use skep_api::{
     Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret, SiteReport,
     pull::Order,
 };
-use skep_registry::Digest;
+use skep_image_registry::Digest;
 use skep_state::State;
 
 use crate::replica::Replica;
@@ -140,5 +140,5 @@ pub(super) fn origin(settings: &str) -> &str {
 
 pub(super) fn hash(value: &impl Serialize) -> String {
     let json = serde_json::to_vec(value).expect("all keys are strings");
-    skep_registry::digest_of(&json).hex()[..32].to_owned()
+    skep_image_registry::digest_of(&json).hex()[..32].to_owned()
 }

@@ -7,8 +7,8 @@ use skep_api::{
     Application, Resource,
     pull::{Access, Order, Outcome, Work},
 };
+use skep_pki::Stream;
 use skep_proto::IssueTokenRequest;
-use skep_trust::Stream;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWriteExt},
     net::TcpListener,

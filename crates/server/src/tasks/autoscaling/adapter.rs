@@ -8,7 +8,7 @@ use skep_api::{
     autoscaling::Metric,
 };
 use skep_controllers::autoscaler::{Series, Target};
-use skep_rest::extension;
+use skep_server_rest::extension;
 use skep_state::State;
 
 use super::fetch::Answer;

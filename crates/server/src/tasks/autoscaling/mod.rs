@@ -11,7 +11,7 @@ use std::{sync::Arc, time::Duration};
 
 use skep_api::{Kind, NodePool, Resource};
 use skep_controllers::{Transaction, events};
-use skep_providers::config::AutoscalingConfig;
+use skep_server_node_providers::config::AutoscalingConfig;
 use skep_state::{State, StateEvent};
 
 use crate::{

@@ -4,7 +4,7 @@ use futures::future::join_all;
 use skep_controllers::node_autoscaler::{
     ADVANCE_EVERY, NodeAutoscaler, Observation, RESIZE_EVERY, is_needed,
 };
-use skep_providers::config::Provider;
+use skep_server_node_providers::config::Provider;
 use tokio::time::{Instant, sleep};
 
 use super::commit;

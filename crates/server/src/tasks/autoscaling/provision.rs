@@ -8,7 +8,7 @@ use skep_controllers::{
     node_autoscaler::{ADVANCE_EVERY, COMPONENT},
 };
 use skep_proto::{CreateTokenRequest, JoinRole, RemoveNodeRequest};
-use skep_providers::{Cluster, Join, ProviderError, Provisioner};
+use skep_server_node_providers::{Cluster, Join, ProviderError, Provisioner};
 use skep_state::{Change, Precondition, State};
 use tokio::time::{Instant, sleep};
 

@@ -12,12 +12,12 @@ use skep_api::{
     BackupSchedule, Node, ObjectKey, Pod, Resource, Time,
     format::{NODE_DATA_SINCE, VOLUME_CHANGES_SINCE},
 };
-use skep_backup::{Backup, Label, Part, Source};
 use skep_policy::older_agents;
 use skep_proto::{
     ArchiveForm, LISTING_BYTES_MAX, VolumeContent, VolumeOperation, VolumeStart, exec_input::Input,
     exec_output::Output,
 };
+use skep_volume_backup::{Backup, Label, Part, Source};
 use tonic::{Code, Status};
 
 use super::{

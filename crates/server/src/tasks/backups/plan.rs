@@ -1,11 +1,11 @@
 //! What one backup is to save, taken from the state at its start.
 
 use skep_api::{BackupScheduleSpec, Image, Namespace, ObjectKey, Resource};
-use skep_backup::{
+use skep_state::State;
+use skep_volume_backup::{
     Backup, Source,
     inventory::{Coverage, Inventory},
 };
-use skep_state::State;
 
 pub(super) struct Plan {
     pub moments: Vec<Moment>,

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use skep_api::{BackupSchedule, ObjectKey, Secret};
-use skep_backup::{Backup, CREDENTIALS, PASSWORD, Repository, SSH_KEYS};
 use skep_controllers::SYSTEM_NAMESPACE;
+use skep_volume_backup::{Backup, CREDENTIALS, PASSWORD, Repository, SSH_KEYS};
 
 use crate::replica::Replica;
 

@@ -3,8 +3,8 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use skep_api::{BackupAttempt, BackupSchedule, Resource, Time};
-use skep_backup::{Backup, Label, Outcome, Repository, Source};
 use skep_state::State;
+use skep_volume_backup::{Backup, Label, Outcome, Repository, Source};
 
 use super::{
     data::{Saver, Tally},
@@ -236,7 +236,7 @@ impl<'a> Run<'a> {
         repository: &Repository,
         earlier: &[Backup],
         number: u32,
-    ) -> Result<bool, skep_backup::Error> {
+    ) -> Result<bool, skep_volume_backup::Error> {
         self.progress("checking the repository").await;
         if !self.errors.is_empty() {
             // A restic that was killed has left its lock.
@@ -246,7 +246,9 @@ impl<'a> Run<'a> {
         let checked = repository.verify(earlier, number, percent.unsigned_abs()).await;
         self.errors
             .extend(checked.as_ref().err().map(ToString::to_string));
-        let is_damaged = checked.as_ref().is_err_and(skep_backup::Error::may_be_damage);
+        let is_damaged = checked
+            .as_ref()
+            .is_err_and(skep_volume_backup::Error::may_be_damage);
         self.report.is_damaged = is_damaged || self.report.is_damaged && checked.is_err();
         repository
             .commit(

@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use skep_api::{Object, Resource, Secret};
-use skep_backup::{Label, Part, Repository, Saved};
-use skep_registry::{CopyOptions, Plan, Reference, oci_archive};
+use skep_image_registry::{CopyOptions, Plan, Reference, oci_archive};
 use skep_state::State;
 use skep_sys::Locked;
+use skep_volume_backup::{Label, Part, Repository, Saved};
 use tokio::sync::SetOnce;
 
 use super::hooks::message;

@@ -11,12 +11,12 @@ use skep_api::{
     AcmeIssuer, AcmeIssuerStatus, Certificate, OPAQUE_SECRET, ObjectKey, ObjectMeta, PrivateKeyAlgorithm,
     PrivateKeyEncoding, Secret, SecretKeySelector,
 };
-use skep_certificates::{
+use skep_controllers::certificates::AnyIssuer;
+use skep_server_certificates::{
     KEY, PrivateKey,
     acme::{self, Account, Binding, Login, Proofs, Server, Signing, dns01::Dns01},
     entry,
 };
-use skep_controllers::certificates::AnyIssuer;
 use skep_state::{Change, State};
 use tonic::Status;
 

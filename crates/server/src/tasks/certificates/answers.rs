@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use skep_api::{ConfigMap, Kind, Object, ObjectMeta};
-use skep_certificates::acme::{Answer, Answers};
-use skep_network::facts::ACME_CHALLENGE;
+use skep_net_plan::facts::ACME_CHALLENGE;
+use skep_server_certificates::acme::{Answer, Answers};
 use skep_state::{Change, DeleteOptions};
 use skep_sys::Locked;
 use tonic::Status;

@@ -6,7 +6,6 @@ use skep_api::{
     Certificate, CertificateSpec, CertificateStatus, ObjectKey, PrivateKeyAlgorithm,
     PrivateKeyRotationPolicy, Secret, Time,
 };
-use skep_certificates::{Authority, Issued, KEY, PrivateKey, csr, entry, read, self_signed};
 use skep_controllers::{
     EventNote,
     certificates::{
@@ -15,6 +14,7 @@ use skep_controllers::{
     },
     status_change,
 };
+use skep_server_certificates::{Authority, Issued, KEY, PrivateKey, csr, entry, read, self_signed};
 use skep_state::{Change, Refusal, State};
 use tonic::Status;
 
@@ -199,7 +199,7 @@ async fn make(
     found: Option<&Found<'_>>,
 ) -> Result<Option<(BTreeMap<String, String>, Content)>, String> {
     let spec = &certificate.spec;
-    let text = |error: skep_certificates::Error| error.to_string();
+    let text = |error: skep_server_certificates::Error| error.to_string();
     let (key, issued) = if issuer.spec().acme.is_some() {
         let order = if let Some(order) = waiting {
             order

@@ -3,11 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use skep_api::{Condition, ConditionStatus, Kind, ObjectKey, ObjectMeta, Secret, Time};
-use skep_certificates::Authority;
 use skep_controllers::{
     certificates::{AnyIssuer, OWN_CA, TLS_SECRET, issuer_status},
     status_change,
 };
+use skep_server_certificates::Authority;
 use skep_state::{Change, Refusal, State};
 
 use super::{acme, certificate::authority, record};

@@ -1,6 +1,6 @@
 //! Issues and renews certificates while this server leads.
 //!
-//! `skep_controllers::certificates` decides, `skep_certificates` signs. Each Certificate and issuer is looked at when something
+//! `skep_controllers::certificates` decides, `skep_server_certificates` signs. Each Certificate and issuer is looked at when something
 //! that it depends on changes, and when its time has come; several at once, as an ACME server takes a while.
 
 mod acme;
@@ -14,7 +14,7 @@ mod wakes;
 use std::{sync::Arc, time::Duration};
 
 use skep_api::{Kind, ObjectKey};
-use skep_certificates::acme::dns01::{Dns01, Settings};
+use skep_server_certificates::acme::dns01::{Dns01, Settings};
 
 use self::{orders::Orders, wakes::Changed};
 use crate::{

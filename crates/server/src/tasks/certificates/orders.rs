@@ -7,7 +7,7 @@ use std::{
 };
 
 use skep_api::{Certificate, CertificateSpec, ObjectKey, Time};
-use skep_certificates::{
+use skep_server_certificates::{
     PrivateKey,
     acme::{Signing, dns01::Dns01},
 };

@@ -1,4 +1,4 @@
-//! Syncs ExternalSecrets and SealedSecrets, and reminds of old Secrets. The logic is in `skep_secrets`.
+//! Syncs ExternalSecrets and SealedSecrets, and reminds of old Secrets. The logic is in `skep_server_secrets`.
 
 mod sync;
 mod transport;
@@ -6,7 +6,7 @@ mod transport;
 use std::{sync::Arc, time::Duration};
 
 use skep_api::{Kind, ObjectKey};
-use skep_secrets::{LocalSources, Schedule, Sources};
+use skep_server_secrets::{LocalSources, Schedule, Sources};
 use skep_state::State;
 
 use self::sync::{Done, RETRY_MIN};

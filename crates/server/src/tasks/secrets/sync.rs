@@ -7,7 +7,7 @@ use skep_api::{
     SecretSyncStatus, SecretTemplate, duration,
 };
 use skep_controllers::{EventNote, events, status_change};
-use skep_secrets::{Data, KeyRing, Sources, secret_change};
+use skep_server_secrets::{Data, KeyRing, Sources, secret_change};
 use skep_state::{Change, Outcome, Refusal, State};
 
 use crate::{blocking, clock::now, failure::Failure, replica::Replica, stamp::stamp_new};

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{Request, Response, Uri};
 use skep_api::{ObjectKey, validate::CONFIG_BYTES_MAX};
 use skep_http::{Options, Trust};
-use skep_secrets::Transport;
+use skep_server_secrets::Transport;
 
 use crate::{
     outbound::{self, Route},

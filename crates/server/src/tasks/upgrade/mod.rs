@@ -5,8 +5,8 @@ mod status;
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
 use skep_api::{ObjectKey, Upgrade};
+use skep_image_registry::Source;
 use skep_proto::UpgradeOrder;
-use skep_registry::Source;
 use skep_state::State;
 use skep_upgrade::{Daemon, Host, Role};
 use tokio::{sync::watch, time::sleep};

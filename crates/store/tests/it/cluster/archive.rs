@@ -216,7 +216,7 @@ async fn backups_are_taken_by_themselves_and_the_oldest_go() {
         revisions
     };
     for number in 0..6 {
-        let namespace = skep_testkit::namespace(&format!("n{number}"));
+        let namespace = skep_test_kit::namespace(&format!("n{number}"));
         let outcomes = store
             .propose(super::entry("", [skep_state::Change::create(namespace)]))
             .await
@@ -253,7 +253,7 @@ async fn backups_are_kept_though_those_before_are_dated_later() {
     .unwrap();
     let made = store.propose(super::entry(
         "",
-        [skep_state::Change::create(skep_testkit::namespace("n"))],
+        [skep_state::Change::create(skep_test_kit::namespace("n"))],
     ));
     made.await.unwrap()[0].as_ref().unwrap();
     let paths = || std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().path());

@@ -2,10 +2,10 @@
 
 use std::{fs, path::Path, sync::Arc};
 
+use skep_pki::Sealer;
 use skep_state::Change;
 use skep_store::{StoreConfig, Vault, VaultError};
-use skep_testkit::config_map;
-use skep_trust::Sealer;
+use skep_test_kit::config_map;
 
 use super::{
     entry, has,

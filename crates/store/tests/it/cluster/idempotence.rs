@@ -6,7 +6,7 @@ use futures::future::join_all;
 use skep_api::Kind;
 use skep_state::{ANSWERS_MAX, Change, DeleteOptions};
 use skep_store::{ProposeError, Store};
-use skep_testkit::config_map;
+use skep_test_kit::config_map;
 use tokio::time::sleep;
 
 use super::{entry, has, key, net::Net, servers::Servers, until};

@@ -14,7 +14,7 @@ use std::time::Duration;
 use skep_api::Object;
 use skep_state::{Change, Entry, Outcome};
 use skep_store::{ProposeError, Store};
-use skep_testkit::{config_map, noise, start};
+use skep_test_kit::{config_map, noise, start};
 use tokio::time::{Instant, sleep};
 
 use super::{has, key};

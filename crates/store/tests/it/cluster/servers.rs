@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use skep_state::Change;
 use skep_store::{Member, OpenError, Store, StoreConfig};
-use skep_testkit::namespace;
+use skep_test_kit::namespace;
 use tempfile::TempDir;
 use tokio::{runtime::Runtime, time::sleep};
 

@@ -25,7 +25,6 @@ use skep_api::{
     pull::{self, Access, Order, Outcome, Work},
     yaml,
 };
-use skep_bundle::Bundle;
 use skep_client::{Context, Meter, Options, Reporter, errors};
 use skep_deploy::{
     app::{self, Content, Origin, Pruning, Recovery},
@@ -35,6 +34,7 @@ use skep_deploy::{
     release::{InstallOptions, Request, is_transient},
     source::{self, Fetched, Unacceptable},
 };
+use skep_deploy_bundle::Bundle;
 use skep_sys::Locked;
 
 use crate::{commands::upgrade::upgrade_to, output};

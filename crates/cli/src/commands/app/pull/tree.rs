@@ -10,13 +10,13 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, stack::SERVICE};
 use skep_client::{live, reads::Listing};
-use skep_compose::Options;
 use skep_deploy::{
     app::{Content, Origin},
     chart::{helm::Helm, packaged::Packaged, read_values},
     release::{self, Request, Siblings},
     stack::{self, DeployOptions, Survey},
 };
+use skep_deploy_compose::Options;
 
 use super::{Pull, ignore::Ignored};
 use crate::{
@@ -196,7 +196,7 @@ impl Pull<'_> {
             ..DeployOptions::default()
         };
         let origin = Origin::next_of(&self.app, ReleaseMethod::Stack, self.title.clone());
-        let upload = async |files: &skep_compose::Upload| {
+        let upload = async |files: &skep_deploy_compose::Upload| {
             anyhow::bail!("{} cannot be copied into a claim by a pull", files.source)
         };
         stack::deploy(
@@ -236,7 +236,7 @@ fn render(path: &Path, root: &Path, namespace: &str) -> Option<anyhow::Result<Ve
 
 fn kustomize(path: &Path, root: &Path) -> anyhow::Result<Vec<Value>> {
     let inside = format!("{}/", root.canonicalize()?.display());
-    skep_kustomize::build_within(path, root)
+    skep_deploy_kustomize::build_within(path, root)
         .map_err(|error| anyhow::anyhow!("{}", error.to_string().replace(&inside, "")))
 }
 

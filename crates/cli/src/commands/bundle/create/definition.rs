@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow, bail};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
-use skep_bundle::{Tool, ToolFile};
 use skep_client::text::{parse_one, read_text};
+use skep_deploy_bundle::{Tool, ToolFile};
 
 use super::{CreateArgs, charts, part_size};
 

@@ -4,7 +4,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, num::NonZero, thread};
 
 use futures::future::try_join_all;
-use skep_registry::{Archive, Engine, EngineFiles, EngineImage, Error, Reference};
+use skep_image_registry::{Archive, Engine, EngineFiles, EngineImage, Error, Reference};
 
 use crate::output::waiting;
 
@@ -69,7 +69,7 @@ fn batches(images: &[(Reference, EngineImage)], count: usize) -> Vec<Batch> {
 
 #[cfg(test)]
 mod tests {
-    use skep_registry::digest_of;
+    use skep_image_registry::digest_of;
 
     use super::*;
 

@@ -7,9 +7,11 @@ use clap::Args;
 use futures::{StreamExt, stream};
 use serde_json::Value;
 use skep_api::Kind;
-use skep_bundle::{Builder, Bundle, Layers, ToolFile};
 use skep_client::{Context, Reporter, metered, reads::Listing};
-use skep_registry::{Archive, Auth, CopyOptions, Error, NamedImages, Platform, Progress, Reference, Remote};
+use skep_deploy_bundle::{Builder, Bundle, Layers, ToolFile};
+use skep_image_registry::{
+    Archive, Auth, CopyOptions, Error, NamedImages, Platform, Progress, Reference, Remote,
+};
 
 use super::origins::{Found, Origin, REGISTRY, find, of_engine};
 use crate::{failures::Failures, output::Terminal};

@@ -13,10 +13,10 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde_json::Value;
 use skep_api::{Quantity, Time};
-use skep_bundle::{Builder, Bundle, MANIFESTS, PART_BYTES_FAT32, Release, Tool, ToolFile, Trust};
 use skep_client::Context;
 use skep_deploy::chart::helm::Helm;
-use skep_registry::Platform;
+use skep_deploy_bundle::{Builder, Bundle, MANIFESTS, PART_BYTES_FAT32, Release, Tool, ToolFile, Trust};
+use skep_image_registry::Platform;
 
 use self::{charts::ChartsArgs, images::ImagesArgs};
 use super::{inspect, keys};

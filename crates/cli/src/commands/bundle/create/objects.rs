@@ -54,7 +54,7 @@ pub(super) fn convert(files: &[PathBuf], project: &ProjectArgs, ctx: &Context) -
     let name = ctx.options().namespace.clone();
     let loaded = project.load(files, name.as_deref())?;
     let name = name.unwrap_or_else(|| loaded.default_name());
-    let stack = loaded.convert(&skep_compose::Options {
+    let stack = loaded.convert(&skep_deploy_compose::Options {
         name,
         ..Default::default()
     })?;

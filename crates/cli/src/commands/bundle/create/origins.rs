@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skep_bundle::{Bundle, Layers, platforms_of};
-use skep_registry::{CopyOptions, Digest, Engine, Error, Plan, Platform, Reference, Source};
+use skep_deploy_bundle::{Bundle, Layers, platforms_of};
+use skep_image_registry::{CopyOptions, Digest, Engine, Error, Plan, Platform, Reference, Source};
 
 use super::export::export;
 

@@ -7,7 +7,7 @@ use skep_client::{
     target::{Target, authorities, credentials},
 };
 use skep_grpc::trust_client::TrustClient;
-use skep_trust::KeyPairFile;
+use skep_pki::KeyPairFile;
 
 /// Name of cluster, user and context.
 const NAME: &str = "skep";
@@ -87,8 +87,8 @@ fn is_of(cluster: &ClusterEntry, hashes: &[String]) -> bool {
 #[cfg(test)]
 mod tests {
     use skep_api::Time;
+    use skep_pki::{Ca, Identity, Validity};
     use skep_proto::RenewResponse;
-    use skep_trust::{Ca, Identity, Validity};
 
     use super::*;
 

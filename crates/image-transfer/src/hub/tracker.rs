@@ -1,0 +1,141 @@
+//! Tracks the blobs in transfer, in memory. The nodes are asked who has a blob when it is first wanted, so an idle cluster
+//! exchanges nothing, and a new leader needs no handover.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use skep_image_registry::Digest;
+use skep_proto::{BlobFetchEnd, BlobRoute, ImagesDone, LocateBlobRequest, blob_request::Operation};
+use skep_sys::Locked;
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::{
+    Hub, Member,
+    swarm::{LEASE, Sites, Swarm},
+};
+use crate::status::{parse, to_status};
+
+const BLOBS_MAX: usize = 10_000;
+
+/// The swarms of the recently wanted blobs.
+#[derive(Default)]
+pub struct Tracker(Mutex<BTreeMap<Digest, Tracked>>);
+
+struct Tracked {
+    swarm: Swarm,
+    /// When the last search for holders began. Locked during a search, so that concurrent requests share it.
+    searched: Arc<tokio::sync::Mutex<Option<Instant>>>,
+    used: Instant,
+}
+
+impl Tracker {
+    /// False if there is no room for this blob.
+    fn expire(&self, wanted: Digest) -> bool {
+        let (mut blobs, now) = (self.0.locked(), Instant::now());
+        blobs.retain(|_, tracked| {
+            tracked.swarm.expire(now);
+            now - tracked.used < LEASE
+        });
+        blobs.len() < BLOBS_MAX || blobs.contains_key(&wanted)
+    }
+
+    fn with<T>(&self, digest: Digest, access: impl FnOnce(&mut Tracked) -> T) -> T {
+        let (mut blobs, used) = (self.0.locked(), Instant::now());
+        let tracked = blobs.entry(digest).or_insert_with(|| Tracked {
+            swarm: Swarm::default(),
+            searched: Arc::default(),
+            used,
+        });
+        tracked.used = used;
+        access(tracked)
+    }
+}
+
+impl Hub {
+    /// Answers from this server's own tracker.
+    pub async fn route(&self, request: &LocateBlobRequest) -> Result<BlobRoute, Status> {
+        let (digest, tracker) = (parse(&request.digest).map_err(to_status)?, self.0.tracker());
+        if !tracker.expire(digest) {
+            return Err(Status::unavailable(format!(
+                "{BLOBS_MAX} blobs are in transfer: try again later"
+            )));
+        }
+        if request.end() != BlobFetchEnd::None {
+            tracker.with(digest, |Tracked { swarm, .. }| {
+                swarm.leave(&request.node);
+                swarm
+                    .holders
+                    .extend((request.end() == BlobFetchEnd::Complete).then(|| request.node.clone()));
+            });
+            return Ok(BlobRoute::default());
+        }
+        let members = self.connected();
+        let sites: Sites<'_> = members
+            .iter()
+            .map(|member| (member.name.as_str(), member.site.as_str()))
+            .collect();
+        let parent = self
+            .assign(digest, request, &members, &sites)
+            .await
+            .unwrap_or_default();
+        let site = sites.get(request.node.as_str()).copied().unwrap_or_default();
+        let is_inside = sites.get(parent.as_str()) == Some(&site);
+        let limit = if is_inside {
+            0
+        } else {
+            self.0.settings().limit(site)
+        };
+        let inbound: u64 = tracker
+            .0
+            .locked()
+            .values()
+            .map(|tracked| tracked.swarm.inbound(site, &sites))
+            .sum();
+        Ok(BlobRoute {
+            node: parent,
+            same_site: is_inside && !site.is_empty(),
+            bytes_per_second: limit.div_ceil(inbound.max(1)),
+        })
+    }
+
+    async fn assign(
+        &self,
+        digest: Digest,
+        request: &LocateBlobRequest,
+        members: &[Member],
+        sites: &Sites<'_>,
+    ) -> Option<String> {
+        let (tracker, arrived) = (self.0.tracker(), Instant::now());
+        let mut searched = tracker
+            .with(digest, |tracked| Arc::clone(&tracked.searched))
+            .lock_owned()
+            .await;
+        let has_source = tracker.with(digest, |Tracked { swarm, .. }| {
+            swarm.parent(request, sites).is_some() || (request.has_origin && swarm.is_fetching(&request.node))
+        });
+        if searched.is_none_or(|began| !has_source && began <= arrived) {
+            let began = Instant::now();
+            let replies = self
+                .broadcast(members, &request.digest, Operation::Stat(ImagesDone {}))
+                .await;
+            let holders = members
+                .iter()
+                .zip(replies)
+                .filter(|(_, reply)| reply.as_ref().is_some_and(|reply| reply.complete));
+            tracker.with(digest, |tracked| {
+                tracked.swarm.holders = holders.map(|(node, _)| node.name.clone()).collect();
+            });
+            *searched = Some(began);
+        }
+        tracker.with(digest, |Tracked { swarm, .. }| {
+            let parent = swarm.parent(request, sites);
+            if !request.node.is_empty() && (parent.is_some() || request.has_origin) {
+                swarm.join(&request.node, parent.clone(), Instant::now());
+            }
+            parent
+        })
+    }
+}

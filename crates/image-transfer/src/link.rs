@@ -1,0 +1,100 @@
+//! Requests about one blob to one node, directly or through a server.
+
+use std::{ops::Range, time::Duration};
+
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use skep_grpc::blobs_client::BlobsClient;
+use skep_image_registry::{ByteStream, Digest, Error, Result};
+use skep_proto::{BlobReply, BlobRequest, ImagesDone, ReadBlob, blob_request::Operation};
+use tokio::time::Instant;
+use tonic::transport::Channel;
+
+use crate::{
+    Cluster,
+    pace::Pace,
+    status::{answer, from_reply},
+};
+
+const PIECES_IN_FLIGHT: usize = 8;
+
+/// How long a node may wait for a piece itself before another node is tried. It may be receiving a patch meanwhile.
+pub(crate) const STALL_MAX: Duration = Duration::from_secs(30 * 60);
+
+#[derive(Clone)]
+pub(crate) struct Link {
+    pub node: String,
+    pub digest: Digest,
+    pub way: Way,
+}
+
+#[derive(Clone)]
+pub(crate) enum Way {
+    Relayed(Cluster),
+    Direct { channel: Channel, ticket: Vec<u8> },
+}
+
+impl Link {
+    pub(crate) async fn ask(&self, operation: Operation) -> Result<BlobReply> {
+        let request = |ticket| BlobRequest {
+            digest: self.digest.to_string(),
+            ticket,
+            operation: Some(operation),
+        };
+        let reply = match &self.way {
+            Way::Relayed(cluster) => cluster.relay(&self.node, request(Vec::new())).await,
+            Way::Direct { channel, ticket } => {
+                answer(BlobsClient::new(channel.clone()).ask(request(ticket.clone()))).await
+            }
+        };
+        from_reply(&self.node, reply?)
+    }
+
+    pub(crate) async fn stat(&self) -> Result<BlobReply> {
+        self.ask(Operation::Stat(ImagesDone {})).await
+    }
+
+    /// Has the node discard its copy if that is damaged.
+    pub(crate) async fn report_damage(&self) {
+        if let Err(error) = self.ask(Operation::Verify(ImagesDone {})).await {
+            tracing::warn!(%error, "a node has sent a damaged blob");
+        }
+    }
+
+    /// Reads a range of the blob, or of its patch for a signature.
+    pub(crate) fn read(&self, mut range: Range<u64>, patch: Option<Digest>, pace: &Pace) -> ByteStream {
+        let (link, pace) = (self.clone(), pace.clone());
+        let patch = patch.as_ref().map(Digest::to_string).unwrap_or_default();
+        let pieces = std::iter::from_fn(move || {
+            let length = range.end.saturating_sub(range.start).min(pace.piece_bytes());
+            let read = ReadBlob {
+                offset: range.start,
+                length: length as u32,
+                patch: patch.clone(),
+            };
+            range.start += length;
+            (length > 0).then(|| link.clone().piece(read, pace.clone()))
+        });
+        stream::iter(pieces).buffered(PIECES_IN_FLIGHT).boxed()
+    }
+
+    async fn piece(self, read: ReadBlob, pace: Pace) -> Result<Bytes> {
+        pace.admit(read.length.into()).await;
+        let began = Instant::now();
+        while began.elapsed() < STALL_MAX {
+            let data = self.ask(Operation::Read(read.clone())).await?.data;
+            if data.len() == read.length as usize {
+                pace.measure(read.length.into(), began.elapsed());
+                return Ok(data.into());
+            }
+        }
+        Err(self.stalled())
+    }
+
+    pub(crate) fn stalled(&self) -> Error {
+        Error::Unavailable(format!(
+            "node {} has sent nothing of {} for {STALL_MAX:?}",
+            self.node, self.digest
+        ))
+    }
+}

@@ -1,0 +1,155 @@
+//! The health checks of Services with `externalTrafficPolicy: Local`: balancers outside of the cluster ask which nodes have
+//! endpoints.
+
+use std::{collections::BTreeMap, future::ready, io, os::fd::AsFd, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{Response, StatusCode, header};
+use http_body_util::Full;
+use serde_json::json;
+use skep_api::{IpFamily, ObjectKey, Service};
+use skep_http::Limits;
+use skep_net_plan::{balancer::local_endpoints, facts::Facts};
+use tokio::{
+    net::TcpListener,
+    task::JoinSet,
+    time::{Instant, timeout},
+};
+
+use super::change;
+use crate::{node::Node, sockets::Group};
+
+/// For each port.
+const LIMITS: Limits = Limits {
+    connections: 64,
+    lifetime: Some(Duration::from_secs(60)),
+    keep_alive: true,
+};
+
+/// The interval at which a port that another program has is tried again.
+const RETRY_EVERY: Duration = Duration::from_secs(5);
+
+/// A Service, and IPv6 if it has that family; such a socket takes IPv4 too.
+type Checked = (ObjectKey, IpFamily);
+
+/// Serves the health check ports of all Services, for ever.
+pub(super) async fn serve(node: &Arc<Node>) {
+    let mut known = node.changes.subscribe();
+    let mut ports: BTreeMap<u16, (Checked, JoinSet<()>)> = BTreeMap::new();
+    let mut refused: BTreeMap<u16, Checked> = BTreeMap::new();
+    loop {
+        let looked = Instant::now();
+        let wanted = wanted(&node.known().facts);
+        // A socket is closed before another one takes its port.
+        let gone = ports.extract_if(.., |port, (service, _)| wanted.get(port) != Some(service));
+        for (_, (_, mut server)) in Vec::from_iter(gone) {
+            server.shutdown().await;
+        }
+        refused.retain(|port, service| wanted.get(port) == Some(service));
+        for (port, service) in wanted {
+            if ports.contains_key(&port) {
+                continue;
+            }
+            match open(node, port, &service).await {
+                Ok(server) => {
+                    refused.remove(&port);
+                    ports.insert(port, (service, server));
+                }
+                Err(error) => {
+                    if refused.insert(port, service.clone()).is_none() {
+                        tracing::warn!(%error, service = %service.0, port, "cannot open the port for health checks");
+                    }
+                }
+            }
+        }
+        let changed = change(&mut known, looked);
+        if refused.is_empty() {
+            changed.await;
+        } else {
+            // Without a change, the port may be free by then.
+            drop(timeout(RETRY_EVERY, changed).await);
+        }
+    }
+}
+
+/// The Services that have a port for health checks.
+pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, Checked> {
+    let services = facts.list::<Service>(None);
+    let checked = services.filter(|(_, service)| service.needs_health_check_port());
+    checked
+        .filter_map(|(key, service)| {
+            let port = u16::try_from(service.spec.health_check_node_port).ok()?;
+            let family = service.families().iter().copied().max()?;
+            (port != 0).then(|| (port, (key.clone(), family)))
+        })
+        .collect()
+}
+
+async fn open(node: &Arc<Node>, port: u16, (service, family): &Checked) -> io::Result<JoinSet<()>> {
+    let name = format!("health {port}{}", ["", " IPv6"][*family as usize]);
+    let listener = match node.sockets.take(&name) {
+        Some([socket]) => TcpListener::from_std(socket.into())?,
+        None => TcpListener::bind((family.unspecified(), port)).await?,
+    };
+    let group = node.sockets.keep(name, &[listener.as_fd()])?;
+    let mut server = JoinSet::new();
+    server.spawn(accept(listener, group, Arc::clone(node), service.clone()));
+    Ok(server)
+}
+
+async fn accept(listener: TcpListener, _group: Group, node: Arc<Node>, service: ObjectKey) {
+    let served = skep_http::serve(listener, LIMITS, move |_| {
+        let count = local_endpoints(&node.known().facts, &service, &node.name);
+        let state = node.state();
+        ready(answer(&service, count, state.is_ready() && !state.is_abandoned()))
+    });
+    match served.await {}
+}
+
+/// The answer in the form of kube-proxy.
+fn answer(service: &ObjectKey, endpoints: usize, is_healthy: bool) -> Response<Full<Bytes>> {
+    let body = json!({
+        "service": { "namespace": service.namespace, "name": service.name },
+        "localEndpoints": endpoints,
+        "serviceProxyHealthy": is_healthy,
+    });
+    let mut response = Response::new(Full::from(format!("{body:#}\n")));
+    if endpoints == 0 || !is_healthy {
+        *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+    }
+    let headers = response.headers_mut();
+    let json = header::HeaderValue::from_static("application/json");
+    headers.insert(header::CONTENT_TYPE, json);
+    headers.insert("x-load-balancing-endpoint-weight", endpoints.into());
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::BodyExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn balancers_learn_which_nodes_have_endpoints() {
+        let service = ObjectKey::new("shop", "web");
+        let answer = |endpoints, is_healthy| answer(&service, endpoints, is_healthy);
+        assert_eq!(answer(0, true).status(), 503);
+        assert_eq!(answer(2, false).status(), 503);
+        let good = answer(2, true);
+        assert_eq!(good.status(), 200);
+        assert_eq!(good.headers()["x-load-balancing-endpoint-weight"], "2");
+        let body = good.into_body().collect().await.unwrap().to_bytes();
+        expect_test::expect![[r#"
+            {
+              "localEndpoints": 2,
+              "service": {
+                "name": "web",
+                "namespace": "shop"
+              },
+              "serviceProxyHealthy": true
+            }
+        "#]]
+        .assert_eq(&String::from_utf8_lossy(&body));
+    }
+}

@@ -1,0 +1,239 @@
+//! The DNS server of the node's pods, which answers in each pod's own network namespace.
+
+use std::{
+    collections::BTreeMap,
+    net::IpAddr,
+    os::fd::AsFd,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use skep_api::EgressPolicy;
+use skep_net_dns::{Client, Cluster, DomainServers, Place, Resolver, Serving, Settings, Sockets};
+use skep_net_plan::names::{self, Answer, NotReady, RecordType, ResolvConf};
+use skep_sys::{Locked, with_causes};
+use tokio::{sync::oneshot, time::timeout};
+
+use crate::{
+    Asker, Process, Report,
+    node::{Node, blocking},
+    sockets::Group,
+};
+
+/// How long an answer waits for the agent to allow its addresses; clients give up after 5 s.
+const ALLOW_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The DNS server, and its clients.
+pub(crate) struct Names {
+    cluster: Arc<Known>,
+    domains: Vec<DomainServers>,
+    /// With its address, which the cluster decides.
+    resolver: Mutex<Option<(IpAddr, Resolver)>>,
+    /// By the pod's uid.
+    served: Mutex<BTreeMap<String, Served>>,
+    /// Held while sockets are opened: a container's start and an inspection of it may both connect its pod.
+    opening: tokio::sync::Mutex<()>,
+}
+
+struct Served {
+    asker: Asker,
+    /// The name of the sockets, which differs for each place.
+    place: String,
+    serving: Serving,
+    _sockets: Group,
+}
+
+/// The resolver's view of the cluster.
+struct Known {
+    node: Arc<Node>,
+    number: AtomicU64,
+    /// Answers that wait for the agent, by number.
+    waiting: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
+}
+
+impl Names {
+    pub(crate) fn new(node: Arc<Node>, domains: Vec<DomainServers>) -> Self {
+        Self {
+            cluster: Arc::new(Known {
+                node,
+                number: AtomicU64::default(),
+                waiting: Mutex::default(),
+            }),
+            domains,
+            resolver: Mutex::default(),
+            served: Mutex::default(),
+            opening: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Answers a client from now on, unless its process or interface has gone.
+    ///
+    /// # Errors
+    /// In words, if the server cannot listen for it.
+    pub(crate) async fn serve(&self, asker: Asker) -> Result<(), String> {
+        let _opening = self.opening.lock().await;
+        let (address, resolver) = self.resolver();
+        let Some(place) = place(&asker, address) else {
+            return Ok(());
+        };
+        let is_served = |served: &Served| served.place == place && served.asker.process == asker.process;
+        if self.served.locked().get(&asker.uid).is_some_and(is_served) {
+            return Ok(());
+        }
+        self.end(&asker.uid);
+        let node = Arc::clone(&self.cluster.node);
+        let opened =
+            blocking(move || open(&node, &resolver, asker, place).map_err(|error| with_causes(&*error)));
+        if let Some(served) = opened.await? {
+            self.served.locked().insert(served.asker.uid.clone(), served);
+        }
+        Ok(())
+    }
+
+    /// Open sockets would keep the pod's network namespace.
+    pub(crate) fn end(&self, uid: &str) {
+        self.served.locked().remove(uid);
+    }
+
+    /// Ends the clients whose process has ended.
+    pub(crate) fn prune(&self) {
+        let mut served = self.served.locked();
+        served.retain(|_, served| served.asker.process.is_none_or(Process::is_running));
+    }
+
+    pub(crate) fn askers(&self) -> Vec<Asker> {
+        let served = self.served.locked();
+        served.values().map(|served| served.asker.clone()).collect()
+    }
+
+    /// Leaves new queries to a successor; pending ones are still answered.
+    pub(crate) fn stop_listening(&self) {
+        let served = self.served.locked();
+        served.values().for_each(|served| served.serving.stop_listening());
+    }
+
+    pub(crate) fn allowed(&self, number: u64) {
+        self.cluster.waiting.locked().remove(&number);
+    }
+
+    /// Releases the answers that wait for an agent that has ended.
+    pub(crate) fn stop_waiting(&self) {
+        self.cluster.waiting.locked().clear();
+    }
+
+    fn resolver(&self) -> (IpAddr, Resolver) {
+        let address = self.cluster.node.known().resolver();
+        let mut known = self.resolver.locked();
+        known.take_if(|(at, _)| *at != address);
+        let new = || {
+            let settings = Settings {
+                address,
+                machine: Box::new(|| of_machine().servers()),
+                domains: self.domains.clone(),
+            };
+            (address, Resolver::new(self.cluster.clone(), settings))
+        };
+        known.get_or_insert_with(new).clone()
+    }
+}
+
+/// A socket is bound to the index of an interface, and a recreated interface has another one.
+fn place(asker: &Asker, address: IpAddr) -> Option<String> {
+    Some(match &asker.interface {
+        Some(name) => {
+            let index = nix::net::if_::if_nametoindex(name.as_str()).ok()?;
+            format!("dns {address} interface {index}")
+        }
+        None => format!("dns {address} namespace {}", asker.process?.namespace),
+    })
+}
+
+/// `None` if the process has ended. Blocks.
+fn open(
+    node: &Node,
+    resolver: &Resolver,
+    asker: Asker,
+    place: String,
+) -> Result<Option<Served>, Box<dyn std::error::Error>> {
+    let sockets = match (node.sockets.take(&place), &asker.interface) {
+        (Some([udp, tcp]), _) => Sockets {
+            udp: udp.into(),
+            tcp: tcp.into(),
+        },
+        (None, Some(interface)) => resolver.open(Place::Interface(interface))?,
+        (None, None) => match asker.process.map(Process::open).transpose()?.flatten() {
+            Some(namespace) => resolver.open(Place::Namespace(namespace.as_fd()))?,
+            None => return Ok(None),
+        },
+    };
+    let client = Client {
+        namespace: asker.namespace.clone(),
+        pod: asker.name.clone(),
+        uid: asker.uid.clone(),
+        searches: [asker.searches.clone(), of_machine().searches].concat(),
+    };
+    Ok(Some(Served {
+        _sockets: node
+            .sockets
+            .keep(place.clone(), &[sockets.udp.as_fd(), sockets.tcp.as_fd()])?,
+        serving: resolver.serve_at(client, sockets)?,
+        asker,
+        place,
+    }))
+}
+
+fn of_machine() -> ResolvConf {
+    ResolvConf::of_machine(|path| std::fs::read_to_string(path).ok())
+}
+
+impl Known {
+    /// Whether connections may depend on the names that pods look up.
+    fn has_policies(&self) -> bool {
+        self.node
+            .known()
+            .facts
+            .list::<EgressPolicy>(None)
+            .next()
+            .is_some()
+    }
+}
+
+#[async_trait]
+impl Cluster for Known {
+    fn lookup(&self, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady> {
+        let known = self.node.known();
+        names::Names::new(&known.facts, &known.settings).lookup(name, wanted)
+    }
+
+    fn lookup_in_stack(&self, client: &Client, name: &str, wanted: RecordType) -> Option<Answer> {
+        let known = self.node.known();
+        names::Names::new(&known.facts, &known.settings).lookup_in_stack(&client.namespace, name, wanted)
+    }
+
+    async fn answered(&self, client: &Client, name: &str, addresses: &[IpAddr], keep: Duration) {
+        if !self.has_policies() || self.node.state().agent_lost.is_some() {
+            return;
+        }
+        let (number, (sender, allowed)) = (self.number.fetch_add(1, Ordering::Relaxed), oneshot::channel());
+        self.waiting.locked().insert(number, sender);
+        let resolved = Report::Resolved {
+            number,
+            uid: client.uid.clone(),
+            name: name.to_owned(),
+            addresses: addresses.to_vec(),
+            keep,
+        };
+        let asked = async {
+            if self.node.limited.send(resolved).await.is_ok() {
+                drop(allowed.await);
+            }
+        };
+        // If the rules cannot be changed, the connection is refused, and the node says why.
+        drop(timeout(ALLOW_TIMEOUT, asked).await);
+        self.waiting.locked().remove(&number);
+    }
+}

@@ -1,0 +1,323 @@
+//! The life of the process: follows an agent, goes on without one, and drains after a successor has taken over.
+
+use std::{
+    io,
+    path::PathBuf,
+    sync::{Arc, RwLock},
+    time::Duration,
+};
+
+use futures::future::join_all;
+use serde::de::DeserializeOwned;
+use skep_api::{Kind, ObjectKey};
+use skep_net_plan::facts::Facts;
+use skep_sys::{RwLocked, with_causes};
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
+    net::{
+        UnixStream,
+        unix::{OwnedReadHalf, OwnedWriteHalf},
+    },
+    sync::{mpsc, watch},
+    task::JoinSet,
+    time::{Instant, MissedTickBehavior, interval_at, sleep},
+};
+
+use crate::{
+    Call, Config, Order, Report,
+    balancer::Balancer,
+    handover::{self, Legacy, Succession, Takeover},
+    line,
+    mesh::Mesh,
+    names::Names,
+    node::{Known, Node, blocking},
+    sockets::Sockets,
+};
+
+/// The interval at which ended pods are looked for, and a process without an agent checks whether it is needed.
+const PRUNE_EVERY: Duration = Duration::from_secs(2);
+
+/// The interval at which a replaced process looks at its connections.
+const DRAIN_EVERY: Duration = Duration::from_secs(1);
+
+/// How long a replaced process has for the queries that it has accepted.
+const QUERIES_GRACE: Duration = Duration::from_secs(10);
+
+/// Reports caused by traffic that wait for the agent.
+const REPORTS_MAX: usize = 1024;
+
+type Orders = Lines<BufReader<OwnedReadHalf>>;
+
+struct Services {
+    node: Arc<Node>,
+    names: Names,
+    mesh: Mesh,
+    balancer: Balancer,
+}
+
+/// Serves the node whose agent has this data folder and is at the other end of `agent`. Returns when nothing is left to serve.
+///
+/// # Errors
+/// If an order cannot be decoded, or the socket for a successor cannot be created.
+pub async fn run(folder: PathBuf, agent: UnixStream) -> io::Result<()> {
+    let (input, output) = agent.into_split();
+    let mut orders = BufReader::new(input).lines();
+    let Some(config) = read::<Config>(&mut orders).await? else {
+        return Ok(());
+    };
+    let (mut tasks, flows_every) = (JoinSet::new(), config.flows_every);
+    let services = Arc::new(Services::new(folder, config, output, &mut tasks));
+    loop {
+        match read(&mut orders).await? {
+            Some(Order::Begin) => break,
+            Some(order) => services.apply(order, &mut tasks),
+            None => return Ok(()),
+        }
+    }
+    let succession = services.begin().await?;
+    let is_replaced = tokio::select! {
+        is_replaced = services.serve(orders, &succession, &mut tasks) => is_replaced?,
+        () = services.work(flows_every) => false,
+    };
+    if is_replaced {
+        drop(succession);
+        services.drain().await;
+    }
+    Ok(())
+}
+
+impl Services {
+    fn new(folder: PathBuf, config: Config, output: OwnedWriteHalf, tasks: &mut JoinSet<()>) -> Self {
+        let (reports, all) = mpsc::unbounded_channel();
+        let (limited, some) = mpsc::channel(REPORTS_MAX);
+        tasks.spawn(write(output, all, some));
+        let node = Arc::new(Node {
+            name: config.node,
+            folder,
+            known: RwLock::new(Known {
+                facts: Facts::default(),
+                settings: config.settings,
+            }),
+            changes: watch::Sender::default(),
+            state: watch::Sender::default(),
+            sockets: Sockets::default(),
+            reports,
+            limited,
+        });
+        Self {
+            names: Names::new(Arc::clone(&node), config.domains),
+            mesh: Mesh::new(Arc::clone(&node)),
+            balancer: Balancer::new(Arc::clone(&node)),
+            node,
+        }
+    }
+
+    /// Takes over from a predecessor, if there is one.
+    async fn begin(&self) -> io::Result<Succession> {
+        let folder = self.node.folder.clone();
+        let taken = blocking(move || handover::take_over(&folder)).await;
+        let taken = taken.unwrap_or_else(|error| {
+            // Without its socket, it ends and frees its ports.
+            tracing::warn!(%error, "the previous netd did not hand over");
+            None
+        });
+        let Some(Takeover {
+            legacy,
+            sockets,
+            predecessor,
+        }) = taken
+        else {
+            return Succession::listen(&self.node.folder);
+        };
+        self.node.sockets.inherit(sockets);
+        self.adopt(legacy).await;
+        let succession = Succession::listen(&self.node.folder)?;
+        predecessor.confirm();
+        Ok(succession)
+    }
+
+    async fn adopt(&self, legacy: Legacy) {
+        self.node.state.send_modify(|state| {
+            state.standing.is_ready.get_or_insert(legacy.is_ready);
+        });
+        self.balancer.resume(legacy.announced);
+        // Those of the agent come last, and so replace the others.
+        self.mesh
+            .set_certificates([legacy.certificates, self.mesh.legacy().certificates].concat());
+        let askers = legacy.askers.into_iter().map(Call::Answer);
+        let pods = legacy.pods.into_iter().map(Call::Protect);
+        let own = legacy
+            .node_proxy
+            .map(|gateway| Call::NodeProxy { gateway, port: 0 });
+        let calls = askers.chain(pods).chain(own).map(|call| self.call(call));
+        for error in join_all(calls).await.into_iter().filter_map(Result::err) {
+            tracing::warn!(error, "cannot take over a pod from the previous netd");
+        }
+    }
+
+    /// True if a successor has taken over; false if there is no agent and no work.
+    async fn serve(
+        self: &Arc<Self>,
+        mut orders: Orders,
+        succession: &Succession,
+        tasks: &mut JoinSet<()>,
+    ) -> io::Result<bool> {
+        let mut prune = interval_at(Instant::now() + PRUNE_EVERY, PRUNE_EVERY);
+        prune.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let has_agent = self.node.state().agent_lost.is_none();
+            if !has_agent && (!succession.is_reachable() || self.is_idle()) {
+                return Ok(false);
+            }
+            tokio::select! {
+                order = read(&mut orders), if has_agent => match order? {
+                    Some(order) => self.apply(order, tasks),
+                    None => self.lose_agent(),
+                },
+                Some(_) = tasks.join_next() => {}
+                Ok(successor) = succession.successor() => match self.hand_over(successor).await {
+                    Ok(()) => return Ok(true),
+                    Err(error) => tracing::warn!(%error, "a successor did not take over"),
+                },
+                _ = prune.tick() => {
+                    self.names.prune();
+                    self.mesh.prune();
+                    self.node.sockets.prune();
+                }
+            }
+        }
+    }
+
+    /// The work that follows the facts; never returns.
+    async fn work(&self, flows_every: Duration) {
+        let flows = async {
+            loop {
+                sleep(flows_every).await;
+                self.mesh.report_flows();
+            }
+        };
+        tokio::join!(self.mesh.follow(), self.balancer.run(), flows);
+    }
+
+    fn apply(self: &Arc<Self>, order: Order, tasks: &mut JoinSet<()>) {
+        let known = || self.node.known.write_locked();
+        match order {
+            Order::Snapshot(settings) => {
+                let mut known = known();
+                known.settings = settings;
+                known.facts.begin_snapshot();
+            }
+            Order::Put(object) => known().facts.set(&object),
+            Order::Remove(kind, namespace, name) => {
+                if let Some(kind) = Kind::from_name(&kind) {
+                    known().facts.remove(kind, &ObjectKey::new(namespace, name));
+                }
+            }
+            Order::Commit => {
+                known().facts.end_snapshot();
+                self.node.changes.send_replace(());
+            }
+            Order::Standing(mut standing) => self.node.state.send_modify(|state| {
+                standing.is_ready = standing.is_ready.or(state.standing.is_ready);
+                state.standing = standing;
+            }),
+            Order::Credentials(credentials) => self.balancer.set_credentials(&credentials),
+            Order::Certificates(certificates) => self.mesh.set_certificates(certificates),
+            Order::Begin => {}
+            Order::Call(number, call) => {
+                let this = Arc::clone(self);
+                tasks.spawn(async move { this.node.report(Report::Done(number, this.call(call).await)) });
+            }
+            Order::Leave(uid) => {
+                self.names.end(&uid);
+                self.mesh.leave(&uid);
+            }
+            Order::Allowed(number) => self.names.allowed(number),
+        }
+    }
+
+    async fn call(&self, call: Call) -> Result<u16, String> {
+        let done = match call {
+            Call::Answer(asker) => return self.names.serve(asker).await.map(|()| 0),
+            Call::Protect(pod) => self.mesh.enter(pod).await.map(|()| 0),
+            Call::NodeProxy { gateway, port } => self.mesh.start_node_proxy(gateway, port),
+        };
+        done.map_err(|error| with_causes(&error))
+    }
+
+    fn lose_agent(&self) {
+        self.node
+            .state
+            .send_modify(|state| state.agent_lost = Some(Instant::now()));
+        self.names.stop_waiting();
+        self.node.changes.send_replace(());
+    }
+
+    fn is_idle(&self) -> bool {
+        self.mesh.is_empty() && self.names.askers().is_empty() && self.balancer.is_idle()
+    }
+
+    async fn hand_over(&self, successor: std::os::unix::net::UnixStream) -> io::Result<()> {
+        let legacy = Legacy {
+            askers: self.names.askers(),
+            is_ready: self.node.state().is_ready(),
+            announced: self.balancer.announced(),
+            ..self.mesh.legacy()
+        };
+        let sockets = self.node.sockets.all();
+        blocking(move || handover::hand_over(successor, legacy, &sockets)).await?;
+        self.node.state.send_modify(|state| state.is_replaced = true);
+        Ok(())
+    }
+
+    /// Carries the open connections to their end, however long that takes.
+    async fn drain(&self) {
+        self.names.stop_listening();
+        self.mesh.stop_listening();
+        let replaced = Instant::now();
+        loop {
+            sleep(DRAIN_EVERY).await;
+            let is_drained = self.mesh.drain();
+            if replaced.elapsed() >= QUERIES_GRACE {
+                self.names
+                    .askers()
+                    .iter()
+                    .for_each(|asker| self.names.end(&asker.uid));
+                if is_drained {
+                    return;
+                }
+            }
+        }
+    }
+}
+
+/// The next message; `None` if the agent has ended, also in the middle of a line.
+async fn read<T: DeserializeOwned>(orders: &mut Orders) -> io::Result<Option<T>> {
+    let Ok(Some(line)) = orders.next_line().await else {
+        return Ok(None);
+    };
+    // From bytes: that decoder of objects is compiled in `api` already.
+    match serde_json::from_slice(line.as_bytes()) {
+        Err(error) if error.is_eof() => Ok(None),
+        decoded => Ok(Some(decoded?)),
+    }
+}
+
+/// Returns when the agent has ended.
+async fn write(
+    mut output: OwnedWriteHalf,
+    mut reports: mpsc::UnboundedReceiver<Report>,
+    mut limited: mpsc::Receiver<Report>,
+) {
+    loop {
+        let report = tokio::select! {
+            biased;
+            Some(report) = reports.recv() => report,
+            Some(report) = limited.recv() => report,
+            else => return,
+        };
+        if output.write_all(&line(&report)).await.is_err() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! Forwards queries to the name servers responsible for a name, in turn until one answers.
+
+use std::{
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures::{StreamExt, stream::FuturesUnordered};
+use skep_sys::Locked;
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, timeout},
+};
+
+use super::{
+    DomainServers, Question,
+    cache::{Cache, Found},
+    routes::Routes,
+    server::Server,
+};
+use crate::wire::Relayed;
+
+/// Reads the addresses of the machine's name servers.
+pub type MachineServers = Box<dyn Fn() -> Vec<SocketAddr> + Send + Sync>;
+
+/// Concurrent queries, each with a socket.
+const ASKED_MAX: usize = 512;
+
+/// Shorter than the usual client timeout of 5 s.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(4500);
+
+/// How long a client waits if all name servers are silent. The query goes on without it, so that their return is noticed.
+const SILENT_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// The minimum number of attempts, also with a single name server, as packets get lost.
+const TRIES_MIN: usize = 3;
+
+/// How long the addresses of the machine's name servers are cached.
+const MACHINE_FOR: Duration = Duration::from_secs(5);
+
+/// How long the observed state of name servers (slow, circular) is kept.
+const ROUTES_FOR: Duration = Duration::from_secs(600);
+
+/// The domain of probe names for the detection of forwarding loops.
+const LOOP_DOMAIN: &str = "skep-loop";
+
+/// Name servers outside the cluster, and the cache of their answers.
+pub(crate) struct Forwarder {
+    machine: MachineServers,
+    domains: Vec<DomainServers>,
+    /// The resolver's own address, which the machine's `resolv.conf` may contain.
+    own: SocketAddr,
+    known: Mutex<Known>,
+    cache: Mutex<Cache>,
+    slots: Arc<Semaphore>,
+    /// Distinguishes our probe names from those of other nodes.
+    token: u64,
+}
+
+struct Known {
+    machine: Vec<SocketAddr>,
+    machine_read: Instant,
+    routes: Arc<Routes>,
+    routes_made: Instant,
+}
+
+impl Forwarder {
+    pub(crate) fn new(machine: MachineServers, domains: Vec<DomainServers>, own: SocketAddr) -> Self {
+        let now = Instant::now();
+        let mut first = machine();
+        first.retain(|server| *server != own);
+        let known = Known {
+            routes: Arc::new(Routes::new(&domains, &first)),
+            machine: first,
+            machine_read: now,
+            routes_made: now,
+        };
+        Self {
+            machine,
+            domains,
+            own,
+            known: Mutex::new(known),
+            cache: Mutex::default(),
+            slots: Arc::new(Semaphore::new(ASKED_MAX)),
+            token: rand::random(),
+        }
+    }
+
+    /// The first successful answer; `None` after a timeout.
+    pub(crate) async fn ask(&self, question: Question) -> Option<Found> {
+        let routes = self.routes();
+        if let Some(found) = self.cache().get(&question) {
+            return Some(found);
+        }
+        let servers = routes.servers_for(&question.name());
+        self.probe(&servers);
+        let answer = if servers.iter().all(|server| server.is_silent()) {
+            let (slot, question) = (self.slots.clone().try_acquire_owned().ok()?, question.clone());
+            let asked = tokio::spawn(async move {
+                let _slot = slot;
+                timeout(ANSWER_TIMEOUT, ask_in_turn(&servers, &question))
+                    .await
+                    .ok()?
+            });
+            timeout(SILENT_TIMEOUT, asked).await.ok()?.ok()?
+        } else {
+            self.ask_patiently(&servers, &question).await
+        };
+        let answer = Arc::new(answer?);
+        self.cache().keep(question, answer.clone());
+        Some(Found { answer, age: 0 })
+    }
+
+    async fn ask_patiently(&self, servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
+        let before: Vec<u64> = servers.iter().map(|server| server.exchanges()).collect();
+        let asked = timeout(ANSWER_TIMEOUT, async {
+            let _slot = self.slots.acquire().await.ok()?;
+            ask_in_turn(servers, question).await
+        });
+        asked.await.unwrap_or_else(|_| {
+            servers
+                .iter()
+                .zip(before)
+                .for_each(|(server, before)| server.timed_out(before));
+            None
+        })
+    }
+
+    fn cache(&self) -> std::sync::MutexGuard<'_, Cache> {
+        self.cache.locked()
+    }
+
+    /// The current name servers. If they have changed, for example because the machine has moved to another network, the cache is
+    /// cleared.
+    fn routes(&self) -> Arc<Routes> {
+        let mut known = self.known.locked();
+        let now = Instant::now();
+        if now - known.machine_read < MACHINE_FOR {
+            return known.routes.clone();
+        }
+        known.machine_read = now;
+        let mut machine = (self.machine)();
+        machine.retain(|server| *server != self.own);
+        if machine.is_empty() {
+            // The file is just being written.
+            machine.clone_from(&known.machine);
+        }
+        let moved = machine != known.machine;
+        if moved {
+            *self.cache() = Cache::default();
+        }
+        if moved || now - known.routes_made > ROUTES_FOR {
+            known.routes = Arc::new(Routes::new(&self.domains, &machine));
+            known.routes_made = now;
+            known.machine = machine;
+        }
+        known.routes.clone()
+    }
+
+    /// Detects forwarding loops: sends a unique probe name to each name server before its first query. If a client asks for that
+    /// name, the server forwards to us.
+    fn probe(&self, servers: &[Arc<Server>]) {
+        for server in servers.iter().filter(|server| server.take_probe()) {
+            let question = Question::about(
+                &self.probe_name(server),
+                skep_net_plan::names::RecordType::Txt.number(),
+            );
+            if let Some(question) = question {
+                let server = server.clone();
+                tokio::spawn(async move { drop(timeout(ANSWER_TIMEOUT, server.ask(&question)).await) });
+            }
+        }
+    }
+
+    fn probe_name(&self, server: &Server) -> String {
+        let address = server.address.to_string().replace(['.', ':', '[', ']'], "-");
+        format!("{:016x}.s{address}s.{LOOP_DOMAIN}", self.token)
+    }
+
+    /// True if a client asks for a name of [`Self::probe`]. The name server is not used any more.
+    pub(crate) fn has_come_back(&self, name: &str) -> bool {
+        let last = name.rsplit('.').next().unwrap_or_default();
+        if !last.eq_ignore_ascii_case(LOOP_DOMAIN) {
+            return false;
+        }
+        let name = name.to_ascii_lowercase();
+        let routes = self.routes();
+        let mut found = false;
+        for server in routes.all().filter(|server| self.probe_name(server) == name) {
+            found = true;
+            if server.set_circular() {
+                tracing::warn!(
+                    server = %server.address,
+                    "this name server forwards questions to the cluster's resolver, which would ask it again: it is no longer \
+                     asked"
+                );
+            }
+        }
+        found
+    }
+
+    /// Repeats the probes of all name servers, as a loop may have appeared since.
+    pub(crate) fn look_for_loops(&self) {
+        self.routes().all().for_each(|server| server.probe_again());
+    }
+}
+
+/// Asks the servers in turn: each after the previous one has failed or exceeded its time.
+async fn ask_in_turn(servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
+    let mut asked = FuturesUnordered::new();
+    let mut next = servers.iter().cycle().take(servers.len().max(TRIES_MIN));
+    let mut failed = 0;
+    loop {
+        let last = next.next();
+        if let Some(server) = last {
+            asked.push(server.ask(question));
+        }
+        let patience = last.map_or(ANSWER_TIMEOUT, |server| server.patience());
+        match timeout(patience, asked.next()).await {
+            Ok(Some(Ok(answer))) => return Some(answer),
+            Ok(Some(Err(_))) => failed += 1,
+            Ok(None) => return None,
+            Err(_) => last?.set_slow(),
+        }
+        if failed >= servers.len() && asked.is_empty() {
+            return None;
+        }
+    }
+}

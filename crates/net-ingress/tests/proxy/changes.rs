@@ -1,0 +1,124 @@
+//! Changes while clients ask: of routes, of endpoints, and of the proxy itself.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the test keeps one connection for many requests"
+)]
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
+
+use bytes::Bytes;
+use http::Request;
+use http_body_util::{BodyExt, Empty};
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+
+use crate::harness::{Place, Proxy, ask, echo, ingress, service};
+
+/// Asks on one connection until it is told to stop, and returns how often. Every answer has to be a good one.
+async fn keep_asking(address: std::net::SocketAddr, stop: Arc<AtomicBool>) -> usize {
+    let stream = TcpStream::connect(address).await.unwrap();
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
+        .await
+        .unwrap();
+    tokio::spawn(connection);
+    let mut count = 0;
+    while !stop.load(Relaxed) {
+        sender.ready().await.expect("the connection stays");
+        let request = Request::get("/")
+            .header("host", "a.com")
+            .body(Empty::<Bytes>::new())
+            .unwrap();
+        let answer = sender.send_request(request).await.unwrap();
+        assert_eq!(answer.status(), 200);
+        answer.into_body().collect().await.unwrap();
+        count += 1;
+    }
+    count
+}
+
+#[tokio::test]
+async fn no_request_and_no_connection_is_lost_while_rules_and_endpoints_change() {
+    let (a, b) = (echo("a").await, echo("b").await);
+    let objects = [service("web", &[a]), vec![ingress("a.com", "web", &[])]];
+    let mut proxy = Proxy::start(&objects.concat()).await;
+    let stop = Arc::new(AtomicBool::new(false));
+    let clients: Vec<_> = (0..8)
+        .map(|_| tokio::spawn(keep_asking(proxy.http, Arc::clone(&stop))))
+        .collect();
+    for round in 0..50 {
+        let (only, name) = if round % 2 == 0 { (b, "b\n") } else { (a, "a\n") };
+        let body_size = format!("{}m", round + 1);
+        let mut change = service("web", &[only]);
+        change.push(ingress("a.com", "web", &[("proxy-body-size", &body_size)]));
+        proxy.put(&change).await;
+        while !proxy
+            .ask("GET / a.com")
+            .await
+            .contains(&format!("\r\n\r\n{name}"))
+        {}
+    }
+    stop.store(true, Relaxed);
+    for client in clients {
+        assert!(client.await.unwrap() > 0);
+    }
+}
+
+#[tokio::test]
+async fn the_next_proxy_takes_over_without_a_lost_request() {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = folder.path().join("ingress.sock");
+    let objects = [
+        service("web", &[echo("web").await]),
+        vec![ingress("a.com", "web", &[])],
+    ]
+    .concat();
+    let place = Place {
+        socket: Some(socket.clone()),
+        ..Place::default()
+    };
+    let mut proxy = Proxy::start_at(place, &objects).await;
+    let (http, https) = (proxy.http, proxy.https);
+    let stop = Arc::new(AtomicBool::new(false));
+    let stopped = Arc::clone(&stop);
+    let client = tokio::spawn(async move {
+        while !stopped.load(Relaxed) {
+            assert!(ask(http, "GET / a.com").await.starts_with("HTTP/1.1 200 "));
+        }
+    });
+    for _ in 0..3 {
+        let place = Place {
+            http,
+            https,
+            socket: Some(socket.clone()),
+        };
+        let next = Proxy::start_at(place, &objects).await;
+        assert_eq!((next.http, next.https), (http, https));
+        let mut last = std::mem::replace(&mut proxy, next);
+        (&mut last.task).await.expect("it ends by itself");
+    }
+    stop.store(true, Relaxed);
+    client.await.unwrap();
+    skep_net_ingress::dismiss(&socket).await.unwrap();
+    (&mut proxy.task).await.expect("it was told to end");
+}
+
+#[tokio::test]
+async fn a_proxy_without_an_agent_goes_on_until_its_socket_is_removed() {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = folder.path().join("ingress.sock");
+    let place = Place {
+        socket: Some(socket.clone()),
+        ..Place::default()
+    };
+    let mut proxy = Proxy::start_at(place, &[]).await;
+    proxy.leave_alone().await;
+    assert!(proxy.ask("GET / a.com").await.starts_with("HTTP/1.1 404 "));
+    std::fs::remove_file(&socket).unwrap();
+    // Another agent may use the path meanwhile.
+    std::fs::write(&socket, "").unwrap();
+    (&mut proxy.task).await.expect("it ends by itself");
+}

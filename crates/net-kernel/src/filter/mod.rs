@@ -1,0 +1,270 @@
+//! nftables rules, changed in atomic transactions.
+
+mod affinity;
+mod batch;
+mod expression;
+mod features;
+mod table;
+mod values;
+
+use std::{collections::BTreeSet, mem};
+
+use batch::Batch;
+pub(crate) use batch::NFTABLES;
+use nix::{errno::Errno, sys::socket::SockProtocol};
+use skep_net_plan::{
+    IpFamily,
+    rules::{Change, Name, SetKind},
+};
+pub(crate) use table::has_chain;
+use table::{Generation, Table};
+pub(crate) use values::family_number;
+
+use crate::{
+    Error,
+    error::OperationContext,
+    netlink::{Refusal, Socket},
+};
+
+/// Changes in one transaction of an initial load, which holds the kernel's lock on all rules.
+const PART: usize = 2000;
+/// How often a transaction is retried after a concurrent change by another program.
+const ATTEMPTS: usize = 20;
+
+/// The table of one owner.
+pub(crate) struct Filter {
+    socket: Socket,
+    family: IpFamily,
+    name: String,
+    log_group: u16,
+    /// The table as of the last change, and the kernel's generation after it.
+    table: Option<(Table, Generation)>,
+    /// Emptied chains that older kernels cannot delete in the transaction that removes the last reference.
+    emptied: BTreeSet<Name>,
+}
+
+impl Filter {
+    pub(crate) fn open(family: IpFamily, name: &str, log_group: u16) -> Result<Self, Error> {
+        Ok(Self {
+            socket: Socket::open(SockProtocol::NetlinkNetFilter).doing("open a netlink socket")?,
+            family,
+            name: name.to_owned(),
+            log_group,
+            table: None,
+            emptied: BTreeSet::new(),
+        })
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The netlink port of the socket.
+    pub(crate) fn port(&self) -> Result<u32, Error> {
+        self.socket.port().doing("look at a netlink socket")
+    }
+
+    /// The first feature that this kernel lacks.
+    pub(crate) fn missing(&mut self) -> Option<Error> {
+        features::missing(&mut self.socket, self.family)
+    }
+
+    pub(crate) fn exists(&mut self) -> Result<bool, Error> {
+        let found =
+            Table::find(&mut self.socket, self.family, &self.name).doing("look for packet filter rules")?;
+        Ok(found.is_some())
+    }
+
+    /// True if the table still is the one that was last changed.
+    pub(crate) fn stands(&mut self) -> Result<bool, Error> {
+        let found = Table::find(&mut self.socket, self.family, &self.name)
+            .doing("look at the packet filter rules")?;
+        Ok(found.is_some() && found == self.table.as_ref().map(|(table, _)| *table))
+    }
+
+    /// Replaces all rules. An existing table is replaced in one transaction; a new one is filled first, and gets its base chains
+    /// last.
+    pub(crate) fn replace(&mut self, rules: &[Change]) -> Result<(), Error> {
+        self.table = None;
+        self.emptied.clear();
+        let there =
+            Table::find(&mut self.socket, self.family, &self.name).doing("look for packet filter rules")?;
+        let done = match there {
+            Some(_) => self.replace_at_once(rules),
+            None => self.load(rules),
+        };
+        if let Err(refusal) = done {
+            return Err(self.missing().unwrap_or_else(|| refused(refusal)));
+        }
+        let doing = "look at the packet filter rules";
+        let generation = Generation::now(&mut self.socket).doing(doing)?;
+        let table = Table::find(&mut self.socket, self.family, &self.name).doing(doing)?;
+        self.table = Some((table.ok_or_else(|| self.gone())?, generation));
+        Ok(())
+    }
+
+    /// Applies changes. Fails if another program has removed the table.
+    pub(crate) fn change(&mut self, changes: &[Change]) -> Result<(), Error> {
+        let emptied = mem::take(&mut self.emptied);
+        if !emptied.is_empty() {
+            self.remove_emptied(emptied, changes)?;
+        }
+        match self.change_at_once(changes, false) {
+            // Before Linux 6.2, a chain cannot be deleted in the transaction that removes the last reference to it.
+            Err(Failure::Refused(refusal))
+                if refusal.errno == Errno::EBUSY && removed(changes).next().is_some() =>
+            {
+                self.change_at_once(changes, true)?;
+                self.emptied.extend(removed(changes).cloned());
+                Ok(())
+            }
+            result => result.map_err(Error::from),
+        }
+    }
+
+    /// Removes the table if it exists.
+    pub(crate) fn remove(&mut self) -> Result<(), Error> {
+        self.table = None;
+        let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
+        batch.remove_table();
+        self.socket
+            .execute(batch.finish())
+            .doing("remove the packet filter rules")
+    }
+
+    fn replace_at_once(&mut self, rules: &[Change]) -> Result<(), Refusal> {
+        let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
+        batch.remove_table();
+        batch.add_table();
+        for change in rules {
+            batch.add(change);
+            if let Change::AddSet(
+                set,
+                SetKind {
+                    timeout: Some(timeout),
+                    ..
+                },
+            ) = change
+            {
+                let clients = affinity::read(&mut self.socket, self.family, &self.name, set)?;
+                batch.remember(set, &clients, *timeout);
+            }
+        }
+        self.socket.execute(batch.finish())
+    }
+
+    /// Loads the base chains last: without them, the other chains have no effect.
+    fn load(&mut self, rules: &[Change]) -> Result<(), Refusal> {
+        let entered = |change: &Change| match change {
+            Change::AddChain(name, Some(_)) => Some(name.clone()),
+            _ => None,
+        };
+        let hooks: BTreeSet<Name> = rules.iter().filter_map(entered).collect();
+        let is_last = |change: &&Change| match change {
+            Change::AddChain(name, _) | Change::SetRules(name, _) => hooks.contains(name),
+            _ => false,
+        };
+        let (last, first): (Vec<&Change>, Vec<&Change>) = rules.iter().partition(is_last);
+        for part in first.chunks(PART).chain([last.as_slice()]) {
+            let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
+            batch.add_table();
+            part.iter().for_each(|change| batch.add(change));
+            self.socket.execute(batch.finish())?;
+        }
+        Ok(())
+    }
+
+    /// Deletes emptied chains, except those that the changes add again.
+    fn remove_emptied(&mut self, mut emptied: BTreeSet<Name>, changes: &[Change]) -> Result<(), Error> {
+        for change in changes {
+            if let Change::AddChain(name, _) = change {
+                emptied.remove(name);
+            }
+        }
+        let removals: Vec<Change> = emptied.into_iter().map(Change::RemoveChain).collect();
+        match self.change_at_once(&removals, false) {
+            Err(Failure::Refused(refusal)) if refusal.errno == Errno::EBUSY => {
+                self.emptied.extend(removed(&removals).cloned());
+                Ok(())
+            }
+            result => result.map_err(Error::from),
+        }
+    }
+
+    /// Sends one transaction, and retries it if another program has changed rules meanwhile.
+    fn change_at_once(&mut self, changes: &[Change], only_empty: bool) -> Result<(), Failure> {
+        let mut refusal = Refusal::from(Errno::EAGAIN);
+        for _ in 0..ATTEMPTS {
+            let (table, generation) = self.table.ok_or_else(|| self.gone())?;
+            let mut batch = Batch::new(self.family, &self.name, self.log_group, Some(generation));
+            for change in changes {
+                match change {
+                    Change::RemoveChain(name) if only_empty => batch.set_rules(name, &[]),
+                    change => batch.add(change),
+                }
+            }
+            if batch.is_empty() {
+                return Ok(());
+            }
+            match self.socket.execute(batch.finish()) {
+                Ok(()) => {
+                    self.table = Some((table, generation.next()));
+                    return Ok(());
+                }
+                Err(outdated) if outdated.errno == Errno::ERESTART => refusal = outdated,
+                Err(refusal) => return Err(Failure::Refused(refusal)),
+            }
+            if !self.stands()? {
+                self.table = None;
+                return Err(self.gone().into());
+            }
+            let now = Generation::now(&mut self.socket).doing("look at the packet filter rules")?;
+            self.table = Some((table, now));
+        }
+        Err(Failure::Refused(refusal))
+    }
+
+    fn gone(&self) -> Error {
+        let family = if self.family == IpFamily::IPv4 {
+            "ip"
+        } else {
+            "ip6"
+        };
+        Error::Gone(format!("packet filter table {family} {}", self.name))
+    }
+}
+
+/// Why a transaction failed.
+enum Failure {
+    Refused(Refusal),
+    Other(Error),
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Refused(refusal) => refused(refusal),
+            Failure::Other(error) => error,
+        }
+    }
+}
+
+fn refused(refusal: Refusal) -> Error {
+    Error::Kernel {
+        doing: "change packet filter rules".to_owned(),
+        source: refusal.into(),
+    }
+}
+
+fn removed(changes: &[Change]) -> impl Iterator<Item = &Name> {
+    changes.iter().filter_map(|change| match change {
+        Change::RemoveChain(name) => Some(name),
+        _ => None,
+    })
+}

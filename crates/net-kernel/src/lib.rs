@@ -1,0 +1,32 @@
+//! Applies the plans of `skep-net-plan` to the kernel over netlink: interfaces, routes, VXLAN and nftables rules. The agent uses
+//! the trait [`Dataplane`]; [`Kernel`] implements it.
+
+pub mod arp;
+mod connections;
+mod dataplane;
+mod echo;
+mod error;
+mod events;
+mod filter;
+mod firewalld;
+pub mod gate;
+mod iptables;
+mod ipv6;
+mod kernel;
+mod links;
+mod listeners;
+mod memory;
+mod namespace;
+mod netlink;
+mod node;
+mod settings;
+mod sockets;
+
+pub use connections::{Conntrack, Translated};
+pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, PrivateKey, Stale};
+pub use echo::Echoes;
+pub use error::Error;
+pub use kernel::Kernel;
+pub use memory::Memory;
+pub use namespace::Namespace;
+pub use sockets::{Sockets, tcp_socket};

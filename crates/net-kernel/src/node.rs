@@ -1,0 +1,147 @@
+//! The prepared node: kernel settings, addresses, MTU and the owner's tag.
+
+use sha2::{Digest, Sha256};
+use skep_net_plan::links::Slot;
+
+use crate::{
+    Error, NodeNetwork, connections,
+    error::OperationContext,
+    ipv6,
+    links::{self, Kind, LOOPBACK, Route, Uplink, set_address, set_route},
+    netlink::Messages,
+    settings,
+};
+
+/// What VXLAN adds to each packet, after the IP header: 8 bytes of UDP, a header of 8, and 14 of Ethernet.
+const VXLAN_BYTES: u32 = 30;
+/// What WireGuard adds: 8 bytes of UDP, a header of 16 and a tag of 16.
+const WIREGUARD_BYTES: u32 = 40;
+/// The MTU where the node has no uplink.
+const USUAL_MTU: u32 = 1500;
+
+/// Identifies the table, devices and routes of one owner.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Tag {
+    /// The name of its table and VXLAN device, such as `skep-1a2b3c4d`.
+    pub(crate) name: String,
+    /// The metric of its routes.
+    pub(crate) metric: u32,
+    /// The same on all nodes of a cluster, and another one for each cluster: a machine may have nodes of several.
+    pub(crate) vxlan_id: u32,
+}
+
+impl Tag {
+    /// The NFLOG group for logged packets.
+    pub(crate) fn log_group(&self) -> u16 {
+        self.metric as u16
+    }
+
+    /// The name of a WireGuard device, such as `skep-1a2b3c4d-a`.
+    pub(crate) fn wireguard(&self, slot: Slot) -> String {
+        format!("{}-{}", self.name, slot.letter())
+    }
+
+    pub(crate) fn of(owner: &str) -> Self {
+        let digest = Sha256::digest(owner.as_bytes());
+        let cluster = Sha256::digest(owner.split('/').next().unwrap_or_default());
+        let metric = u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]]);
+        Self {
+            name: format!("skep-{metric:08x}"),
+            metric,
+            vxlan_id: u32::from_be_bytes([0, cluster[0], cluster[1], cluster[2]]),
+        }
+    }
+}
+
+/// A prepared node.
+#[derive(Clone, Debug)]
+pub(crate) struct Node {
+    pub(crate) tag: Tag,
+    pub(crate) network: NodeNetwork,
+    pub(crate) uplink: Option<Uplink>,
+}
+
+impl Node {
+    /// Reads the uplink, and changes nothing.
+    pub(crate) fn of(network: &NodeNetwork) -> Result<Self, Error> {
+        let uplink = Uplink::find(&mut links::socket()?, network.address);
+        let uplink = uplink.doing("look for the interface to other nodes")?;
+        Ok(Self {
+            tag: Tag::of(&network.owner),
+            network: network.clone(),
+            uplink,
+        })
+    }
+
+    pub(crate) fn prepare(&self) -> Result<(), Error> {
+        connections::load()?;
+        settings::apply()?;
+        let mut socket = links::socket()?;
+        Kind::Veth.check(&mut socket)?;
+        let mut messages = Messages::default();
+        set_address(&mut messages, LOOPBACK, self.network.pods.address, true);
+        if let Some(pods) = self.network.ipv6_pods() {
+            ipv6::forward()?;
+            set_address(&mut messages, LOOPBACK, pods.address, true);
+        }
+        self.routes().for_each(|route| set_route(&mut messages, &route));
+        if let Some(resolver) = self.network.resolver {
+            set_address(&mut messages, LOOPBACK, resolver, false);
+        }
+        socket.execute(messages).doing("prepare the node's network")
+    }
+
+    /// The MTU of the pods' interfaces without WireGuard.
+    pub(crate) fn mtu(&self) -> u32 {
+        if self.network.vxlan {
+            self.vxlan_mtu()
+        } else {
+            self.uplink_mtu()
+        }
+    }
+
+    /// The MTU of the VXLAN device, which carries one family also where the other has direct routes.
+    pub(crate) fn vxlan_mtu(&self) -> u32 {
+        self.tunnel_mtu(VXLAN_BYTES)
+    }
+
+    /// The MTU of WireGuard devices, and of the pods' interfaces while there is one.
+    pub(crate) fn wireguard_mtu(&self) -> u32 {
+        self.tunnel_mtu(WIREGUARD_BYTES)
+    }
+
+    fn tunnel_mtu(&self, overhead: u32) -> u32 {
+        let ip_header = if self.network.address.is_ipv4() { 20 } else { 40 };
+        self.uplink_mtu().saturating_sub(ip_header + overhead)
+    }
+
+    fn uplink_mtu(&self) -> u32 {
+        self.uplink.map_or(USUAL_MTU, |uplink| uplink.mtu)
+    }
+
+    /// An unreachable route for addresses without a pod, whose packets would otherwise leave through the uplink, and a route for
+    /// the service CIDR, so that processes of the node reach Services without a default route. The latter is a fallback: the
+    /// machine's own networks may overlap the service CIDR.
+    fn routes(&self) -> impl Iterator<Item = Route> {
+        let route = |to, device, source, is_fallback| Route {
+            to,
+            via: None,
+            device,
+            on_link: false,
+            source,
+            metric: self.tag.metric,
+            is_fallback,
+        };
+        let pods = self.network.pods;
+        [
+            route(pods, None, None, false),
+            route(self.network.services, Some(LOOPBACK), Some(pods.address), true),
+        ]
+        .into_iter()
+        .chain(
+            self.network
+                .ipv6_pods()
+                .map(|pods| route(pods, None, None, false)),
+        )
+    }
+}
