@@ -29,7 +29,7 @@ architecture() {
 # The lines of SHA256SUMS whose member begins with $1.
 members() { grep -F "  $1" "$work/SHA256SUMS"; }
 
-# Unpacks the members that begin with $1 into the folder $2, and checks them. A member is a link to the blob of its digest.
+# Unpacks the members that begin with $1 into the directory $2, and checks them. A member is a link to the blob of its digest.
 unpack() {
   mkdir "$2"
   members "$1" | while read -r digest member; do

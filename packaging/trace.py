@@ -1,6 +1,6 @@
-"""Runs a static x86-64 program, and prints each Rust function's symbol when it is first called: trace.py FOLDER PROGRAM ARG...
+"""Runs a static x86-64 program, and prints each Rust function's symbol when it is first called: trace.py DIRECTORY PROGRAM ARG...
 
-A copy in FOLDER has a breakpoint at the start of every function. Each is removed when it is hit, so the program runs at nearly full
+A copy in DIRECTORY has a breakpoint at the start of every function. Each is removed when it is hit, so the program runs at nearly full
 speed. Processes that it starts from its own file are followed, and end with it.
 """
 
@@ -45,12 +45,12 @@ def code_shift(elf: bytes) -> int:
 
 
 class Tracer:
-    def __init__(self, folder: str, program: str) -> None:
+    def __init__(self, directory: str, program: str) -> None:
         self.original = Path(program).read_bytes()
         self.shift = code_shift(self.original)
         self.unseen = functions(program)
         self.starts = set(self.unseen)
-        self.copy = Path(folder, "skep")
+        self.copy = Path(directory, "skep")
         patched = bytearray(self.original)
         for address in self.starts:
             patched[address - self.shift] = INT3

@@ -1,4 +1,4 @@
-"""Installs packages of conda-forge into a folder: conda.py FOLDER SPEC..."""
+"""Installs packages of conda-forge into a directory: conda.py DIRECTORY SPEC..."""
 
 import asyncio
 import os
@@ -7,9 +7,9 @@ import sys
 from rattler import VirtualPackage, install, solve
 
 
-async def main(folder: str, specs: list[str]) -> None:
+async def main(directory: str, specs: list[str]) -> None:
     records = await solve(["conda-forge"], specs, virtual_packages=VirtualPackage.detect())
-    await install(records, target_prefix=folder)
+    await install(records, target_prefix=directory)
     # The interpreter can crash while it shuts down beside rattler's threads.
     os._exit(0)
 

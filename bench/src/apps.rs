@@ -14,15 +14,15 @@ use crate::{
 const WATCHED: Duration = Duration::from_secs(180);
 const WITHIN: Duration = Duration::from_secs(1200);
 
-/// As in a company's repository, several applications are folders of one.
+/// As in a company's repository, several applications are directories of one.
 const APPS_PER_REPOSITORY: usize = 10;
 
 pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
-    let (plane, folder) = (
+    let (plane, directory) = (
         ControlPlane::on_loopback(1),
-        tempfile::tempdir().expect("a folder"),
+        tempfile::tempdir().expect("a directory"),
     );
-    let host = GitHost::start(folder.path());
+    let host = GitHost::start(directory.path());
     let skep = format!(
         "skep() {{ SKEP_CONFIG={} {} \"$@\"; }}",
         plane.config().display(),

@@ -1,4 +1,4 @@
-//! Benchmark: scheduled backups of a claim in use, beside restic on the volume's folder. Both write to a folder on the same disk.
+//! Benchmark: scheduled backups of a claim in use, beside restic on the volume's directory. Both write to a directory on the same disk.
 
 use std::{
     fs::{self, File},
@@ -24,16 +24,16 @@ const OBJECTS: &str = "
 apiVersion: skep.io/v1
 kind: BackupSchedule
 metadata: {name: bench}
-spec: {schedule: '@daily', suspend: true, repository: FOLDER, secretName: backup, fullEveryDays: 7, keep: {last: 1000}}
+spec: {schedule: '@daily', suspend: true, repository: DIRECTORY, secretName: backup, fullEveryDays: 7, keep: {last: 1000}}
 ";
 
 /// Before each round, 1 % of the files are replaced.
 pub(crate) fn run(report: &mut Report, rounds: usize, files: usize) {
     let cluster = Cluster::start();
     let (own, peer) = (cluster.path("skep-repository"), cluster.path("restic-repository"));
-    fs::create_dir(&own).expect("a writable folder");
+    fs::create_dir(&own).expect("a writable directory");
     let objects = OBJECTS.replace("SIZE", &(files as u64 * FILE_BYTES * 2).to_string());
-    cluster.apply(&objects.replace("FOLDER", &own.display().to_string()));
+    cluster.apply(&objects.replace("DIRECTORY", &own.display().to_string()));
     cluster.apply(&manifest::pod(
         "user",
         &format!("{{name: main, image: '{SLEEPER}', volumeMounts: [{{name: data, mountPath: /data}}]}}"),

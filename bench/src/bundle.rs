@@ -22,16 +22,16 @@ const AIM: f64 = 0.7;
 const AIM_WITH_GZIP: f64 = 1.0;
 
 pub(crate) fn run(report: &mut Report, rounds: usize) {
-    let (folder, registry) = (tempfile::tempdir().expect("a folder"), Registry::start());
-    let folder = folder.path();
+    let (directory, registry) = (tempfile::tempdir().expect("a directory"), Registry::start());
+    let directory = directory.path();
     eprintln!("bundle: {IMAGES} images of {} MiB", LAYER_BYTES >> 20);
     let names = tokio::runtime::Runtime::new()
         .expect("a runtime")
-        .block_on(publish(folder, &registry));
+        .block_on(publish(directory, &registry));
     let engine = Engine::empty("bench", 31);
     let create = format!("$SKEP bundle create --no-programs --image {}", names.join(","));
     shell(
-        folder,
+        directory,
         &engine,
         &format!("{create} -o a.bundle && docker load -i a.bundle"),
     );
@@ -43,14 +43,14 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
         format!("{create} -o b.bundle"),
     ];
     let [[save], [pulled], [exported]] =
-        interleaved(rounds, &writers, |script| [shell(folder, &engine, script)]);
+        interleaved(rounds, &writers, |script| [shell(directory, &engine, script)]);
     let readers = [
         "docker load -i a.tar",
         "$SKEP bundle install b.bundle --key bundle.pub",
     ];
-    let [load, install] = interleaved(rounds, &readers, |script| fill_and_run(folder, script));
-    let delta = create_delta(folder, &engine, &create, &names[0], rounds);
-    let megabytes = |name| folder.join(name).metadata().expect("the file").len() as f64 / 1e6;
+    let [load, install] = interleaved(rounds, &readers, |script| fill_and_run(directory, script));
+    let delta = create_delta(directory, &engine, &create, &names[0], rounds);
+    let megabytes = |name| directory.join(name).metadata().expect("the file").len() as f64 / 1e6;
     let mut add = |row: &str, figures, unit, aim| {
         report.add(Row::new(
             "bundle",
@@ -91,20 +91,20 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
 }
 
 /// Adds a layer to one image; returns the seconds for a delta since `b.bundle`.
-fn create_delta(folder: &Path, engine: &Engine, create: &str, image: &str, rounds: usize) -> f64 {
+fn create_delta(directory: &Path, engine: &Engine, create: &str, image: &str, rounds: usize) -> f64 {
     let change = format!(
         "docker create --name next {image} && docker cp pods.yaml next:/ && docker commit next {image}"
     );
-    shell(folder, engine, &change);
+    shell(directory, engine, &change);
     let script = format!("{create} --since b.bundle -o delta.bundle");
-    let [[seconds]] = interleaved(rounds, &[script], |script| [shell(folder, engine, script)]);
+    let [[seconds]] = interleaved(rounds, &[script], |script| [shell(directory, engine, script)]);
     seconds
 }
 
 /// Pushes the images, writes `pods.yaml`, and returns the names.
-async fn publish(folder: &Path, registry: &Registry) -> Vec<String> {
+async fn publish(directory: &Path, registry: &Registry) -> Vec<String> {
     let (store, code) = (
-        Store::new(folder.join("store")),
+        Store::new(directory.join("store")),
         fs::read(skep_binary()).expect("skep is built"),
     );
     let (mut names, mut pods) = (Vec::new(), Vec::new());
@@ -126,25 +126,25 @@ async fn publish(folder: &Path, registry: &Registry) -> Vec<String> {
         ));
         names.push(name.to_string());
     }
-    fs::write(folder.join("pods.yaml"), pods.join("\n---\n")).expect("the manifests");
+    fs::write(directory.join("pods.yaml"), pods.join("\n---\n")).expect("the manifests");
     names
 }
 
 /// On a new cluster with an empty engine: the seconds until the script has ended, and until all pods are ready.
-fn fill_and_run(folder: &Path, script: &str) -> [f64; 2] {
+fn fill_and_run(directory: &Path, script: &str) -> [f64; 2] {
     let cluster = Cluster::start_on(Engine::empty("bench", 32));
-    fs::copy(cluster.path("config"), folder.join("config")).expect("the config");
-    let filled = shell(folder, &cluster.engine, script);
+    fs::copy(cluster.path("config"), directory.join("config")).expect("the config");
+    let filled = shell(directory, &cluster.engine, script);
     let start = "$SKEP apply -f pods.yaml && $SKEP wait --for=condition=Ready pods --all --timeout=10m";
-    [filled, filled + shell(folder, &cluster.engine, start)]
+    [filled, filled + shell(directory, &cluster.engine, start)]
 }
 
 /// The seconds that a script takes.
-fn shell(folder: &Path, engine: &Engine, script: &str) -> f64 {
+fn shell(directory: &Path, engine: &Engine, script: &str) -> f64 {
     let mut command = Command::new("sh");
     command
         .args(["-c", script])
-        .current_dir(folder)
+        .current_dir(directory)
         .env("DOCKER_HOST", engine.host());
     command
         .env("SKEP", skep_binary().canonicalize().expect("skep is built"))

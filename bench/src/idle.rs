@@ -52,7 +52,7 @@ pub(crate) fn run(report: &mut Report) {
     );
     add("processor time of one core, against the bound", share, 0.5, "%");
     add(
-        "start on an empty folder until it answers, against the bound",
+        "start on an empty directory until it answers, against the bound",
         ready_ms,
         300.0,
         "ms",

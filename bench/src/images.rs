@@ -77,7 +77,7 @@ fn megabytes<T>(machine: &Machine, work: impl FnOnce() -> T) -> f64 {
 
 /// On all machines at once.
 fn pull(machines: &[Machine], image: &str) {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let start = |machine: &Machine| {
         let target = format!("dir:{}/{}", dir.path().display(), machine.address());
         let mut skopeo = machine.command(Path::new("skopeo"));
@@ -100,7 +100,7 @@ fn versions() -> [Vec<u8>; 2] {
     let read = |program| {
         ["/usr/bin", "/usr/sbin"]
             .iter()
-            .find_map(|folder| fs::read(Path::new(folder).join(program)).ok())
+            .find_map(|directory| fs::read(Path::new(directory).join(program)).ok())
     };
     let content = PROGRAMS
         .map(|program| read(program).expect("./dev installs the program"))

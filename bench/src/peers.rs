@@ -127,12 +127,16 @@ fn skep(rounds: usize, pods: usize) -> Figures {
 }
 
 fn kubernetes(rounds: usize, pods: usize) -> Figures {
-    let (mut engine, work) = (Engine::own("peers", 31), tempfile::tempdir().expect("a folder"));
+    let (mut engine, work) = (
+        Engine::own("peers", 31),
+        tempfile::tempdir().expect("a directory"),
+    );
     let file = |name: &str| work.path().join(name).display().to_string();
     engine.docker_lines(&["save", "--output", &file("image.tar"), SLEEPER]);
     // The kubelet has a containerd of its own.
     engine.stop();
-    fs::write(file("pods.yaml"), manifest::sleepers("bench", pods as u32)).expect("the folder takes files");
+    fs::write(file("pods.yaml"), manifest::sleepers("bench", pods as u32))
+        .expect("the directory takes files");
     let _peer = Peer::start(&engine, "kubernetes", work.path());
     let kubectl = |line: &str| run_client(engine.command("kubectl").env("KUBECONFIG", file("config")), line);
     let deploy = || {
@@ -146,7 +150,10 @@ fn kubernetes(rounds: usize, pods: usize) -> Figures {
 
 /// It is timed until its containers run: its deployment then watches them for ten seconds.
 fn nomad(rounds: usize, pods: usize) -> Figures {
-    let (engine, work) = (Engine::own("peers", 31), tempfile::tempdir().expect("a folder"));
+    let (engine, work) = (
+        Engine::own("peers", 31),
+        tempfile::tempdir().expect("a directory"),
+    );
     let job = work.path().join("job.hcl");
     let text = format!(
         "job \"bench\" {{
@@ -163,7 +170,7 @@ fn nomad(rounds: usize, pods: usize) -> Figures {
            }}
          }}"
     );
-    fs::write(&job, text).expect("the folder takes files");
+    fs::write(&job, text).expect("the directory takes files");
     let _peer = Peer::start(&engine, "nomad", work.path());
     let nomad = |line: &str| run_client(&mut engine.command(in_repository("target/nomad/bin/nomad")), line);
     let deploy = || {

@@ -38,10 +38,10 @@ pub(crate) fn resident_mib(pid: u32) -> f64 {
 }
 
 /// The resident memory of an agent, with the heap and stacks of the processes that it has started. They share its program's pages.
-pub(crate) fn agent_mib(pid: u32, folder: &Path) -> f64 {
+pub(crate) fn agent_mib(pid: u32, directory: &Path) -> f64 {
     let started = ["netd", "ingress"]
         .into_iter()
-        .flat_map(|command| companions(folder, command));
+        .flat_map(|command| companions(directory, command));
     resident_mib(pid) + started.map(|pid| status_mib(pid, "RssAnon:")).sum::<f64>()
 }
 

@@ -15,8 +15,8 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// Watches for `minutes`, with one backup in that time, and scales to a day.
 pub(crate) fn run(report: &mut Report, minutes: usize) {
     let mut cluster = ControlPlane::new();
-    let disks =
-        [cluster.path("s0/data"), cluster.data_dir_of_next_agent()].map(|folder| Disk::new(&folder, 2048));
+    let disks = [cluster.path("s0/data"), cluster.data_dir_of_next_agent()]
+        .map(|directory| Disk::new(&directory, 2048));
     cluster.add_server(&Loopback, &["--backup-interval", &format!("{minutes}m")]);
     cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
     cluster.apply(&manifest::web("web", 10, ""));

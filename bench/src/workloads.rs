@@ -122,7 +122,7 @@ fn compose_file(cluster: &Cluster, services: usize) -> String {
         &path,
         format!("{:#}", json!({"version": "3.8", "services": services})),
     )
-    .expect("the folder takes files");
+    .expect("the directory takes files");
     path.display().to_string()
 }
 

@@ -3,7 +3,7 @@
 # usage: namespaces.sh SETTINGS list|create|delete
 #
 # SETTINGS is a file of shell variables:
-#   state=/var/lib/skep-machines   a folder for the machines; a short path, as it holds sockets
+#   state=/var/lib/skep-machines   a directory for the machines; a short path, as it holds sockets
 #   bridge=br0                     the bridge that they are plugged into, from which the servers are reached
 #   network=192.168.99             its /24: the gateway is .254, machines get .100 to .199
 #   skep=/usr/local/bin/skep

@@ -27,7 +27,7 @@ use skep_proto::CreateRequest;
 use skep_server_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
 use table::Table;
 
-/// A target, and the name of its seeds' folder.
+/// A target, and the name of its seeds' directory.
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All of them.
@@ -334,8 +334,8 @@ pub fn log_record(bytes: &[u8]) {
 
 /// Snapshots: as a file, and as what stands behind checksums that are right.
 pub fn snapshot(bytes: &[u8]) {
-    let folder = tempfile::tempdir().expect("a folder");
-    skep_store::fuzzing::snapshot(&folder.path().join("any.snapshot"), bytes);
+    let directory = tempfile::tempdir().expect("a directory");
+    skep_store::fuzzing::snapshot(&directory.path().join("any.snapshot"), bytes);
 }
 
 /// Messages from other servers.

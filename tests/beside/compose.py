@@ -32,14 +32,14 @@ def differences(theirs: Any, ours: Any, path: str = "") -> Iterator[str]:
         yield f"{path}: Compose has {theirs!r:.300}, skep {ours!r:.300}"
 
 
-def compare(compose: str, skep: str, folder: Path, case: dict[str, Any]) -> list[str]:
-    """The differences for a project in a folder."""
+def compare(compose: str, skep: str, directory: Path, case: dict[str, Any]) -> list[str]:
+    """The differences for a project in a directory."""
     variables = {"HOME": "/home/user", "PATH": "/usr/bin:/bin", **case.get("env", {})}
     flags, form = case.get("flags", "").split(), case.get("format", "json")
 
     def run(*command: str, text: str = "") -> tuple[Any, str, str]:
         done = subprocess.run(
-            [*command, "--format", form], cwd=folder / case.get("in", ""), env=variables, input=text, capture_output=True, text=True, check=False
+            [*command, "--format", form], cwd=directory / case.get("in", ""), env=variables, input=text, capture_output=True, text=True, check=False
         )
         assert done.returncode in (0, 1) or command[0] == compose, done.stderr
         parse = json.loads if form == "json" else yaml.safe_load
@@ -61,22 +61,22 @@ def compare(compose: str, skep: str, folder: Path, case: dict[str, Any]) -> list
 
 def judge(compose: str, skep: str, name: str, case: dict[str, Any]) -> list[str]:
     with TemporaryDirectory() as temporary:
-        folder = case.get("folder") or Path(temporary, "My.shop_1")
+        directory = case.get("folder") or Path(temporary, "My.shop_1")
         files = case.get("files", {})
         if "web" in case:
             files = {"compose.yaml": f"services: {{web: {{image: web, {case['web']}}}}}", **files}
         for path, text in files.items():
-            (folder / path).parent.mkdir(parents=True, exist_ok=True)
-            (folder / path).write_text(text)
-        found = compare(compose, skep, folder, case)
+            (directory / path).parent.mkdir(parents=True, exist_ok=True)
+            (directory / path).write_text(text)
+        found = compare(compose, skep, directory, case)
     if "differs" in case:
         return [] if found else [f"{name}: no longer differs"]
     return [f"{name}: {difference}" for difference in found]
 
 
 def cases(seeds: range) -> Iterator[tuple[str, dict[str, Any]]]:
-    for folder in sorted((HERE / "../../examples/compose").resolve().iterdir()):
-        yield folder.name, {"folder": folder, "format": "yaml"}
+    for directory in sorted((HERE / "../../examples/compose").resolve().iterdir()):
+        yield directory.name, {"folder": directory, "format": "yaml"}
     for name, case in yaml.safe_load((HERE / "compose-cases.yaml").read_text()).items():
         # A list under `web` stands for a project for each item.
         keys = case.get("web")

@@ -111,8 +111,8 @@ def generate(seed: int) -> dict[str, str]:
     }
     if random.random() < 0.7:
         files["compose.override.yaml"] = f"services:\n  web:\n{service(random, keys, tags=True)}"
-    for folder in ("", "lib/", "db/"):
-        files |= {f"{folder}a.env": variables(random, "A X Y") + "C\n", f"{folder}b.env": variables(random, "Y Z")}
+    for directory in ("", "lib/", "db/"):
+        files |= {f"{directory}a.env": variables(random, "A X Y") + "C\n", f"{directory}b.env": variables(random, "Y Z")}
     return files
 
 

@@ -23,8 +23,8 @@ impl Clock {
     /// # Panics
     /// If libfaketime is not installed: `./dev setup` installs it.
     pub fn new(file: PathBuf) -> Self {
-        let folders = fs::read_dir("/usr/lib").expect("there are libraries");
-        let paths = folders.map(|folder| folder.expect("a folder").path());
+        let directories = fs::read_dir("/usr/lib").expect("there are libraries");
+        let paths = directories.map(|directory| directory.expect("a directory").path());
         let mut libraries = paths.map(|path| path.join("faketime/libfaketime.so.1"));
         let library = libraries.find(|path| path.exists());
         let clock = Self {

@@ -1,4 +1,4 @@
-//! Runs a real `skep up` in a folder of its own.
+//! Runs a real `skep up` in a directory of its own.
 
 use std::{
     env, fs,
@@ -69,7 +69,7 @@ impl Cluster {
         let dir = tempfile::Builder::new()
             .prefix("skep-test-")
             .tempdir()
-            .expect("a folder for the cluster");
+            .expect("a directory for the cluster");
         Self {
             engine,
             dir,
@@ -185,7 +185,7 @@ impl Cluster {
         &self.node
     }
 
-    /// A path in the cluster's folder.
+    /// A path in the cluster's directory.
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
@@ -325,7 +325,7 @@ pub(crate) fn assert_no_defect(log: &str) {
     );
 }
 
-/// Removes what an ended agent with this data folder has left in the machine's network: routes, addresses, rules.
+/// Removes what an ended agent with this data directory has left in the machine's network: routes, addresses, rules.
 pub(crate) fn reset(data_dir: &Path) {
     let mut command = Command::new(skep_binary());
     command
@@ -340,24 +340,24 @@ pub(crate) fn reset(data_dir: &Path) {
     }
 }
 
-/// The processes `skep COMMAND` that the agents of a folder have started, including replaced ones.
+/// The processes `skep COMMAND` that the agents of a directory have started, including replaced ones.
 ///
 /// # Panics
 /// If `/proc` cannot be read.
 pub fn companions(dir: &Path, command: &str) -> Vec<u32> {
-    let folder = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
-    let (command, folder) = (format!("\0{command}\0"), format!("{}/", folder.display()));
+    let directory = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
+    let (command, directory) = (format!("\0{command}\0"), format!("{}/", directory.display()));
     let processes = fs::read_dir("/proc").expect("the kernel's table").flatten();
     let pids = processes.filter_map(|process| process.file_name().to_str()?.parse().ok());
     pids.filter(|pid| {
         let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let line = String::from_utf8_lossy(&line);
-        line.contains(&command) && line.contains(&folder)
+        line.contains(&command) && line.contains(&directory)
     })
     .collect()
 }
 
-/// Ends the proxies of a folder's agents, which go on without these.
+/// Ends the proxies of a directory's agents, which go on without these.
 pub(crate) fn end_proxies(dir: &Path) {
     for pid in ["ingress", "netd"]
         .into_iter()

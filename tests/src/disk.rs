@@ -46,7 +46,7 @@ impl Disk {
         run(Command::new("mkfs.ext4")
             .args(["-q", "-m", "0", "-E", "lazy_itable_init=0"])
             .arg(image.path()));
-        fs::create_dir_all(mount).expect("a folder to mount it at");
+        fs::create_dir_all(mount).expect("a directory to mount it at");
         let disk = Self {
             image: RefCell::new(image),
             mount: mount.to_owned(),
@@ -58,9 +58,9 @@ impl Disk {
     /// Cuts its power: unsynced data is lost, and every later operation fails.
     #[expect(unsafe_code, reason = "an ioctl; its argument lives as long as the call")]
     pub fn cut(&self) {
-        let folder = File::open(&self.mount).expect("the disk is mounted");
+        let directory = File::open(&self.mount).expect("the disk is mounted");
         // SAFETY: the call reads one u32 behind the pointer and keeps nothing.
-        let done = unsafe { shutdown::send(folder.as_raw_fd(), &shutdown::NO_LOG_FLUSH) };
+        let done = unsafe { shutdown::send(directory.as_raw_fd(), &shutdown::NO_LOG_FLUSH) };
         done.expect("ext4 can be shut down");
     }
 
@@ -94,9 +94,9 @@ impl Disk {
 
     /// The bytes written to the device so far, with the file system's journal and after flushing its cache.
     pub fn bytes_written(&self) -> u64 {
-        let folder = File::open(&self.mount).expect("the disk is mounted");
-        syncfs(&folder).expect("the disk works");
-        let device = folder.metadata().expect("an open folder").dev();
+        let directory = File::open(&self.mount).expect("the disk is mounted");
+        syncfs(&directory).expect("the disk works");
+        let device = directory.metadata().expect("an open directory").dev();
         let counters = format!("/sys/dev/block/{}:{}/stat", major(device), minor(device));
         let counters = fs::read_to_string(counters).expect("sysfs is mounted");
         let sectors = counters.split_whitespace().nth(6).expect("the sectors written");
@@ -129,13 +129,13 @@ fn new_image() -> NamedTempFile {
     image.expect("a file for the disk")
 }
 
-/// Mount points below a folder, the deepest first.
-fn mounts_below(folder: &Path) -> Vec<PathBuf> {
+/// Mount points below a directory, the deepest first.
+fn mounts_below(directory: &Path) -> Vec<PathBuf> {
     let table = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let mounts = table.lines().filter_map(|line| line.split(' ').nth(1));
     let below = mounts.map(PathBuf::from);
     let mut below: Vec<_> = below
-        .filter(|path| path.starts_with(folder) && path != folder)
+        .filter(|path| path.starts_with(directory) && path != directory)
         .collect();
     below.reverse();
     below

@@ -88,7 +88,7 @@ impl Engine {
         let dir = tempfile::Builder::new()
             .prefix("skep-engine-")
             .tempdir()
-            .expect("a folder for the engine");
+            .expect("a directory for the engine");
         let number = ENGINES.fetch_add(1, Ordering::Relaxed);
         let namespace = format!("skep-{name}-{}-{number}", std::process::id());
         run(Command::new("ip").args(["netns", "add", &namespace]));
@@ -119,7 +119,7 @@ impl Engine {
         self.own.as_ref().map(|own| own.namespace.as_str())
     }
 
-    /// The data folder of a private engine.
+    /// The data directory of a private engine.
     pub fn root(&self) -> Option<&Path> {
         self.own.as_ref().map(|own| own.dir.path())
     }
@@ -295,7 +295,7 @@ fn request(socket: &Path, method: &str, path: &str) -> Option<String> {
     head.split(' ').nth(1)?.starts_with('2').then(|| body.to_owned())
 }
 
-/// Mount points below a folder, deepest first.
+/// Mount points below a directory, deepest first.
 fn mounts_below(dir: &Path) -> Vec<PathBuf> {
     let table = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let mut found: Vec<PathBuf> = table

@@ -15,30 +15,31 @@ const WITHIN: Duration = Duration::from_secs(60);
 /// Of the user `ci`, for HTTPS.
 const PASSWORD: &str = "it's $(no) command";
 
-/// Serves the repositories in a folder, such as `work/.git`, and the plain files in its `files`; over SSH only `work`.
+/// Serves the repositories in a directory, such as `work/.git`, and the plain files in its `files`; over SSH only `work`.
 pub struct GitHost {
-    /// The URL of the folder.
+    /// The URL of the directory.
     pub https: String,
     /// The URL of `work`.
     pub ssh: String,
-    folder: PathBuf,
+    directory: PathBuf,
     web: Option<Background>,
     _others: [Background; 2],
 }
 
 impl GitHost {
-    /// Shell commands for the folder that create the Secrets `https`, with the webhook's token `hush`, and `ssh`.
+    /// Shell commands for the directory that create the Secrets `https`, with the webhook's token `hush`, and `ssh`.
     pub const SECRETS: &str = "skep create secret generic https --from-literal=username=ci --from-file=password --from-file=ca.crt=tls.crt \
         --from-literal=webhook=hush; skep create secret generic ssh --from-file=identity --from-file=known_hosts";
 
-    /// Also creates the empty repository `work`, and Git's settings for a `HOME` in this folder.
+    /// Also creates the empty repository `work`, and Git's settings for a `HOME` in this directory.
     ///
     /// # Panics
     /// If a program is missing.
-    pub fn start(folder: &Path) -> Self {
-        let (root, web, ssh) = (folder.display(), free_port(), free_port());
-        let write =
-            |name: &str, text: String| fs::write(folder.join(name), text).expect("the folder is writable");
+    pub fn start(directory: &Path) -> Self {
+        let (root, web, ssh) = (directory.display(), free_port(), free_port());
+        let write = |name: &str, text: String| {
+            fs::write(directory.join(name), text).expect("the directory is writable")
+        };
         write("password", format!("{PASSWORD}\n"));
         write("users", format!("ci:{{PLAIN}}{PASSWORD}\n"));
         write(
@@ -62,7 +63,7 @@ impl GitHost {
             ),
         );
         run(
-            folder,
+            directory,
             &format!(
                 r#"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt -subj /CN=git -addext subjectAltName=IP:127.0.0.1
             for key in host identity; do ssh-keygen -q -t ed25519 -N '' -f $key; done
@@ -72,18 +73,18 @@ impl GitHost {
             ),
         );
         let others = [
-            spawn(folder, "/usr/sbin/fcgiwrap -s unix:cgi.sock"),
-            spawn(folder, "/usr/sbin/sshd -D -f $PWD/sshd.conf -E $PWD/sshd.log"),
+            spawn(directory, "/usr/sbin/fcgiwrap -s unix:cgi.sock"),
+            spawn(directory, "/usr/sbin/sshd -D -f $PWD/sshd.conf -E $PWD/sshd.log"),
         ];
         eventually("the servers listen", WITHIN, || {
             TcpStream::connect(("127.0.0.1", ssh))
                 .ok()
-                .filter(|_| folder.join("cgi.sock").exists())
+                .filter(|_| directory.join("cgi.sock").exists())
         });
         let mut host = Self {
             https: format!("https://127.0.0.1:{web}"),
             ssh: format!("ssh://root@127.0.0.1:{ssh}/work"),
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             web: None,
             _others: others,
         };
@@ -91,9 +92,9 @@ impl GitHost {
         host
     }
 
-    /// Runs shell commands in the folder.
+    /// Runs shell commands in the directory.
     pub fn run(&self, script: &str) {
-        run(&self.folder, script);
+        run(&self.directory, script);
     }
 
     /// Ends HTTPS.
@@ -104,7 +105,7 @@ impl GitHost {
     /// Starts HTTPS.
     pub fn switch_on(&mut self) {
         self.web = Some(spawn(
-            &self.folder,
+            &self.directory,
             "/usr/sbin/nginx -p $PWD -c nginx.conf -e nginx.log",
         ));
         eventually("nginx listens", WITHIN, || {
@@ -113,24 +114,24 @@ impl GitHost {
     }
 }
 
-fn shell(folder: &Path, script: &str) -> Command {
+fn shell(directory: &Path, script: &str) -> Command {
     let mut command = Command::new("sh");
     command
         .args(["-ec", script])
-        .current_dir(folder)
-        .env("HOME", folder)
+        .current_dir(directory)
+        .env("HOME", directory)
         .stdin(Stdio::null());
     command
 }
 
-fn run(folder: &Path, script: &str) {
-    let output = shell(folder, script).output().expect("a shell runs");
+fn run(directory: &Path, script: &str) {
+    let output = shell(directory, script).output().expect("a shell runs");
     assert!(output.status.success(), "{script}: {output:?}");
 }
 
-fn spawn(folder: &Path, line: &str) -> Background {
+fn spawn(directory: &Path, line: &str) -> Background {
     Background(
-        shell(folder, &format!("exec {line}"))
+        shell(directory, &format!("exec {line}"))
             .spawn()
             .expect("a shell runs"),
     )

@@ -52,7 +52,7 @@ fn make(engine: &Engine, name: &str, start: &str, version: &str) {
     if engine.has_image(name) {
         return;
     }
-    let root = tempfile::tempdir().expect("a folder for the image");
+    let root = tempfile::tempdir().expect("a directory for the image");
     fill(root.path(), start, version);
     let mut tar = Command::new("tar")
         .args(["-C", &root.path().display().to_string(), "-c", "."])
@@ -83,7 +83,7 @@ fn make(engine: &Engine, name: &str, start: &str, version: &str) {
 
 fn fill(root: &Path, start: &str, version: &str) {
     for dir in ["bin", "www", "tmp", "etc", "dev", "proc", "sys"] {
-        fs::create_dir(root.join(dir)).expect("an empty folder");
+        fs::create_dir(root.join(dir)).expect("an empty directory");
     }
     let busybox = ["/bin/busybox", "/usr/bin/busybox"]
         .into_iter()

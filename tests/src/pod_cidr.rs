@@ -25,15 +25,15 @@ static RESERVED: Mutex<Vec<File>> = Mutex::new(Vec::new());
 /// # Panics
 /// If all ranges are taken.
 pub(crate) fn reserve() -> String {
-    let folder = env::temp_dir().join("skep-test-blocks");
-    fs::create_dir_all(&folder).expect("a folder for the reservations");
+    let directory = env::temp_dir().join("skep-test-blocks");
+    fs::create_dir_all(&directory).expect("a directory for the reservations");
     let used = second_octets_in_use();
     let begin = std::process::id() % u32::from(BLOCKS);
     let free = (begin..begin + u32::from(BLOCKS))
         .map(|block| FIRST + u8::try_from(block % u32::from(BLOCKS)).expect("less than the number of blocks"))
         .filter(|octet| !used.contains(octet))
         .find_map(|octet| {
-            let file = File::create(folder.join(octet.to_string())).expect("a reservation");
+            let file = File::create(directory.join(octet.to_string())).expect("a reservation");
             file.try_lock().is_ok().then_some((octet, file))
         });
     let (octet, file) = free.expect("a free block: remove stale networks with `docker network prune`");

@@ -27,7 +27,7 @@ const PASSWORD_BCRYPT: &str = "$2b$04$wrGcIA9K42kz3/0kLVxMxeqJdJYglvWjw5/BO7HYCP
 /// A registry on a free port; ends when dropped.
 pub struct Registry {
     _process: Background,
-    folder: TempDir,
+    directory: TempDir,
     address: String,
 }
 
@@ -50,13 +50,13 @@ impl Registry {
         )
     }
 
-    /// A second registry for the same images, with TLS. `folder` has `tls.crt` and `tls.key`.
+    /// A second registry for the same images, with TLS. `directory` has `tls.crt` and `tls.key`.
     #[must_use]
-    pub fn with_tls(&self, ip: impl Into<IpAddr>, folder: &Path) -> Self {
-        let tls = json!({"certificate": folder.join("tls.crt"), "key": folder.join("tls.key")});
+    pub fn with_tls(&self, ip: impl Into<IpAddr>, directory: &Path) -> Self {
+        let tls = json!({"certificate": directory.join("tls.crt"), "key": directory.join("tls.key")});
         Self::spawn(
             ip.into(),
-            json!({"http": {"tls": tls}, "storage": storage(&self.folder)}),
+            json!({"http": {"tls": tls}, "storage": storage(&self.directory)}),
         )
     }
 
@@ -67,7 +67,7 @@ impl Registry {
 
     /// Has a line for each request.
     pub fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).expect("the registry's log")
+        fs::read_to_string(self.directory.path().join("log")).expect("the registry's log")
     }
 
     /// Copies an image with its signatures to the same path and tag here; returns that name.
@@ -96,25 +96,29 @@ impl Registry {
     }
 
     fn spawn(ip: IpAddr, mut config: Value) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         config["version"] = json!("0.1");
         if config["storage"].is_null() {
-            config["storage"] = storage(&folder);
+            config["storage"] = storage(&directory);
         }
         config["http"]["addr"] = json!(format!("{ip}:0"));
-        fs::write(folder.path().join("config.yaml"), format!("{config:#}")).expect("the configuration");
-        fs::write(folder.path().join("users"), format!("{USER}:{PASSWORD_BCRYPT}\n")).expect("the users");
-        let log = File::create(folder.path().join("log")).expect("a log");
+        fs::write(directory.path().join("config.yaml"), format!("{config:#}")).expect("the configuration");
+        fs::write(
+            directory.path().join("users"),
+            format!("{USER}:{PASSWORD_BCRYPT}\n"),
+        )
+        .expect("the users");
+        let log = File::create(directory.path().join("log")).expect("a log");
         let process = Command::new("docker-registry")
             .args(["serve", "config.yaml"])
-            .current_dir(&folder)
+            .current_dir(&directory)
             .stdout(log.try_clone().expect("a descriptor"))
             .stderr(log)
             .spawn()
             .expect("docker-registry is installed: run ./dev test");
         let mut registry = Self {
             _process: Background(process),
-            folder,
+            directory,
             address: String::new(),
         };
         registry.address = eventually("the registry listens", Duration::from_secs(60), || {
@@ -132,8 +136,8 @@ impl Registry {
     }
 }
 
-fn storage(folder: &TempDir) -> Value {
-    json!({"filesystem": {"rootdirectory": folder.path().join("data")}})
+fn storage(directory: &TempDir) -> Value {
+    json!({"filesystem": {"rootdirectory": directory.path().join("data")}})
 }
 
 /// Stores an image of two gzipped layers: busybox, and the file `/payload`. It prints the payload's start and waits.

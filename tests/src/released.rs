@@ -1,4 +1,4 @@
-//! Programs and data folders of earlier releases, by format; stored in `tests/released`.
+//! Programs and data directories of earlier releases, by format; stored in `tests/released`.
 
 use std::{
     fs::File,
@@ -26,16 +26,16 @@ pub fn under_test() -> PathBuf {
 /// If it cannot be unpacked: `./dev setup` installs `xz`.
 pub fn program(format: u32) -> PathBuf {
     let tests = std::env::current_exe().expect("a test knows its own path");
-    let folder = tests.parent().expect("it is in a folder");
-    let program = folder.join(format!("skep-of-format-{format}"));
+    let directory = tests.parent().expect("it is in a directory");
+    let program = directory.join(format!("skep-of-format-{format}"));
     if program.exists() {
         return program;
     }
     // Concurrent tests may each unpack it; the last copy stays.
     let draft = tempfile::Builder::new()
         .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o755))
-        .tempfile_in(folder)
-        .expect("the folder takes files");
+        .tempfile_in(directory)
+        .expect("the directory takes files");
     let packed = File::open(file(format, "skep.xz")).expect("the release's program");
     let output = draft.as_file().try_clone().expect("a handle");
     let unpacked = Command::new("xz")

@@ -6,10 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The Markdown files in a folder.
-fn pages_in(folder: &Path, recursive: bool) -> Vec<PathBuf> {
+/// The Markdown files in a directory.
+fn pages_in(directory: &Path, recursive: bool) -> Vec<PathBuf> {
     let mut pages = Vec::new();
-    for entry in fs::read_dir(folder).expect("a readable folder") {
+    for entry in fs::read_dir(directory).expect("a readable directory") {
         let path = entry.expect("an entry").path();
         if recursive && path.is_dir() {
             pages.extend(pages_in(&path, true));

@@ -188,7 +188,7 @@ fn normal_dependencies(package: &Value) -> BTreeSet<String> {
 }
 
 fn sources(dir: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(dir).expect("a folder of sources") {
+    for entry in fs::read_dir(dir).expect("a directory of sources") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
             sources(&path, found);
@@ -238,8 +238,8 @@ fn first_segments<'a>(code: &'a str, prefix: &str) -> Vec<&'a str> {
 fn against_the_order(name: &str, levels: &[&str]) -> BTreeSet<String> {
     let order: Vec<_> = levels.iter().flat_map(|level| level.split(' ')).collect();
     let place = |module: &str| order.iter().position(|listed| *listed == module);
-    let folder = root().join("crates").join(name).join("src");
-    let lib = code(&folder.join("lib.rs"));
+    let directory = root().join("crates").join(name).join("src");
+    let lib = code(&directory.join("lib.rs"));
     // `crate::Item` stands for the module that `lib.rs` exports it from.
     let exporter = |item: &str| {
         let mut exports = lib
@@ -254,11 +254,11 @@ fn against_the_order(name: &str, levels: &[&str]) -> BTreeSet<String> {
         exports.find(names_it).map(identifier)
     };
     let (mut files, mut wrong) = (Vec::new(), BTreeSet::new());
-    sources(&folder, &mut files);
+    sources(&directory, &mut files);
     for file in files {
         let path = file
-            .strip_prefix(&folder)
-            .expect("it is in the folder")
+            .strip_prefix(&directory)
+            .expect("it is in the directory")
             .with_extension("");
         let path = path.to_str().expect("an ASCII path");
         let modules: Vec<_> = path.split('/').filter(|part| *part != "mod").collect();

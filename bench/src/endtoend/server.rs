@@ -25,7 +25,7 @@ pub(crate) struct Server {
 
 /// Measures how much is written to the log, although old files are removed.
 pub(crate) struct LogGrowth {
-    folder: PathBuf,
+    directory: PathBuf,
     last: u64,
     grown: u64,
 }
@@ -51,11 +51,11 @@ impl Server {
     }
 
     pub(crate) fn log(&self) -> LogGrowth {
-        let folder = self.plane.servers[0].data_dir().join("server/log");
+        let directory = self.plane.servers[0].data_dir().join("server/log");
         LogGrowth {
-            last: bytes_below(&folder),
+            last: bytes_below(&directory),
             grown: 0,
-            folder,
+            directory,
         }
     }
 
@@ -77,7 +77,7 @@ impl Server {
 impl LogGrowth {
     /// Bytes written so far; has to be called often.
     pub(crate) fn grown(&mut self) -> u64 {
-        let now = bytes_below(&self.folder);
+        let now = bytes_below(&self.directory);
         self.grown += now.saturating_sub(self.last);
         self.last = now;
         self.grown

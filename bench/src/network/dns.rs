@@ -32,11 +32,11 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
     let site = Site::start();
     site.add_services(SERVICES);
     let (pod, _) = site.pod("client");
-    let (netd, folder) = (site.netd(), site.cluster.path(""));
+    let (netd, directory) = (site.netd(), site.cluster.path(""));
     Core::Server.pin_process(netd);
     let [ours, dnsmasq, unbound] = inside(pod, || {
         Core::Client.pin_thread();
-        let (dnsmasq, unbound) = (dnsmasq(&folder), unbound(&folder));
+        let (dnsmasq, unbound) = (dnsmasq(&directory), unbound(&directory));
         let servers = [
             (RESOLVER, netd),
             (DNSMASQ, dnsmasq.pid()),
@@ -122,10 +122,10 @@ fn query(service: usize) -> Vec<u8> {
     message
 }
 
-fn dnsmasq(folder: &Path) -> Process {
-    let hosts = folder.join("hosts");
+fn dnsmasq(directory: &Path) -> Process {
+    let hosts = directory.join("hosts");
     let lines = (0..SERVICES).map(|service| format!("{} {}\n", cluster_ip(service), host(service)));
-    fs::write(&hosts, lines.collect::<String>()).expect("the folder takes files");
+    fs::write(&hosts, lines.collect::<String>()).expect("the directory takes files");
     let mut command = Core::Server.command("dnsmasq");
     command
         .args([
@@ -140,7 +140,7 @@ fn dnsmasq(folder: &Path) -> Process {
     Process::start(&mut command)
 }
 
-fn unbound(folder: &Path) -> Process {
+fn unbound(directory: &Path) -> Process {
     let mut config = format!(
         "server:
          interface: {UNBOUND}
@@ -160,7 +160,7 @@ fn unbound(folder: &Path) -> Process {
         )
     }));
     config.push_str("remote-control:\ncontrol-enable: no\n");
-    let file = folder.join("unbound.conf");
-    fs::write(&file, config).expect("the folder takes files");
+    let file = directory.join("unbound.conf");
+    fs::write(&file, config).expect("the directory takes files");
     Process::start(Core::Server.command("unbound").args(["-d", "-c"]).arg(file))
 }

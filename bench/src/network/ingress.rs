@@ -50,31 +50,34 @@ Groups = X25519:P-256
 ";
 
 pub(crate) fn run(report: &mut Report, rounds: usize) {
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("summary.lua"), SUMMARY).expect("the folder takes files");
-    fs::write(folder.path().join("openssl.cnf"), OPENSSL).expect("the folder takes files");
+    let directory = tempfile::tempdir().expect("a directory");
+    fs::write(directory.path().join("summary.lua"), SUMMARY).expect("the directory takes files");
+    fs::write(directory.path().join("openssl.cnf"), OPENSSL).expect("the directory takes files");
     thread::scope(|scope| {
         scope.spawn(|| {
             unshare(CloneFlags::CLONE_NEWNET).expect("the benchmark runs as root");
             let up = Command::new("ip").args(["link", "set", "lo", "up"]).status();
             assert!(up.expect("iproute2 is installed").success());
             for hosts in [1, 1000] {
-                compare(report, rounds, folder.path(), hosts);
+                compare(report, rounds, directory.path(), hosts);
             }
         });
     });
     super::routes::run(report, rounds * 6);
 }
 
-fn compare(report: &mut Report, rounds: usize, folder: &Path, hosts: usize) {
+fn compare(report: &mut Report, rounds: usize, directory: &Path, hosts: usize) {
     let made = rcgen::generate_simple_self_signed(["shop.test".to_owned()]).expect("a certificate");
     let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
-    fs::write(folder.join("tls.pem"), format!("{certificate}{key}")).expect("the folder takes files");
+    fs::write(directory.join("tls.pem"), format!("{certificate}{key}")).expect("the directory takes files");
     let page = format!("server {{ listen {BACKEND}; return 200 {}; }}", "x".repeat(1000));
-    let _backend = nginx(folder, "backend", Core::Client, &page);
+    let _backend = nginx(directory, "backend", Core::Client, &page);
     let proxies = [
         (skep(objects(&certificate, &key, hosts)), SKEP),
-        (nginx(folder, "proxy", Core::Server, &nginx_proxy(hosts)), NGINX),
+        (
+            nginx(directory, "proxy", Core::Server, &nginx_proxy(hosts)),
+            NGINX,
+        ),
     ];
     for port in SKEP.into_iter().chain(NGINX).chain([BACKEND]) {
         as_soon_as(&format!("port {port} is open"), SOON, || {
@@ -89,7 +92,7 @@ fn compare(report: &mut Report, rounds: usize, folder: &Path, hosts: usize) {
             eprintln!("ingress: {hosts} routes, {scheme}, {connections}");
             let [ours, peer] = warmed_up(rounds, &proxies, |(proxy, ports)| {
                 measure(
-                    folder,
+                    directory,
                     proxy,
                     &format!("{scheme}://127.0.0.1:{}/", ports[index]),
                     header,
@@ -107,7 +110,7 @@ fn compare(report: &mut Report, rounds: usize, folder: &Path, hosts: usize) {
 }
 
 /// Requests a second, the p99 in milliseconds, and the proxy's microseconds per request.
-fn measure(folder: &Path, proxy: &Process, url: &str, header: &str) -> [f64; 3] {
+fn measure(directory: &Path, proxy: &Process, url: &str, header: &str) -> [f64; 3] {
     let before = cpu_seconds(proxy.pid());
     let mut wrk = Core::Client.command("wrk");
     wrk.args([
@@ -122,8 +125,8 @@ fn measure(folder: &Path, proxy: &Process, url: &str, header: &str) -> [f64; 3] 
         "Host: h0.test",
         url,
     ]);
-    wrk.env("OPENSSL_CONF", folder.join("openssl.cnf"));
-    let output = wrk.current_dir(folder).stderr(Stdio::inherit()).output();
+    wrk.env("OPENSSL_CONF", directory.join("openssl.cnf"));
+    let output = wrk.current_dir(directory).stderr(Stdio::inherit()).output();
     let cpu = cpu_seconds(proxy.pid()) - before;
     let text = String::from_utf8(output.expect("util-linux is installed").stdout).expect("text");
     let summary = serde_json::from_str(text.lines().last().unwrap_or_default());
@@ -135,7 +138,7 @@ fn measure(folder: &Path, proxy: &Process, url: &str, header: &str) -> [f64; 3] 
     [requests / micros * 1e6, p99 / 1e3, cpu * 1e6 / requests]
 }
 
-fn nginx(folder: &Path, name: &str, core: Core, servers: &str) -> Process {
+fn nginx(directory: &Path, name: &str, core: Core, servers: &str) -> Process {
     let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
         .map(|kind| format!("{kind}_temp_path {name};"))
         .concat();
@@ -144,9 +147,9 @@ fn nginx(folder: &Path, name: &str, core: Core, servers: &str) -> Process {
          events {{ worker_connections 4096; }}
          http {{ access_log off; keepalive_requests 100000000; {temporary} {servers} }}"
     );
-    let file = folder.join(format!("{name}.conf"));
-    fs::write(&file, config).expect("the folder takes files");
-    Process::start(core.command("nginx").arg("-p").arg(folder).arg("-c").arg(file))
+    let file = directory.join(format!("{name}.conf"));
+    fs::write(&file, config).expect("the directory takes files");
+    Process::start(core.command("nginx").arg("-p").arg(directory).arg("-c").arg(file))
 }
 
 /// Sets the same headers as skep.

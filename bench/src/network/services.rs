@@ -121,7 +121,7 @@ fn load_millis(site: &Site, rules: &str, rounds: usize) -> f64 {
         "type ipv4_addr . inet_proto . inet_service . mark : ipv4_addr . inet_service",
         "typeof ip daddr . meta l4proto . th dport . numgen random mod 1 : ip daddr . th dport",
     );
-    fs::write(&file, rules).expect("the folder takes files");
+    fs::write(&file, rules).expect("the directory takes files");
     let load = || {
         let status = Command::new("unshare")
             .args(["--net", "nft", "-f"])

@@ -111,19 +111,19 @@ impl Servers {
         self.bytes_in("server/snapshots")
     }
 
-    fn bytes_in(&self, folder: &str) -> u64 {
-        let folders = self
+    fn bytes_in(&self, directory: &str) -> u64 {
+        let directories = self
             .plane
             .servers
             .iter()
-            .map(|server| server.data_dir().join(folder));
-        folders.map(|folder| bytes_below(&folder)).sum()
+            .map(|server| server.data_dir().join(directory));
+        directories.map(|directory| bytes_below(&directory)).sum()
     }
 }
 
-/// Size of all files in a folder in bytes.
-pub(crate) fn bytes_below(folder: &Path) -> u64 {
-    let Ok(entries) = fs::read_dir(folder) else {
+/// Size of all files in a directory in bytes.
+pub(crate) fn bytes_below(directory: &Path) -> u64 {
+    let Ok(entries) = fs::read_dir(directory) else {
         return 0;
     };
     entries

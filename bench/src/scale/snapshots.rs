@@ -22,7 +22,7 @@ const WRITERS: usize = 16;
 /// Size of a value: large enough for the log to grow quickly.
 const VALUE_BYTES: usize = 4096;
 
-/// Interval between checks of the folders.
+/// Interval between checks of the directories.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
 /// Number of snapshots to wait for, of all servers together, and the timeout.
@@ -48,26 +48,26 @@ pub(crate) fn measure(runtime: &Runtime, servers: &Servers) -> Latencies {
     let _inside = runtime.enter();
     let client = servers.client(leader);
     let stop = Arc::new(AtomicBool::new(false));
-    let folders = servers
+    let directories = servers
         .plane
         .servers
         .iter()
         .map(|server| server.data_dir().join("server/snapshots"));
-    let watching = runtime.spawn(watch(folders.collect(), stop.clone()));
+    let watching = runtime.spawn(watch(directories.collect(), stop.clone()));
     let writes = runtime.block_on(write(client, stop));
-    let spans = runtime.block_on(watching).expect("the folders are watched");
+    let spans = runtime.block_on(watching).expect("the directories are watched");
     latencies(&writes, &spans)
 }
 
 /// Records when any server writes a snapshot; signals when there were enough.
-async fn watch(folders: Vec<PathBuf>, stop: Arc<AtomicBool>) -> Spans {
+async fn watch(directories: Vec<PathBuf>, stop: Arc<AtomicBool>) -> Spans {
     let start = Instant::now();
-    let mut open: Vec<Option<Instant>> = vec![None; folders.len()];
+    let mut open: Vec<Option<Instant>> = vec![None; directories.len()];
     let mut spans = Spans::new();
     while spans.len() < SNAPSHOTS && start.elapsed() < WITHIN {
-        for (folder, open) in folders.iter().zip(&mut open) {
+        for (directory, open) in directories.iter().zip(&mut open) {
             let now = Instant::now();
-            match (is_writing(folder), *open) {
+            match (is_writing(directory), *open) {
                 (true, None) => *open = Some(now),
                 (false, Some(begun)) => {
                     spans.push((begun, now));
@@ -82,8 +82,8 @@ async fn watch(folders: Vec<PathBuf>, stop: Arc<AtomicBool>) -> Spans {
     spans
 }
 
-fn is_writing(folder: &PathBuf) -> bool {
-    std::fs::read_dir(folder).is_ok_and(|entries| {
+fn is_writing(directory: &PathBuf) -> bool {
+    std::fs::read_dir(directory).is_ok_and(|entries| {
         entries.flatten().any(|entry| {
             entry
                 .path()

@@ -30,7 +30,7 @@ impl Etcd {
         let dir = tempfile::Builder::new()
             .prefix("skep-etcd-")
             .tempdir()
-            .expect("a folder");
+            .expect("a directory");
         write_certificates(dir.path());
         let addresses = || {
             (0..SERVERS)
@@ -135,7 +135,7 @@ impl Etcd {
         Arc::new(config)
     }
 
-    /// The folder with their data.
+    /// The directory with their data.
     pub(crate) fn dir(&self) -> &Path {
         self.dir.path()
     }
@@ -155,7 +155,8 @@ impl Drop for Etcd {
 
 /// Creates a CA, and a certificate for members and clients.
 fn write_certificates(dir: &Path) {
-    let write = |name: &str, text: String| fs::write(dir.join(name), text).expect("the folder takes files");
+    let write =
+        |name: &str, text: String| fs::write(dir.join(name), text).expect("the directory takes files");
     let mut params = CertificateParams::new(Vec::new()).expect("no names");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let key = KeyPair::generate().expect("a key");

@@ -12,10 +12,10 @@ pub enum AgentError {
     /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
-    /// The data folder cannot be used.
-    #[error("cannot use the data folder {path}; check that it is writable")]
+    /// The data directory cannot be used.
+    #[error("cannot use the data directory {path}; check that it is writable")]
     DataDir {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
         /// The cause.
         #[source]
@@ -24,9 +24,9 @@ pub enum AgentError {
     /// The engine's address is invalid.
     #[error("cannot reach the container engine; check docker_host")]
     Engine(#[source] RuntimeError),
-    /// Another agent uses the data folder.
+    /// Another agent uses the data directory.
     #[error(
-        "another agent uses the data folder {0}: stop skep on this machine first, or choose another folder"
+        "another agent uses the data directory {0}: stop skep on this machine first, or choose another directory"
     )]
     Taken(PathBuf),
     /// The node's certificate, key or join token is invalid.

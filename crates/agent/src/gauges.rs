@@ -112,7 +112,7 @@ mod tests {
     #[test]
     fn this_machine_has_memory_and_disk() {
         assert!(memory().available_bytes > 0 && memory().total_bytes >= memory().available_bytes);
-        let disk = disk(Path::new("/no/such/folder")).unwrap();
+        let disk = disk(Path::new("/no/such/directory")).unwrap();
         assert!(disk.total_bytes >= disk.available_bytes && disk.used_percent() <= 100);
     }
 }

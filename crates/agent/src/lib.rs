@@ -58,15 +58,15 @@ use runtime::Docker;
 pub use skep_net_dns::DomainServers;
 use tokio_util::sync::CancellationToken;
 
-/// The Unix socket (mode 0600) on which an agent with this data folder serves `skep.v1.Local`.
+/// The Unix socket (mode 0600) on which an agent with this data directory serves `skep.v1.Local`.
 pub fn local_socket(data_dir: &std::path::Path) -> std::path::PathBuf {
     config::local_socket(data_dir)
 }
 
-/// Checks that an agent could start in its data folder, which is not created.
+/// Checks that an agent could start in its data directory, which is not created.
 ///
 /// # Errors
-/// If another agent uses the folder, or it has the certificate of another node.
+/// If another agent uses the directory, or it has the certificate of another node.
 pub fn check_data_dir(config: &AgentConfig) -> Result<(), AgentError> {
     if config.data_dir.exists() {
         let _lock = lock::Lock::take(&config.data_dir)?;
@@ -78,7 +78,7 @@ pub fn check_data_dir(config: &AgentConfig) -> Result<(), AgentError> {
 /// Runs an agent until `shutdown` is cancelled. Containers keep running afterwards.
 ///
 /// # Errors
-/// If the configuration, the data folder or the engine's address is invalid, or the cluster refuses the machine.
+/// If the configuration, the data directory or the engine's address is invalid, or the cluster refuses the machine.
 pub async fn run(config: AgentConfig, shutdown: CancellationToken) -> Result<(), AgentError> {
     std::fs::create_dir_all(&config.data_dir).map_err(|source| AgentError::DataDir {
         path: config.data_dir.clone(),

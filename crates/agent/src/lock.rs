@@ -1,4 +1,4 @@
-//! Locks a data folder, so that only one agent uses it.
+//! Locks a data directory, so that only one agent uses it.
 
 use std::{fs::OpenOptions, path::Path};
 
@@ -9,7 +9,7 @@ use nix::{
 
 use crate::error::AgentError;
 
-/// The lock of a data folder; the kernel releases it however the process ends.
+/// The lock of a data directory; the kernel releases it however the process ends.
 #[derive(Debug)]
 pub(crate) struct Lock {
     _file: Flock<std::fs::File>,
@@ -17,7 +17,7 @@ pub(crate) struct Lock {
 
 impl Lock {
     /// # Errors
-    /// If another agent holds the lock, or the folder cannot be used.
+    /// If another agent holds the lock, or the directory cannot be used.
     pub(crate) fn take(data_dir: &Path) -> Result<Self, AgentError> {
         let unusable = |source| AgentError::DataDir {
             path: data_dir.to_owned(),

@@ -25,7 +25,7 @@ pub struct Order {
     /// For the channel, if the source names a site.
     pub report: Option<SiteReport>,
     /// For the process alone; it keeps a revision there that waits for its window.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// `None` only asks what the source offers.
     pub work: Option<(Work, Access)>,
 }
@@ -63,7 +63,7 @@ pub struct Access {
 /// The standard output of a process that has succeeded. Any other writes its causes to standard error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// A revision, or the references of a repository; nothing for a folder without bundles.
+    /// A revision, or the references of a repository; nothing for a directory without bundles.
     Offered(String),
     /// The revision is ready for the window.
     Fetched,

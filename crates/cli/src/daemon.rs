@@ -1,4 +1,4 @@
-//! Preparation of a daemon: its program, process limits, permissions of the data folder, and the join token's file.
+//! Preparation of a daemon: its program, process limits, permissions of the data directory, and the join token's file.
 
 use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 
@@ -22,13 +22,13 @@ pub(crate) struct DaemonArgs {
 }
 
 impl DaemonArgs {
-    /// Sets process limits and checks the data folder; problems are only logged.
+    /// Sets process limits and checks the data directory; problems are only logged.
     pub(crate) fn prepare(&self, data_dir: &Path) {
         raise_files();
         if let Err(error) = prctl::set_dumpable(self.core_dumps) {
             eprintln!("warning: core dumps cannot be turned off: {error}");
         }
-        if let Some(warning) = open_folder(data_dir) {
+        if let Some(warning) = open_directory(data_dir) {
             eprintln!("warning: {warning}");
         }
     }
@@ -47,7 +47,7 @@ pub(crate) fn abort_on_panic() {
 /// Hands the process over to the program of an upgrade; returns if this program is the one to run.
 ///
 /// # Errors
-/// If another process supervises the folder's daemon.
+/// If another process supervises the directory's daemon.
 pub(crate) async fn launch(data_dir: &Path) -> anyhow::Result<Host> {
     // A trial has its own timeout, which may be longer than systemd's for a start.
     let host = skep_upgrade::launch(data_dir, notify::ready).await;
@@ -84,14 +84,14 @@ pub(crate) fn raise_files() {
     }
 }
 
-/// The remedy if other users can access a data folder that somebody else has created.
-fn open_folder(folder: &Path) -> Option<String> {
-    let mode = fs::metadata(folder).ok()?.permissions().mode();
-    let folder = folder.display();
+/// The remedy if other users can access a data directory that somebody else has created.
+fn open_directory(directory: &Path) -> Option<String> {
+    let mode = fs::metadata(directory).ok()?.permissions().mode();
+    let directory = directory.display();
     (mode & 0o077 != 0).then(|| {
         format!(
-            "other users of this machine can look into the data folder, where pods keep their secrets: \
-             `chmod 700 {folder}`, or StateDirectoryMode=0700 in the unit"
+            "other users of this machine can look into the data directory, where pods keep their secrets: \
+             `chmod 700 {directory}`, or StateDirectoryMode=0700 in the unit"
         )
     })
 }
@@ -101,24 +101,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_folder_that_others_can_enter_is_warned_of() {
-        let folder = tempfile::tempdir().unwrap();
+    fn only_a_directory_that_others_can_enter_is_warned_of() {
+        let directory = tempfile::tempdir().unwrap();
         let with = |mode| {
-            fs::set_permissions(folder.path(), fs::Permissions::from_mode(mode)).unwrap();
-            open_folder(folder.path())
+            fs::set_permissions(directory.path(), fs::Permissions::from_mode(mode)).unwrap();
+            open_directory(directory.path())
         };
         assert_eq!(with(0o700), None);
         for open in [0o755, 0o711, 0o750] {
             let warning = with(open).unwrap();
-            let command = format!("chmod 700 {}", folder.path().display());
+            let command = format!("chmod 700 {}", directory.path().display());
             assert!(warning.contains(&command), "{warning}");
         }
     }
 
     #[test]
     fn a_token_file_is_needed_only_to_join() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("token");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("token");
         assert_eq!(read_token(&file, true).unwrap(), None);
         let error = read_token(&file, false).unwrap_err();
         assert!(error.to_string().starts_with("--token-file /"), "{error}");

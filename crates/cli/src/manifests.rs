@@ -1,4 +1,4 @@
-//! Reads manifests for `-f` from files, folders and standard input, and builds those of `-k`.
+//! Reads manifests for `-f` from files, directories and standard input, and builds those of `-k`.
 
 use std::{
     collections::BTreeSet,
@@ -24,14 +24,14 @@ const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
 /// `-f`, `-R` and `-k`; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FileArgs {
-    /// File or folder with manifests, or - for standard input; can be repeated
+    /// File or directory with manifests, or - for standard input; can be repeated
     #[arg(short = 'f', long = "filename", value_name = "FILE", value_delimiter = ',')]
     pub(crate) files: Vec<String>,
-    /// Read subfolders as well
+    /// Read subdirectories as well
     #[arg(short = 'R', long)]
     pub(crate) recursive: bool,
-    /// Folder with a kustomization.yaml, from which the manifests are built
-    #[arg(short = 'k', long, value_name = "FOLDER", conflicts_with_all = ["files", "recursive"])]
+    /// Directory with a kustomization.yaml, from which the manifests are built
+    #[arg(short = 'k', long, value_name = "DIR", conflicts_with_all = ["files", "recursive"])]
     pub(crate) kustomize: Option<PathBuf>,
 }
 
@@ -49,20 +49,20 @@ impl FileArgs {
         documents
     }
 
-    /// The files under the named folders that look like manifests and are not read: in subfolders, or with an extension in capitals.
+    /// The files under the named directories that look like manifests and are not read: in subdirectories, or with an extension in capitals.
     pub(crate) fn skipped(&self) -> Vec<PathBuf> {
         let mut read = Vec::from_iter(self.files.iter().map(PathBuf::from));
-        let mut folders = Vec::from_iter(read.iter().filter(|path| path.is_dir()).cloned());
-        for folder in &folders {
+        let mut directories = Vec::from_iter(read.iter().filter(|path| path.is_dir()).cloned());
+        for directory in &directories {
             // `read` reports the error.
-            drop(files_under(folder, self.recursive, &mut read));
+            drop(files_under(directory, self.recursive, &mut read));
         }
         let mut all = BTreeSet::new();
-        while let Some(folder) = folders.pop() {
-            let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+        while let Some(directory) = directories.pop() {
+            let entries = fs::read_dir(directory).into_iter().flatten().flatten();
             for entry in entries.filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b".")) {
                 if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                    folders.push(entry.path());
+                    directories.push(entry.path());
                 } else if has_manifest_extension(&entry.path()) {
                     all.insert(entry.path());
                 }
@@ -74,9 +74,9 @@ impl FileArgs {
     /// The origin and the documents of each file.
     pub(crate) fn read(&self, failures: &mut Failures) -> Vec<(String, Vec<Value>)> {
         let mut files = Vec::new();
-        if let Some(folder) = &self.kustomize {
-            let built = failures.keep(skep_deploy_kustomize::build(folder).map_err(anyhow::Error::from));
-            files.extend(built.map(|values| (folder.display().to_string(), values)));
+        if let Some(directory) = &self.kustomize {
+            let built = failures.keep(skep_deploy_kustomize::build(directory).map_err(anyhow::Error::from));
+            files.extend(built.map(|values| (directory.display().to_string(), values)));
         }
         for file in &self.files {
             for source in failures.keep(sources(file, self.recursive)).unwrap_or_default() {
@@ -148,18 +148,18 @@ fn sources(file: &str, recursive: bool) -> anyhow::Result<Vec<Source>> {
     paths.iter().map(|path| Source::read(path)).collect()
 }
 
-/// The files that match a quoted pattern, which the shell has not expanded, and the manifests in matching folders.
+/// The files that match a quoted pattern, which the shell has not expanded, and the manifests in matching directories.
 fn matching(pattern: &str, recursive: bool) -> anyhow::Result<Vec<Source>> {
     let paths =
         glob::glob(pattern).with_context(|| format!("`{pattern}` is neither a file nor a pattern"))?;
     let mut files = Vec::new();
     for path in paths {
         match path? {
-            folder if folder.is_dir() => files_under(&folder, recursive, &mut files)?,
+            directory if directory.is_dir() => files_under(&directory, recursive, &mut files)?,
             file => files.push(file),
         }
     }
-    // `**/*` matches a folder and its files.
+    // `**/*` matches a directory and its files.
     files.sort();
     files.dedup();
     if files.is_empty() {
@@ -169,19 +169,19 @@ fn matching(pattern: &str, recursive: bool) -> anyhow::Result<Vec<Source>> {
     files.map(|path| Source::read(path)).collect()
 }
 
-/// The manifests in a folder, by name.
-fn files_under(folder: &Path, recursive: bool, paths: &mut Vec<PathBuf>) -> anyhow::Result<()> {
-    let wrong = || format!("cannot read the folder {}", folder.display());
-    let entries = fs::read_dir(folder)
+/// The manifests in a directory, by name.
+fn files_under(directory: &Path, recursive: bool, paths: &mut Vec<PathBuf>) -> anyhow::Result<()> {
+    let wrong = || format!("cannot read the directory {}", directory.display());
+    let entries = fs::read_dir(directory)
         .with_context(wrong)?
         .collect::<Result<Vec<_>, _>>()
         .with_context(wrong)?;
     let mut entries: Vec<_> = entries.into_iter().map(|entry| entry.path()).collect();
     entries.sort();
     for path in entries {
-        // Symlinks to folders are not followed: they could form a cycle.
-        let is_folder = fs::symlink_metadata(&path).is_ok_and(|metadata| metadata.is_dir());
-        if is_folder && recursive {
+        // Symlinks to directories are not followed: they could form a cycle.
+        let is_directory = fs::symlink_metadata(&path).is_ok_and(|metadata| metadata.is_dir());
+        if is_directory && recursive {
             files_under(&path, recursive, paths)?;
         } else if path.is_file()
             && path
@@ -258,19 +258,19 @@ mod tests {
     }
 
     #[test]
-    fn folders_give_their_manifests_by_name() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("deep")).unwrap();
+    fn directories_give_their_manifests_by_name() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::create_dir(directory.path().join("deep")).unwrap();
         for (name, text) in [
             ("b.yaml", "b: 1"),
             ("a.json", "{\"a\": 1}"),
             ("notes.txt", "x"),
             ("deep/c.yml", "c: 1"),
         ] {
-            fs::write(folder.path().join(name), text).unwrap();
+            fs::write(directory.path().join(name), text).unwrap();
         }
         let texts = |recursive| {
-            let sources = sources(&folder.path().display().to_string(), recursive).unwrap();
+            let sources = sources(&directory.path().display().to_string(), recursive).unwrap();
             sources
                 .into_iter()
                 .map(|source| source.text)
@@ -278,7 +278,7 @@ mod tests {
                 .join(";")
         };
         let matched = |pattern: &str| {
-            let sources = sources(&folder.path().join(pattern).display().to_string(), false).unwrap();
+            let sources = sources(&directory.path().join(pattern).display().to_string(), false).unwrap();
             sources.into_iter().map(|source| source.text).collect::<Vec<_>>()
         };
         assert_eq!(matched("[bd]*"), ["b: 1", "c: 1"]);

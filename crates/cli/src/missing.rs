@@ -13,7 +13,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "kustomize",
-        "`skep apply -k FOLDER` applies a kustomization; with `--dry-run=client -o yaml` it prints the result",
+        "`skep apply -k DIRECTORY` applies a kustomization; with `--dry-run=client -o yaml` it prints the result",
     ),
     (
         "proxy",

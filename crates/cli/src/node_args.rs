@@ -67,11 +67,11 @@ pub(crate) struct NodeArgs {
     /// Port on 127.0.0.1 for `docker push` and `docker pull`; 0 for none. Pods do not need it
     #[arg(long, value_name = "PORT", default_value_t = 7450, help_heading = NODE)]
     registry_port: u16,
-    /// Folder whose pods/ and containers/ get links to the logs of containers, for log shippers; none for no links
-    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = folder_or_none, help_heading = NODE)]
+    /// Directory whose pods/ and containers/ get links to the logs of containers, for log shippers; none for no links
+    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = directory_or_none, help_heading = NODE)]
     pod_log_dir: String,
-    /// Folder that the manifests of CSI drivers take for the kubelet's; none for no CSI drivers. Untouched until a pod mounts it
-    #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = folder_or_none, help_heading = NODE)]
+    /// Directory that the manifests of CSI drivers take for the kubelet's; none for no CSI drivers. Untouched until a pod mounts it
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = directory_or_none, help_heading = NODE)]
     kubelet_dir: String,
     /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
     #[arg(long, value_name = "ID", help_heading = NODE)]
@@ -354,7 +354,7 @@ fn node_ip(text: &str) -> Result<IpAddr, String> {
     Ok(address)
 }
 
-fn folder_or_none(text: &str) -> Result<String, String> {
+fn directory_or_none(text: &str) -> Result<String, String> {
     if text == "none" || text.starts_with('/') {
         return Ok(text.to_owned());
     }

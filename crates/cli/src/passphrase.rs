@@ -97,7 +97,7 @@ impl Drop for EchoGuard {
     }
 }
 
-/// The encryption keys of the server with this data folder, created if they do not exist. Asks for the passphrase if one is
+/// The encryption keys of the server with this data directory, created if they do not exist. Asks for the passphrase if one is
 /// set.
 ///
 /// # Errors
@@ -127,8 +127,8 @@ mod tests {
 
     #[test]
     fn the_first_line_of_a_file_is_the_passphrase() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("p");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("p");
         std::fs::write(&file, "straw and mud\nnot this\n").unwrap();
         assert_eq!(read(Some(&file), "").unwrap(), "straw and mud");
         std::fs::write(&file, "\n").unwrap();

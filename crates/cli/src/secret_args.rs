@@ -9,8 +9,8 @@ const HEADING: &str = "Secrets";
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SecretSourceArgs {
-    /// A folder that SecretSources may read, with its subfolders; may be repeated
-    #[arg(long, value_name = "FOLDER", value_parser = absolute, help_heading = HEADING)]
+    /// A directory that SecretSources may read, with its subdirectories; may be repeated
+    #[arg(long, value_name = "DIR", value_parser = absolute, help_heading = HEADING)]
     secret_directory: Vec<PathBuf>,
     /// A program that SecretSources may run, as this server's user; may be repeated
     #[arg(long, value_name = "FILE", value_parser = absolute, help_heading = HEADING)]

@@ -27,7 +27,7 @@ use crate::{
     target::Target,
 };
 
-/// The socket of a server with the default data folder: root on its machine needs no config.
+/// The socket of a server with the default data directory: root on its machine needs no config.
 const LOCAL_SOCKET: &str = "/var/lib/skep/skep.sock";
 
 /// The largest response that is accepted, in bytes.

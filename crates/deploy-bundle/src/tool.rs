@@ -34,7 +34,7 @@ pub struct ToolFile {
 }
 
 impl Tool {
-    /// The name of a program in a bundle, or the folder of the engine's packages.
+    /// The name of a program in a bundle, or the directory of the engine's packages.
     pub fn file_name(self, architecture: &str) -> String {
         match self {
             Self::Skep => format!("bin/skep-{architecture}.gz"),
@@ -123,8 +123,8 @@ mod tests {
     use super::*;
 
     fn name(tool: Tool, prefix: &str, file: &str, content: &[u8]) -> Result<String> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join(file);
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join(file);
         std::fs::write(&path, content).unwrap();
         Ok(tool.parse(&format!("{prefix}{}", path.display()))?.name)
     }

@@ -21,7 +21,7 @@ const ALL: CopyOptions = CopyOptions {
 const PROGRAM: &str = "#!/bin/sh\necho skep 9\n";
 
 struct Workshop {
-    folder: TempDir,
+    directory: TempDir,
     key: SigningKey,
     origin: Store,
     /// One for all installations: a failed one leaves writes running, which only its own store's locks wait for.
@@ -30,11 +30,11 @@ struct Workshop {
 
 impl Workshop {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let workshop = Self {
-            origin: Store::new(folder.path().join("origin")),
-            cluster: Store::new(folder.path().join("cluster")),
-            folder,
+            origin: Store::new(directory.path().join("origin")),
+            cluster: Store::new(directory.path().join("cluster")),
+            directory,
             key: SigningKey::generate().unwrap(),
         };
         fs::write(workshop.path("skep"), PROGRAM).unwrap();
@@ -42,7 +42,7 @@ impl Workshop {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// Returns the name with the digest.
@@ -127,7 +127,7 @@ impl Workshop {
     fn shell(&self, script: &str) -> String {
         let output = Command::new("sh")
             .args(["-ec", script])
-            .current_dir(&self.folder)
+            .current_dir(&self.directory)
             .output()
             .unwrap();
         assert!(output.status.success(), "{output:?}");
@@ -358,7 +358,7 @@ async fn unsynced_blobs_of_an_interrupted_run_are_not_trusted() {
 }
 
 #[tokio::test]
-async fn staging_folder_is_neither_shared_nor_taken_over() {
+async fn staging_directory_is_neither_shared_nor_taken_over() {
     let workshop = Workshop::new();
     let begin = async |file| Builder::new(&workshop.path(file), String::new(), Release::own(), None).await;
     let _first = begin("a").await.unwrap();

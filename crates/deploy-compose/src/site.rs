@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, Default)]
 pub struct Site {
     /// The node and path behind relative bind mounts.
-    pub folder: Folder,
+    pub directory: Directory,
     /// The node that the client runs on.
     pub node: Option<String>,
     /// The Docker volumes of that node.
@@ -25,7 +25,7 @@ pub struct Site {
 
 /// Where the nodes find the relative paths of a project.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Folder {
+pub enum Directory {
     /// Presumably where the client finds them.
     #[default]
     Unknown,

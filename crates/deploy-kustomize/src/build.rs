@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use skep_api::Kind;
 
 use crate::{
-    BuildError, Step, each, fields, folder::Folder, generate, kustomization::Kustomization, references,
+    BuildError, Step, directory::Directory, each, fields, generate, kustomization::Kustomization, references,
     resource::Resource, transform::transform,
 };
 
@@ -25,28 +25,28 @@ const RESOURCES_MAX: usize = 50_000;
 /// Marks resources that only serve the build, such as sources of replacements.
 const LOCAL_CONFIG: &str = "config.kubernetes.io/local-config";
 
-/// Builds the kustomization in a folder.
+/// Builds the kustomization in a directory.
 ///
 /// # Errors
 /// Names the file and the field of the first problem.
-pub fn build(folder: &Path) -> Result<Vec<Value>, BuildError> {
-    build_within(folder, Path::new("/"))
+pub fn build(directory: &Path) -> Result<Vec<Value>, BuildError> {
+    build_within(directory, Path::new("/"))
 }
 
 /// As [`build`], for files that are not trusted: no kustomization outside `boundary` is included.
 ///
 /// # Errors
 /// As [`build`].
-pub fn build_within(folder: &Path, boundary: &Path) -> Result<Vec<Value>, BuildError> {
-    let folder = Folder::open(folder)?;
+pub fn build_within(directory: &Path, boundary: &Path) -> Result<Vec<Value>, BuildError> {
+    let directory = Directory::open(directory)?;
     let mut resources = Vec::new();
     let mut builder = Builder {
         boundary: boundary
             .canonicalize()
-            .map_err(|error| folder.error(error.to_string()))?,
+            .map_err(|error| directory.error(error.to_string()))?,
         ..Builder::default()
     };
-    builder.layer(&folder, "Kustomization", &mut resources)?;
+    builder.layer(&directory, "Kustomization", &mut resources)?;
     for resource in resources.iter_mut().filter(|resource| resource.hashed) {
         resource.rename(
             "name",
@@ -58,7 +58,7 @@ pub fn build_within(folder: &Path, boundary: &Path) -> Result<Vec<Value>, BuildE
             fields::restore_booleans(&mut resource.document, kind, &[]);
         }
     }
-    let mut documents = references::resolve(&resources).map_err(|problem| folder.error(problem))?;
+    let mut documents = references::resolve(&resources).map_err(|problem| directory.error(problem))?;
     documents.retain(|document| {
         document["metadata"]["annotations"]
             .get(LOCAL_CONFIG)
@@ -77,7 +77,7 @@ pub fn build_within(folder: &Path, boundary: &Path) -> Result<Vec<Value>, BuildE
 struct Builder {
     /// Canonical.
     boundary: PathBuf,
-    /// The folders that are being built, outermost first.
+    /// The directories that are being built, outermost first.
     stack: Vec<PathBuf>,
     layers: usize,
 }
@@ -86,24 +86,28 @@ impl Builder {
     /// Runs one kustomization. `resources` is empty, except for a component, which works on those of its parent.
     fn layer(
         &mut self,
-        folder: &Folder,
+        directory: &Directory,
         kind: &str,
         resources: &mut Vec<Resource>,
     ) -> Result<(), BuildError> {
-        let here = |problem| folder.error(problem);
-        let file = self.enter(folder, kind).map_err(here)?;
+        let here = |problem| directory.error(problem);
+        let file = self.enter(directory, kind).map_err(here)?;
         let number = self.layers;
         for entry in file.resources.iter().chain(&file.bases) {
-            resources.extend(self.include(folder, entry)?);
+            resources.extend(self.include(directory, entry)?);
             if resources.len() > RESOURCES_MAX {
                 return Err(here(format!("resources: are more than {RESOURCES_MAX} objects")));
             }
         }
-        run_generators(&file, folder, resources).map_err(here)?;
+        run_generators(&file, directory, resources).map_err(here)?;
         for entry in &file.components {
-            self.layer(&Folder::open(&folder.root.join(entry))?, "Component", resources)?;
+            self.layer(
+                &Directory::open(&directory.root.join(entry))?,
+                "Component",
+                resources,
+            )?;
         }
-        transform(&file, folder, resources).map_err(here)?;
+        transform(&file, directory, resources).map_err(here)?;
         check_unique(resources).map_err(here)?;
         for resource in resources {
             resource.layers.push(number);
@@ -112,21 +116,21 @@ impl Builder {
         Ok(())
     }
 
-    fn enter(&mut self, folder: &Folder, kind: &str) -> Step<Kustomization> {
-        if !folder.root.starts_with(&self.boundary) {
+    fn enter(&mut self, directory: &Directory, kind: &str) -> Step<Kustomization> {
+        if !directory.root.starts_with(&self.boundary) {
             return Err("lies outside the source".to_owned());
         }
-        if self.stack.contains(&folder.root) {
+        if self.stack.contains(&directory.root) {
             return Err("includes itself, directly or through other kustomizations".to_owned());
         }
-        self.stack.push(folder.root.clone());
+        self.stack.push(directory.root.clone());
         self.layers += 1;
         if self.layers > LAYERS_MAX || self.stack.len() > DEPTH_MAX {
             return Err(format!(
                 "a build may include {LAYERS_MAX} kustomizations, {DEPTH_MAX} deep"
             ));
         }
-        let file = Kustomization::parse(folder.documents(folder.file_name)?)?;
+        let file = Kustomization::parse(directory.documents(directory.file_name)?)?;
         let stated = if file.kind.is_empty() {
             "Kustomization"
         } else {
@@ -140,29 +144,29 @@ impl Builder {
         Ok(file)
     }
 
-    /// The resources of a file, or of a folder with a kustomization.
-    fn include(&mut self, folder: &Folder, entry: &str) -> Result<Vec<Resource>, BuildError> {
-        let path = folder.root.join(entry);
+    /// The resources of a file, or of a directory with a kustomization.
+    fn include(&mut self, directory: &Directory, entry: &str) -> Result<Vec<Resource>, BuildError> {
+        let path = directory.root.join(entry);
         if path.is_dir() {
             let mut resources = Vec::new();
-            self.layer(&Folder::open(&path)?, "Kustomization", &mut resources)?;
+            self.layer(&Directory::open(&path)?, "Kustomization", &mut resources)?;
             return Ok(resources);
         }
-        let documents = folder
+        let documents = directory
             .objects(entry)
-            .map_err(|problem| folder.error(format!("resources: {problem}")))?;
+            .map_err(|problem| directory.error(format!("resources: {problem}")))?;
         let resources: Step<_> = documents.into_iter().map(Resource::new).collect();
-        resources.map_err(|problem| folder.error(format!("resources: {entry}: {problem}")))
+        resources.map_err(|problem| directory.error(format!("resources: {entry}: {problem}")))
     }
 }
 
-fn run_generators(file: &Kustomization, folder: &Folder, resources: &mut Vec<Resource>) -> Step {
+fn run_generators(file: &Kustomization, directory: &Directory, resources: &mut Vec<Resource>) -> Step {
     for (field, kind, generators) in [
         ("configMapGenerator", Kind::ConfigMap, &file.config_map_generator),
         ("secretGenerator", Kind::Secret, &file.secret_generator),
     ] {
         each(field, generators, |one| {
-            generate::generate(kind, one, &file.generator_options, folder, resources)
+            generate::generate(kind, one, &file.generator_options, directory, resources)
         })?;
     }
     Ok(())

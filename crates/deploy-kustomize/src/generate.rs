@@ -9,8 +9,8 @@ use skep_api::{Kind, merge::merge_patch};
 
 use crate::{
     Step,
+    directory::Directory,
     fields::extend,
-    folder::Folder,
     kustomization::{Generator, GeneratorOptions},
     resource::Resource,
 };
@@ -26,10 +26,10 @@ pub(crate) fn generate(
     kind: Kind,
     generator: &Generator,
     common: &GeneratorOptions,
-    folder: &Folder,
+    directory: &Directory,
     resources: &mut Vec<Resource>,
 ) -> Step {
-    let mut new = Resource::new(document(kind, generator, common, folder)?)?;
+    let mut new = Resource::new(document(kind, generator, common, directory)?)?;
     new.hashed = !common.disable_name_suffix_hash && !generator.options.disable_name_suffix_hash;
     let mut earlier: Vec<_> = resources.iter_mut().filter(|one| one.answers_to(&new)).collect();
     match (generator.behavior.as_str(), &mut earlier[..]) {
@@ -97,7 +97,12 @@ fn combine(old: &mut Resource, mut new: Resource, keep_data: bool) {
     old.hashed &= new.hashed;
 }
 
-fn document(kind: Kind, generator: &Generator, common: &GeneratorOptions, folder: &Folder) -> Step<Value> {
+fn document(
+    kind: Kind,
+    generator: &Generator,
+    common: &GeneratorOptions,
+    directory: &Directory,
+) -> Step<Value> {
     let mut document =
         json!({ "apiVersion": "v1", "kind": kind.as_str(), "metadata": { "name": generator.name } });
     if !generator.namespace.is_empty() {
@@ -119,7 +124,7 @@ fn document(kind: Kind, generator: &Generator, common: &GeneratorOptions, folder
             document["immutable"] = true.into();
         }
     }
-    for (key, bytes) in entries(generator, folder)? {
+    for (key, bytes) in entries(generator, directory)? {
         let (field, text) = match str::from_utf8(&bytes) {
             _ if kind == Kind::Secret => ("data", wrapped_base64(&bytes)),
             Ok(text) => ("data", text.to_owned()),
@@ -133,10 +138,10 @@ fn document(kind: Kind, generator: &Generator, common: &GeneratorOptions, folder
     Ok(document)
 }
 
-fn entries(generator: &Generator, folder: &Folder) -> Step<Vec<(String, Vec<u8>)>> {
+fn entries(generator: &Generator, directory: &Directory) -> Step<Vec<(String, Vec<u8>)>> {
     let mut entries = Vec::new();
     for file in generator.envs.iter().chain(&generator.env) {
-        let text = folder.text(file)?;
+        let text = directory.text(file)?;
         let lines = text.lines().map(str::trim_start);
         for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
             let (key, value) = line.split_once('=').unwrap_or((line, ""));
@@ -156,7 +161,7 @@ fn entries(generator: &Generator, folder: &Folder) -> Step<Vec<(String, Vec<u8>)
     for file in &generator.files {
         let base_name = file.rsplit('/').next().unwrap_or(file);
         let (key, path) = file.split_once('=').unwrap_or((base_name, file));
-        entries.push((key.to_owned(), folder.bytes(path)?));
+        entries.push((key.to_owned(), directory.bytes(path)?));
     }
     Ok(entries)
 }

@@ -204,7 +204,7 @@ impl Kustomization {
         for (name, value) in &fields {
             if UNSUPPORTED.contains(&name.as_str()) {
                 return Err(format!(
-                    "{name}: is not implemented by skep: use `kubectl kustomize FOLDER | skep apply -f -`"
+                    "{name}: is not implemented by skep: use `kubectl kustomize DIRECTORY | skep apply -f -`"
                 ));
             }
             // serde's errors name no field, so each is tried alone.

@@ -3,8 +3,8 @@
 //! Only local files are read, and no program is run. Fields that are not implemented are refused by name.
 
 mod build;
+mod directory;
 mod fields;
-mod folder;
 mod generate;
 mod kustomization;
 mod labels;
@@ -24,7 +24,7 @@ pub use build::{build, build_within};
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {problem}", file.display())]
 pub struct BuildError {
-    /// The kustomization file, or the folder that lacks one.
+    /// The kustomization file, or the directory that lacks one.
     pub file: PathBuf,
     /// The field and what is wrong with it.
     pub problem: String,

@@ -7,8 +7,9 @@ use serde_json::Value;
 use skep_api::merge::json_patch::{Budget, as_in_kubernetes};
 
 use crate::{
-    Step, fields,
-    folder::Folder,
+    Step,
+    directory::Directory,
+    fields,
     kustomization::{Patch, PatchOptions},
     merge,
     resource::Resource,
@@ -30,11 +31,11 @@ pub(crate) fn legacy(entry: &str) -> Patch {
     }
 }
 
-pub(crate) fn apply(patch: &Patch, folder: &Folder, resources: &mut Vec<Resource>) -> Step {
+pub(crate) fn apply(patch: &Patch, directory: &Directory, resources: &mut Vec<Resource>) -> Step {
     let documents = match (patch.path.as_str(), patch.patch.as_str()) {
         ("", "") => return Err("needs `path` or `patch`".to_owned()),
-        ("", inline) => crate::folder::objects(inline)?,
-        (path, "") => folder.objects(path)?,
+        ("", inline) => crate::directory::objects(inline)?,
+        (path, "") => directory.objects(path)?,
         _ => return Err("has both `path` and `patch`: keep one of them".to_owned()),
     };
     let target = patch.target.as_ref().map(Matcher::new).transpose()?;

@@ -5,8 +5,9 @@ use serde_json::{Value, json};
 use skep_api::jsonpath::show;
 
 use crate::{
-    Step, each,
-    folder::Folder,
+    Step,
+    directory::Directory,
+    each,
     kustomization::{FieldOptions, Replacement, Selector, Source, Target},
     resource::Resource,
     select::Matcher,
@@ -24,12 +25,12 @@ enum Purpose {
     Write { create: bool },
 }
 
-pub(crate) fn apply(replacement: &Replacement, folder: &Folder, resources: &mut [Resource]) -> Step {
+pub(crate) fn apply(replacement: &Replacement, directory: &Directory, resources: &mut [Resource]) -> Step {
     let path = &replacement.path;
     if path.is_empty() {
         return replace(replacement, resources);
     }
-    for document in folder.documents(path)? {
+    for document in directory.documents(path)? {
         let list = if document.is_array() {
             document
         } else {

@@ -4,20 +4,21 @@ use serde_json::Value;
 use skep_api::Kind;
 
 use crate::{
-    Step, each, fields,
-    folder::Folder,
+    Step,
+    directory::Directory,
+    each, fields,
     kustomization::{Image, Kustomization, Labels, Replicas},
     labels, patch, replace,
     resource::Resource,
     select::anchored,
 };
 
-pub(crate) fn transform(file: &Kustomization, folder: &Folder, resources: &mut Vec<Resource>) -> Step {
+pub(crate) fn transform(file: &Kustomization, directory: &Directory, resources: &mut Vec<Resource>) -> Step {
     each("patchesStrategicMerge", &file.patches_strategic_merge, |entry| {
-        patch::apply(&patch::legacy(entry), folder, resources)
+        patch::apply(&patch::legacy(entry), directory, resources)
     })?;
     each("patches", &file.patches, |one| {
-        patch::apply(one, folder, resources)
+        patch::apply(one, directory, resources)
     })?;
     let common = Labels {
         pairs: file.common_labels.clone(),
@@ -44,12 +45,12 @@ pub(crate) fn transform(file: &Kustomization, folder: &Folder, resources: &mut V
         labels::annotate(resource, &file.common_annotations);
     }
     each("patchesJson6902", &file.patches_json6902, |one| {
-        patch::apply(one, folder, resources)
+        patch::apply(one, directory, resources)
     })?;
     each("replicas", &file.replicas, |one| set_replicas(one, resources))?;
     each("images", &file.images, |one| set_image(one, resources))?;
     each("replacements", &file.replacements, |one| {
-        replace::apply(one, folder, resources)
+        replace::apply(one, directory, resources)
     })
 }
 

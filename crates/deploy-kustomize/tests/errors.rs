@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 /// Builds a kustomization beside a few files, all saved with a byte order mark and CRLF.
 fn build(kustomization: &str) -> Result<Vec<Value>, String> {
-    let folder = tempfile::tempdir().unwrap();
-    let app = folder.path().join("app");
+    let directory = tempfile::tempdir().unwrap();
+    let app = directory.path().join("app");
     fs::create_dir(&app).unwrap();
     for (name, text) in [
         ("kustomization.yaml", kustomization),
@@ -57,16 +57,16 @@ fn each_problem_names_its_field() {
     ];
     expect![[r#"
         should be one mapping, such as `resources: [app.yaml]`
-        helmCharts: is not implemented by skep: use `kubectl kustomize FOLDER | skep apply -f -`
+        helmCharts: is not implemented by skep: use `kubectl kustomize DIRECTORY | skep apply -f -`
         kind: is Component, should be Kustomization: `resources` lists Kustomizations, `components` Components
         images: unknown field `tag`, expected one of `name`, `newName`, `newTag`, `digest`
         includes itself, directly or through other kustomizations
-        has no kustomization.yaml; -f reads a folder of plain manifests
+        has no kustomization.yaml; -f reads a directory of plain manifests
         resources: `b.yaml` cannot be read: No such file or directory (os error 2)
         resources: ConfigMap a appears more than once; `patches` changes an included object
         resources: `https://example.com/app.yaml` is not fetched: download it, and name the copy
-        secretGenerator[0]: `../outside.txt` lies outside the kustomization's folder: move it in, or name a folder with a kustomization of its own
-        secretGenerator[0]: `link` lies outside the kustomization's folder: move it in, or name a folder with a kustomization of its own
+        secretGenerator[0]: `../outside.txt` lies outside the kustomization's directory: move it in, or name a directory with a kustomization of its own
+        secretGenerator[0]: `link` lies outside the kustomization's directory: move it in, or name a directory with a kustomization of its own
         secretGenerator[0]: literals[0]: should be KEY=VALUE
         secretGenerator[0]: the key `A` appears more than once
         configMapGenerator[0]: `behavior: merge` needs one ConfigMap a among the resources, not 0
@@ -81,11 +81,15 @@ fn each_problem_names_its_field() {
 
 #[test]
 fn a_word_for_a_boolean_is_one_only_where_the_field_takes_nothing_else() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let pod = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {hostNetwork: yes, hostname: no, containers: [{name: a, tty: off}]}}";
-    std::fs::write(folder.path().join("pod.yaml"), pod).unwrap();
-    std::fs::write(folder.path().join("kustomization.yaml"), "resources: [pod.yaml]").unwrap();
-    let spec = &skep_deploy_kustomize::build(folder.path()).unwrap()[0]["spec"];
+    std::fs::write(directory.path().join("pod.yaml"), pod).unwrap();
+    std::fs::write(
+        directory.path().join("kustomization.yaml"),
+        "resources: [pod.yaml]",
+    )
+    .unwrap();
+    let spec = &skep_deploy_kustomize::build(directory.path()).unwrap()[0]["spec"];
     let expected = r#"{"containers":[{"name":"a","tty":false}],"hostNetwork":true,"hostname":"no"}"#;
     assert_eq!(
         *spec,

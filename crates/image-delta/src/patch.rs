@@ -27,7 +27,7 @@ pub struct Base {
 }
 
 impl Base {
-    /// Needs about twice the size of the blobs in the folder `scratch`.
+    /// Needs about twice the size of the blobs in the directory `scratch`.
     pub fn new(blobs: &[File], scratch: &Path) -> Result<Self> {
         let tokens = tempfile::tempfile_in(scratch)?;
         for blob in blobs {

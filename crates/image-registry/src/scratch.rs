@@ -8,7 +8,7 @@ use tokio::io::{AsyncWriteExt, BufWriter};
 use crate::{ByteStream, Error, Result, stream::CHUNK_BYTES};
 
 /// `TMPDIR`, or else `/var/tmp`, because `/tmp` is often in memory.
-pub fn folder() -> PathBuf {
+pub fn directory() -> PathBuf {
     let on_disk = PathBuf::from("/var/tmp");
     if std::env::var_os("TMPDIR").is_none() && on_disk.is_dir() {
         on_disk
@@ -17,9 +17,9 @@ pub fn folder() -> PathBuf {
     }
 }
 
-/// An empty file in [`folder`].
+/// An empty file in [`directory`].
 pub fn file() -> Result<File> {
-    tempfile::tempfile_in(folder()).map_err(|cause| error(&cause))
+    tempfile::tempfile_in(directory()).map_err(|cause| error(&cause))
 }
 
 /// Writes at the file's position. If the stream fails, the file has all bytes before the failure.
@@ -36,10 +36,10 @@ pub async fn append(file: &File, mut content: ByteStream) -> Result<()> {
     }
 }
 
-/// A failed write, with the folder and the remedy.
+/// A failed write, with the directory and the remedy.
 pub fn error(cause: &io::Error) -> Error {
     Error::Disk(format!(
-        "cannot write a temporary file in {}: {cause}; TMPDIR chooses another folder",
-        folder().display()
+        "cannot write a temporary file in {}: {cause}; TMPDIR chooses another directory",
+        directory().display()
     ))
 }

@@ -68,15 +68,15 @@ pub(crate) struct Succession {
     id: Option<(u64, i64, i64)>,
 }
 
-/// The socket of the netd of an agent's folder. Without this file and without an agent, netd ends.
-pub fn socket(folder: &Path) -> PathBuf {
-    folder.join(SOCKET)
+/// The socket of the netd of an agent's directory. Without this file and without an agent, netd ends.
+pub fn socket(directory: &Path) -> PathBuf {
+    directory.join(SOCKET)
 }
 
 /// Asks the running netd for its state; `None` if none runs. Blocks.
-pub(crate) fn take_over(folder: &Path) -> io::Result<Option<Takeover>> {
+pub(crate) fn take_over(directory: &Path) -> io::Result<Option<Takeover>> {
     use io::ErrorKind::{ConnectionRefused, NotFound};
-    let mut stream = match by_short_path(folder, SOCKET, UnixStream::connect) {
+    let mut stream = match by_short_path(directory, SOCKET, UnixStream::connect) {
         Err(error) if [ConnectionRefused, NotFound].contains(&error.kind()) => return Ok(None),
         connected => connected?,
     };
@@ -127,11 +127,11 @@ impl Predecessor {
 
 impl Succession {
     /// Listens in place of a predecessor. The socket hands out private keys, so it gets its name once only its owner can connect.
-    pub(crate) fn listen(folder: &Path) -> io::Result<Self> {
+    pub(crate) fn listen(directory: &Path) -> io::Result<Self> {
         let name = format!("{SOCKET}.new");
-        let (draft, path) = (folder.join(&name), socket(folder));
+        let (draft, path) = (directory.join(&name), socket(directory));
         drop(fs::remove_file(&draft));
-        let listener = by_short_path(folder, &name, UnixListener::bind)?;
+        let listener = by_short_path(directory, &name, UnixListener::bind)?;
         fs::set_permissions(&draft, fs::Permissions::from_mode(0o600))?;
         file::rename(&draft, &path, Durability::Cached)?;
         listener.set_nonblocking(true)?;
@@ -152,7 +152,7 @@ impl Succession {
         }
     }
 
-    /// False if the file was removed or replaced, mostly with the agent's data folder: no successor can find this process.
+    /// False if the file was removed or replaced, mostly with the agent's data directory: no successor can find this process.
     pub(crate) fn is_reachable(&self) -> bool {
         file_id(&self.path) == self.id
     }
@@ -166,10 +166,10 @@ impl Drop for Succession {
     }
 }
 
-/// The path of a Unix socket has at most 107 bytes; that of a data folder may have more.
-fn by_short_path<T>(folder: &Path, name: &str, open: fn(String) -> io::Result<T>) -> io::Result<T> {
-    let folder = File::open(folder)?;
-    open(format!("/proc/self/fd/{}/{name}", folder.as_raw_fd()))
+/// The path of a Unix socket has at most 107 bytes; that of a data directory may have more.
+fn by_short_path<T>(directory: &Path, name: &str, open: fn(String) -> io::Result<T>) -> io::Result<T> {
+    let directory = File::open(directory)?;
+    open(format!("/proc/self/fd/{}/{name}", directory.as_raw_fd()))
 }
 
 /// Distinguishes a file from others that have its path later.
@@ -212,15 +212,15 @@ mod tests {
     use crate::{node::blocking, sockets::Sockets};
 
     /// The result of the predecessor, and the takeover, which is confirmed or not.
-    async fn succeed(folder: &Path, sockets: &Sockets, confirms: bool) -> (io::Result<()>, Sockets) {
-        let (succession, groups) = (Succession::listen(folder).unwrap(), sockets.all());
-        let folder = folder.to_owned();
+    async fn succeed(directory: &Path, sockets: &Sockets, confirms: bool) -> (io::Result<()>, Sockets) {
+        let (succession, groups) = (Succession::listen(directory).unwrap(), sockets.all());
+        let directory = directory.to_owned();
         let predecessor = async {
             let stream = succession.successor().await.unwrap();
             blocking(move || hand_over(stream, Legacy::default(), &groups)).await
         };
         let successor = blocking(move || {
-            let (taken, inherited) = (take_over(&folder).unwrap().unwrap(), Sockets::default());
+            let (taken, inherited) = (take_over(&directory).unwrap().unwrap(), Sockets::default());
             inherited.inherit(taken.sockets);
             if confirms {
                 taken.predecessor.confirm();
@@ -231,11 +231,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_successor_gets_each_socket_with_its_queue_in_a_folder_of_any_length() {
+    async fn a_successor_gets_each_socket_with_its_queue_in_a_directory_of_any_length() {
         let root = tempfile::tempdir().unwrap();
-        let folder = root.path().join("long".repeat(40));
-        fs::create_dir(&folder).unwrap();
-        assert!(take_over(&folder).unwrap().is_none());
+        let directory = root.path().join("long".repeat(40));
+        fs::create_dir(&directory).unwrap();
+        assert!(take_over(&directory).unwrap().is_none());
         let sockets = Sockets::default();
         let open = |number: u16| {
             let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -245,7 +245,7 @@ mod tests {
             sockets.keep(number.to_string(), &[socket.as_fd()]).unwrap()
         };
         let _groups: Vec<_> = (0..300).map(open).collect();
-        let (handed, inherited) = succeed(&folder, &sockets, true).await;
+        let (handed, inherited) = succeed(&directory, &sockets, true).await;
         handed.unwrap();
         for number in 0..300_u16 {
             let ([socket], mut queued) = (inherited.take(&number.to_string()).unwrap(), [0; 2]);
@@ -256,9 +256,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_successor_that_ends_before_it_confirms_has_not_taken_over() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         assert!(
-            succeed(folder.path(), &Sockets::default(), false)
+            succeed(directory.path(), &Sockets::default(), false)
                 .await
                 .0
                 .is_err()

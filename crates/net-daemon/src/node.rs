@@ -20,8 +20,8 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 
 pub(crate) struct Node {
     pub(crate) name: String,
-    /// The agent's data folder.
-    pub(crate) folder: PathBuf,
+    /// The agent's data directory.
+    pub(crate) directory: PathBuf,
     pub(crate) known: RwLock<Known>,
     /// Signals new facts and certificates, and the agent's end.
     pub(crate) changes: watch::Sender<()>,

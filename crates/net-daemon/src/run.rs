@@ -55,18 +55,18 @@ struct Services {
     balancer: Balancer,
 }
 
-/// Serves the node whose agent has this data folder and is at the other end of `agent`. Returns when nothing is left to serve.
+/// Serves the node whose agent has this data directory and is at the other end of `agent`. Returns when nothing is left to serve.
 ///
 /// # Errors
 /// If an order cannot be decoded, or the socket for a successor cannot be created.
-pub async fn run(folder: PathBuf, agent: UnixStream) -> io::Result<()> {
+pub async fn run(directory: PathBuf, agent: UnixStream) -> io::Result<()> {
     let (input, output) = agent.into_split();
     let mut orders = BufReader::new(input).lines();
     let Some(config) = read::<Config>(&mut orders).await? else {
         return Ok(());
     };
     let (mut tasks, flows_every) = (JoinSet::new(), config.flows_every);
-    let services = Arc::new(Services::new(folder, config, output, &mut tasks));
+    let services = Arc::new(Services::new(directory, config, output, &mut tasks));
     loop {
         match read(&mut orders).await? {
             Some(Order::Begin) => break,
@@ -87,13 +87,13 @@ pub async fn run(folder: PathBuf, agent: UnixStream) -> io::Result<()> {
 }
 
 impl Services {
-    fn new(folder: PathBuf, config: Config, output: OwnedWriteHalf, tasks: &mut JoinSet<()>) -> Self {
+    fn new(directory: PathBuf, config: Config, output: OwnedWriteHalf, tasks: &mut JoinSet<()>) -> Self {
         let (reports, all) = mpsc::unbounded_channel();
         let (limited, some) = mpsc::channel(REPORTS_MAX);
         tasks.spawn(write(output, all, some));
         let node = Arc::new(Node {
             name: config.node,
-            folder,
+            directory,
             known: RwLock::new(Known {
                 facts: Facts::default(),
                 settings: config.settings,
@@ -114,8 +114,8 @@ impl Services {
 
     /// Takes over from a predecessor, if there is one.
     async fn begin(&self) -> io::Result<Succession> {
-        let folder = self.node.folder.clone();
-        let taken = blocking(move || handover::take_over(&folder)).await;
+        let directory = self.node.directory.clone();
+        let taken = blocking(move || handover::take_over(&directory)).await;
         let taken = taken.unwrap_or_else(|error| {
             // Without its socket, it ends and frees its ports.
             tracing::warn!(%error, "the previous netd did not hand over");
@@ -127,11 +127,11 @@ impl Services {
             predecessor,
         }) = taken
         else {
-            return Succession::listen(&self.node.folder);
+            return Succession::listen(&self.node.directory);
         };
         self.node.sockets.inherit(sockets);
         self.adopt(legacy).await;
-        let succession = Succession::listen(&self.node.folder)?;
+        let succession = Succession::listen(&self.node.directory)?;
         predecessor.confirm();
         Ok(succession)
     }

@@ -53,7 +53,7 @@ pub struct Options {
     /// For an address `0.0.0.0`, also listens on its port of all IPv6 addresses.
     pub ipv6: bool,
     /// A Unix socket through which a successor takes over the listening sockets. With it, the proxy continues when its input
-    /// ends; without it, it exits. Long request bodies are kept in its folder, or else in the temporary one.
+    /// ends; without it, it exits. Long request bodies are kept in its directory, or else in the temporary one.
     pub socket: Option<PathBuf>,
     /// The file of the access log; without it, requests are reported.
     pub access_log: Option<PathBuf>,
@@ -140,9 +140,9 @@ impl RunningProxy {
     ) -> Result<Self, Error> {
         let access_log = options.access_log.clone();
         let access_log = access_log.map(|path| Reporter::start(LogFile::new(path)));
-        let folder = options.socket.as_deref().and_then(Path::parent);
+        let directory = options.socket.as_deref().and_then(Path::parent);
         let proxy = Arc::new(Proxy {
-            spool: Spool::new(folder.map_or_else(std::env::temp_dir, Path::to_owned)),
+            spool: Spool::new(directory.map_or_else(std::env::temp_dir, Path::to_owned)),
             router,
             reporter,
             access_log: access_log.transpose().map_err(Error::Threads)?,
@@ -215,7 +215,7 @@ impl RunningProxy {
                     None => has_input = false,
                 },
                 _ = tick.tick() => {
-                    // Without its socket, no successor can take over: mostly the agent's data folder was removed.
+                    // Without its socket, no successor can take over: mostly the agent's data directory was removed.
                     if !has_input && listener.and_then(file_id) != own {
                         return Ok(false);
                     }

@@ -71,13 +71,13 @@ pub(crate) unsafe fn execute(arguments: *const *const u8, environment: *const *c
 unsafe fn search(name: &[u8], arguments: *const *const u8, environment: *const *const u8) -> Reason {
     // SAFETY: the caller vouches for the environment.
     let path = unsafe { variable(environment, b"PATH=") };
-    for folder in path.split(|byte| *byte == b':') {
-        let folder = if folder.is_empty() { b"." } else { folder };
+    for directory in path.split(|byte| *byte == b':') {
+        let directory = if directory.is_empty() { b"." } else { directory };
         let mut file = [0; 4096];
-        if folder.len() + name.len() + 2 > file.len() {
+        if directory.len() + name.len() + 2 > file.len() {
             continue;
         }
-        let bytes = folder.iter().chain(b"/").chain(name);
+        let bytes = directory.iter().chain(b"/").chain(name);
         for (to, from) in file.iter_mut().zip(bytes) {
             *to = *from;
         }
@@ -87,8 +87,8 @@ unsafe fn search(name: &[u8], arguments: *const *const u8, environment: *const *
                 continue;
             }
             match system::execute(file.as_ptr(), arguments, environment) {
-                // A folder, for example.
-                Error::DENIED | Error::NOT_A_FOLDER => {}
+                // A directory, for example.
+                Error::DENIED | Error::NOT_A_DIRECTORY => {}
                 error => return Reason::Error(error),
             }
         }

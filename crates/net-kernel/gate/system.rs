@@ -9,7 +9,7 @@ impl Error {
     pub(crate) const INTERRUPTED: Self = Self(4);
     pub(crate) const NOT_EXECUTABLE: Self = Self(8);
     pub(crate) const DENIED: Self = Self(13);
-    pub(crate) const NOT_A_FOLDER: Self = Self(20);
+    pub(crate) const NOT_A_DIRECTORY: Self = Self(20);
     pub(crate) const EVENTS_LOST: Self = Self(105);
 }
 
@@ -41,7 +41,7 @@ mod number {
     pub(super) const EXECVE: usize = 221;
 }
 
-/// The current folder, for calls that take the descriptor of one.
+/// The current directory, for calls that take the descriptor of one.
 const HERE: usize = -100_isize as usize;
 
 /// # Safety

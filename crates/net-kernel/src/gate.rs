@@ -25,16 +25,16 @@ pub const PROGRAM: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/gate"));
 
 const PREFIX: &str = "gate-";
 
-/// Writes the executable into a folder from which containers can mount it, and returns its path. Each version has a file of its
+/// Writes the executable into a directory from which containers can mount it, and returns its path. Each version has a file of its
 /// own, so that existing containers can restart.
-pub fn install(folder: &Path) -> io::Result<PathBuf> {
+pub fn install(directory: &Path) -> io::Result<PathBuf> {
     let digest = Sha256::digest(PROGRAM);
-    let file = folder.join(format!(
+    let file = directory.join(format!(
         "{PREFIX}{:02x}{:02x}{:02x}{:02x}",
         digest[0], digest[1], digest[2], digest[3]
     ));
     if !fs::read(&file).is_ok_and(|there| there == PROGRAM) {
-        fs::create_dir_all(folder)?;
+        fs::create_dir_all(directory)?;
         let mut draft = Draft::at(
             file.with_extension(std::process::id().to_string()),
             Mode::Exact(0o755),
@@ -48,9 +48,9 @@ pub fn install(folder: &Path) -> io::Result<PathBuf> {
     Ok(file)
 }
 
-/// Removes all versions of the executable from a folder.
-pub fn remove(folder: &Path) -> io::Result<()> {
-    let entries = match fs::read_dir(folder) {
+/// Removes all versions of the executable from a directory.
+pub fn remove(directory: &Path) -> io::Result<()> {
+    let entries = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         entries => entries?,
     };

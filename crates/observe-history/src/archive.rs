@@ -11,13 +11,13 @@ use skep_state::State;
 use crate::{
     HistoryError, Query, Scope,
     changes::Timeline,
-    file::Folder,
+    file::Directory,
     segment::{Mark, Replay},
 };
 
 /// The reader of a history. It does not hold up the journal.
 pub struct Archive {
-    pub(crate) folder: Folder,
+    pub(crate) directory: Directory,
     /// Numbers and starts, oldest first.
     pub(crate) segments: Vec<(u64, Mark)>,
     /// Earlier times have expired, even if a segment still covers them.
@@ -47,7 +47,7 @@ impl Archive {
             to: span.next.time,
         };
         let mut documents = HashMap::new();
-        let replay = Replay::open(&self.folder, span.number, |batch| documents.extend(batch))?;
+        let replay = Replay::open(&self.directory, span.number, |batch| documents.extend(batch))?;
         let mut replay = replay.ok_or(gap(span.start))?;
         let mut reached = span.start;
         loop {
@@ -86,7 +86,7 @@ impl Archive {
             .filter(|span| span.start.time <= query.until && since <= span.next.time)
         {
             let mut reached = span.start;
-            if let Some(mut replay) = Replay::open(&self.folder, span.number, drop)? {
+            if let Some(mut replay) = Replay::open(&self.directory, span.number, drop)? {
                 while let Some(record) = replay.record()? {
                     reached = record.mark;
                     if (since..=query.until).contains(&reached.time) {

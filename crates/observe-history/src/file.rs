@@ -18,9 +18,9 @@ const SUFFIX: &str = ".segment";
 /// The name of a segment until it is complete. A leftover of a crash is overwritten.
 const DRAFT: &str = "draft";
 
-/// The journal's folder and key.
+/// The journal's directory and key.
 #[derive(Clone)]
-pub(crate) struct Folder {
+pub(crate) struct Directory {
     pub path: PathBuf,
     pub vault: Arc<dyn Vault>,
 }
@@ -47,23 +47,23 @@ pub(crate) struct Writer {
     pub position: Position,
 }
 
-/// Encrypts all segments of a folder with the vault's current key, except those whose key is not available. No
-/// [`crate::Journal`] may be open on the folder.
+/// Encrypts all segments of a directory with the vault's current key, except those whose key is not available. No
+/// [`crate::Journal`] may be open on the directory.
 ///
 /// # Errors
 /// If a file cannot be read or written: the older keys are still needed then.
 pub fn reseal(path: &Path, vault: Arc<dyn Vault>) -> io::Result<()> {
-    let folder = Folder {
+    let directory = Directory {
         path: path.to_owned(),
         vault,
     };
-    for number in folder.numbers()? {
-        let mut reader = folder.read(number)?;
-        if reader.label == Some(folder.vault.label()) {
+    for number in directory.numbers()? {
+        let mut reader = directory.read(number)?;
+        if reader.label == Some(directory.vault.label()) {
             continue;
         }
         let Some(first) = reader.frame()? else { continue };
-        folder.create(number, |writer| {
+        directory.create(number, |writer| {
             writer.frame(&first)?;
             while let Some(frame) = reader.frame()? {
                 writer.frame(&frame)?;
@@ -74,7 +74,7 @@ pub fn reseal(path: &Path, vault: Arc<dyn Vault>) -> io::Result<()> {
     Ok(())
 }
 
-impl Folder {
+impl Directory {
     pub(crate) fn file(&self, number: u64) -> PathBuf {
         self.path.join(format!("{number:010}{SUFFIX}"))
     }

@@ -10,7 +10,7 @@ use skep_store::Vault;
 
 use crate::{
     Archive, HistoryError,
-    file::{Folder, Position},
+    file::{Directory, Position},
     record::Record,
     redact,
     segment::{Frame, Mark, Replay, Segment, batches},
@@ -45,7 +45,7 @@ pub enum Continuity {
 
 /// The writer of a history.
 pub struct Journal {
-    folder: Folder,
+    directory: Directory,
     retention: Retention,
     /// Oldest first.
     segments: VecDeque<Segment>,
@@ -62,25 +62,25 @@ struct Tail {
 }
 
 impl Journal {
-    /// Opens the journal in a folder, which is created if it is missing. Damage is no error: it becomes a gap.
+    /// Opens the journal in a directory, which is created if it is missing. Damage is no error: it becomes a gap.
     ///
     /// # Errors
-    /// If the folder or a file cannot be read.
+    /// If the directory or a file cannot be read.
     pub fn open(path: PathBuf, vault: Arc<dyn Vault>, retention: Retention) -> io::Result<Self> {
         fs::create_dir_all(&path)?;
-        let folder = Folder { path, vault };
-        let segments = folder
+        let directory = Directory { path, vault };
+        let segments = directory
             .numbers()?
             .into_iter()
-            .map(|number| Segment::open(&folder, number));
+            .map(|number| Segment::open(&directory, number));
         let segments = segments.collect::<io::Result<VecDeque<_>>>()?;
         let tail = segments
             .back()
-            .map(|last| Tail::find(&folder, last))
+            .map(|last| Tail::find(&directory, last))
             .transpose()?
             .flatten();
         Ok(Self {
-            folder,
+            directory,
             retention,
             segments,
             tail,
@@ -104,7 +104,7 @@ impl Journal {
             .iter()
             .filter_map(|segment| Some((segment.number, segment.start?)));
         Archive {
-            folder: self.folder.clone(),
+            directory: self.directory.clone(),
             segments: starts.collect(),
             horizon: self.horizon(now),
             present: Mark {
@@ -138,7 +138,7 @@ impl Journal {
         now: Time,
     ) -> Result<Tail, HistoryError> {
         self.check_space()?;
-        let mut writer = self.folder.append(tail.position)?;
+        let mut writer = self.directory.append(tail.position)?;
         let records = events.map(|event| {
             // The servers' clocks differ; within a segment, time never goes back.
             let record = Record::of(event, event.time.min(now).max(tail.end.time), state);
@@ -167,7 +167,7 @@ impl Journal {
             .all_objects()
             .filter(|object| redact::is_recorded(object))
             .map(|object| (object.meta().uid.clone(), redact::document(object)));
-        let position = self.folder.create(number, |writer| {
+        let position = self.directory.create(number, |writer| {
             Frame::Head(start).write(writer)?;
             for batch in batches(objects, |(_, document)| document.len()) {
                 Frame::Objects(batch).write(writer)?;
@@ -204,7 +204,7 @@ impl Journal {
             if bytes <= self.retention.bytes && next.is_none_or(|next| next.time >= self.horizon(now)) {
                 return Ok(());
             }
-            fs::remove_file(self.folder.file(oldest.number))?;
+            fs::remove_file(self.directory.file(oldest.number))?;
             self.segments.pop_front();
         }
         self.tail = None;
@@ -217,7 +217,7 @@ impl Journal {
     }
 
     fn check_space(&self) -> Result<(), HistoryError> {
-        let disk = nix::sys::statvfs::statvfs(&self.folder.path).map_err(io::Error::from)?;
+        let disk = nix::sys::statvfs::statvfs(&self.directory.path).map_err(io::Error::from)?;
         if disk.blocks_available() * disk.fragment_size() < FREE_MIB_MIN << 20 {
             return Err(HistoryError::NoSpace(FREE_MIB_MIN));
         }
@@ -235,8 +235,8 @@ impl Tail {
         }
     }
 
-    fn find(folder: &Folder, segment: &Segment) -> io::Result<Option<Self>> {
-        let (Some(start), Some(mut replay)) = (segment.start, Replay::open(folder, segment.number, drop)?)
+    fn find(directory: &Directory, segment: &Segment) -> io::Result<Option<Self>> {
+        let (Some(start), Some(mut replay)) = (segment.start, Replay::open(directory, segment.number, drop)?)
         else {
             return Ok(None);
         };

@@ -1,6 +1,6 @@
 //! Past states of the cluster, in a bounded journal on disk.
 //!
-//! A [`Journal`] is a folder of encrypted segments: each has a checkpoint of all objects, followed by the changes after it.
+//! A [`Journal`] is a directory of encrypted segments: each has a checkpoint of all objects, followed by the changes after it.
 //! An [`Archive`] reads them: the state at a time, or the changes of a period, grouped by cause. All calls block, and take
 //! `now` instead of reading a clock.
 

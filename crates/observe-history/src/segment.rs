@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use skep_api::Time;
 
 use crate::{
-    file::{Folder, Position, Reader, Writer},
+    file::{Directory, Position, Reader, Writer},
     record::Record,
 };
 
@@ -59,12 +59,12 @@ impl Frame {
 }
 
 impl Segment {
-    pub(crate) fn open(folder: &Folder, number: u64) -> io::Result<Self> {
-        let start = match Frame::read(&mut folder.read(number)?)? {
+    pub(crate) fn open(directory: &Directory, number: u64) -> io::Result<Self> {
+        let start = match Frame::read(&mut directory.read(number)?)? {
             Some(Frame::Head(start)) => Some(start),
             _ => None,
         };
-        let bytes = fs::metadata(folder.file(number))?.len();
+        let bytes = fs::metadata(directory.file(number))?.len();
         Ok(Self { number, bytes, start })
     }
 }
@@ -72,11 +72,11 @@ impl Segment {
 impl Replay {
     /// Passes the checkpoint to `objects`, in batches; `None` if it is incomplete.
     pub(crate) fn open(
-        folder: &Folder,
+        directory: &Directory,
         number: u64,
         mut objects: impl FnMut(Vec<(String, String)>),
     ) -> io::Result<Option<Self>> {
-        let mut reader = folder.read(number)?;
+        let mut reader = directory.read(number)?;
         loop {
             match Frame::read(&mut reader)? {
                 Some(Frame::Head(_)) => {}

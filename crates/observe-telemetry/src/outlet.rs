@@ -54,9 +54,9 @@ pub struct OutletStatus {
 }
 
 impl Outlet {
-    /// Takes over the queue in a folder, which need not exist.
-    pub fn open(folder: PathBuf) -> Self {
-        let spool = Spool::open(folder);
+    /// Takes over the queue in a directory, which need not exist.
+    pub fn open(directory: PathBuf) -> Self {
+        let spool = Spool::open(directory);
         Self {
             status: Arc::new(Mutex::new(OutletStatus {
                 queued_bytes: spool.bytes,
@@ -270,9 +270,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn after_an_hour_without_a_link_nothing_is_missing_doubled_or_out_of_order() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let (outlet, link) = (
-            Outlet::open(folder.path().join("logs")),
+            Outlet::open(directory.path().join("logs")),
             Arc::new(Link::default()),
         );
         let lines = Vec::from_iter((0..400).map(|number| format!("{number}\n")));
@@ -282,7 +282,7 @@ mod tests {
                 outlet
                     .submit(&link, vec![Batch::compress(line.as_bytes())], pending::<()>())
                     .await;
-                assert_eq!(folder.path().join("logs").exists(), number >= 20);
+                assert_eq!(directory.path().join("logs").exists(), number >= 20);
                 sleep(Duration::from_secs(10)).await;
             }
         };
@@ -302,8 +302,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_change_of_the_export_ends_the_pause_that_a_receiver_has_asked_for() {
-        let folder = tempfile::tempdir().unwrap();
-        let outlet = Outlet::open(folder.path().join("logs"));
+        let directory = tempfile::tempdir().unwrap();
+        let outlet = Outlet::open(directory.path().join("logs"));
         let link = Arc::new(Link {
             is_down: true.into(),
             retry_after: Duration::from_secs(600),
@@ -329,8 +329,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_slow_receiver_holds_up_no_sender_and_gets_each_batch_once() {
-        let folder = tempfile::tempdir().unwrap();
-        let outlet = Outlet::open(folder.path().join("logs"));
+        let directory = tempfile::tempdir().unwrap();
+        let outlet = Outlet::open(directory.path().join("logs"));
         let link = Arc::new(Link::default());
         for line in [b"a", b"b"] {
             outlet
@@ -351,8 +351,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn batches_that_always_fail_are_given_up_and_their_neighbours_arrive() {
-        let folder = tempfile::tempdir().unwrap();
-        let outlet = Outlet::open(folder.path().join("logs"));
+        let directory = tempfile::tempdir().unwrap();
+        let outlet = Outlet::open(directory.path().join("logs"));
         let link = Arc::new(Link::default());
         let batches = b"!a!!!!!!!!!bc".chunks(1).map(Batch::compress).collect();
         outlet.submit(&link, batches, pending::<()>()).await;

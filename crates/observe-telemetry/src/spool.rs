@@ -19,9 +19,9 @@ use crate::{
 /// The least space that a file takes.
 const BLOCK_BYTES: u64 = 4096;
 
-/// The files are named by a number that counts up. The folder is created with the first one.
+/// The files are named by a number that counts up. The directory is created with the first one.
 pub(crate) struct Spool {
-    folder: PathBuf,
+    directory: PathBuf,
     /// The space of each file, by its number.
     files: BTreeMap<u64, u64>,
     next: u64,
@@ -33,8 +33,8 @@ pub(crate) struct Spool {
 }
 
 impl Spool {
-    pub(crate) fn open(folder: PathBuf) -> Self {
-        let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
+    pub(crate) fn open(directory: PathBuf) -> Self {
+        let entries = fs::read_dir(&directory).into_iter().flatten().flatten();
         let files = BTreeMap::from_iter(entries.filter_map(|entry| {
             Some((
                 entry.file_name().to_str()?.parse::<u64>().ok()?,
@@ -46,7 +46,7 @@ impl Spool {
             bytes: files.values().sum(),
             dropped: 0,
             in_flight: BTreeMap::new(),
-            folder,
+            directory,
             files,
         }
     }
@@ -63,7 +63,7 @@ impl Spool {
         let written = DirBuilder::new()
             .recursive(true)
             .mode(0o700)
-            .create(&self.folder)
+            .create(&self.directory)
             .and_then(|()| file::replace(&self.path(self.next), &batch.0, Mode::PRIVATE, Durability::Synced));
         written.inspect_err(|_| self.dropped += 1)?;
         self.files.insert(self.next, needed);
@@ -116,7 +116,7 @@ impl Spool {
     }
 
     fn path(&self, number: u64) -> PathBuf {
-        self.folder.join(format!("{number:012}"))
+        self.directory.join(format!("{number:012}"))
     }
 }
 
@@ -130,8 +130,8 @@ mod tests {
 
     #[test]
     fn the_oldest_and_the_damaged_are_dropped_and_the_rest_survives_a_restart() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut spool = Spool::open(folder.path().join("logs"));
+        let directory = tempfile::tempdir().unwrap();
+        let mut spool = Spool::open(directory.path().join("logs"));
         for text in ["a", "b", "c", "d", "e"] {
             spool
                 .push(&Batch::compress(text.as_bytes()), 4 * BLOCK_BYTES)
@@ -140,7 +140,7 @@ mod tests {
         assert_eq!((spool.bytes, spool.dropped), (4 * BLOCK_BYTES, 1));
         fs::write(spool.path(3), "damaged").unwrap();
 
-        let mut spool = Spool::open(folder.path().join("logs"));
+        let mut spool = Spool::open(directory.path().join("logs"));
         let mut sent = Vec::new();
         while let Some((batch, last)) = spool.front(0).unwrap() {
             sent.push(String::from_utf8(batch.decompress().unwrap()).unwrap());

@@ -7,7 +7,7 @@ use std::path::Path;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use zeroize::Zeroizing;
 
-pub use sealed::SealedFolder;
+pub use sealed::SealedDirectory;
 
 use crate::{Bundle, Certificate, Identity, KeyPairFile, TrustError, files};
 
@@ -57,13 +57,13 @@ impl Credentials {
         })
     }
 
-    /// Loads the credentials of a folder; `None` if there are none yet.
+    /// Loads the credentials of a directory; `None` if there are none yet.
     ///
     /// # Errors
     /// If the files cannot be read or do not match.
-    pub fn load(folder: &Path) -> Result<Option<Self>, TrustError> {
-        let identity = files::read_text(&folder.join(IDENTITY_FILE))?.map(Zeroizing::new);
-        let bundle = files::read_text(&folder.join(BUNDLE_FILE))?;
+    pub fn load(directory: &Path) -> Result<Option<Self>, TrustError> {
+        let identity = files::read_text(&directory.join(IDENTITY_FILE))?.map(Zeroizing::new);
+        let bundle = files::read_text(&directory.join(BUNDLE_FILE))?;
         let (Some(identity), Some(bundle)) = (identity, bundle) else {
             return Ok(None);
         };
@@ -83,25 +83,25 @@ impl Credentials {
     /// key. Joining is idempotent for a key: it is admitted again if the first answer was lost.
     ///
     /// # Errors
-    /// If the folder cannot be created, or the files cannot be read or written.
-    pub fn key_to_join(folder: &Path) -> Result<KeyPairFile, TrustError> {
-        if let Some(present) = Self::load(folder)? {
+    /// If the directory cannot be created, or the files cannot be read or written.
+    pub fn key_to_join(directory: &Path) -> Result<KeyPairFile, TrustError> {
+        if let Some(present) = Self::load(directory)? {
             return Ok(present.into_key());
         }
-        files::make_private_folder(folder)?;
-        KeyPairFile::open(&folder.join(JOINING_FILE))
+        files::make_private_directory(directory)?;
+        KeyPairFile::open(&directory.join(JOINING_FILE))
     }
 
-    /// Saves the credentials in a folder, which is created with mode 0700 if it is missing.
+    /// Saves the credentials in a directory, which is created with mode 0700 if it is missing.
     ///
     /// # Errors
     /// If the files cannot be written. The previous credentials remain readable then.
-    pub fn save(&self, folder: &Path) -> Result<(), TrustError> {
-        files::make_private_folder(folder)?;
+    pub fn save(&self, directory: &Path) -> Result<(), TrustError> {
+        files::make_private_directory(directory)?;
         // CAs first: if the second write fails, the new bundle still trusts the CA of the old certificate.
-        files::write_private(&folder.join(BUNDLE_FILE), self.bundle.to_pem().as_bytes())?;
-        files::write_private(&folder.join(IDENTITY_FILE), self.identity_pem().as_bytes())?;
-        files::remove(&folder.join(JOINING_FILE))
+        files::write_private(&directory.join(BUNDLE_FILE), self.bundle.to_pem().as_bytes())?;
+        files::write_private(&directory.join(IDENTITY_FILE), self.identity_pem().as_bytes())?;
+        files::remove(&directory.join(JOINING_FILE))
     }
 
     /// The identity in the certificate.

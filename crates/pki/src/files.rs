@@ -52,8 +52,8 @@ pub(crate) fn read_text(path: &Path) -> Result<Option<String>, TrustError> {
     read(path)?.map(text).transpose()
 }
 
-/// Creates a folder with mode 0700 if it does not exist.
-pub(crate) fn make_private_folder(path: &Path) -> Result<(), TrustError> {
+/// Creates a directory with mode 0700 if it does not exist.
+pub(crate) fn make_private_directory(path: &Path) -> Result<(), TrustError> {
     use std::os::unix::fs::DirBuilderExt;
     fs::DirBuilder::new()
         .recursive(true)

@@ -33,7 +33,7 @@ pub use ca::{Ca, Validity, key_of_csr};
 pub use certificate::{Certificate, identity_of, identity_of_csr};
 pub use channel::{Connection, Connector, endpoint};
 pub use coalescing::Gathered;
-pub use credentials::{Credentials, SealedFolder};
+pub use credentials::{Credentials, SealedDirectory};
 pub use enroll::{EnrollError, Joined, Newcomer, Renewed, join, join_as, renew, server_time};
 pub use error::TrustError;
 pub use identity::{ADMINS, Identity};

@@ -16,10 +16,10 @@ fn a_released_call_is_never_taken_back_or_changed() {
     let now = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("what was compiled in");
     let now = promises(&now.file);
     for format in RELEASED {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/released/{format}"));
-        let files = std::fs::read_dir(folder.join("skep/v1")).expect("the API of the release");
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/released/{format}"));
+        let files = std::fs::read_dir(directory.join("skep/v1")).expect("the API of the release");
         let files = files.map(|file| file.expect("a file").path());
-        let released = protox::compile(files, [folder]).expect("it was compiled before");
+        let released = protox::compile(files, [directory]).expect("it was compiled before");
         let released = promises(&released.file);
         assert!(released.len() > 300, "{} promises", released.len());
         let broken: Vec<_> = released

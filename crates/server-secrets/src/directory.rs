@@ -8,12 +8,12 @@ use std::{
 
 use skep_api::validate::CONFIG_BYTES_MAX;
 
-/// The content of a file below `directory`. With all symlinks resolved, it has to be in an allowed folder. Blocks.
+/// The content of a file below `directory`. With all symlinks resolved, it has to be in an allowed directory. Blocks.
 pub(crate) fn read(allowed: &[PathBuf], directory: &Path, path: &str) -> io::Result<Vec<u8>> {
     // Before any access, or errors would tell which files exist elsewhere.
     if !allowed.iter().any(|root| directory.starts_with(root)) {
         return Err(io::Error::other(format!(
-            "the folder is not allowed: start every server with --secret-directory {}",
+            "the directory is not allowed: start every server with --secret-directory {}",
             directory.display()
         )));
     }
@@ -23,7 +23,7 @@ pub(crate) fn read(allowed: &[PathBuf], directory: &Path, path: &str) -> io::Res
         .any(|root| root.canonicalize().is_ok_and(|root| file.starts_with(root)))
     {
         return Err(io::Error::other(
-            "is a symlink that leaves the folders of --secret-directory",
+            "is a symlink that leaves the directories of --secret-directory",
         ));
     }
     if !file.is_file() {

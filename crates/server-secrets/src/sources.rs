@@ -24,10 +24,10 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The most bytes that are read for one ExternalSecret.
 const READ_BYTES_MAX: usize = 8 * CONFIG_BYTES_MAX;
 
-/// The folders and programs of this machine that its administrator has opened to SecretSources.
+/// The directories and programs of this machine that its administrator has opened to SecretSources.
 #[derive(Clone, Debug, Default)]
 pub struct LocalSources {
-    /// Absolute paths; their subfolders are included.
+    /// Absolute paths; their subdirectories are included.
     pub directories: Vec<PathBuf>,
     /// Absolute paths.
     pub programs: Vec<PathBuf>,
@@ -131,12 +131,12 @@ impl Sources {
             return Err("only Vault has versions: remove `version`".to_owned());
         }
         let content = if spec.program.is_empty() {
-            let (allowed, folder, path) = (
+            let (allowed, dir, path) = (
                 self.local.directories.clone(),
                 PathBuf::from(&spec.directory),
                 path.to_owned(),
             );
-            let read = spawn_blocking(move || directory::read(&allowed, &folder, &path));
+            let read = spawn_blocking(move || directory::read(&allowed, &dir, &path));
             read.await.unwrap_or_else(|error| Err(error.into()))
         } else {
             program::read(&self.local.programs, spec.program.as_ref(), path).await

@@ -23,7 +23,7 @@ use crate::blocking::long;
 /// 2026-01-01, before the first release: a clock that says less is unset.
 const EARLIEST_SECS: i64 = 1_767_225_600;
 
-/// The record in the server's folder: a time that the server has not passed.
+/// The record in the server's directory: a time that the server has not passed.
 const FILE: &str = "clock";
 const RECORD_EVERY: Duration = Duration::from_secs(1800);
 
@@ -52,12 +52,12 @@ pub(crate) fn advance_to(time: Time) {
     }
 }
 
-/// Continues from the record in `folder` if the clock is unset; to be called before anything reads the time.
-pub(crate) fn resume(folder: &Path) {
+/// Continues from the record in `directory` if the clock is unset; to be called before anything reads the time.
+pub(crate) fn resume(directory: &Path) {
     if machine_time().is_some() {
         return;
     }
-    let recorded = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
+    let recorded = fs::read_to_string(directory.join(FILE)).unwrap_or_default();
     if let Ok(time) = recorded.trim().parse() {
         advance_to(time);
     }
@@ -67,23 +67,23 @@ pub(crate) fn resume(folder: &Path) {
     );
 }
 
-/// Records the time in `folder` from time to time, until dropped.
-pub(crate) async fn keep_record(folder: &Path) {
+/// Records the time in `directory` from time to time, until dropped.
+pub(crate) async fn keep_record(directory: &Path) {
     if machine_time().is_none() {
         // A server that restarts in a loop would gain an interval with every start.
         sleep(RECORD_EVERY).await;
     }
     loop {
-        if let Err(error) = long(|| record(folder, now().plus(RECORD_EVERY).whole_secs())) {
+        if let Err(error) = long(|| record(directory, now().plus(RECORD_EVERY).whole_secs())) {
             tracing::warn!(%error, "cannot record the time");
         }
         sleep(RECORD_EVERY).await;
     }
 }
 
-fn record(folder: &Path, time: Time) -> io::Result<()> {
+fn record(directory: &Path, time: Time) -> io::Result<()> {
     file::replace(
-        &folder.join(FILE),
+        &directory.join(FILE),
         format!("{time}\n"),
         Mode::Umask,
         Durability::Synced,

@@ -17,7 +17,7 @@ use crate::audit::AuditConfig;
 /// Configuration of a server.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
-    /// The folder of the log and the snapshots; created if it is missing.
+    /// The directory of the log and the snapshots; created if it is missing.
     pub data_dir: PathBuf,
     /// The Unix socket to serve on, mode 0600. A stale socket is replaced.
     pub socket: PathBuf,
@@ -40,7 +40,7 @@ pub struct ServerConfig {
     pub rebalancing: Rebalancing,
     /// The providers and metric sources that autoscalers may use.
     pub autoscaling: AutoscalingConfig,
-    /// The folders and programs that SecretSources may use.
+    /// The directories and programs that SecretSources may use.
     pub secret_sources: LocalSources,
     /// The hooks and resolvers for ACME's dns-01 challenges.
     pub dns01: dns01::Settings,
@@ -105,9 +105,9 @@ impl Default for NetworkConfig {
 /// Membership of a multi-server cluster. Settings about pods have to be the same on all servers.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
-    /// The folder of the server's identity and certificates; created if it is missing.
+    /// The directory of the server's identity and certificates; created if it is missing.
     pub home: PathBuf,
-    /// What to do if the folder does not belong to a server yet.
+    /// What to do if the directory does not belong to a server yet.
     pub begin: Begin,
     /// The server's unique name.
     pub name: String,
@@ -121,7 +121,7 @@ pub struct ClusterConfig {
     pub new_node: Option<String>,
 }
 
-/// What to do in a folder that does not belong to a server yet. Otherwise the server resumes with its identity.
+/// What to do in a directory that does not belong to a server yet. Otherwise the server resumes with its identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Begin {
     /// Refuse to start.

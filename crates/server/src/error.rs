@@ -30,9 +30,9 @@ pub enum ServerError {
         /// The cause.
         source: io::Error,
     },
-    /// A folder or file cannot be created, read or deleted.
+    /// A directory or file cannot be created, read or deleted.
     #[error("cannot use {}", path.display())]
-    Folder {
+    Directory {
         /// Its path.
         path: PathBuf,
         /// The cause.
@@ -63,7 +63,7 @@ pub enum ServerError {
         id: u64,
         /// Its name.
         name: String,
-        /// The expected data folder.
+        /// The expected data directory.
         data_dir: PathBuf,
         /// The file with the server's identity.
         record: PathBuf,
@@ -83,10 +83,10 @@ pub enum ServerError {
         name: String,
         /// The address of that server.
         address: String,
-        /// The folder with the copied identity.
+        /// The directory with the copied identity.
         home: PathBuf,
     },
-    /// The server was removed from its cluster, and its data folder was set aside.
+    /// The server was removed from its cluster, and its data directory was set aside.
     #[error("this server was removed from its cluster: its data was set aside")]
     Left,
     /// The store stopped because its disk failed.

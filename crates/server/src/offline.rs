@@ -37,7 +37,7 @@ pub struct Recovered {
     pub revision: u64,
 }
 
-/// Checks that the folders belong to a server. Blocks.
+/// Checks that the directories belong to a server. Blocks.
 ///
 /// # Errors
 /// If they do not, or cannot be read.
@@ -45,7 +45,7 @@ pub fn check_home(home: &Path, data_dir: &Path) -> Result<(), ServerError> {
     server_of(home, data_dir).map(drop)
 }
 
-/// The server of this home folder; without a home, the single server of `skep up`.
+/// The server of this home directory; without a home, the single server of `skep up`.
 fn server_of(home: &Path, data_dir: &Path) -> Result<Member, ServerError> {
     match identity::member_of(home) {
         Err(_) if skep_store::is_in_use(data_dir)? => Ok(Member::new(1, "", "")),
@@ -53,7 +53,7 @@ fn server_of(home: &Path, data_dir: &Path) -> Result<Member, ServerError> {
     }
 }
 
-/// True if the data folder holds a cluster's state; false if it is missing or empty, or the cluster was never created.
+/// True if the data directory holds a cluster's state; false if it is missing or empty, or the cluster was never created.
 /// Blocks.
 ///
 /// # Errors
@@ -62,7 +62,7 @@ pub fn holds_cluster(data_dir: &Path) -> Result<bool, ServerError> {
     Ok(skep_store::is_in_use(data_dir)?)
 }
 
-/// Encrypts the secrets in a server's home folder, such as the key of its certificate, with the newest of these keys. The
+/// Encrypts the secrets in a server's home directory, such as the key of its certificate, with the newest of these keys. The
 /// server must not run. Blocks.
 ///
 /// # Errors
@@ -125,11 +125,11 @@ pub fn service_range(file: &Path) -> Result<Option<String>, ServerError> {
         .map(str::to_owned))
 }
 
-/// Creates the data folder of a single-server cluster from a snapshot, encrypted with these keys. A machine with a server's
-/// home folder keeps its identity. Blocks.
+/// Creates the data directory of a single-server cluster from a snapshot, encrypted with these keys. A machine with a server's
+/// home directory keeps its identity. Blocks.
 ///
 /// # Errors
-/// If the file cannot be decrypted or is damaged, or the folder is not empty.
+/// If the file cannot be decrypted or is damaged, or the directory is not empty.
 pub fn restore(
     file: &Path,
     opener: &Opener,

@@ -1,6 +1,6 @@
-//! Benchmark of a server's start: fills a folder with objects, simulates a power cut, and opens the folder again.
+//! Benchmark of a server's start: fills a directory with objects, simulates a power cut, and opens the directory again.
 //!
-//! `cargo bench -p skep-store --features jemalloc --bench start [-- OBJECTS]`; `-- open FOLDER` opens a folder kept by `-- keep FOLDER
+//! `cargo bench -p skep-store --features jemalloc --bench start [-- OBJECTS]`; `-- open DIRECTORY` opens a directory kept by `-- keep DIRECTORY
 //! [OBJECTS]`, for profilers.
 
 use std::{error::Error, fs, path::Path, process::Command, sync::Arc, time::Instant};
@@ -58,19 +58,22 @@ async fn main() -> Outcome<()> {
             );
             Ok(())
         }
-        ["open", folder] => open(Path::new(folder)).await,
-        ["keep", folder] => fill(Path::new(folder), OBJECTS).await,
-        ["keep", folder, count] => fill(Path::new(folder), count.parse()?).await,
+        ["open", directory] => open(Path::new(directory)).await,
+        ["keep", directory] => fill(Path::new(directory), OBJECTS).await,
+        ["keep", directory, count] => fill(Path::new(directory), count.parse()?).await,
         [] => measure(OBJECTS),
         [count] => measure(count.parse()?),
-        _ => Err("usage: start [OBJECTS] | keep FOLDER [OBJECTS] | open FOLDER".into()),
+        _ => Err("usage: start [OBJECTS] | keep DIRECTORY [OBJECTS] | open DIRECTORY".into()),
     }
 }
 
 /// Runs each step in a process of its own: the first is killed, and the second starts with empty memory.
 fn measure(count: usize) -> Outcome<()> {
-    let folder = tempfile::tempdir()?;
-    let path = folder.path().to_str().ok_or("the folder's path is no text")?;
+    let directory = tempfile::tempdir()?;
+    let path = directory
+        .path()
+        .to_str()
+        .ok_or("the directory's path is no text")?;
     for args in [vec!["keep", path, &count.to_string()], vec!["open", path]] {
         let status = Command::new(std::env::current_exe()?).args(args).status()?;
         assert!(status.success(), "a step failed");
@@ -78,12 +81,12 @@ fn measure(count: usize) -> Outcome<()> {
     Ok(())
 }
 
-fn config(folder: &Path) -> StoreConfig {
-    StoreConfig::new(folder).vault(Arc::new(Keyed(Sealer::new(&[7; 32]))))
+fn config(directory: &Path) -> StoreConfig {
+    StoreConfig::new(directory).vault(Arc::new(Keyed(Sealer::new(&[7; 32]))))
 }
 
-async fn fill(folder: &Path, count: usize) -> Outcome<()> {
-    let store = Store::open(config(folder)).await?;
+async fn fill(directory: &Path, count: usize) -> Outcome<()> {
+    let store = Store::open(config(directory)).await?;
     write(&store, Change::create(namespace("default").object())).await;
     let pods = count / 10 * 4;
     let writes = (0..count).map(|number| write(&store, Change::create(object(number, None))));
@@ -102,16 +105,16 @@ async fn fill(folder: &Path, count: usize) -> Outcome<()> {
     println!("filled:  {count} objects, {:.0} MiB at work", resident_mib());
     println!(
         "on disk: {:.1} MiB of log, {:.1} MiB of snapshots",
-        mib_below(&folder.join("log")),
-        mib_below(&folder.join("snapshots"))
+        mib_below(&directory.join("log")),
+        mib_below(&directory.join("snapshots"))
     );
     // Ends like a kill.
     std::process::exit(0)
 }
 
-async fn open(folder: &Path) -> Outcome<()> {
+async fn open(directory: &Path) -> Outcome<()> {
     let (begun, cpu) = (Instant::now(), cpu_seconds());
-    let store = Store::open(config(folder)).await?;
+    let store = Store::open(config(directory)).await?;
     println!(
         "opened:  {} objects after {:.2} s, {:.2} s of processor time, {:.0} MiB",
         store.state().len(),
@@ -182,8 +185,8 @@ fn cpu_seconds() -> f64 {
     seconds(usage.user_time()) + seconds(usage.system_time())
 }
 
-fn mib_below(folder: &Path) -> f64 {
-    let files = fs::read_dir(folder).map_or_else(|_| Vec::new(), |entries| entries.flatten().collect());
+fn mib_below(directory: &Path) -> f64 {
+    let files = fs::read_dir(directory).map_or_else(|_| Vec::new(), |entries| entries.flatten().collect());
     let bytes: u64 = files
         .iter()
         .filter_map(|file| Some(file.metadata().ok()?.len()))

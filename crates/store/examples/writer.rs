@@ -1,6 +1,6 @@
 //! Writes to a store as fast as it can and prints the name of each object once its write is acknowledged.
 //!
-//! `writer FOLDER PREFIX`: the crash tests run this and kill it.
+//! `writer DIRECTORY PREFIX`: the crash tests run this and kill it.
 
 use std::{
     io::{self, Write},
@@ -17,7 +17,7 @@ const WRITERS: usize = 16;
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut args = std::env::args().skip(1);
     let (dir, prefix) = (
-        args.next().ok_or("which folder?")?,
+        args.next().ok_or("which directory?")?,
         args.next().ok_or("which prefix?")?,
     );
     // Small thresholds, so that snapshots and the end of old log fall into the time of the kill.

@@ -15,7 +15,7 @@ use skep_state::State;
 
 use crate::{
     Member, OpenError, ReadError, Store, StoreConfig, Vault,
-    folder::{Folder, Identity, Origin, io_at},
+    directory::{Directory, Identity, Origin, io_at},
     log::{Log, open_log, unreadable},
     raft::{ApplyError, LogEntry, LogId, Members, Membership, SnapshotMeta, log_id},
     reseal::reseal,
@@ -117,12 +117,12 @@ pub fn load(file: &Path, vault: Option<Arc<dyn Vault>>) -> Result<(Summary, Stat
     Ok((summary(file, &head, &state)?, state))
 }
 
-/// Creates a single-server cluster from a snapshot file, in an empty folder, with all objects and their revisions. Other
-/// servers then join as usual. `opens` decrypts the file. Of the configuration, only the folder, the server and the vault
-/// for the folder are used. Blocks.
+/// Creates a single-server cluster from a snapshot file, in an empty directory, with all objects and their revisions. Other
+/// servers then join as usual. `opens` decrypts the file. Of the configuration, only the directory, the server and the vault
+/// for the directory are used. Blocks.
 ///
 /// # Errors
-/// If the file cannot be decrypted or is damaged, or the folder is not empty.
+/// If the file cannot be decrypted or is damaged, or the directory is not empty.
 pub fn restore(
     file: &Path,
     opens: Option<Arc<dyn Vault>>,
@@ -138,11 +138,11 @@ pub fn restore(
         Successor::NewCluster => None,
     };
     let identity = Identity::of(origin.unwrap_or_else(Origin::new_cluster), member.id).sealed(seal.label());
-    let mut folder = Folder::create(&config.dir, identity.clone())?;
-    let log = open_log(&folder, &seal)?;
-    begin_with(&folder, &seal, &log, (&head, &state, end), member)?;
+    let mut directory = Directory::create(&config.dir, identity.clone())?;
+    let log = open_log(&directory, &seal)?;
+    begin_with(&directory, &seal, &log, (&head, &state, end), member)?;
     log.close();
-    folder.set_identity(identity)?;
+    directory.set_identity(identity)?;
     Ok(told)
 }
 
@@ -155,7 +155,7 @@ impl crate::Store {
     pub fn tentative_state(&self) -> std::io::Result<State> {
         let snapshots = &self.inner().snapshots;
         let newest = newest(
-            &crate::folder::snapshot_dir(&self.inner().config.dir),
+            &crate::directory::snapshot_dir(&self.inner().config.dir),
             snapshots.seal(),
         );
         let (mut head, mut state) = newest.map_err(std::io::Error::other)?.unwrap_or_default();
@@ -169,21 +169,21 @@ impl crate::Store {
 
 /// Turns a server whose cluster has lost its quorum into a single-server cluster. Everything in this server's log is kept;
 /// **writes that the others acknowledged and this server never received are lost**. The other servers are refused until
-/// their folders are emptied and they join again. This server must not be running. Of the configuration, only the folder,
+/// their directories are emptied and they join again. This server must not be running. Of the configuration, only the directory,
 /// the server and the vault are used. Blocks.
 ///
 /// # Errors
-/// If the folder belongs to another server, is in use, cannot be decrypted or is damaged.
+/// If the directory belongs to another server, is in use, cannot be decrypted or is damaged.
 pub fn recover(config: &StoreConfig) -> Result<Summary, OpenError> {
     let (dir, member, seal) = (&config.dir, &config.member, Seal::new(config.vault.clone()));
-    let mut folder = Folder::open_used(dir, member.id)?;
-    crate::reseal::finish_exchange(&folder)?;
+    let mut directory = Directory::open_used(dir, member.id)?;
+    crate::reseal::finish_exchange(&directory)?;
     // The log may be what was lost.
-    fs::create_dir_all(folder.log_dir()).map_err(io_at(&folder.log_dir()))?;
-    reseal(&mut folder, &seal)?;
-    let (mut head, mut state) = newest(&folder.snapshot_dir(), &seal)?.unwrap_or_default();
-    let log = open_log(&folder, &seal)?;
-    let unreadable = |error: std::io::Error| unreadable(folder.log_dir(), &error);
+    fs::create_dir_all(directory.log_dir()).map_err(io_at(&directory.log_dir()))?;
+    reseal(&mut directory, &seal)?;
+    let (mut head, mut state) = newest(&directory.snapshot_dir(), &seal)?.unwrap_or_default();
+    let log = open_log(&directory, &seal)?;
+    let unreadable = |error: std::io::Error| unreadable(directory.log_dir(), &error);
     let from = head.meta.last_log_id.map_or(0, |id| id.index + 1);
     let entries = log.read(from, u64::MAX).map_err(unreadable)?;
     check_gap(dir, &log, &head)?;
@@ -200,18 +200,18 @@ pub fn recover(config: &StoreConfig) -> Result<Summary, OpenError> {
         path: dir.to_owned(),
         why: "holds nothing that could be recovered".to_owned(),
     })?;
-    let path = begin_with(&folder, &seal, &log, (&head, &state, end), member)?;
+    let path = begin_with(&directory, &seal, &log, (&head, &state, end), member)?;
     log.forget(end).map_err(unreadable)?;
     log.close();
-    let origin = folder.identity.origin().unwrap_or_else(Origin::new_cluster);
-    let identity = folder.identity.clone().of_cluster(origin.new_lineage());
-    folder.set_identity(identity)?;
+    let origin = directory.identity.origin().unwrap_or_else(Origin::new_cluster);
+    let identity = directory.identity.clone().of_cluster(origin.new_lineage());
+    directory.set_identity(identity)?;
     summary(&path, &head, &state)
 }
 
 /// Writes the initial snapshot of a single-server cluster; returns its path.
 fn begin_with(
-    folder: &Folder,
+    directory: &Directory,
     seal: &Seal,
     log: &Log,
     (head, state, end): (&Head, &State, LogId),
@@ -223,7 +223,7 @@ fn begin_with(
             last_log_id: Some(end),
             last_membership: Membership::new(Some(end), members),
         },
-        cluster_id: folder
+        cluster_id: directory
             .identity
             .origin()
             .map_or_else(String::new, |origin| origin.cluster_id),
@@ -233,11 +233,11 @@ fn begin_with(
             numbers
         },
     };
-    let path = folder.snapshot_dir().join(snapshot::file_name(Some(end)));
+    let path = directory.snapshot_dir().join(snapshot::file_name(Some(end)));
     snapshot::write(&path, &head, state, seal, &snapshot::WriteLimits::new(0)).map_err(io_at(&path))?;
     let term = end.committed_leader_id().term;
     log.vote_at_least(term, member.id)
-        .map_err(io_at(&folder.log_dir()))?;
+        .map_err(io_at(&directory.log_dir()))?;
     Ok(path)
 }
 

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use crate::{
     BackupConfig, Store,
     blocking::aside,
-    folder::backup_dir,
+    directory::backup_dir,
     snapshot::{self, Head},
     store::Inner,
 };
@@ -101,7 +101,7 @@ impl Store {
     /// Writes this server's state to `backups/before-upgrade-REVISION.snapshot`, and keeps the newest three of these.
     ///
     /// # Errors
-    /// If the folder cannot be written.
+    /// If the directory cannot be written.
     pub fn back_up_before_upgrade(&self) -> BoxFuture<'_, io::Result<()>> {
         let inner = self.inner();
         let (head, state) = inner.contents();
@@ -211,7 +211,7 @@ fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// Every snapshot file in the folder, including those copied there.
+/// Every snapshot file in the directory, including those copied there.
 pub(crate) fn all(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let paths = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path()));
     let is_snapshot = |path: &PathBuf| path.extension().is_some_and(|extension| extension == EXTENSION);
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn age_is_the_order_of_writing_and_files_of_others_do_not_count() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let names = [
             "20260301T000000Z-3-40.snapshot",
             "20360101T000000Z-50.snapshot",
@@ -237,15 +237,15 @@ mod tests {
             "2026-12-17.snapshot",
         ];
         for name in names {
-            fs::write(folder.path().join(name), "").unwrap();
+            fs::write(directory.path().join(name), "").unwrap();
         }
-        let sorted: Vec<_> = list(folder.path())
+        let sorted: Vec<_> = list(directory.path())
             .unwrap()
             .iter()
             .filter_map(|path| revision_of(path))
             .collect();
         assert_eq!(sorted, [45, 50, 60, 30, 40]);
-        assert_eq!(next_number(folder.path()).unwrap(), 4);
-        assert_eq!(all(folder.path()).unwrap().len(), names.len());
+        assert_eq!(next_number(directory.path()).unwrap(), 4);
+        assert_eq!(all(directory.path()).unwrap().len(), names.len());
     }
 }

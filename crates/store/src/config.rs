@@ -7,11 +7,11 @@ use crate::{Member, Transport, Vault};
 /// Configuration of a store.
 #[derive(Clone)]
 pub struct StoreConfig {
-    /// The data folder; created if it does not exist.
+    /// The data directory; created if it does not exist.
     pub dir: PathBuf,
-    /// This server. Its number is fixed once the folder is in use; a new name or address is announced to the other servers.
+    /// This server. Its number is fixed once the directory is in use; a new name or address is announced to the other servers.
     pub member: Member,
-    /// What to do with an empty folder.
+    /// What to do with an empty directory.
     pub start: Start,
     /// Connections to the other servers; `None` for a single server.
     pub transport: Option<Arc<dyn Transport>>,
@@ -30,7 +30,7 @@ pub struct StoreConfig {
     pub entry_bytes_max: usize,
     /// Writes are refused while the file system has fewer free bytes than this.
     pub free_bytes_min: u64,
-    /// Encrypts everything that is written to the folder; `None` writes plaintext. An unencrypted folder is encrypted when
+    /// Encrypts everything that is written to the directory; `None` writes plaintext. An unencrypted directory is encrypted when
     /// it is opened; an encrypted one cannot be opened without a vault.
     pub vault: Option<Arc<dyn Vault>>,
     /// Slows the log's disk down, for simulations.
@@ -40,7 +40,7 @@ pub struct StoreConfig {
 /// Returns the additional time that the next write takes to become durable.
 pub type DiskDelay = Arc<dyn Fn() -> Duration + Send + Sync>;
 
-/// What to do with an empty folder. A folder that is in use is opened as it is.
+/// What to do with an empty directory. A directory that is in use is opened as it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Start {
     /// Create a new cluster with this server.
@@ -50,7 +50,7 @@ pub enum Start {
     Join,
 }
 
-/// Periodic backups in the folder `backups`, readable by [`crate::restore`].
+/// Periodic backups in the directory `backups`, readable by [`crate::restore`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BackupConfig {
     /// Interval between backups; skipped if nothing has changed.
@@ -60,7 +60,7 @@ pub struct BackupConfig {
 }
 
 impl StoreConfig {
-    /// Server 1 of a single-server cluster in this folder, with thresholds for a small cluster.
+    /// Server 1 of a single-server cluster in this directory, with thresholds for a small cluster.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
             dir: dir.into(),
@@ -103,7 +103,7 @@ impl StoreConfig {
         }
     }
 
-    /// Sets the vault that encrypts the folder.
+    /// Sets the vault that encrypts the directory.
     #[must_use]
     pub fn vault(self, vault: Arc<dyn Vault>) -> Self {
         Self {

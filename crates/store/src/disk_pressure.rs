@@ -19,7 +19,7 @@ pub(crate) async fn transfer_leadership_when_full(inner: Weak<Inner>, short_of_s
         let Some(inner) = inner.upgrade() else { return };
         if inner.view.borrow().leads && inner.heir().is_some() {
             tracing::warn!(
-                folder = %inner.config.dir.display(),
+                directory = %inner.config.dir.display(),
                 "the disk is nearly full: free some space; transferring the leadership meanwhile"
             );
             if let Err(error) = inner.manage_here(Manage::Transfer(None)).await {

@@ -1,5 +1,5 @@
 //! Detects whether a server still runs at its known address. Only an unreachable server can be replaced, and a copied
-//! folder must not displace its original.
+//! directory must not displace its original.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ impl Inner {
     }
 
     /// True if a server that announces a new address still answers at the old one. Then there are two, and the one with the
-    /// new address runs on a copy of the other's folder.
+    /// new address runs on a copy of the other's directory.
     pub(crate) async fn is_elsewhere(&self, known: &Member, moved: &Member) -> bool {
         let answer = self.peers.ask(known, &Request::Who, ANSWER_LIMIT).await;
         // Both addresses may lead to the same server.

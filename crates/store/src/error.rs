@@ -9,13 +9,13 @@ use crate::{Member, space::mib};
 /// Why a store could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process, or another store of this process, has the folder open.
-    #[error("{} is in use by another process: stop it, or use another folder", dir.display())]
+    /// Another process, or another store of this process, has the directory open.
+    #[error("{} is in use by another process: stop it, or use another directory", dir.display())]
     Locked {
-        /// The folder.
+        /// The directory.
         dir: PathBuf,
     },
-    /// The folder belongs to another server or cluster.
+    /// The directory belongs to another server or cluster.
     #[error("{}: {why}", path.display())]
     Foreign {
         /// The file that shows it.
@@ -23,10 +23,10 @@ pub enum OpenError {
         /// What is wrong and what to do.
         why: String,
     },
-    /// The folder or file is encrypted, and the key is not available.
+    /// The directory or file is encrypted, and the key is not available.
     #[error("{} is sealed: {why}", path.display())]
     Sealed {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// Names the missing key.
         why: String,
@@ -52,21 +52,21 @@ pub enum OpenError {
         why: String,
     },
     /// The log is damaged in the middle. A torn end would have been truncated.
-    #[error("the log in {} is damaged ({why}): restore the folder from a backup; where other servers are up, this one can be emptied and join again", path.display())]
+    #[error("the log in {} is damaged ({why}): restore the directory from a backup; where other servers are up, this one can be emptied and join again", path.display())]
     Log {
-        /// The log's folder.
+        /// The log's directory.
         path: PathBuf,
         /// What is wrong.
         why: String,
     },
     /// The log of a server that was in use is missing.
     #[error(
-        "the log in {} is gone, and with it what was written since the last snapshot: restore that folder; or, where other \
+        "the log in {} is gone, and with it what was written since the last snapshot: restore that directory; or, where other \
          servers are up, let this one join anew; or go on from the last snapshot, without what came after it, by `skep server recover`",
         path.display()
     )]
     Emptied {
-        /// The log's folder.
+        /// The log's directory.
         path: PathBuf,
     },
     /// Log entries are missing between the newest snapshot and the start of the log.
@@ -76,7 +76,7 @@ pub enum OpenError {
         snapshot_end.map_or("none".to_owned(), |index| format!("entry {index}"))
     )]
     Gap {
-        /// The store's folder.
+        /// The store's directory.
         dir: PathBuf,
         /// The last entry purged from the log.
         log_after: u64,
@@ -86,7 +86,7 @@ pub enum OpenError {
     /// An I/O error.
     #[error("cannot use {}", path.display())]
     Io {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The cause.
         source: io::Error,
@@ -94,7 +94,7 @@ pub enum OpenError {
     /// The log names several servers, but no transport is configured.
     #[error("{} belongs to a cluster of {servers} servers: start it as one of them, or recover it for this server alone", dir.display())]
     Several {
-        /// The store's folder.
+        /// The store's directory.
         dir: PathBuf,
         /// How many servers there are.
         servers: usize,
@@ -119,7 +119,7 @@ pub enum ProposeError {
     Uncertain,
     /// The disk is nearly full. Nothing was written; free some space and retry.
     #[error(
-        "the data folder has {} free and keeps {} in reserve: free some space and retry",
+        "the data directory has {} free and keeps {} in reserve: free some space and retry",
         mib(*free),
         mib(*needed)
     )]
@@ -202,7 +202,7 @@ pub enum MembershipError {
     /// The last voter cannot be removed.
     #[error(
         "server {id} is the only one that votes, and there is no cluster without it: let another server join, or promote \
-         one, first; to be rid of the cluster, stop the server and remove its data folder"
+         one, first; to be rid of the cluster, stop the server and remove its data directory"
     )]
     LastVoter {
         /// Its number.

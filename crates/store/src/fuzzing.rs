@@ -43,7 +43,7 @@ pub fn peer_message(bytes: &[u8]) {
 pub fn snapshot(file: &Path, bytes: &[u8]) {
     let framed = framed(bytes).expect("memory takes all");
     for content in [bytes, &framed] {
-        fs::write(file, content).expect("the folder takes files");
+        fs::write(file, content).expect("the directory takes files");
         inspect(file, None).ok();
     }
 }

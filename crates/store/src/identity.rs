@@ -7,13 +7,13 @@ use tokio::sync::watch;
 
 use crate::{
     Member, OpenError,
-    folder::{Folder, Origin},
+    directory::{Directory, Origin},
 };
 
-/// The store's folder while it is open, and its cluster.
+/// The store's directory while it is open, and its cluster.
 #[derive(Debug)]
 pub(crate) struct StoreIdentity {
-    folder: Mutex<Option<Folder>>,
+    directory: Mutex<Option<Directory>>,
     origin: OnceLock<Origin>,
     mark: u64,
     joins: bool,
@@ -22,12 +22,16 @@ pub(crate) struct StoreIdentity {
 }
 
 impl StoreIdentity {
-    pub(crate) fn new(folder: Folder) -> Self {
-        let origin = folder.identity.origin().map(OnceLock::from).unwrap_or_default();
+    pub(crate) fn new(directory: Directory) -> Self {
+        let origin = directory
+            .identity
+            .origin()
+            .map(OnceLock::from)
+            .unwrap_or_default();
         Self {
-            mark: folder.identity.mark,
-            joins: folder.identity.joins,
-            folder: Mutex::new(Some(folder)),
+            mark: directory.identity.mark,
+            joins: directory.identity.joins,
+            directory: Mutex::new(Some(directory)),
             origin,
             displaced: watch::Sender::default(),
         }
@@ -38,7 +42,7 @@ impl StoreIdentity {
         self.origin.get()
     }
 
-    /// Random id of the folder, which tells it from a later folder of the same server.
+    /// Random id of the directory, which tells it from a later directory of the same server.
     pub(crate) fn mark(&self) -> u64 {
         self.mark
     }
@@ -48,12 +52,12 @@ impl StoreIdentity {
         self.joins
     }
 
-    /// Records that this folder is a copy of a running server's.
+    /// Records that this directory is a copy of a running server's.
     pub(crate) fn displace(&self, living: Member) {
         self.displaced.send_replace(Some(living));
     }
 
-    /// Waits until this folder turns out to be a copy.
+    /// Waits until this directory turns out to be a copy.
     pub(crate) async fn displaced(&self) -> Member {
         let mut displaced = self.displaced.subscribe();
         let living = displaced.wait_for(Option::is_some).await;
@@ -65,34 +69,34 @@ impl StoreIdentity {
 
     /// Makes this server a member of the cluster, for good. Blocks.
     pub(crate) fn adopt(&self, origin: &Origin) -> Result<(), OpenError> {
-        let mut folder = self.folder.locked();
-        if let (Some(folder), None) = (folder.as_mut(), self.origin.get()) {
-            folder.set_identity(folder.identity.clone().of_cluster(origin.clone()))?;
+        let mut directory = self.directory.locked();
+        if let (Some(directory), None) = (directory.as_mut(), self.origin.get()) {
+            directory.set_identity(directory.identity.clone().of_cluster(origin.clone()))?;
             self.origin.get_or_init(|| origin.clone());
         }
         Ok(())
     }
 
-    /// Records that the cluster exists: from now on the folder's data matters.
+    /// Records that the cluster exists: from now on the directory's data matters.
     pub(crate) fn set_ready(&self) -> Result<(), OpenError> {
-        let mut folder = self.folder.locked();
-        match folder.as_mut() {
-            Some(folder) if !folder.identity.ready => folder.set_ready(),
+        let mut directory = self.directory.locked();
+        match directory.as_mut() {
+            Some(directory) if !directory.identity.ready => directory.set_ready(),
             _ => Ok(()),
         }
     }
 
     /// Records the label of the key that everything is encrypted with. Blocks.
     pub(crate) fn set_seal(&self, label: Option<String>) -> Result<(), OpenError> {
-        let mut folder = self.folder.locked();
-        match folder.as_mut() {
-            Some(folder) => folder.set_identity(folder.identity.clone().sealed(label)),
+        let mut directory = self.directory.locked();
+        match directory.as_mut() {
+            Some(directory) => directory.set_identity(directory.identity.clone().sealed(label)),
             None => Ok(()),
         }
     }
 
-    /// Unlocks the folder.
+    /// Unlocks the directory.
     pub(crate) fn close(&self) {
-        self.folder.locked().take();
+        self.directory.locked().take();
     }
 }

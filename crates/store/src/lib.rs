@@ -8,11 +8,11 @@ mod batch;
 mod blocking;
 mod compaction;
 mod config;
+mod directory;
 mod disk_pressure;
 mod duplicates;
 mod error;
 mod find_leader;
-mod folder;
 #[doc(hidden)]
 pub mod fuzzing;
 mod identity;
@@ -43,8 +43,8 @@ mod witness;
 
 pub use archive::{ExportError, Successor, Summary, inspect, label_of, load, recover, restore};
 pub use config::{BackupConfig, DiskDelay, Start, StoreConfig};
+pub use directory::{holds_data, is_in_use, is_sealed_with};
 pub use error::{MembershipError, OpenError, ProposeError, ReadError, ResealError, SnapshotError};
-pub use folder::{holds_data, is_in_use, is_sealed_with};
 pub use member::{Member, MemberStatus, Role};
 pub use snapshot::{SealedWriter, SnapshotInfo};
 pub use store::Store;

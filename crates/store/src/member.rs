@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Member {
-    /// Unique number. Never reused, not even by the same machine after its folder was emptied.
+    /// Unique number. Never reused, not even by the same machine after its directory was emptied.
     pub id: u64,
     /// Name, for people. A promoted learner replaces an unreachable voter of the same name.
     pub name: String,

@@ -1,7 +1,7 @@
-//! Key rotation of a running store: encrypts everything in its folder with the vault's current key.
+//! Key rotation of a running store: encrypts everything in its directory with the vault's current key.
 //!
 //! Files are encrypted again. The log is not: a snapshot covers the entries written under the old key, and that part of the
-//! log is purged. If the rotation is interrupted, the folder's identity still names the old key, and the next start
+//! log is purged. If the rotation is interrupted, the directory's identity still names the old key, and the next start
 //! completes it.
 
 use std::{
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::{
     OpenError, ResealError, Store, backups,
     blocking::aside,
-    folder::{backup_dir, io_at},
+    directory::{backup_dir, io_at},
     raft::LogId,
     reseal::reseal_file,
     snapshot::{self, Snapshots},
@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const REQUEST_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Store {
-    /// Encrypts everything in the folder with the vault's current key. The vault has to keep decrypting with earlier keys
+    /// Encrypts everything in the directory with the vault's current key. The vault has to keep decrypting with earlier keys
     /// until this returns; afterwards nothing depends on them. Reads and writes continue meanwhile.
     ///
     /// # Errors
@@ -124,7 +124,7 @@ fn reseal_files(snapshots: &Snapshots, backup_dir: &Path, seal: &Seal) -> Result
     Ok(left)
 }
 
-/// The unfinished files of a folder.
+/// The unfinished files of a directory.
 fn unfinished(dir: &Path) -> Result<Vec<PathBuf>, OpenError> {
     let mut paths = Vec::new();
     for entry in fs::read_dir(dir).map_err(io_at(dir))? {

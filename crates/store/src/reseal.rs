@@ -1,5 +1,5 @@
-//! Encrypts a folder that is in plaintext or under another key. Runs when the folder is opened, and can be interrupted at
-//! any point: the folder's identity names the old key until everything is done.
+//! Encrypts a directory that is in plaintext or under another key. Runs when the directory is opened, and can be interrupted at
+//! any point: the directory's identity names the old key until everything is done.
 
 use std::{
     fs, io,
@@ -10,34 +10,34 @@ use skep_sys::file::{Durability, rename, sync_dir};
 
 use crate::{
     OpenError, backups,
-    folder::{self, Folder, io_at},
+    directory::{self, Directory, io_at},
     log::{Log, open_log},
     snapshot::{self, SealedWriter},
     vault::Seal,
 };
 
-/// The folder for the new log. Users do not create folders of this name, so it can be deleted, unlike a copy of the log.
+/// The directory for the new log. Users do not create directories of this name, so it can be deleted, unlike a copy of the log.
 const EXCHANGE: &str = "log.reseal";
 
-/// Encrypts everything in the folder with the current key. If a backup cannot be written, the folder's identity keeps the
+/// Encrypts everything in the directory with the current key. If a backup cannot be written, the directory's identity keeps the
 /// old key's label ([`crate::is_sealed_with`]), and the next start tries again. Blocks.
 ///
 /// # Errors
-/// If the folder is encrypted and there is no key, or the log or a snapshot cannot be decrypted or written.
-pub(crate) fn reseal(folder: &mut Folder, seal: &Seal) -> Result<(), OpenError> {
-    finish_exchange(folder)?;
+/// If the directory is encrypted and there is no key, or the log or a snapshot cannot be decrypted or written.
+pub(crate) fn reseal(directory: &mut Directory, seal: &Seal) -> Result<(), OpenError> {
+    finish_exchange(directory)?;
     let label = seal.label();
-    if folder.identity.seal == label {
+    if directory.identity.seal == label {
         return Ok(());
     }
     if label.is_none() {
         return Err(OpenError::Sealed {
-            path: folder.dir.clone(),
+            path: directory.dir.clone(),
             why: "no key was given".to_owned(),
         });
     }
-    let files = files(folder).map_err(io_at(&folder.dir))?;
-    let (mut left, backups) = (0, folder.backup_dir());
+    let files = files(directory).map_err(io_at(&directory.dir))?;
+    let (mut left, backups) = (0, directory.backup_dir());
     for path in &files {
         match reseal_file(path, seal) {
             // A backup is only a copy: one that can no longer be decrypted neither stops the server from starting nor
@@ -55,24 +55,24 @@ pub(crate) fn reseal(folder: &mut Folder, seal: &Seal) -> Result<(), OpenError> 
             sealed => sealed?,
         }
     }
-    reseal_log(folder, seal)?;
+    reseal_log(directory, seal)?;
     if left > 0 {
         return Ok(());
     }
-    let was_clear = folder.identity.seal.is_none();
-    folder.set_identity(folder.identity.clone().sealed(label))?;
+    let was_clear = directory.identity.seal.is_none();
+    directory.set_identity(directory.identity.clone().sealed(label))?;
     tracing::info!(
-        dir = %folder.dir.display(), files = files.len(), was_clear,
+        dir = %directory.dir.display(), files = files.len(), was_clear,
         "the log, the snapshots and the backups are encrypted with the current key"
     );
     Ok(())
 }
 
 /// The snapshots and backups; deletes unfinished ones.
-fn files(folder: &Folder) -> io::Result<Vec<PathBuf>> {
-    snapshot::remove_unfinished(&folder.snapshot_dir())?;
-    let mut files = snapshot::list(&folder.snapshot_dir())?;
-    let backups = folder.backup_dir();
+fn files(directory: &Directory) -> io::Result<Vec<PathBuf>> {
+    snapshot::remove_unfinished(&directory.snapshot_dir())?;
+    let mut files = snapshot::list(&directory.snapshot_dir())?;
+    let backups = directory.backup_dir();
     if backups.exists() {
         snapshot::remove_unfinished(&backups)?;
         files.extend(backups::all(&backups)?);
@@ -83,7 +83,7 @@ fn files(folder: &Folder) -> io::Result<Vec<PathBuf>> {
 pub(crate) fn reseal_file(path: &Path, seal: &Seal) -> Result<(), OpenError> {
     let mut clear =
         snapshot::open(path, &seal.or_clear()).map_err(|error| snapshot::read_failed(path, error))?;
-    folder::write_file(path, |file| {
+    directory::write_file(path, |file| {
         let mut out = SealedWriter::new(file, seal)?;
         io::copy(&mut clear, &mut out)?;
         out.finish().map(drop)
@@ -92,10 +92,10 @@ pub(crate) fn reseal_file(path: &Path, seal: &Seal) -> Result<(), OpenError> {
 }
 
 /// Writes an encrypted copy of the log and swaps it in.
-fn reseal_log(folder: &Folder, seal: &Seal) -> Result<(), OpenError> {
-    let (dir, exchange) = (folder.log_dir(), folder.dir.join(EXCHANGE));
+fn reseal_log(directory: &Directory, seal: &Seal) -> Result<(), OpenError> {
+    let (dir, exchange) = (directory.log_dir(), directory.dir.join(EXCHANGE));
     let new = exchange.join("new");
-    let old_log = open_log(folder, &seal.or_clear())?;
+    let old_log = open_log(directory, &seal.or_clear())?;
     fs::create_dir_all(&new).map_err(io_at(&new))?;
     let copy = || {
         let new_log = Log::open(&new, seal.clone())?;
@@ -109,14 +109,14 @@ fn reseal_log(folder: &Folder, seal: &Seal) -> Result<(), OpenError> {
     old_log.close();
     copied?;
     rename(&dir, exchange.join("old"), Durability::Cached).map_err(io_at(&dir))?;
-    finish_exchange(folder)
+    finish_exchange(directory)
 }
 
 /// Completes an interrupted swap. The new log is complete once the old one has been moved away.
-pub(crate) fn finish_exchange(folder: &Folder) -> Result<(), OpenError> {
-    let (dir, exchange) = (folder.log_dir(), folder.dir.join(EXCHANGE));
+pub(crate) fn finish_exchange(directory: &Directory) -> Result<(), OpenError> {
+    let (dir, exchange) = (directory.log_dir(), directory.dir.join(EXCHANGE));
     // Versions before `log.reseal` left these two; beside an existing log, they may be a user's copies.
-    let of_before = (folder.dir.join("log.new"), folder.dir.join("log.old"));
+    let of_before = (directory.dir.join("log.new"), directory.dir.join("log.old"));
     let finish = || {
         for (new, old) in [(exchange.join("new"), exchange.join("old")), of_before] {
             if !dir.exists() && new.exists() && old.exists() {

@@ -10,7 +10,7 @@ pub(crate) fn mib(bytes: u64) -> String {
     format!("{}.{} MiB", tenths / 10, tenths % 10)
 }
 
-/// Bytes available to unprivileged processes on the folder's file system; `None` if unknown.
+/// Bytes available to unprivileged processes on the directory's file system; `None` if unknown.
 pub(crate) fn free_bytes(dir: &Path) -> Option<u64> {
     let stat = statvfs(dir).ok()?;
     Some(stat.blocks_available() * stat.fragment_size())
@@ -29,7 +29,7 @@ mod tests {
         };
         assert_eq!(
             error.to_string(),
-            "the data folder has 23.9 MiB free and keeps 32.0 MiB in reserve: free some space and retry"
+            "the data directory has 23.9 MiB free and keeps 32.0 MiB in reserve: free some space and retry"
         );
         assert_eq!(mib(0), "0.0 MiB");
     }

@@ -26,9 +26,9 @@ use crate::{
     batch::{self, ProposalQueues},
     blocking::blocking,
     compaction::Compactor,
+    directory::Directory,
     disk_pressure,
     find_leader::LeaderSearch,
-    folder::Folder,
     identity::StoreIdentity,
     leadership::{Leadership, View, describe, view_of},
     log::{Log, open_log, unreadable},
@@ -44,7 +44,7 @@ use crate::{
     witness,
 };
 
-/// How often opening a locked folder is tried.
+/// How often opening a locked directory is tried.
 const OPEN_ATTEMPTS: u32 = 10;
 const OPEN_PAUSE: Duration = Duration::from_millis(100);
 
@@ -63,7 +63,7 @@ const ANNOUNCE_PAUSE: Duration = Duration::from_secs(1);
 /// The most entries in one append to a follower; their size is limited as well.
 const ENTRIES_AT_ONCE: u64 = 4096;
 
-/// The replicated state, durable in a folder. Clones are handles to the same store.
+/// The replicated state, durable in a directory. Clones are handles to the same store.
 #[derive(Clone)]
 pub struct Store {
     /// An `Arc<Inner>`. With its type, the compiler would prove for every function that keeps a store across an await that
@@ -95,9 +95,9 @@ pub(crate) struct Inner {
     tasks: Mutex<JoinSet<()>>,
 }
 
-/// The content of an opened folder, before the consensus library starts.
+/// The content of an opened directory, before the consensus library starts.
 struct Opened {
-    folder: Folder,
+    directory: Directory,
     log: Log,
     snapshots: Snapshots,
     head: Head,
@@ -113,7 +113,7 @@ struct Components {
 }
 
 impl Store {
-    /// Opens a store; [`crate::Start`] decides what happens to an empty folder. A server that is the only voter returns
+    /// Opens a store; [`crate::Start`] decides what happens to an empty directory. A server that is the only voter returns
     /// once it is the leader and has applied its log. Any other server returns at once, and finds the leader, or waits to
     /// be added, in the background.
     ///
@@ -121,13 +121,13 @@ impl Store {
     /// The message names the file at fault and the remedy. Acknowledged writes are never discarded silently.
     pub async fn open(config: StoreConfig) -> Result<Self, OpenError> {
         let Opened {
-            folder,
+            directory,
             log,
             snapshots,
             head,
             state,
         } = open_patiently(&config).await?;
-        let identity = Arc::new(StoreIdentity::new(folder));
+        let identity = Arc::new(StoreIdentity::new(directory));
         let sending = Arc::new(Sequencer::new());
         let shared = Arc::new(Shared::new(state, head.numbers, sending.by()));
         let snapshots = Arc::new(snapshots);
@@ -262,7 +262,7 @@ impl Store {
         })
     }
 
-    /// Shuts the store down: transfers the leadership, answers pending proposals, flushes the log and unlocks the folder.
+    /// Shuts the store down: transfers the leadership, answers pending proposals, flushes the log and unlocks the directory.
     /// Other handles return [`crate::ProposeError::Stopped`] from then on.
     pub async fn shutdown(self) {
         let inner = self.inner();
@@ -405,12 +405,12 @@ impl std::fmt::Debug for Store {
     }
 }
 
-/// Opens a folder, retrying while it is locked: a process that another thread has just forked holds our open files until it
+/// Opens a directory, retrying while it is locked: a process that another thread has just forked holds our open files until it
 /// executes its program.
 async fn open_patiently(config: &StoreConfig) -> Result<Opened, OpenError> {
     for attempt in 1.. {
         let config = config.clone();
-        let opened = blocking(move || open_folder(&config))
+        let opened = blocking(move || open_directory(&config))
             .await
             .map_err(|error| OpenError::Start(error.to_string()))?;
         match opened {
@@ -421,37 +421,37 @@ async fn open_patiently(config: &StoreConfig) -> Result<Opened, OpenError> {
     unreachable!("the last attempt returns")
 }
 
-fn open_folder(config: &StoreConfig) -> Result<Opened, OpenError> {
-    let mut folder = Folder::open(config)?;
+fn open_directory(config: &StoreConfig) -> Result<Opened, OpenError> {
+    let mut directory = Directory::open(config)?;
     let seal = Seal::new(config.vault.clone());
-    finish_exchange(&folder)?;
-    folder.check_log()?;
-    reseal(&mut folder, &seal)?;
+    finish_exchange(&directory)?;
+    directory.check_log()?;
+    reseal(&mut directory, &seal)?;
     // The log is scanned while the snapshot is read.
     let (snapshots, log) = thread::scope(|scope| {
-        let log = scope.spawn(|| open_log(&folder, &seal));
-        let snapshots = Snapshots::open(folder.snapshot_dir(), seal.clone(), config.free_bytes_min / 2);
+        let log = scope.spawn(|| open_log(&directory, &seal));
+        let snapshots = Snapshots::open(directory.snapshot_dir(), seal.clone(), config.free_bytes_min / 2);
         (snapshots, log.join().expect("reading does not panic"))
     });
     let ((snapshots, loaded), log) = (snapshots?, log?.delayed(config.disk_delay.clone()));
     // Raft persists a vote before it writes or receives any entry.
     if loaded.is_some() && !log.has_vote() {
         return Err(OpenError::Emptied {
-            path: folder.log_dir(),
+            path: directory.log_dir(),
         });
     }
     let (head, state) = loaded.unwrap_or_default();
-    check_joint(&folder.dir, &log, &head.meta)?;
+    check_joint(&directory.dir, &log, &head.meta)?;
     let logged = log.last().map_or(0, |id| id.index + 1);
     let covered = head.meta.last_log_id.map_or(0, |id| id.index + 1);
     let bytes = log
         .check(covered)
-        .map_err(|error| unreadable(folder.log_dir(), &error))?;
+        .map_err(|error| unreadable(directory.log_dir(), &error))?;
     let growth = log.growth();
     growth.entries.store(logged.saturating_sub(covered), Relaxed);
     growth.bytes.store(bytes, Relaxed);
     Ok(Opened {
-        folder,
+        directory,
         log,
         snapshots,
         head,

@@ -10,7 +10,7 @@ pub const LABEL_BYTES_MAX: usize = 4096;
 /// The key can change while a store runs. Data under the old key must stay readable until [`crate::Store::reseal`] has
 /// returned.
 pub trait Vault: Send + Sync + 'static {
-    /// Identifies the current key. The label is stored in plaintext in each file and in the folder's identity. If it
+    /// Identifies the current key. The label is stored in plaintext in each file and in the directory's identity. If it
     /// changes, the store encrypts its data again.
     fn label(&self) -> String;
 
@@ -47,7 +47,7 @@ impl VaultError {
 #[derive(Clone, Default)]
 pub(crate) struct Seal {
     vault: Option<Arc<dyn Vault>>,
-    /// Set while a plaintext folder is being encrypted: plaintext records are accepted.
+    /// Set while a plaintext directory is being encrypted: plaintext records are accepted.
     clear_ok: bool,
 }
 

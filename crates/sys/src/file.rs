@@ -24,7 +24,7 @@ impl Mode {
 /// Whether a change survives a power cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// The file and its folder are on disk when the call returns.
+    /// The file and its directory are on disk when the call returns.
     Synced,
     /// Left to the kernel: after a power cut, a replaced file may be empty.
     Cached,
@@ -41,14 +41,14 @@ pub struct Draft {
 /// Replaces the content of `path`, by way of [`Draft::beside`].
 ///
 /// # Errors
-/// The old content stays, unless only the folder could not be synced.
+/// The old content stays, unless only the directory could not be synced.
 pub fn replace(path: &Path, content: impl AsRef<[u8]>, mode: Mode, durability: Durability) -> io::Result<()> {
     let mut draft = Draft::beside(path, mode)?;
     draft.write_all(content.as_ref())?;
     draft.commit(path, durability)
 }
 
-/// Renames a file, folder, link or socket. [`Durability::Synced`] syncs the target's folder, not the content.
+/// Renames a file, directory, link or socket. [`Durability::Synced`] syncs the target's directory, not the content.
 ///
 /// # Errors
 /// As `rename(2)` and `fsync(2)`.
@@ -56,17 +56,17 @@ pub fn replace(path: &Path, content: impl AsRef<[u8]>, mode: Mode, durability: D
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>, durability: Durability) -> io::Result<()> {
     fs::rename(from, &to)?;
     match durability {
-        Durability::Synced => sync_dir(folder_of(to.as_ref())),
+        Durability::Synced => sync_dir(directory_of(to.as_ref())),
         Durability::Cached => Ok(()),
     }
 }
 
-/// Writes a folder's entries to disk.
+/// Writes a directory's entries to disk.
 ///
 /// # Errors
 /// As `open(2)` and `fsync(2)`.
-pub fn sync_dir(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
+pub fn sync_dir(directory: &Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
 }
 
 impl Draft {
@@ -78,13 +78,13 @@ impl Draft {
         Self::at(target.with_added_extension("new"), mode)
     }
 
-    /// A draft with a random name beside `target`, for a file that several processes may write, or a folder that is not skep's.
+    /// A draft with a random name beside `target`, for a file that several processes may write, or a directory that is not skep's.
     ///
     /// # Errors
     /// If the file cannot be created.
     pub fn unique(target: &Path, mode: Mode) -> io::Result<Self> {
         let name = format!(".skep-{:016x}.new", rand::random::<u64>());
-        Self::at(folder_of(target).join(name), mode)
+        Self::at(directory_of(target).join(name), mode)
     }
 
     /// A draft at this path, on the target's file system. A file or link that is there is removed, never followed.
@@ -131,7 +131,7 @@ impl Draft {
     /// Puts the draft in the place of `target`.
     ///
     /// # Errors
-    /// The target stays as it was, unless only the folder could not be synced.
+    /// The target stays as it was, unless only the directory could not be synced.
     pub fn commit(mut self, target: &Path, durability: Durability) -> io::Result<()> {
         if durability == Durability::Synced {
             self.file.sync_all()?;
@@ -161,8 +161,10 @@ impl Drop for Draft {
     }
 }
 
-fn folder_of(path: &Path) -> &Path {
-    let parent = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+fn directory_of(path: &Path) -> &Path {
+    let parent = path
+        .parent()
+        .filter(|directory| !directory.as_os_str().is_empty());
     parent.unwrap_or(Path::new("."))
 }
 
@@ -170,8 +172,8 @@ fn folder_of(path: &Path) -> &Path {
 mod tests {
     use super::*;
 
-    fn names(folder: &Path) -> Vec<String> {
-        let entries = fs::read_dir(folder).unwrap();
+    fn names(directory: &Path) -> Vec<String> {
+        let entries = fs::read_dir(directory).unwrap();
         let mut names: Vec<_> = entries
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
             .collect();
@@ -181,36 +183,36 @@ mod tests {
 
     #[test]
     fn a_file_is_replaced_with_its_mode_and_no_draft_stays() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a.json");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.json");
         replace(&path, "old", Mode::PRIVATE, Durability::Cached).unwrap();
         replace(&path, "new", Mode::Exact(0o666), Durability::Synced).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "new");
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o666);
-        assert_eq!(names(folder.path()), ["a.json"]);
+        assert_eq!(names(directory.path()), ["a.json"]);
     }
 
     #[test]
     fn an_abandoned_draft_leaves_the_old_content() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a");
         fs::write(&path, "old").unwrap();
         Draft::unique(&path, Mode::Umask)
             .unwrap()
             .write_all(b"ne")
             .unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "old");
-        assert_eq!(names(folder.path()), ["a"]);
+        assert_eq!(names(directory.path()), ["a"]);
     }
 
     #[test]
     fn a_link_in_the_place_of_the_draft_is_not_followed() {
-        let folder = tempfile::tempdir().unwrap();
-        let (path, other) = (folder.path().join("key"), folder.path().join("other"));
+        let directory = tempfile::tempdir().unwrap();
+        let (path, other) = (directory.path().join("key"), directory.path().join("other"));
         fs::write(&other, "theirs").unwrap();
-        std::os::unix::fs::symlink(&other, folder.path().join("key.new")).unwrap();
+        std::os::unix::fs::symlink(&other, directory.path().join("key.new")).unwrap();
         replace(&path, "secret", Mode::PRIVATE, Durability::Synced).unwrap();
         assert_eq!(fs::read_to_string(&other).unwrap(), "theirs");
-        assert_eq!(names(folder.path()), ["key", "other"]);
+        assert_eq!(names(directory.path()), ["key", "other"]);
     }
 }

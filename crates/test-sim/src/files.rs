@@ -1,11 +1,11 @@
-//! Copies folders: what remains on a disk after a crash.
+//! Copies directories: what remains on a disk after a crash.
 
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
 
-/// Copies a folder with its content, except for sockets.
+/// Copies a directory with its content, except for sockets.
 ///
 /// # Panics
 /// If a file cannot be copied or disappears: then a thread of a crashed server is still running.

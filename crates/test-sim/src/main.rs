@@ -37,7 +37,7 @@ struct Args {
     /// Number of concurrent simulations [default: one for each CPU]
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Write the trace to this file; with several seeds, to a folder
+    /// Write the trace to this file; with several seeds, to a directory
     #[arg(long, value_name = "PATH")]
     trace: Option<PathBuf>,
     /// Inject a fault that an invariant has to detect

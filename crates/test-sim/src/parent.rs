@@ -121,7 +121,7 @@ fn simulate(run: Run, args: &Args) -> Ended {
     }
 }
 
-/// A single simulation's trace is a file; those of several are files in a folder.
+/// A single simulation's trace is a file; those of several are files in a directory.
 fn trace_of(run: &Run, path: &Path, alone: bool) -> PathBuf {
     if alone {
         return path.to_owned();

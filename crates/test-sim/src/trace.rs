@@ -78,7 +78,7 @@ fn filter() -> tracing_subscriber::filter::Targets {
 
 /// Writes log events to the trace.
 struct Log {
-    /// The simulation's folder, which has another name in each run and is replaced in the trace.
+    /// The simulation's directory, which has another name in each run and is replaced in the trace.
     root: String,
 }
 

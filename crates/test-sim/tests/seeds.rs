@@ -16,8 +16,8 @@ fn sim(args: &[&str]) -> Output {
 }
 
 fn trace(layer: &str, seed: &str, lag: &[&str]) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    let to = folder.path().join("trace");
+    let directory = tempfile::tempdir().unwrap();
+    let to = directory.path().join("trace");
     let args = ["--layer", layer, "--seed", seed, "--trace", to.to_str().unwrap()];
     let output = sim(&[&args[..], lag].concat());
     assert!(

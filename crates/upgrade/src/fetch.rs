@@ -112,7 +112,7 @@ fn check_room(path: &Path, needed: u64) -> io::Result<()> {
         return Ok(());
     }
     Err(io::Error::other(format!(
-        "the data folder needs {} MiB of free space",
+        "the data directory needs {} MiB of free space",
         needed.div_ceil(1 << 20)
     )))
 }
@@ -149,7 +149,7 @@ async fn check_runs(program: &Path) -> Result<(), FetchError> {
         // A concurrent fork has briefly inherited the descriptor that the file was written with.
         Ok(Err(error)) if error.kind() == ErrorKind::ExecutableFileBusy => return Err(error.into()),
         Ok(Err(error)) if error.kind() == ErrorKind::PermissionDenied => {
-            format!("{error}; is the data folder mounted noexec?")
+            format!("{error}; is the data directory mounted noexec?")
         }
         Ok(Err(error)) => error.to_string(),
         Ok(Ok(status)) => format!("`skep --version` ended with {status}"),
@@ -215,9 +215,9 @@ mod tests {
         }
 
         /// Retries after cuts, and returns the program's content.
-        async fn fetch(&self, folder: &Path) -> Result<Vec<u8>, String> {
+        async fn fetch(&self, directory: &Path) -> Result<Vec<u8>, String> {
             let programs = Programs {
-                folder: folder.to_owned(),
+                directory: directory.to_owned(),
                 installed: PathBuf::new(),
             };
             loop {
@@ -239,19 +239,19 @@ mod tests {
 
     #[tokio::test]
     async fn cut_downloads_resume_and_damaged_ones_start_over() {
-        let (folder, mut link) = (
+        let (directory, mut link) = (
             tempfile::tempdir().unwrap(),
             ThinLink::new(&Platform::host().architecture),
         );
         link.packed[20] ^= 1;
         assert!(
-            link.fetch(folder.path())
+            link.fetch(directory.path())
                 .await
                 .unwrap_err()
                 .ends_with("does not match its digest")
         );
         link.packed[20] ^= 1;
-        assert_eq!(link.fetch(folder.path()).await.unwrap(), PROGRAM);
+        assert_eq!(link.fetch(directory.path()).await.unwrap(), PROGRAM);
         assert_eq!(*link.offsets.lock().unwrap(), [0, 10, 20, 30, 0, 10, 20, 30]);
     }
 
@@ -260,15 +260,15 @@ mod tests {
         let error = check_room(Path::new("/"), 1 << 60).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "the data folder needs 1099511627776 MiB of free space"
+            "the data directory needs 1099511627776 MiB of free space"
         );
     }
 
     #[tokio::test]
     async fn a_program_for_another_architecture_is_not_downloaded() {
-        let (folder, link) = (tempfile::tempdir().unwrap(), ThinLink::new("s390x"));
+        let (directory, link) = (tempfile::tempdir().unwrap(), ThinLink::new("s390x"));
         assert!(
-            link.fetch(folder.path())
+            link.fetch(directory.path())
                 .await
                 .unwrap_err()
                 .starts_with("the bundle has no program for")

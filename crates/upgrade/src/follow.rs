@@ -201,12 +201,12 @@ impl<D: Daemon> Task<'_, D> {
     }
 
     async fn change(&self, step: Step, change: impl FnOnce(&mut Record)) -> Result<(), Retry> {
-        let folder = &self.host.programs().folder;
+        let directory = &self.host.programs().directory;
         let changed = self.host.change(change).await;
         changed.map_err(|error| {
             Retry(
                 step,
-                format!("retrying: cannot write to {}: {error}", folder.display()),
+                format!("retrying: cannot write to {}: {error}", directory.display()),
             )
         })
     }

@@ -38,7 +38,7 @@ struct Shared {
 impl Host {
     pub(crate) fn new(handover: Handover, mut record: Option<Record>) -> Self {
         if let Some(record) = record.as_mut().filter(|_| !handover.supervised) {
-            record.fail_trial("was not started: the data folder cannot be written");
+            record.fail_trial("was not started: the data directory cannot be written");
         }
         let shared = Shared {
             handover,

@@ -37,23 +37,23 @@ pub(crate) struct Handover {
 /// with the same arguments; `on_trial` is called before the latter.
 ///
 /// # Errors
-/// If the folder's trial is supervised by another process, or the installed program is unreadable.
+/// If the directory's trial is supervised by another process, or the installed program is unreadable.
 pub async fn launch(data_dir: &Path, on_trial: impl FnOnce()) -> io::Result<Host> {
-    let folder = data_dir.join("programs");
+    let directory = data_dir.join("programs");
     let inherited = env::var(HANDOVER)
         .ok()
         .and_then(|text| serde_json::from_str::<Handover>(&text).ok());
-    // Daemons of other folders inherit the variable through hooks.
-    if let Some(handover) = inherited.filter(|handover| handover.programs.folder == folder) {
+    // Daemons of other directories inherit the variable through hooks.
+    if let Some(handover) = inherited.filter(|handover| handover.programs.directory == directory) {
         let record = handover.programs.load()?;
         return Ok(Host::new(handover, record));
     }
     let programs = Programs {
-        folder,
+        directory,
         installed: env::current_exe()?,
     };
     let mut record = programs.load().unwrap_or_else(|error| {
-        tracing::warn!(%error, folder = %programs.folder.display(), "ignoring upgrades: the installed program runs");
+        tracing::warn!(%error, directory = %programs.directory.display(), "ignoring upgrades: the installed program runs");
         None
     });
     if let Some(record) = &mut record {
@@ -98,9 +98,9 @@ struct Launcher<'a> {
 impl Launcher<'_> {
     /// Returns if the installed program is the one to run.
     async fn run(&mut self, on_trial: impl FnOnce()) -> io::Result<()> {
-        let lock = File::open(&self.programs.folder)?;
+        let lock = File::open(&self.programs.directory)?;
         lock.try_lock()
-            .map_err(|_| io::Error::other("another skep uses this data folder"))?;
+            .map_err(|_| io::Error::other("another skep uses this data directory"))?;
         let installed = own_digest()?;
         self.change(|record| record.adopt(&installed));
         // Starts that cannot be counted could go on for ever.

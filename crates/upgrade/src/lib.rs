@@ -2,7 +2,7 @@
 //!
 //! The cluster's side is pure: [`plan`] chooses the machines that restart next, and [`order`] tells each its part.
 //! On a machine, [`follow`] carries the orders out. The installed program is never replaced: new ones are kept in the data
-//! folder, and the installed one hands over to them in [`launch`], where it also supervises their trial.
+//! directory, and the installed one hands over to them in [`launch`], where it also supervises their trial.
 
 mod fetch;
 mod follow;

@@ -1,4 +1,4 @@
-//! The folder `programs` of a daemon: `DIGEST/skep` for each program, the link `skep` to the current one, `record.json`,
+//! The directory `programs` of a daemon: `DIGEST/skep` for each program, the link `skep` to the current one, `record.json`,
 //! and `download/`. Every change is an atomic rename of synced content.
 
 use std::{
@@ -22,7 +22,9 @@ const PROGRAM: &str = "skep";
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Programs {
-    pub folder: PathBuf,
+    /// The launcher of an earlier release writes this name.
+    #[serde(rename = "folder")]
+    pub directory: PathBuf,
     /// The program that the service manager starts.
     pub installed: PathBuf,
 }
@@ -30,13 +32,13 @@ pub(crate) struct Programs {
 impl Programs {
     /// `None` before the first upgrade.
     pub(crate) fn load(&self) -> io::Result<Option<Record>> {
-        let bytes = match fs::read(self.folder.join(RECORD)) {
+        let bytes = match fs::read(self.directory.join(RECORD)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             bytes => bytes?,
         };
-        let folder = fs::metadata(&self.folder)?;
-        if folder.uid() != nix::unistd::geteuid().as_raw() || folder.mode() & 0o022 != 0 {
-            return Err(io::Error::other("another user can write to the folder"));
+        let directory = fs::metadata(&self.directory)?;
+        if directory.uid() != nix::unistd::geteuid().as_raw() || directory.mode() & 0o022 != 0 {
+            return Err(io::Error::other("another user can write to the directory"));
         }
         Ok(Some(serde_json::from_slice(&bytes)?))
     }
@@ -45,9 +47,9 @@ impl Programs {
     pub(crate) fn save(&self, record: &Record) -> io::Result<()> {
         let mut file = Draft::unique(&self.downloads()?.join(RECORD), Mode::PRIVATE)?;
         file.write_all(&serde_json::to_vec_pretty(record)?)?;
-        file.commit(&self.folder.join(RECORD), Durability::Synced)?;
+        file.commit(&self.directory.join(RECORD), Durability::Synced)?;
         if let Err(error) = self.tidy(record) {
-            tracing::warn!(%error, folder = %self.folder.display(), "cannot remove unused programs");
+            tracing::warn!(%error, directory = %self.directory.display(), "cannot remove unused programs");
         }
         Ok(())
     }
@@ -55,24 +57,24 @@ impl Programs {
     fn tidy(&self, record: &Record) -> io::Result<()> {
         let link = self.downloads()?.join(PROGRAM);
         let linked = symlink(self.path(record, &record.current), &link)
-            .and_then(|()| rename(&link, self.folder.join(PROGRAM), Durability::Cached));
+            .and_then(|()| rename(&link, self.directory.join(PROGRAM), Durability::Cached));
         fs::remove_dir_all(self.downloads()?)?;
-        for entry in fs::read_dir(&self.folder)? {
+        for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
 
             if name
                 .to_str()
                 .is_some_and(|name| Digest::from_hex(name).is_ok() && !record.uses(name))
             {
-                fs::remove_dir_all(self.folder.join(name))?;
+                fs::remove_dir_all(self.directory.join(name))?;
             }
         }
         linked
     }
 
-    /// The folder for unfinished files; emptied whenever the record is saved.
+    /// The directory for unfinished files; emptied whenever the record is saved.
     pub(crate) fn downloads(&self) -> io::Result<PathBuf> {
-        let path = self.folder.join("download");
+        let path = self.directory.join("download");
         DirBuilder::new().recursive(true).mode(0o700).create(&path)?;
         Ok(path)
     }
@@ -87,14 +89,14 @@ impl Programs {
             ));
         }
         let program = digest(file.path())?;
-        let folder = self.folder.join(&program);
-        fs::create_dir_all(&folder)?;
-        file.commit(&folder.join(PROGRAM), Durability::Synced)?;
+        let directory = self.directory.join(&program);
+        fs::create_dir_all(&directory)?;
+        file.commit(&directory.join(PROGRAM), Durability::Synced)?;
         Ok(program)
     }
 
     pub(crate) fn stored(&self, program: &str) -> PathBuf {
-        self.folder.join(program).join(PROGRAM)
+        self.directory.join(program).join(PROGRAM)
     }
 
     fn path(&self, record: &Record, program: &str) -> PathBuf {
@@ -136,9 +138,9 @@ mod tests {
 
     use super::*;
 
-    fn with_current(folder: &Path) -> (Programs, Record) {
+    fn with_current(directory: &Path) -> (Programs, Record) {
         let programs = Programs {
-            folder: folder.join("programs"),
+            directory: directory.join("programs"),
             installed: "/usr/bin/skep".into(),
         };
         let record = Record {
@@ -151,24 +153,24 @@ mod tests {
 
     #[test]
     fn saving_removes_unused_programs_and_keeps_unknown_files() {
-        let folder = tempfile::tempdir().unwrap();
-        let (programs, record) = with_current(folder.path());
+        let directory = tempfile::tempdir().unwrap();
+        let (programs, record) = with_current(directory.path());
         let unused = programs.add(&b"unused"[..]).unwrap();
-        fs::create_dir(programs.folder.join("notes")).unwrap();
+        fs::create_dir(programs.directory.join("notes")).unwrap();
         programs.save(&record).unwrap();
         assert!(!programs.stored(&unused).exists());
-        assert!(programs.folder.join("notes").exists());
-        assert_eq!(fs::read(programs.folder.join("skep")).unwrap(), b"current");
+        assert!(programs.directory.join("notes").exists());
+        assert_eq!(fs::read(programs.directory.join("skep")).unwrap(), b"current");
         assert_eq!(programs.load().unwrap(), Some(record));
     }
 
     #[test]
-    fn neither_a_damaged_program_nor_an_open_folder_is_trusted() {
-        let folder = tempfile::tempdir().unwrap();
-        let (programs, record) = with_current(folder.path());
+    fn neither_a_damaged_program_nor_an_open_directory_is_trusted() {
+        let directory = tempfile::tempdir().unwrap();
+        let (programs, record) = with_current(directory.path());
         fs::write(programs.verified(&record, &record.current).unwrap(), "worn").unwrap();
         assert!(programs.verified(&record, &record.current).is_err());
-        fs::set_permissions(&programs.folder, Permissions::from_mode(0o777)).unwrap();
+        fs::set_permissions(&programs.directory, Permissions::from_mode(0o777)).unwrap();
         assert!(programs.load().is_err());
     }
 }

@@ -184,8 +184,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_silent_driver_times_out_and_may_have_done_the_work() {
-        let folder = tempfile::tempdir().unwrap();
-        let socket = Socket(folder.path().join("csi.sock"));
+        let directory = tempfile::tempdir().unwrap();
+        let socket = Socket(directory.path().join("csi.sock"));
         let _listener = tokio::net::UnixListener::bind(&socket.0).unwrap();
         let error = socket.stage(Stage::default()).await.unwrap_err();
         assert_eq!(error.to_string(), "NodeStageVolume: no answer within 120 s");

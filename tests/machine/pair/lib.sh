@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# Shared by the stories of two machines. `run` sets $work, $folder and $program.
+# Shared by the stories of two machines. `run` sets $work, $directory and $program.
 declare -A address=([a]=192.168.7.1 [b]=192.168.7.2) other=([a]=b [b]=a)
 
 say() { printf '# %s\n' "$*"; }
@@ -23,7 +23,7 @@ eventually() {
 }
 
 power_on() {
-  qemu-system-x86_64 -cpu max -accel tcg -m 2048 -display none -no-reboot -kernel "$folder/kernel" -initrd "$folder/initrd" \
+  qemu-system-x86_64 -cpu max -accel tcg -m 2048 -display none -no-reboot -kernel "$directory/kernel" -initrd "$directory/initrd" \
     -append "root=/dev/vda rw console=ttyS0 quiet pair.name=$1 pair.address=${address[$1]}" \
     -drive "file=$work/$1.disk,if=virtio,format=qcow2" -drive "file=$work/luggage.disk,if=virtio,format=raw,readonly=on" \
     -nic "tap,ifname=to-$1,script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0$1" \

@@ -1,6 +1,6 @@
 //! The node plugin of a CSI driver for tests, with its own registrar: `csi_driver KUBELET_DIR STORE NODE`.
 //!
-//! A volume is a folder or a loop file in STORE. Each call that changes something adds a line to `STORE/calls`. A file
+//! A volume is a directory or a loop file in STORE. Each call that changes something adds a line to `STORE/calls`. A file
 //! `STORE/METHOD` makes that method misbehave: it holds `lie`, `hang`, `stumble` for an error after the work, or the number of a gRPC status.
 //! While there is a file `STORE/mount-group`, the driver says that it applies a pod's `fsGroup` itself.
 

@@ -14,7 +14,7 @@ use nix::{
 use super::SOON;
 use crate::{cluster::end_proxies, eventually, log_file, process::crash};
 
-/// A daemon of skep: its folder, its log, and its process while it runs.
+/// A daemon of skep: its directory, its log, and its process while it runs.
 pub struct Daemon {
     /// Name of the server or node.
     pub name: String,
@@ -55,7 +55,7 @@ impl Daemon {
     }
 
     pub(super) fn start(&mut self, host: &dyn Host, skep: &Path, flags: &[String], config: &Path) {
-        fs::create_dir_all(&self.dir).expect("a folder");
+        fs::create_dir_all(&self.dir).expect("a directory");
         let mut command = host.command(skep);
         command
             .args(&self.args)

@@ -65,7 +65,7 @@ impl ControlPlane {
         let dir = tempfile::Builder::new()
             .prefix("skep-ha-")
             .tempdir()
-            .expect("a folder");
+            .expect("a directory");
         Self {
             dir,
             skep: skep_binary(),
@@ -238,7 +238,7 @@ impl ControlPlane {
         self.path("config")
     }
 
-    /// The data folder of the next added agent.
+    /// The data directory of the next added agent.
     pub fn data_dir_of_next_agent(&self) -> PathBuf {
         self.path(&self.agent_name(self.agents.len())).join("data")
     }
@@ -247,7 +247,7 @@ impl ControlPlane {
         format!("{}-n{index}", self.tag)
     }
 
-    /// A path in the cluster's folder.
+    /// A path in the cluster's directory.
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
@@ -289,7 +289,7 @@ impl ControlPlane {
     /// Applies a manifest, with retries while no server can accept it.
     pub fn apply(&self, manifest: &str) {
         let file = self.path("manifest.yaml");
-        fs::write(&file, manifest).expect("the folder takes files");
+        fs::write(&file, manifest).expect("the directory takes files");
         let file = file.display().to_string();
         eventually("the manifest is applied", SOON, || {
             (self.skep(&["apply", "-f", &file]).code == 0).then_some(())

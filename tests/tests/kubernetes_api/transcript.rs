@@ -24,7 +24,7 @@ pub(crate) struct Shell {
     bash: Tool,
     kubectl: PathBuf,
     files: PathBuf,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 struct Step<'a> {
@@ -39,7 +39,7 @@ impl Shell {
             bash: Tool::at("bash", kubeconfig),
             kubectl: in_repository("target/clients/bin").join(kubectl),
             files: in_repository("tests/tests/kubernetes_api"),
-            folder: tempfile::tempdir().expect("a folder"),
+            directory: tempfile::tempdir().expect("a directory"),
         }
     }
 
@@ -75,7 +75,7 @@ impl Shell {
     fn run(&self, command: &str) -> Vec<String> {
         let script = format!("exec 2>&1; . \"$FILES/prelude.sh\"; ({command}) || printf '\\n[exit %d]' $?");
         let mut bash = self.bash.command(&["-c", &script]);
-        bash.current_dir(&self.folder)
+        bash.current_dir(&self.directory)
             .env("FILES", &self.files)
             .env("KUBECTL", &self.kubectl);
         let output = bash.output().expect("bash starts");

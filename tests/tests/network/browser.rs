@@ -7,7 +7,7 @@ use skep_tests::{Cluster, Host, Lan, Outcome, eventually, kubernetes::in_reposit
 /// Waits until the site answers at this node, with a certificate of the cluster's CA.
 fn wait_for_site(lan: &Lan, cluster: &Cluster, address: &str) {
     let authority = cluster.path("ca.crt");
-    fs::write(&authority, cluster.ok(&words("ca services"))).expect("the folder takes files");
+    fs::write(&authority, cluster.ok(&words("ca services"))).expect("the directory takes files");
     let request =
         format!("-sf -m 30 --noproxy * --resolve portal.test:443:{address} https://portal.test/login");
     let mut curl = lan.command(Path::new("curl"));

@@ -25,17 +25,17 @@ struct Pebble {
 
 impl Pebble {
     /// Starts it outside of the cluster, with this certificate of its own.
-    fn start(lan: &Lan, folder: &Path, certificate: &Path, key: &Path, cluster: &str) -> Self {
+    fn start(lan: &Lan, directory: &Path, certificate: &Path, key: &Path, cluster: &str) -> Self {
         let programs = programs();
         let config = json!({ "pebble": {
             "listenAddress": "0.0.0.0:14000", "managementListenAddress": "127.0.0.1:15000",
             "certificate": certificate, "privateKey": key, "httpPort": 80, "tlsPort": 443,
         } });
-        let file = folder.join("pebble.json");
-        fs::write(&file, config.to_string()).expect("the folder takes files");
+        let file = directory.join("pebble.json");
+        fs::write(&file, config.to_string()).expect("the directory takes files");
         let start = |program: &str, args: &[&str]| {
             let mut command = lan.command(&programs.join(program));
-            let log = fs::File::create(folder.join(program)).expect("the folder takes files");
+            let log = fs::File::create(directory.join(program)).expect("the directory takes files");
             command
                 .args(args)
                 .env("PEBBLE_VA_NOSLEEP", "1")
@@ -73,18 +73,18 @@ impl Pebble {
     }
 }
 
-/// The folder with pebble's programs, fetched once.
+/// The directory with pebble's programs, fetched once.
 fn programs() -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pebble");
-    if !folder.join("bin/pebble").exists() {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pebble");
+    if !directory.join("bin/pebble").exists() {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("package");
-        let fetched = Command::new(script).arg(&folder).arg("pebble").status();
+        let fetched = Command::new(script).arg(&directory).arg("pebble").status();
         assert!(
             fetched.expect("bash is installed").success(),
             "pebble could not be fetched"
         );
     }
-    folder.join("bin")
+    directory.join("bin")
 }
 
 fn curl(lan: &Lan, args: &[&str]) -> Output {
@@ -120,11 +120,11 @@ spec: {{secretName: pebble, issuerRef: {{name: skep, kind: ClusterIssuer}}, ipAd
         "wait --for=condition=Ready certificate/pebble --timeout=60s",
     ));
     let (certificate, key) = (cluster.path("pebble.crt"), cluster.path("pebble.key"));
-    fs::write(&certificate, entry(&cluster, "pebble", "tls.crt")).expect("the folder takes files");
-    fs::write(&key, entry(&cluster, "pebble", "tls.key")).expect("the folder takes files");
+    fs::write(&certificate, entry(&cluster, "pebble", "tls.crt")).expect("the directory takes files");
+    fs::write(&key, entry(&cluster, "pebble", "tls.key")).expect("the directory takes files");
     let ca = cluster.ok(&["ca", "services"]);
-    let folder = tempfile::tempdir().expect("a folder");
-    let _pebble = Pebble::start(&lan, folder.path(), &certificate, &key, &address);
+    let directory = tempfile::tempdir().expect("a directory");
+    let _pebble = Pebble::start(&lan, directory.path(), &certificate, &key, &address);
     eventually("pebble answers", SOON, || {
         let answer = curl(&lan, &["--insecure", "https://127.0.0.1:14000/dir"]);
         answer.status.success().then_some(())
@@ -160,15 +160,15 @@ spec:
     ];
     if cluster.skep(&ready).code != 0 {
         let told = cluster.ok(&["describe", "certificate", "shop"]);
-        let log = fs::read_to_string(folder.path().join("pebble")).unwrap_or_default();
+        let log = fs::read_to_string(directory.path().join("pebble")).unwrap_or_default();
         panic!("{told}\n{log}");
     }
     let answers = cluster.ok(&["get", "configmaps", "-n", "kube-system", "-o", "name"]);
     assert!(!answers.contains("acme-challenge"), "{answers}");
 
     let root = curl(&lan, &["--insecure", "https://127.0.0.1:15000/roots/0"]).stdout;
-    let file = folder.path().join("root");
-    fs::write(&file, root).expect("the folder takes files");
+    let file = directory.path().join("root");
+    fs::write(&file, root).expect("the directory takes files");
     let file = file.to_str().expect("a path in plain letters");
     let resolve = format!("www.shop.test:443:{address}");
     eventually("a browser accepts the certificate", SOON, || {
@@ -182,8 +182,8 @@ spec:
 
 #[test]
 fn a_certificate_is_renewed_when_its_time_has_come() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let clock = Clock::new(folder.path().join("clock"));
+    let directory = tempfile::tempdir().expect("a directory");
+    let clock = Clock::new(directory.path().join("clock"));
     let mut cluster = ControlPlane::new();
     let server = cluster.add_server(&clock, &[]);
     let issue = |cluster: &ControlPlane, name: &str| {

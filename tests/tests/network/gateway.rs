@@ -60,7 +60,7 @@ fn read(cluster: &Cluster, namespace: &str, url: &str) -> Outcome {
 /// The version as a client outside the cluster reads it, which trusts the cluster's CA.
 fn read_outside(cluster: &Cluster) -> Option<String> {
     let ca = cluster.skep(&["ca", "services"]);
-    fs::write(cluster.path("ca.crt"), ca.stdout).expect("the folder takes files");
+    fs::write(cluster.path("ca.crt"), ca.stdout).expect("the directory takes files");
     let output = cluster
         .engine
         .command("curl")

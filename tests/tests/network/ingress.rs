@@ -173,7 +173,7 @@ fn requests_go_where_ingresses_say() {
     let cluster = Cluster::start_on_with(machine.engine, &["--pod-network", "skep"]);
     let own = rcgen::generate_simple_self_signed(["safe.test".to_owned()]).expect("a certificate");
     for (file, text) in [("crt", own.cert.pem()), ("key", own.signing_key.serialize_pem())] {
-        std::fs::write(cluster.path(file), text).expect("the folder takes files");
+        std::fs::write(cluster.path(file), text).expect("the directory takes files");
     }
     let (crt, key) = (cluster.path("crt"), cluster.path("key"));
     cluster.ok(&[
@@ -317,13 +317,13 @@ fn keep_asking(
 
 /// True if the agent's own proxy is the only one that serves for it: that of the agent before has ended.
 fn has_taken_over(agent: &Daemon) -> bool {
-    let folder = agent.data_dir().display().to_string();
+    let directory = agent.data_dir().display().to_string();
     let own = format!("PPid:\t{}\n", agent.pid());
     let processes = read_dir("/proc").expect("the kernel's table").flatten();
     let proxies = processes.filter(|process| {
         let line = read(process.path().join("cmdline")).unwrap_or_default();
         let line = String::from_utf8_lossy(&line);
-        line.contains("\0ingress\0") && line.contains(&folder)
+        line.contains("\0ingress\0") && line.contains(&directory)
     });
     let parents = proxies.map(|proxy| read_to_string(proxy.path().join("status")).unwrap_or_default());
     let parents: Vec<String> = parents.collect();

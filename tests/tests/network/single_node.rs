@@ -54,7 +54,7 @@ struct Site {
 impl Site {
     fn new() -> Self {
         let lan = Lan::new();
-        let page = tempfile::tempdir().expect("a folder");
+        let page = tempfile::tempdir().expect("a directory");
         fs::write(page.path().join("index.html"), "outside").expect("a page");
         let outside = lan
             .command(Path::new("busybox"))

@@ -203,8 +203,8 @@ fn a_node_that_falls_silent_is_replaced_and_stops_what_has_moved_when_it_is_back
 fn a_wiped_server_joins_under_a_new_number_and_a_server_can_leave() {
     let (mut cluster, _engine) = cluster(0);
     cluster.servers[2].kill();
-    let folder = cluster.servers[2].data_dir();
-    fs::remove_dir_all(&folder).expect("its folder");
+    let directory = cluster.servers[2].data_dir();
+    fs::remove_dir_all(&directory).expect("its directory");
     let (token, known) = (cluster.token("server"), cluster.addresses[0].clone());
     cluster.start_server_with(2, &Loopback, &["--join", &known, "--token", &token]);
     eventually("the wiped server has a new number", SOON, || {
@@ -327,8 +327,8 @@ fn a_restored_cluster_goes_on_with_the_pods_that_run() {
     assert!(told.contains("pods") && told.contains("s0"), "{told}");
     start(&old, "later");
 
-    let folder = old.servers[0].data_dir();
-    let data = folder.display().to_string();
+    let directory = old.servers[0].data_dir();
+    let data = directory.display().to_string();
     let beside = old.path("beside").display().to_string();
     let told = old.ok(&["snapshot", "restore", &file, "--data-dir", &beside]);
     assert!(
@@ -336,7 +336,7 @@ fn a_restored_cluster_goes_on_with_the_pods_that_run() {
         "a cluster that lives keeps its agents: {told}"
     );
     old.servers[0].kill();
-    fs::remove_dir_all(&folder).expect("its folder");
+    fs::remove_dir_all(&directory).expect("its directory");
     let told = old.ok(&["snapshot", "restore", &file, "--data-dir", &data]);
     assert!(told.contains("takes the place"), "{told}");
     old.start_server_with(0, &Loopback, &["--init"]);
@@ -430,9 +430,9 @@ fn a_token_lets_in_only_as_what_and_as_often_as_it_says() {
     cluster.wait_for_voters(4);
 }
 
-/// The error of a server that tries to join with this name and token, in the folder `intruder`.
+/// The error of a server that tries to join with this name and token, in the directory `intruder`.
 fn join_as(cluster: &ControlPlane, name: &str, token: &str) -> String {
-    let folder = cluster.path("intruder").display().to_string();
+    let directory = cluster.path("intruder").display().to_string();
     let known = cluster.addresses[0].clone();
     let place = ["--listen", "127.0.0.1:0", "--advertise", "127.0.0.1:1"];
     let mut args = vec![
@@ -442,7 +442,7 @@ fn join_as(cluster: &ControlPlane, name: &str, token: &str) -> String {
         "--token",
         token,
         "--data-dir",
-        &folder,
+        &directory,
     ];
     args.extend(["--name", name]);
     args.extend(place);
@@ -473,7 +473,7 @@ fn a_server_that_was_refused_can_be_told_otherwise() {
             .any(|line| line.contains("server") && line.contains(" 1 ")),
         "what is refused spends no token: {listed}"
     );
-    // First with a token of another cluster, then with the right one, in the same folder.
+    // First with a token of another cluster, then with the right one, in the same directory.
     let other = ControlPlane::on_loopback(1);
     let told = join_as(&cluster, "x", &other.token("server"));
     assert!(told.contains("has no certificate of the CA"), "{told}");

@@ -7,7 +7,7 @@ use expect_test::expect;
 use skep_tests::{ControlPlane, Loopback, kubernetes::Tool, manifest, skep_binary};
 use tempfile::TempDir;
 
-/// Clusters with the label `env=shop`, and the folder of the client.
+/// Clusters with the label `env=shop`, and the directory of the client.
 struct Fleet {
     clusters: Vec<ControlPlane>,
     home: TempDir,

@@ -42,15 +42,15 @@ impl Site {
 
     /// Runs a line that the second machine has to refuse, without becoming a part of any cluster.
     fn refusal(&self, line: &str) -> String {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let mut command = self.machines[1].command(&skep_binary());
         command
             .args(line.split_whitespace().skip(1))
             .arg("--data-dir")
-            .arg(folder.path());
+            .arg(directory.path());
         let outcome = Outcome::from(command.output().expect("skep is built"));
         assert_ne!(outcome.code, 0, "{line}");
-        assert!(!folder.path().join("agent").exists() && !folder.path().join("member.json").exists());
+        assert!(!directory.path().join("agent").exists() && !directory.path().join("member.json").exists());
         outcome.stderr
     }
 

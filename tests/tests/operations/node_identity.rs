@@ -132,10 +132,10 @@ fn a_new_beginning_keeps_no_pod_from_running() {
     begin_anew(&cluster, &[]);
 }
 
-/// Starts another cluster on a machine whose data folder was deleted while a pod's container runs on.
+/// Starts another cluster on a machine whose data directory was deleted while a pod's container runs on.
 fn begin_anew(cluster: &Cluster, flags: &[&str]) {
     let left = pod_containers(cluster);
-    std::fs::remove_dir_all(cluster.path("data")).expect("the data folder goes");
+    std::fs::remove_dir_all(cluster.path("data")).expect("the data directory goes");
     std::fs::remove_file(cluster.path("config")).expect("the config goes");
     let up = Up::start_with(cluster, "box-a", flags);
     cluster.apply(&with_a_volume());

@@ -80,7 +80,7 @@ fn an_engine_that_stops_and_comes_back_gets_its_pods_back() {
 fn a_full_disk_is_named_and_nothing_acknowledged_is_lost() {
     let mut cluster = Cluster::prepare(Engine::shared());
     let data = cluster.path("data");
-    fs::create_dir(&data).expect("a data folder");
+    fs::create_dir(&data).expect("a data directory");
     let mount = Command::new("mount")
         .args(["-t", "tmpfs", "-o", "size=64m", "tmpfs"])
         .arg(&data)

@@ -78,7 +78,7 @@ fn mounts_below(dir: &Path) -> usize {
 }
 
 #[test]
-fn all_of_a_data_folder_goes_and_nothing_else() {
+fn all_of_a_data_directory_goes_and_nothing_else() {
     let mut cluster = started(Engine::own("reset", 41));
     let data = cluster.path("data");
     let elsewhere = cluster.path("elsewhere").display().to_string();
@@ -160,7 +160,10 @@ fn all_of_a_data_folder_goes_and_nothing_else() {
     assert_eq!(networks, ["bridge", "host", "none"]);
     assert_eq!(images_of(&cluster), images);
     assert_eq!(mounts_below(&data), 0);
-    let left: Vec<_> = fs::read_dir(&data).expect("the folder stays").flatten().collect();
+    let left: Vec<_> = fs::read_dir(&data)
+        .expect("the directory stays")
+        .flatten()
+        .collect();
     assert_eq!(
         left.iter().map(fs::DirEntry::file_name).collect::<Vec<_>>(),
         ["notes"],
@@ -174,7 +177,7 @@ fn all_of_a_data_folder_goes_and_nothing_else() {
 }
 
 #[test]
-fn after_a_folder_was_deleted_by_hand_skep_starts_over() {
+fn after_a_directory_was_deleted_by_hand_skep_starts_over() {
     let mut cluster = started(Engine::own("over", 42));
     let data = cluster.path("data");
     // `rm -rf` leaves mounts in place.
@@ -188,7 +191,7 @@ fn after_a_folder_was_deleted_by_hand_skep_starts_over() {
     let refused = reset(&cluster, &["--yes"]);
     assert!(
         refused.stderr.contains("uses"),
-        "skep runs on without its folder: {refused:?}"
+        "skep runs on without its directory: {refused:?}"
     );
     cluster.kill();
     let done = reset(&cluster, &["--yes"]);
@@ -213,8 +216,8 @@ fn a_server_that_others_count_on_leaves_first() {
     let mut cluster = ControlPlane::on_loopback(2);
     let data = cluster.servers[1].data_dir();
     cluster.servers[1].kill();
-    let folder = data.display().to_string();
-    let args = ["reset", "--yes", "--without-engine", "--data-dir", &folder];
+    let directory = data.display().to_string();
+    let args = ["reset", "--yes", "--without-engine", "--data-dir", &directory];
     let path = data.join("member.json");
     let mut record: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
     // False if the server ended between its promotion and the record of it.

@@ -64,7 +64,7 @@ fn a_server_without_its_data_begins_no_new_cluster_and_goes_on_with_a_copy_of_th
     cluster.wait_for_voters(1);
     cluster.ok(&["get", "configmap", "kept"]);
 
-    // The folder is lost together with the key that encrypted the server's certificate.
+    // The directory is lost together with the key that encrypted the server's certificate.
     assert_eq!(cluster.servers[0].stop(), Some(0));
     fs::remove_dir_all(&data).expect("its data");
     let home = home.display().to_string();
@@ -108,9 +108,9 @@ fn a_copy_of_a_server_does_not_run_beside_it() {
     let (copied, elsewhere) = (copied.display().to_string(), free_address());
     // With an address of its own, and with the command line of the original server.
     for advertised in [&elsewhere, &cluster.addresses[1]] {
-        let folder = ["--name", "s1", "--data-dir", &copied];
+        let directory = ["--name", "s1", "--data-dir", &copied];
         let place = ["--listen", &elsewhere, "--advertise", advertised];
-        let told = refused(&cluster, &[folder, place].concat());
+        let told = refused(&cluster, &[directory, place].concat());
         assert!(
             told.contains("server 2 (s1) lives on another machine") && told.contains("--join"),
             "{told}"
@@ -128,10 +128,10 @@ fn a_copy_of_a_server_ends_when_the_original_answers_late() {
     copy(&cluster.servers[0].data_dir(), &copied);
     cluster.start_server(0, &Loopback);
     cluster.wait_for_voters(1);
-    let (folder, elsewhere) = (copied.display().to_string(), free_address());
+    let (directory, elsewhere) = (copied.display().to_string(), free_address());
     for advertised in [&elsewhere, &cluster.addresses[0]] {
         cluster.servers[0].freeze();
-        let mut command = cluster.command(&["server", "--name", "s0", "--data-dir", &folder]);
+        let mut command = cluster.command(&["server", "--name", "s0", "--data-dir", &directory]);
         command.args(["--listen", &elsewhere, "--advertise", advertised]);
         let mut process = Background(command.stdout(Stdio::null()).spawn().expect("skep is built"));
         eventually("the copy listens", SOON, || TcpStream::connect(&elsewhere).ok());
@@ -151,11 +151,11 @@ fn a_copy_of_a_server_ends_when_the_original_answers_late() {
 fn a_new_server_with_the_address_of_a_living_one_is_refused_and_nobody_goes() {
     let cluster = ControlPlane::on_loopback(2);
     let (token, listen) = (cluster.token("server"), free_address());
-    let folder = cluster.path("new").display().to_string();
+    let directory = cluster.path("new").display().to_string();
     let join = ["--join", &cluster.addresses[0], "--token", &token];
-    let folder = ["--name", "new", "--data-dir", &folder];
+    let directory = ["--name", "new", "--data-dir", &directory];
     let place = ["--listen", &listen, "--advertise", &cluster.addresses[1]];
-    let told = refused(&cluster, &[join, folder, place].concat());
+    let told = refused(&cluster, &[join, directory, place].concat());
     assert!(
         told.contains("server s1 answers at") && told.contains("--advertise"),
         "{told}"

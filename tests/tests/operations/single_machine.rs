@@ -24,7 +24,7 @@ fn a_lost_state_is_restored_from_a_snapshot_and_backups_are_kept() {
     cluster.ok(&["snapshot", "save", &file]);
 
     cluster.kill();
-    fs::remove_dir_all(server).expect("the server's folder");
+    fs::remove_dir_all(server).expect("the server's directory");
     cluster.ok(&["snapshot", "restore", &file, "--data-dir", &data]);
     cluster.up_and_wait();
     cluster.ok(&["scale", "deployment/web", "--replicas=2"]);

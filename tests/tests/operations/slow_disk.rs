@@ -26,9 +26,9 @@ struct SlowDisk {
 }
 
 impl SlowDisk {
-    fn build(folder: &Path) -> Self {
-        let [source, library, switch] = ["slow.c", "slow.so", "slow"].map(|name| folder.join(name));
-        fs::write(&source, PRELOAD).expect("the folder takes files");
+    fn build(directory: &Path) -> Self {
+        let [source, library, switch] = ["slow.c", "slow.so", "slow"].map(|name| directory.join(name));
+        fs::write(&source, PRELOAD).expect("the directory takes files");
         let built = Command::new("gcc")
             .args(["-shared", "-fPIC", "-o"])
             .args([&library, &source])
@@ -62,7 +62,7 @@ fn a_lost_leader_is_replaced_with_default_settings() {
     cluster.wait_for_voters(3);
     let leader = cluster.leader();
 
-    fs::write(&disk.switch, "").expect("the folder takes files");
+    fs::write(&disk.switch, "").expect("the directory takes files");
     cluster.servers[leader].kill();
     let start = std::time::Instant::now();
     eventually("a write succeeds", Duration::from_secs(120), || {

@@ -17,15 +17,15 @@ const COUNTER: &str = "for n in 0 1 2 3; do until [ -e /go-$n ]; do sleep 0.1; d
 
 /// `tests/clients/otlp_receiver.py`.
 struct Receiver {
-    folder: TempDir,
+    directory: TempDir,
     ports: [String; 2],
     process: Option<Background>,
 }
 
 impl Receiver {
     fn start() -> Self {
-        let (folder, own) = (
-            TempDir::new().expect("a folder"),
+        let (directory, own) = (
+            TempDir::new().expect("a directory"),
             rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate"),
         );
         for (name, text) in [
@@ -33,10 +33,10 @@ impl Receiver {
             ("tls.key", own.signing_key.serialize_pem()),
             ("items", String::new()),
         ] {
-            fs::write(folder.path().join(name), text).expect("a writable folder");
+            fs::write(directory.path().join(name), text).expect("a writable directory");
         }
         let mut receiver = Self {
-            folder,
+            directory,
             ports: [(); 2].map(|()| free_port().to_string()),
             process: None,
         };
@@ -53,7 +53,7 @@ impl Receiver {
             .args(["tls.crt", "tls.key"]);
         self.process = Some(Background(
             python
-                .current_dir(&self.folder)
+                .current_dir(&self.directory)
                 .spawn()
                 .expect("Python is installed"),
         ));
@@ -65,7 +65,7 @@ impl Receiver {
     /// The exports `http` and `grpc`, with these further fields.
     fn exports(&self, more: &str) -> String {
         let (ca, [http, grpc]) = (
-            STANDARD.encode(fs::read(self.folder.path().join("tls.crt")).expect("a certificate")),
+            STANDARD.encode(fs::read(self.directory.path().join("tls.crt")).expect("a certificate")),
             &self.ports,
         );
         let export = |name: &str, spec: String| {
@@ -82,7 +82,7 @@ impl Receiver {
 
     /// The items with this value in a field, by protocol.
     fn items(&self, field: &str, value: &str) -> [Vec<Value>; 2] {
-        let text = fs::read_to_string(self.folder.path().join("items")).expect("a file");
+        let text = fs::read_to_string(self.directory.path().join("items")).expect("a file");
         let items = Vec::from_iter(
             text.lines()
                 .filter(|line| line.contains(value))

@@ -21,7 +21,7 @@ const DAY: i64 = 1_797_552_000;
 /// Every stored object is found again with all of its fields.
 #[test]
 fn the_data_of_a_release_opens_whole() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     unpack(1, dir.path());
     let clock = Clock::new(dir.path().join("clock"));
     clock.set(DAY - seconds_since_1970());
@@ -187,7 +187,7 @@ fn controllers_rules_and_policies_of_format_8_open_whole() {
         ),
     ] {
         let path = cluster.path("refused.yaml");
-        fs::write(&path, document).expect("the folder takes files");
+        fs::write(&path, document).expect("the directory takes files");
         let said = cluster
             .skep(&["create", "-f", &path.display().to_string()])
             .stderr;
@@ -301,7 +301,7 @@ fn an_application_of_format_12_goes_back_to_its_stored_release() {
     );
 }
 
-/// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
+/// Starts on the data directory of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));
     unpack(format, &cluster.path(""));

@@ -112,7 +112,7 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
     cluster.wait_for_voters(3);
 
     // So must a joining server.
-    let folder = cluster.path("late").display().to_string();
+    let directory = cluster.path("late").display().to_string();
     let (known, token) = (cluster.addresses[0].clone(), cluster.token("server"));
     let mut join = Command::new("timeout");
     join.arg("60")
@@ -126,7 +126,7 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
             "--token",
             &token,
             "--data-dir",
-            &folder,
+            &directory,
         ])
         .args(["--listen", "127.0.0.1:0", "--advertise", "127.0.0.1:1"])
         .env("SKEP_CONFIG", cluster.config());

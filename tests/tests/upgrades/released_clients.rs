@@ -98,7 +98,7 @@ fn the_client_of_a_release_works_with_todays_servers() {
     cluster.set_program(Some(&released::program(1)));
     cluster.apply(&manifest::web("web", 1, ""));
     let manifest = cluster.path("web.yaml");
-    fs::write(&manifest, manifest::web("web", 2, "")).expect("the folder takes files");
+    fs::write(&manifest, manifest::web("web", 2, "")).expect("the directory takes files");
     let manifest = manifest.display().to_string();
     let node = cluster.node().to_owned();
     let calls: &[&[&str]] = &[

@@ -56,9 +56,9 @@ fn given(cluster: &Cluster, pod: &str, resource: &str) -> Vec<String> {
 
 #[test]
 fn a_container_sees_its_own_device_and_no_other_and_nothing_is_given_twice() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let null = device(&folder.path().join("null"), 3);
-    let zero = device(&folder.path().join("zero"), 5);
+    let directory = tempfile::tempdir().expect("a directory");
+    let null = device(&directory.path().join("null"), 3);
+    let zero = device(&directory.path().join("zero"), 5);
     let declared = format!("example.com/dev={null},{zero}");
     let mut cluster = Cluster::start_with(&["--device", &declared]);
     for pod in ["a", "b"] {
@@ -109,8 +109,8 @@ fn a_container_sees_its_own_device_and_no_other_and_nothing_is_given_twice() {
 
 #[test]
 fn a_device_that_vanishes_is_not_to_be_asked_for_and_the_node_says_so() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("null");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("null");
     let declared = format!("example.com/dev={}", path.display());
     let cluster = Cluster::start_with(&["--device", &declared]);
     let node = format!("node/{}", cluster.node());

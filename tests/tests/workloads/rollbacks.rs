@@ -29,7 +29,7 @@ fn follow_manual(cluster: &Cluster, titles: &[&str]) {
                 .strip_prefix("yaml\n# ")
                 .and_then(|file| file.split_once('\n'))
             {
-                fs::write(cluster.path(name), text).expect("the folder takes files");
+                fs::write(cluster.path(name), text).expect("the directory takes files");
             } else if let Some(session) = block.strip_prefix("console") {
                 session
                     .split("\n$ skep ")

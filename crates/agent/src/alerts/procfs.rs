@@ -34,7 +34,7 @@ pub(super) struct ProcessTable {
 }
 
 struct Entry {
-    folder: PathBuf,
+    directory: PathBuf,
     cgroups: String,
     /// Identifies the mount namespace.
     mounts: PathBuf,
@@ -45,8 +45,8 @@ impl ProcessTable {
         let uptime = head(&proc.join("uptime")).and_then(|text| text.split(' ').next()?.parse::<f64>().ok());
         // After the uptime: a delay must not make a fresh image look newer than its container.
         let now = clock::now();
-        let folders = fs::read_dir(proc).into_iter().flatten().flatten();
-        let entries = folders
+        let directories = fs::read_dir(proc).into_iter().flatten().flatten();
+        let entries = directories
             .filter_map(|one| Some((one.file_name().to_str()?.parse().ok()?, Entry::read(one.path())?)));
         Self {
             entries: entries.collect(),
@@ -68,7 +68,7 @@ impl ProcessTable {
         let first = self.entries.get(&pid)?;
         // The engine names the source of /etc/hostname after the container, which tells an escape from a reused pid.
         let has_mounts = || {
-            fs::read_to_string(first.folder.join("mountinfo"))
+            fs::read_to_string(first.directory.join("mountinfo"))
                 .is_ok_and(|text| text.contains(&format!("{id}/hostname ")))
         };
         if !first.cgroups.contains(id) && !has_mounts() {
@@ -86,7 +86,7 @@ impl ProcessTable {
             .filter(|one| !self.is_entering(one))
             .filter_map(|one| {
                 // Read again: the runtime may have been on its way in when the table was read.
-                let one = Entry::read(one.folder.clone())?;
+                let one = Entry::read(one.directory.clone())?;
                 let process = one.process(&mut descriptors_left)?;
                 Some(Process {
                     // A volume may hang, and its programs are reported anyway.
@@ -102,7 +102,7 @@ impl ProcessTable {
 
     /// True for `runc init`, which joins the cgroup before the namespaces, and runs from a copy of itself in memory.
     fn is_entering(&self, entry: &Entry) -> bool {
-        let line = head(&entry.folder.join("cmdline")).unwrap_or_default();
+        let line = head(&entry.directory.join("cmdline")).unwrap_or_default();
         let program = line.split('\0').next().unwrap_or_default();
         let is_runtime = program.is_empty() || program.ends_with("runc") || program.ends_with("crun");
         let threshold = clock::now().as_millis() - ENTER_TIMEOUT.as_millis() as i64;
@@ -110,7 +110,7 @@ impl ProcessTable {
     }
 
     fn start_millis(&self, entry: &Entry) -> Option<i64> {
-        let stat = head(&entry.folder.join("stat"))?;
+        let stat = head(&entry.directory.join("stat"))?;
         let ticks: u64 = stat
             .rsplit_once(')')?
             .1
@@ -123,23 +123,23 @@ impl ProcessTable {
 }
 
 impl Entry {
-    fn read(folder: PathBuf) -> Option<Self> {
+    fn read(directory: PathBuf) -> Option<Self> {
         let (cgroups, mounts) = (
-            head(&folder.join("cgroup"))?,
-            fs::read_link(folder.join("ns/mnt")).ok()?,
+            head(&directory.join("cgroup"))?,
+            fs::read_link(directory.join("ns/mnt")).ok()?,
         );
         // Last: an exiting process shows the root cgroup, and loses its executable.
-        fs::read_link(folder.join("exe")).ok()?;
+        fs::read_link(directory.join("exe")).ok()?;
         Some(Self {
-            folder,
+            directory,
             cgroups,
             mounts,
         })
     }
 
     fn process(&self, descriptors_left: &mut usize) -> Option<Process> {
-        let program = fs::read_link(self.folder.join("exe")).ok()?;
-        let descriptors = fs::read_dir(self.folder.join("fd"))
+        let program = fs::read_link(self.directory.join("exe")).ok()?;
+        let descriptors = fs::read_dir(self.directory.join("fd"))
             .ok()?
             .flatten()
             .take(*descriptors_left);
@@ -148,19 +148,19 @@ impl Entry {
                 .to_string_lossy()
                 .trim_end_matches(" (deleted)")
                 .to_owned(),
-            name: head(&self.folder.join("comm"))?.trim_end().to_owned(),
+            name: head(&self.directory.join("comm"))?.trim_end().to_owned(),
             sockets: descriptors
                 .inspect(|_| *descriptors_left -= 1)
                 .filter_map(|one| socket_inode(&one.path()))
                 .collect(),
-            input: socket_inode(&self.folder.join("fd/0")),
+            input: socket_inode(&self.directory.join("fd/0")),
             ..Process::default()
         })
     }
 
     /// The executable's ctime, which a process cannot set back.
     fn change_millis(&self) -> Option<i64> {
-        let file = fs::metadata(self.folder.join("exe")).ok()?;
+        let file = fs::metadata(self.directory.join("exe")).ok()?;
         Some(
             file.ctime()
                 .saturating_mul(1000)
@@ -171,7 +171,7 @@ impl Entry {
     fn sockets(&self) -> Vec<Socket> {
         ["net/tcp", "net/tcp6", "net/udp", "net/udp6"]
             .iter()
-            .flat_map(|table| File::open(self.folder.join(table)))
+            .flat_map(|table| File::open(self.directory.join(table)))
             .flat_map(|file| {
                 BufReader::new(file)
                     .lines()

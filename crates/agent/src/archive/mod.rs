@@ -1,7 +1,7 @@
-//! Streams a file or folder as a tar archive, for both ends of `skep cp`.
+//! Streams a file or directory as a tar archive, for both ends of `skep cp`.
 //!
 //! Neither end trusts the archive or the files, which a container may change meanwhile. Only the path that the user names is
-//! resolved with symlinks, confined to a [`Root`]; everything below it is reached name by name from open folders, and no
+//! resolved with symlinks, confined to a [`Root`]; everything below it is reached name by name from open directories, and no
 //! symlink is followed.
 
 mod pack;
@@ -17,7 +17,7 @@ pub use pack::{Packed, pack};
 pub use root::Root;
 pub use unpack::{Destination, unpack};
 
-/// The deepest nesting of folders; each level holds a file descriptor.
+/// The deepest nesting of directories; each level holds a file descriptor.
 const DEPTH_MAX: usize = 128;
 /// The block size of tar archives.
 const BLOCK_BYTES: u64 = 512;
@@ -33,7 +33,7 @@ fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
 fn check_depth(depth: usize) -> io::Result<()> {
     if depth > DEPTH_MAX {
         return Err(io::Error::other(format!(
-            "folders are nested more than {DEPTH_MAX} deep"
+            "directories are nested more than {DEPTH_MAX} deep"
         )));
     }
     Ok(())

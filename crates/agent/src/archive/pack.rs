@@ -1,4 +1,4 @@
-//! Writes a file or folder into a stream.
+//! Writes a file or directory into a stream.
 
 use std::{
     fs::{self, File, Metadata},
@@ -47,7 +47,7 @@ fn write(root: &Root, path: &Path, archive: &mut Builder<impl Write>, sender: &S
     let top = root.resolve(path).map_err(at(path))?;
     if is_special(&top.metadata()?) {
         return Err(at(path)(io::Error::other(
-            "is neither a regular file nor a folder",
+            "is neither a regular file nor a directory",
         )));
     }
     let name = Path::new(path.file_name().unwrap_or("top".as_ref()));

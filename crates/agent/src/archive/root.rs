@@ -40,25 +40,25 @@ impl Root {
     /// # Errors
     /// If the process has ended, or the engine is on another machine.
     pub(crate) fn of_container(id: &str, pid: i32, uid: Option<u32>) -> io::Result<Self> {
-        // The open folder stays that of one process, even if its number is reused.
+        // The open directory stays that of one process, even if its number is reused.
         let process = File::open(format!("/proc/{pid}"))?;
-        let folder = path_of(&process);
-        if !fs::read_to_string(folder.join("cgroup"))?.contains(id) {
+        let directory = path_of(&process);
+        if !fs::read_to_string(directory.join("cgroup"))?.contains(id) {
             return Err(io::Error::other(format!(
                 "process {pid} of the agent's machine is not the container's"
             )));
         }
-        let status = fs::read(folder.join("status"))?;
+        let status = fs::read(directory.join("status"))?;
         let status = String::from_utf8_lossy(&status);
         // A kernel without user namespaces has no such file.
         let uid_map =
-            fs::read_to_string(folder.join("uid_map")).unwrap_or_else(|_| format!("0 0 {}", u32::MAX));
+            fs::read_to_string(directory.join("uid_map")).unwrap_or_else(|_| format!("0 0 {}", u32::MAX));
         let (main, user) = User::parse(&status, &uid_map, None)
             .zip(User::parse(&status, &uid_map, uid))
             .ok_or_else(|| io::Error::other("its user is unknown"))?;
         Ok(Self(Some(Confined {
-            root: File::open(folder.join("root"))?,
-            working_dir: fs::read_link(folder.join("cwd"))?,
+            root: File::open(directory.join("root"))?,
+            working_dir: fs::read_link(directory.join("cwd"))?,
             owner: (main.uid, main.gid),
             user,
         })))

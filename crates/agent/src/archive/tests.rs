@@ -1,4 +1,4 @@
-//! Copies between local folders, and malformed archives.
+//! Copies between local directories, and malformed archives.
 
 use std::{
     fs,
@@ -33,7 +33,7 @@ async fn unpacked(archive: &[u8], path: &Path, name: &str) -> io::Result<()> {
     unpack(destination, futures::stream::iter([archive.to_vec()])).await
 }
 
-/// An archive of the folder `top` and these empty entries, whose links lead to `..`.
+/// An archive of the directory `top` and these empty entries, whose links lead to `..`.
 fn archive_of(entries: &[(&str, EntryType)]) -> Vec<u8> {
     let mut archive = tar::Builder::new(Vec::new());
     for (name, kind) in [("top", Directory)].iter().chain(entries) {
@@ -50,7 +50,7 @@ fn archive_of(entries: &[(&str, EntryType)]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_folder_is_renamed_nested_or_merged_with_links_and_modes_but_without_setuid() {
+async fn a_directory_is_renamed_nested_or_merged_with_links_and_modes_but_without_setuid() {
     let (from, to, long) = (
         tempdir().unwrap(),
         tempdir().unwrap(),
@@ -96,13 +96,13 @@ async fn no_entry_is_written_outside_the_destination() {
 
 #[tokio::test]
 async fn a_truncated_stream_is_an_error_and_leaves_the_old_file() {
-    let folder = tempdir().unwrap();
-    let file = folder.path().join("file");
+    let directory = tempdir().unwrap();
+    let file = directory.path().join("file");
     fs::write(&file, [1; 2048]).unwrap();
     let archive = packed(&file).await;
     fs::write(&file, "old").unwrap();
     assert!(unpacked(&archive[..1024], &file, "").await.is_err());
     assert_eq!(fs::read_to_string(&file).unwrap(), "old");
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     assert!(unpacked(&archive[..512 + 2048], &file, "").await.is_err());
 }

@@ -1,4 +1,4 @@
-//! Creates a file or folder from a stream. Each file appears under its name only when it is complete.
+//! Creates a file or directory from a stream. Each file appears under its name only when it is complete.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -29,9 +29,9 @@ use super::{BLOCK_BYTES, CHUNK_BYTES, QUEUE_MAX, Root, at, check_depth, root::pa
 pub struct Destination {
     /// Where `path` is resolved.
     pub root: Root,
-    /// The copy, or an existing folder to put it in.
+    /// The copy, or an existing directory to put it in.
     pub path: PathBuf,
-    /// The name of the copy within an existing folder; empty to merge into that folder.
+    /// The name of the copy within an existing directory; empty to merge into that directory.
     pub name: String,
     /// Keep permissions and modification times. Setuid and setgid bits are never kept.
     pub preserve: bool,
@@ -60,12 +60,12 @@ pub async fn unpack(destination: Destination, chunks: impl Stream<Item = Vec<u8>
     }
 }
 
-/// A folder whose entries are being unpacked.
-struct Folder {
+/// A directory whose entries are being unpacked.
+struct Directory {
     file: File,
     /// Its path in the archive.
     path: PathBuf,
-    /// Set if this copy created it; existing folders keep their attributes.
+    /// Set if this copy created it; existing directories keep their attributes.
     header: Option<Header>,
 }
 
@@ -81,7 +81,9 @@ impl Destination {
             let path = entry.path()?.into_owned();
             self.add(&mut open, &path, &mut entry).map_err(at(&path))?;
         }
-        open.into_iter().rev().try_for_each(|folder| self.close(folder))?;
+        open.into_iter()
+            .rev()
+            .try_for_each(|directory| self.close(directory))?;
         // A stream that breaks between two entries lacks the second block of the end marker.
         archive
             .into_inner()
@@ -89,18 +91,18 @@ impl Destination {
             .map_err(|_| truncated())
     }
 
-    /// The folder and name of the copy.
+    /// The directory and name of the copy.
     fn place(&self) -> io::Result<(File, OsString)> {
         if self.name.contains('/') || self.name == ".." {
             return Err(io::Error::other(format!("{:?} is not a file name", self.name)));
         }
-        let names_folder = self.path.as_os_str().as_bytes().ends_with(b"/");
+        let names_directory = self.path.as_os_str().as_bytes().ends_with(b"/");
         match self.root.resolve(&self.path) {
             Ok(found) if found.metadata()?.is_dir() => {
                 let name = if self.name.is_empty() { "." } else { &self.name };
                 Ok((found, name.into()))
             }
-            Err(error) if names_folder || error.kind() != ErrorKind::NotFound => Err(error),
+            Err(error) if names_directory || error.kind() != ErrorKind::NotFound => Err(error),
             _ => {
                 let (parent, name) = self
                     .path
@@ -112,18 +114,23 @@ impl Destination {
         }
     }
 
-    /// Creates an entry in its parent, which has to be one of the open folders.
-    fn add(&self, open: &mut Vec<Folder>, path: &Path, entry: &mut Entry<'_, impl Read>) -> io::Result<()> {
-        while let Some(done) = open.pop_if(|folder| path.parent() != Some(&folder.path)) {
+    /// Creates an entry in its parent, which has to be one of the open directories.
+    fn add(
+        &self,
+        open: &mut Vec<Directory>,
+        path: &Path,
+        entry: &mut Entry<'_, impl Read>,
+    ) -> io::Result<()> {
+        while let Some(done) = open.pop_if(|directory| path.parent() != Some(&directory.path)) {
             self.close(done)?;
         }
         check_depth(open.len())?;
         let (parent, name) = open
             .last()
             .zip(path.file_name())
-            .ok_or_else(|| io::Error::other("is outside the folder that is copied"))?;
-        let folder = self.create(&parent.file, name, entry)?;
-        open.extend(folder);
+            .ok_or_else(|| io::Error::other("is outside the directory that is copied"))?;
+        let directory = self.create(&parent.file, name, entry)?;
+        open.extend(directory);
         Ok(())
     }
 
@@ -132,14 +139,14 @@ impl Destination {
         parent: &File,
         name: &OsStr,
         entry: &mut Entry<'_, impl Read>,
-    ) -> io::Result<Option<Folder>> {
+    ) -> io::Result<Option<Directory>> {
         let target = path_of(parent).join(name);
         let draft = path_of(parent).join(format!(".skep-cp-{:016x}", rand::random::<u64>()));
         let written = match entry.header().entry_type() {
-            EntryType::Directory => return open_folder(&target, entry).map(Some),
+            EntryType::Directory => return open_directory(&target, entry).map(Some),
             EntryType::Regular => self.write_file(&draft, entry),
             EntryType::Symlink => symlink(entry.link_name()?.unwrap_or_default(), &draft),
-            _ => Err(io::Error::other("is not a regular file, folder or symlink")),
+            _ => Err(io::Error::other("is not a regular file, directory or symlink")),
         };
         // Renaming replaces a symlink of that name instead of following it.
         let placed = written.and_then(|()| rename(&draft, target, Durability::Cached));
@@ -162,11 +169,11 @@ impl Destination {
         self.set_attributes(&file, entry.header())
     }
 
-    /// A folder gets its attributes last, as it may be read-only.
-    fn close(&self, folder: Folder) -> io::Result<()> {
-        folder
+    /// A directory gets its attributes last, as it may be read-only.
+    fn close(&self, directory: Directory) -> io::Result<()> {
+        directory
             .header
-            .map_or(Ok(()), |header| self.set_attributes(&folder.file, &header))
+            .map_or(Ok(()), |header| self.set_attributes(&directory.file, &header))
     }
 
     fn set_attributes(&self, file: &File, header: &Header) -> io::Result<()> {
@@ -192,14 +199,14 @@ impl Destination {
     }
 }
 
-fn open_folder(target: &Path, entry: &Entry<'_, impl Read>) -> io::Result<Folder> {
+fn open_directory(target: &Path, entry: &Entry<'_, impl Read>) -> io::Result<Directory> {
     let header = match DirBuilder::new().mode(0o700).create(target) {
         Ok(()) => Some(entry.header().clone()),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => None,
         Err(error) => return Err(error),
     };
     let flags = OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW;
-    Ok(Folder {
+    Ok(Directory {
         file: File::options()
             .read(true)
             .custom_flags(flags.bits())

@@ -15,7 +15,7 @@ use super::{
     attempts::Attempts,
     error::CheckpointError,
     saved::Saved,
-    store::{Changes, Opened, Store, sync_folder},
+    store::{Changes, Opened, Store, sync_directory},
     trial,
 };
 
@@ -40,7 +40,7 @@ pub(crate) struct Place {
 }
 
 impl Disk {
-    /// True if an agent's data folder has a checkpoint.
+    /// True if an agent's data directory has a checkpoint.
     pub(crate) fn is_in(data_dir: &Path) -> bool {
         data_dir.join("checkpoint").exists()
     }
@@ -60,7 +60,7 @@ impl Disk {
         Self::open(place)
     }
 
-    /// Opens and reads the checkpoint of a data folder. A damaged one is set aside, and its intact records are copied to a
+    /// Opens and reads the checkpoint of a data directory. A damaged one is set aside, and its intact records are copied to a
     /// new one.
     ///
     /// # Errors
@@ -179,7 +179,7 @@ impl Place {
             }
         }
         self.writes().end();
-        sync_folder(&self.data_dir)
+        sync_directory(&self.data_dir)
     }
 
     fn check_room(&self) -> Result<(), CheckpointError> {

@@ -45,17 +45,17 @@ pub(super) struct Opened {
 }
 
 impl Store {
-    /// Opens or creates the store in this folder, and reads everything.
-    pub(super) fn open(folder: &Path, sealer: &Sealer) -> Result<Opened, CheckpointError> {
-        let is_new = !folder.exists();
-        fs::create_dir_all(folder).map_err(CheckpointError::file(folder))?;
-        let db = open_sled(folder)?;
-        let path = folder.join("db");
+    /// Opens or creates the store in this directory, and reads everything.
+    pub(super) fn open(directory: &Path, sealer: &Sealer) -> Result<Opened, CheckpointError> {
+        let is_new = !directory.exists();
+        fs::create_dir_all(directory).map_err(CheckpointError::file(directory))?;
+        let db = open_sled(directory)?;
+        let path = directory.join("db");
         let file = File::open(&path).map_err(CheckpointError::file(&path))?;
         if is_new {
             file.sync_all().map_err(CheckpointError::file(&path))?;
-            sync_folder(folder)?;
-            sync_folder(folder.parent().unwrap_or(Path::new("/")))?;
+            sync_directory(directory)?;
+            sync_directory(directory.parent().unwrap_or(Path::new("/")))?;
         }
         let mut joiner = Joiner::default();
         for pair in db.iter() {
@@ -147,18 +147,18 @@ impl Known {
     }
 }
 
-pub(super) fn open_sled(folder: &Path) -> sled::Result<sled::Db> {
+pub(super) fn open_sled(directory: &Path) -> sled::Result<sled::Db> {
     sled::Config::new()
-        .path(folder)
+        .path(directory)
         .cache_capacity(CACHE_BYTES)
         .flush_every_ms(None)
         .open()
 }
 
-/// Syncs a folder, so that its entries survive a power cut.
-pub(super) fn sync_folder(folder: &Path) -> Result<(), CheckpointError> {
-    let synced = File::open(folder).and_then(|folder| folder.sync_all());
-    synced.map_err(CheckpointError::file(folder))
+/// Syncs a directory, so that its entries survive a power cut.
+pub(super) fn sync_directory(directory: &Path) -> Result<(), CheckpointError> {
+    let synced = File::open(directory).and_then(|directory| directory.sync_all());
+    synced.map_err(CheckpointError::file(directory))
 }
 
 fn digest(bytes: &[u8]) -> [u8; 32] {

@@ -35,7 +35,7 @@ fn pod(name: &str) -> Object {
     pod.build().into()
 }
 
-/// Opens the checkpoint in a folder, once an earlier one is closed.
+/// Opens the checkpoint in a directory, once an earlier one is closed.
 fn open(dir: &Path) -> Result<(Disk, Saved), CheckpointError> {
     open_after(dir, &[])
 }
@@ -61,7 +61,7 @@ fn names(saved: &Saved) -> Vec<String> {
     names
 }
 
-/// A folder with a checkpoint of some objects.
+/// A directory with a checkpoint of some objects.
 fn filled() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let (mut disk, _) = open(dir.path()).unwrap();
@@ -267,7 +267,7 @@ fn a_store_whose_writes_end_the_agent_is_copied_into_a_new_one() {
 #[test]
 fn a_disk_that_takes_no_count_of_attempts_lets_the_store_be_read() {
     let dir = filled();
-    // A folder in place of the file makes writing fail, as on a full disk.
+    // A directory in place of the file makes writing fail, as on a full disk.
     fs::create_dir(dir.path().join("checkpoint.opening")).unwrap();
     assert_eq!(names(&open(dir.path()).unwrap().1), FILLED);
 }
@@ -323,8 +323,8 @@ impl Damage {
     }
 }
 
-fn collect(folder: &Path, files: &mut Vec<std::path::PathBuf>) {
-    for entry in fs::read_dir(folder).unwrap() {
+fn collect(directory: &Path, files: &mut Vec<std::path::PathBuf>) {
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             collect(&path, files);

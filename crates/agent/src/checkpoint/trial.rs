@@ -26,13 +26,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Recovery rewrites the store, so the agent does not open the same bytes as the first check.
 const PASSES: usize = 2;
 
-/// Reads the whole store in this folder. Meant to be all that a process does: it may abort. See
+/// Reads the whole store in this directory. Meant to be all that a process does: it may abort. See
 /// [`crate::config::AgentConfig::checkpoint_check`].
-pub fn check_checkpoint(folder: &Path) -> ExitCode {
+pub fn check_checkpoint(directory: &Path) -> ExitCode {
     // A core dump of an expected abort would only fill the disk.
     setrlimit(Resource::RLIMIT_CORE, 0, 0).ok();
     let read = || -> Result<(), CheckpointError> {
-        let db = open_sled(folder)?;
+        let db = open_sled(directory)?;
         db.iter().try_for_each(|pair| pair.map(drop))?;
         db.flush()?;
         Ok(())
@@ -45,10 +45,10 @@ pub fn check_checkpoint(folder: &Path) -> ExitCode {
 }
 
 /// Runs the check; returns why the store counts as damaged. A check that cannot be run says nothing about the store.
-pub(super) fn damage(command: &[String], folder: &Path) -> Option<String> {
-    let (program, args) = command.split_first().filter(|_| folder.exists())?;
+pub(super) fn damage(command: &[String], directory: &Path) -> Option<String> {
+    let (program, args) = command.split_first().filter(|_| directory.exists())?;
     let mut command = Command::new(program);
-    command.args(args).arg(folder);
+    command.args(args).arg(directory);
     command
         .stdin(Stdio::null())
         .stdout(Stdio::null())

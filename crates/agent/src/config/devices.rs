@@ -25,7 +25,7 @@ pub struct DeviceDeclaration {
 /// The devices of a declaration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Declared {
-    /// Device files, or folders of them, each with the number of containers that may share it.
+    /// Device files, or directories of them, each with the number of containers that may share it.
     Paths(Vec<(String, u32)>),
     /// A number of things without a file, such as licences.
     Count(u32),

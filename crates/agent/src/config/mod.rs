@@ -1,4 +1,4 @@
-//! Configuration of an agent: node name, data folder, servers, thresholds.
+//! Configuration of an agent: node name, data directory, servers, thresholds.
 
 mod devices;
 mod eviction;
@@ -28,10 +28,10 @@ pub use self::{
 /// Configuration of an agent. Start from [`AgentConfig::default`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct AgentConfig {
-    /// Name of the Node object; default: the machine's host name. A used data folder remembers its own:
+    /// Name of the Node object; default: the machine's host name. A used data directory remembers its own:
     /// [`crate::remembered_node_name`].
     pub node_name: String,
-    /// Folder for pod volumes and other files of the agent; created if it is missing.
+    /// Directory for pod volumes and other files of the agent; created if it is missing.
     pub data_dir: PathBuf,
     /// The servers to connect to.
     pub server: ServerAddress,
@@ -63,7 +63,7 @@ pub struct AgentConfig {
     pub host: Option<skep_upgrade::Host>,
     /// The name of a server in the same process that follows the orders of upgrades; empty if the agent does.
     pub server_name: String,
-    /// A program and its arguments that call [`crate::check_checkpoint`] for the folder that is appended. If empty, a damaged
+    /// A program and its arguments that call [`crate::check_checkpoint`] for the directory that is appended. If empty, a damaged
     /// checkpoint may end the agent twice before it is set aside.
     pub checkpoint_check: Vec<String>,
     /// `cpu`, `memory` and `ephemeral-storage` reserved for the system.
@@ -76,7 +76,7 @@ pub struct AgentConfig {
     pub cpu_manager: CpuManager,
     /// CPUs reserved for the system; `None` reserves the first ones, as many as `system_reserved` states.
     pub reserved_cpus: Option<BTreeSet<u32>>,
-    /// The root folder of `proc` and `sys`.
+    /// The root directory of `proc` and `sys`.
     pub system_root: PathBuf,
     /// Thresholds for node-pressure eviction.
     pub eviction: EvictionConfig,
@@ -86,9 +86,9 @@ pub struct AgentConfig {
     pub parallel_starts: usize,
     /// The most bytes of log that the engine keeps of a container.
     pub log_bytes_max: u64,
-    /// The absolute path of the folder whose `pods` and `containers` get links to the logs of containers.
+    /// The absolute path of the directory whose `pods` and `containers` get links to the logs of containers.
     pub log_dir: Option<PathBuf>,
-    /// The absolute path of the folder that the manifests of CSI drivers take for the kubelet's; without it, no driver registers.
+    /// The absolute path of the directory that the manifests of CSI drivers take for the kubelet's; without it, no driver registers.
     pub kubelet_dir: Option<PathBuf>,
     /// Interval between full resyncs with the engine.
     pub resync: Duration,
@@ -153,7 +153,7 @@ impl AgentConfig {
         self.pod_network == PodNetwork::Own
     }
 
-    /// The folder of seccomp profiles of type Localhost.
+    /// The directory of seccomp profiles of type Localhost.
     pub(crate) fn seccomp_dir(&self) -> PathBuf {
         self.data_dir.join("seccomp")
     }
@@ -216,15 +216,15 @@ pub enum ServerAddress {
     },
 }
 
-/// The folder with the node's key, its certificate, the trusted CAs, and the known servers.
+/// The directory with the node's key, its certificate, the trusted CAs, and the known servers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// A folder of its own; created with mode 0700 if it is missing.
+    /// A directory of its own; created with mode 0700 if it is missing.
     pub dir: PathBuf,
 }
 
 impl TlsFiles {
-    /// The default location in an agent's data folder.
+    /// The default location in an agent's data directory.
     pub fn in_data_dir(data_dir: &std::path::Path) -> Self {
         Self {
             dir: data_dir.join("identity"),
@@ -296,7 +296,7 @@ pub fn host_name() -> String {
     }
 }
 
-/// The path of the local API's socket for this data folder.
+/// The path of the local API's socket for this data directory.
 pub(crate) fn local_socket(data_dir: &Path) -> PathBuf {
     data_dir.join("agent.sock")
 }

@@ -7,7 +7,7 @@ use skep_api::Quantity;
 use super::pool::Cpu;
 use crate::config::{AgentConfig, CpuManager};
 
-const CPU_FOLDER: &str = "sys/devices/system/cpu";
+const CPU_DIRECTORY: &str = "sys/devices/system/cpu";
 
 /// A change of the online CPUs. The lists are in the kernel's notation.
 #[derive(Debug, PartialEq, Eq)]
@@ -91,13 +91,13 @@ fn reserved(config: &AgentConfig, all: &[Cpu]) -> Result<BTreeSet<u32>, String> 
 
 /// The numbers of the online CPUs; `None` if they cannot be read.
 pub(super) fn online(root: &Path) -> Option<BTreeSet<u32>> {
-    let list = fs::read_to_string(root.join(CPU_FOLDER).join("online")).ok()?;
+    let list = fs::read_to_string(root.join(CPU_DIRECTORY).join("online")).ok()?;
     parse_cpu_list(list.trim()).ok()
 }
 
-/// The online CPUs and their topology; `root` is the system's root folder.
+/// The online CPUs and their topology; `root` is the system's root directory.
 fn cpus_of(root: &Path) -> Vec<Cpu> {
-    let dir = root.join(CPU_FOLDER);
+    let dir = root.join(CPU_DIRECTORY);
     let number = |id: u32, name: &str| {
         let path = dir.join(format!("cpu{id}/topology/{name}"));
         let text = fs::read_to_string(path).ok()?;

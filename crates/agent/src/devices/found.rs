@@ -22,7 +22,7 @@ pub struct Gpu {
     pub model: String,
 }
 
-/// Detects the machine's GPUs, in bus order; `root` is the system's root folder.
+/// Detects the machine's GPUs, in bus order; `root` is the system's root directory.
 pub(crate) async fn find(root: &Path) -> Vec<Gpu> {
     let (gpus, all_known) = of_driver(&root.join(DRIVER_GPUS));
     if all_known {
@@ -44,7 +44,7 @@ pub(crate) fn gpu_runtime(root: &Path) -> Option<&'static str> {
 /// The hook with which the engine adds GPUs to containers, with or without the runtime `nvidia`.
 const HOOK: &str = "nvidia-container-runtime-hook";
 
-/// The folders in which the engine searches for programs when it runs as a service.
+/// The directories in which the engine searches for programs when it runs as a service.
 const PROGRAMS: [&str; 6] = [
     "usr/local/sbin",
     "usr/local/bin",
@@ -64,7 +64,7 @@ fn of_driver(dir: &Path) -> (Vec<Gpu>, bool) {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut places: Vec<_> = entries.map(|entry| entry.path()).collect();
     places.sort();
-    // The folder is missing in WSL and in system containers.
+    // The directory is missing in WSL and in system containers.
     let mut all_known = !places.is_empty();
     let mut gpus = Vec::new();
     for place in places {
@@ -114,7 +114,7 @@ fn parse_tool(answer: &str) -> Vec<Gpu> {
     gpus.collect()
 }
 
-/// True if the path is a device file, or a folder of them.
+/// True if the path is a device file, or a directory of them.
 pub(crate) fn paths_there(path: &str) -> bool {
     fs::metadata(path).is_ok_and(|meta| {
         let kind = meta.file_type();
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn only_device_files_and_folders_are_devices() {
+    fn only_device_files_and_directories_are_devices() {
         let file = tempfile::NamedTempFile::new().unwrap();
         assert!(paths_there("/dev/null") && paths_there("/dev"));
         assert!(!paths_there(&file.path().display().to_string()) && !paths_there("/dev/no-such"));

@@ -234,8 +234,8 @@ fn a_container_hears_what_it_has_and_gets_each_device_once() {
 
 #[test]
 fn a_device_that_is_not_there_is_counted_but_nobodys() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("device");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("device");
     let text = format!("example.com/d=/dev/null,{}", path.display());
     let devices = Devices::new(
         &[text.parse().unwrap()],

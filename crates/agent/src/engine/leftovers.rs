@@ -79,7 +79,7 @@ pub(crate) async fn ensure_network(leftovers: &Leftovers, wanted: &Network) -> R
 enum Remedy {
     /// Nothing: it is not skep's, or differs too much.
     Refuse,
-    /// The agent with this data folder lives and uses it.
+    /// The agent with this data directory lives and uses it.
     Neighbour(PathBuf),
     /// Nothing is on it.
     Remove,
@@ -177,7 +177,7 @@ pub(crate) async fn make_way(leftovers: &Leftovers, block: &str) -> Result<Left,
     Ok(left)
 }
 
-/// Refuses addresses that the agent with this data folder gives to its pods as well.
+/// Refuses addresses that the agent with this data directory gives to its pods as well.
 async fn refuse_neighbour(
     config: &AgentConfig,
     data_dir: Option<PathBuf>,
@@ -208,7 +208,7 @@ pub(crate) async fn forget_former_names(leftovers: &Leftovers) -> Result<(), Run
     Ok(())
 }
 
-/// Names the containers that run on this data folder's volumes and are not this node's, such as those of a cluster that was here
+/// Names the containers that run on this data directory's volumes and are not this node's, such as those of a cluster that was here
 /// before.
 pub(crate) async fn report_containers(leftovers: &Leftovers) -> Result<(), RuntimeError> {
     let all = leftovers.runtime.labelled(label::POD_UID).await?;
@@ -220,7 +220,7 @@ pub(crate) async fn report_containers(leftovers: &Leftovers) -> Result<(), Runti
         .collect();
     if !left.is_empty() {
         let message = format!(
-            "{} containers that an earlier cluster or node of this data folder has left run on, and are not touched. To end them: \
+            "{} containers that an earlier cluster or node of this data directory has left run on, and are not touched. To end them: \
              `docker rm -f {}`; `skep reset` removes them with everything else that skep has here",
             left.len(),
             left.join(" ")
@@ -248,7 +248,7 @@ fn is_of_cluster(container: &Container, cluster: &str) -> bool {
         .is_some_and(|id| id == cluster)
 }
 
-/// The data folder of the agent that made a container, by the files that it sees of it.
+/// The data directory of the agent that made a container, by the files that it sees of it.
 fn data_dir(container: &Container) -> Option<PathBuf> {
     let uid = ContainerLabels::parse(&container.labels)?.pod_uid;
     let pod = Path::new("pods").join(uid);
@@ -256,12 +256,12 @@ fn data_dir(container: &Container) -> Option<PathBuf> {
         .mounts
         .iter()
         .flat_map(|mount| mount.ancestors())
-        .find(|folder| folder.ends_with(&pod))
-        .and_then(|folder| folder.parent()?.parent())
+        .find(|directory| directory.ends_with(&pod))
+        .and_then(|directory| directory.parent()?.parent())
         .map(Path::to_path_buf)
 }
 
-/// Whether an agent with this data folder runs.
+/// Whether an agent with this data directory runs.
 async fn is_alive(data_dir: &Path) -> bool {
     UnixStream::connect(local_socket(data_dir)).await.is_ok()
 }

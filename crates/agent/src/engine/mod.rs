@@ -125,7 +125,7 @@ pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeErro
         .identity
         .check_engine(&info, has_pods(&engine.volumes), accepted);
     if checked.is_err() && has_last_containers(engine).await? {
-        // An upgrade, or moving its folder, has changed the engine's id.
+        // An upgrade, or moving its directory, has changed the engine's id.
         engine.identity.take_engine(&info);
         checked = Ok(());
     }
@@ -188,11 +188,11 @@ async fn follow_once(
     }
 }
 
-/// True if the data folder contains files of pods.
+/// True if the data directory contains files of pods.
 pub(crate) fn has_pods(volumes: &Volumes) -> bool {
     match volumes.known() {
         Ok(known) => !known.is_empty(),
-        // An unreadable folder may contain some.
+        // An unreadable directory may contain some.
         Err(_) => true,
     }
 }

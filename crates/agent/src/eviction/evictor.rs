@@ -80,7 +80,7 @@ impl Evictor {
     /// Measures now; returns the threshold for which a pod has to be evicted, if any.
     pub(crate) fn look(&mut self) -> Option<Shortage> {
         let engine = self.engine.borrow().clone();
-        let root = engine.info.as_ref().map(EngineInfo::image_folder);
+        let root = engine.info.as_ref().map(EngineInfo::image_directory);
         let config = &self.handles.config;
         let levels = levels::measure(&config.data_dir, root);
         let verdict = self.thresholds.look(&config.eviction, &levels, clock::now());
@@ -126,7 +126,7 @@ impl Evictor {
             .borrow()
             .info
             .as_ref()
-            .map(|info| info.image_folder().to_owned());
+            .map(|info| info.image_directory().to_owned());
         let data_dir = self.handles.config.data_dir.clone();
         let on_disk = |short: &Shortage| OnDisk::of(short.signal, &data_dir, root.as_deref());
         let mut short = short;

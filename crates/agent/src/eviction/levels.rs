@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn this_machine_has_something_of_everything() {
-        let levels = measure(Path::new("/"), Some(Path::new("/no/such/folder")));
+        let levels = measure(Path::new("/"), Some(Path::new("/no/such/directory")));
         for signal in [
             Signal::MemoryAvailable,
             Signal::NodefsAvailable,

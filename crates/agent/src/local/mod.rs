@@ -26,7 +26,7 @@ pub(crate) struct Handles {
     pub(crate) streams: Arc<Streams>,
 }
 
-/// Serves on the socket in the data folder, for ever. If the socket cannot be created, the agent runs without it.
+/// Serves on the socket in the data directory, for ever. If the socket cannot be created, the agent runs without it.
 pub(crate) async fn serve(handles: Arc<Handles>) {
     let path = local_socket(&handles.config.data_dir);
     let error = match serve_at(&handles, &path).await {

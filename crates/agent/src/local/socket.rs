@@ -23,7 +23,7 @@ impl Drop for SocketFile {
     }
 }
 
-/// Binds the path with mode 0600, replacing a stale socket: no other agent can use the data folder.
+/// Binds the path with mode 0600, replacing a stale socket: no other agent can use the data directory.
 pub(super) fn bind(path: &Path) -> io::Result<(UnixListener, SocketFile)> {
     let bytes = path.as_os_str().len();
     if bytes > PATH_BYTES_MAX {

@@ -1,4 +1,4 @@
-//! Detects running daemons by the locks that they hold in their data folder.
+//! Detects running daemons by the locks that they hold in their data directory.
 
 use std::{
     fs::{self, File, TryLockError},
@@ -14,7 +14,7 @@ const AGENT_LOCK: &str = "agent.lock";
 /// The lock of a server's store.
 const STORE_LOCK: &str = "LOCK";
 
-/// The locks of a data folder: no daemon can start in it while they are held.
+/// The locks of a data directory: no daemon can start in it while they are held.
 pub(super) struct Locks {
     _files: Vec<File>,
 }
@@ -22,7 +22,7 @@ pub(super) struct Locks {
 /// Acquires the existing locks.
 pub(super) fn lock(data_dir: &Path) -> Result<Locks, ResetError> {
     let in_use = |who: String| ResetError::InUse {
-        folder: data_dir.to_owned(),
+        directory: data_dir.to_owned(),
         who,
     };
     let paths = [
@@ -30,7 +30,7 @@ pub(super) fn lock(data_dir: &Path) -> Result<Locks, ResetError> {
         data_dir.join(AGENT_LOCK),
         data_dir.join("server").join(STORE_LOCK),
     ];
-    // A daemon whose folder was deleted keeps running, and would recreate its containers.
+    // A daemon whose directory was deleted keeps running, and would recreate its containers.
     if let Some((pid, _)) = holders(|path| paths.iter().any(|lock| lock == path)).first() {
         return Err(in_use(format!("a skep that runs (process {pid})")));
     }
@@ -58,7 +58,7 @@ pub(super) fn lock(data_dir: &Path) -> Result<Locks, ResetError> {
     Ok(Locks { _files: files })
 }
 
-/// True if an agent runs on this machine, in any folder.
+/// True if an agent runs on this machine, in any directory.
 pub(super) fn any_agent() -> bool {
     let is_lock = |path: &Path| path.file_name().is_some_and(|name| name == AGENT_LOCK);
     !holders(is_lock).is_empty()
@@ -104,14 +104,14 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_in_use_is_refused_also_once_it_was_deleted() {
-        let folder = tempfile::tempdir().unwrap();
-        let data_dir = folder.path().canonicalize().unwrap();
+    fn a_directory_in_use_is_refused_also_once_it_was_deleted() {
+        let directory = tempfile::tempdir().unwrap();
+        let data_dir = directory.path().canonicalize().unwrap();
         fs::create_dir(data_dir.join("agent")).unwrap();
         let mut holder = holder(&data_dir.join("agent/agent.lock"));
         let refused = |data_dir: &Path| match lock(data_dir) {
             Err(error @ ResetError::InUse { .. }) => error.to_string(),
-            _ => panic!("the folder is in use"),
+            _ => panic!("the directory is in use"),
         };
         assert!(refused(&data_dir).contains(&holder.id().to_string()));
         fs::remove_dir_all(data_dir.join("agent")).unwrap();
@@ -122,12 +122,12 @@ mod tests {
     }
 
     #[test]
-    fn while_the_folder_is_reset_no_agent_starts() {
-        let folder = tempfile::tempdir().unwrap();
-        drop(crate::lock::Lock::take(folder.path()).unwrap());
-        let locks = lock(folder.path()).unwrap();
-        assert!(crate::lock::Lock::take(folder.path()).is_err());
+    fn while_the_directory_is_reset_no_agent_starts() {
+        let directory = tempfile::tempdir().unwrap();
+        drop(crate::lock::Lock::take(directory.path()).unwrap());
+        let locks = lock(directory.path()).unwrap();
+        assert!(crate::lock::Lock::take(directory.path()).is_err());
         drop(locks);
-        assert!(crate::lock::Lock::take(folder.path()).is_ok());
+        assert!(crate::lock::Lock::take(directory.path()).is_ok());
     }
 }

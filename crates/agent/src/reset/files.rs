@@ -1,4 +1,4 @@
-//! Finds and removes skep's files and mounts in a data folder. Files that are not known to be skep's are kept.
+//! Finds and removes skep's files and mounts in a data directory. Files that are not known to be skep's are kept.
 
 use std::{
     fs, io,
@@ -11,7 +11,7 @@ use skep_net_kernel::gate;
 use super::{Found, ResetError, mounts};
 use crate::{storage, volumes::Volumes};
 
-/// Files in an agent's folder, in the order of removal.
+/// Files in an agent's directory, in the order of removal.
 const AGENT: &[&str] = &[
     "pods",
     "seccomp",
@@ -32,7 +32,7 @@ const AGENT: &[&str] = &[
     "agent.lock",
 ];
 
-/// Files in the folder of a server's store, in the order of removal.
+/// Files in the directory of a server's store, in the order of removal.
 const SERVER: &[&str] = &[
     "log",
     "snapshots",
@@ -47,7 +47,7 @@ const SERVER: &[&str] = &[
     "LOCK",
 ];
 
-/// Files beside these folders, in the order of removal.
+/// Files beside these directories, in the order of removal.
 const HOME: &[&str] = &[
     "server.left",
     "programs",
@@ -61,27 +61,27 @@ const HOME: &[&str] = &[
     "machine.",
 ];
 
-/// Files that identify a data folder.
+/// Files that identify a data directory.
 const MARKS: [&str; 3] = ["agent.lock", "LOCK", "member.json"];
 
-/// Files or folders of one purpose.
+/// Files or directories of one purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
     /// What they contain, for people.
     pub what: String,
-    /// Path of the file or folder.
+    /// Path of the file or directory.
     pub path: PathBuf,
     /// Their size on disk.
     pub bytes: u64,
 }
 
-/// A folder with files of skep.
+/// A directory with files of skep.
 pub(super) struct Place {
     dir: PathBuf,
     names: &'static [&'static str],
 }
 
-/// Resolves symlinks, also for a folder that was deleted.
+/// Resolves symlinks, also for a directory that was deleted.
 pub(super) fn real(path: &Path) -> PathBuf {
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let above = || {
@@ -117,7 +117,7 @@ pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
                 .unwrap_or_default()
             {
                 _ if below.contains(&path.as_path()) || foreign.contains(&path) => {}
-                storage::FOLDER if place.names == AGENT => {
+                storage::DIRECTORY if place.names == AGENT => {
                     found.persistent = (!entries(&path)?.is_empty()).then_some(path);
                 }
                 "mounts" if place.names == AGENT => {}
@@ -156,7 +156,7 @@ pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
         storage::clear_mounts(&place.dir);
         storage::csi::unmount_all(&place.dir);
         // Only if it is empty.
-        drop(fs::remove_dir(place.dir.join(storage::FOLDER)));
+        drop(fs::remove_dir(place.dir.join(storage::DIRECTORY)));
         let volumes = Volumes::new(&place.dir);
         match volumes.known() {
             Ok(pods) => {
@@ -180,7 +180,7 @@ pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
     }
 }
 
-/// Removes skep's files, and the folders if nothing else is in them, except for `kept`.
+/// Removes skep's files, and the directories if nothing else is in them, except for `kept`.
 pub(super) fn remove(data_dir: &Path, places: &[Place], kept: Option<&Path>) -> Result<(), ResetError> {
     let (_, foreign) = mounts(data_dir)?;
     let mut left = Vec::new();
@@ -198,7 +198,7 @@ pub(super) fn remove(data_dir: &Path, places: &[Place], kept: Option<&Path>) -> 
     }
     paths.sort();
     for (_, path) in paths {
-        // The files that identify the folder are removed last.
+        // The files that identify the directory are removed last.
         let tells = MARKS.iter().any(|mark| path.ends_with(mark));
         if !places.iter().any(|place| place.dir == path) && (left.is_empty() || !tells) {
             remove_tree(&path, &foreign, &mut left);
@@ -212,7 +212,7 @@ pub(super) fn remove(data_dir: &Path, places: &[Place], kept: Option<&Path>) -> 
         .rev()
         .filter(|place| Some(place.dir.as_path()) != kept)
     {
-        // The folder stays if somebody else has files in it, or if it is a mount point.
+        // The directory stays if somebody else has files in it, or if it is a mount point.
         drop(fs::remove_dir(&place.dir));
     }
     Ok(())
@@ -243,7 +243,7 @@ impl Place {
     }
 }
 
-/// The folders to which skep's daemons have written, the outermost first.
+/// The directories to which skep's daemons have written, the outermost first.
 pub(super) fn places(data_dir: &Path) -> Vec<Place> {
     let place = |dir: PathBuf, names| Place { dir, names };
     let (agent, server) = (data_dir.join("agent"), data_dir.join("server"));
@@ -263,12 +263,12 @@ pub(super) fn places(data_dir: &Path) -> Vec<Place> {
     places
 }
 
-/// True where an agent of this folder has connected pods itself.
+/// True where an agent of this directory has connected pods itself.
 pub(super) fn has_gate(data_dir: &Path) -> bool {
-    let folders = [data_dir.to_owned(), data_dir.join("agent")];
-    let mut files = folders
+    let directories = [data_dir.to_owned(), data_dir.join("agent")];
+    let mut files = directories
         .iter()
-        .flat_map(|folder| entries(folder).unwrap_or_default());
+        .flat_map(|directory| entries(directory).unwrap_or_default());
     files.any(|file| is_gate(&file))
 }
 
@@ -283,7 +283,7 @@ fn is_agents(dir: &Path) -> bool {
     let mut names = pods
         .iter()
         .map(|pod| pod.file_name().and_then(|name| name.to_str()));
-    // A deleted folder may still have mounts.
+    // A deleted directory may still have mounts.
     let has_pods = !pods.is_empty() && names.all(|name| name.is_some_and(is_uid));
     dir.join("agent.lock").exists() || has_pods
 }
@@ -292,7 +292,7 @@ fn is_servers(dir: &Path) -> bool {
     dir.join("LOCK").exists()
 }
 
-/// The entries of a folder by name; none if it does not exist or is not a folder. Symlinks are not followed.
+/// The entries of a directory by name; none if it does not exist or is not a directory. Symlinks are not followed.
 fn entries(dir: &Path) -> Result<Vec<PathBuf>, ResetError> {
     let failed = |source| ResetError::Files {
         path: dir.to_owned(),
@@ -307,7 +307,7 @@ fn entries(dir: &Path) -> Result<Vec<PathBuf>, ResetError> {
     Ok(found)
 }
 
-/// What is mounted below the folder: skep's own, which are its pods' and the gate, and what others have mounted.
+/// What is mounted below the directory: skep's own, which are its pods' and the gate, and what others have mounted.
 fn mounts(data_dir: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), ResetError> {
     let all = mounts::below(data_dir).map_err(|source| ResetError::Files {
         path: data_dir.to_owned(),
@@ -334,7 +334,7 @@ fn size(path: &Path, mounts: &[PathBuf]) -> u64 {
     meta.blocks() * 512 + below.iter().map(|path| size(path, mounts)).sum::<u64>()
 }
 
-/// Removes a file or folder, except for anything mounted in it.
+/// Removes a file or directory, except for anything mounted in it.
 fn remove_tree(path: &Path, mounts: &[PathBuf], left: &mut Vec<String>) {
     if mounts.iter().any(|mount| mount == path) {
         return;

@@ -1,7 +1,7 @@
-//! Removes skep from a machine: finds and deletes everything that belongs to a data folder.
+//! Removes skep from a machine: finds and deletes everything that belongs to a data directory.
 //!
-//! Containers are stopped before their volumes are removed, and mounts are removed before files; symlinks out of the folder
-//! are not followed. Each step is idempotent: after a failure, or if somebody has deleted the folder, the next run
+//! Containers are stopped before their volumes are removed, and mounts are removed before files; symlinks out of the directory
+//! are not followed. Each step is idempotent: after a failure, or if somebody has deleted the directory, the next run
 //! continues with what is left.
 
 mod daemons;
@@ -37,11 +37,11 @@ const ANYWHERE: &str = "0.0.0.0/0";
 /// Why skep could not be removed from a machine.
 #[derive(Debug, thiserror::Error)]
 pub enum ResetError {
-    /// A daemon uses the folder.
-    #[error("{who} uses {folder}: end it first (Ctrl-C, or `systemctl stop` of its service)")]
+    /// A daemon uses the directory.
+    #[error("{who} uses {directory}: end it first (Ctrl-C, or `systemctl stop` of its service)")]
     InUse {
-        /// The folder.
-        folder: PathBuf,
+        /// The directory.
+        directory: PathBuf,
         /// The process.
         who: String,
     },
@@ -50,10 +50,10 @@ pub enum ResetError {
         "cannot see which containers are skep's: start the container engine, or pass --without-engine if it is gone for good"
     )]
     Engine(#[source] RuntimeError),
-    /// A file or folder cannot be read.
+    /// A file or directory cannot be read.
     #[error("cannot look at {path}")]
     Files {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The cause.
         #[source]
@@ -67,23 +67,23 @@ pub enum ResetError {
 /// What belongs to skep on a machine.
 #[derive(Debug, Default)]
 pub struct Found {
-    /// Containers of the data folder.
+    /// Containers of the data directory.
     pub containers: Vec<Container>,
     /// Names of their networks.
     pub networks: Vec<String>,
-    /// Containers and networks of other data folders, which are kept.
+    /// Containers and networks of other data directories, which are kept.
     pub elsewhere: Vec<Elsewhere>,
-    /// Skep's mounts below the data folder.
+    /// Skep's mounts below the data directory.
     pub mounts: Vec<PathBuf>,
     /// Skep's files.
     pub files: Vec<Files>,
-    /// The folder with the data of persistent volumes, which is kept.
+    /// The directory with the data of persistent volumes, which is kept.
     pub persistent: Option<PathBuf>,
-    /// Foreign files and mounts in the folder, which are kept.
+    /// Foreign files and mounts in the directory, which are kept.
     pub strangers: Vec<PathBuf>,
     /// Processes that serve Ingresses, names and mutual TLS, also without an agent.
     pub proxies: Vec<i32>,
-    /// Whose network in the kernel goes: `CLUSTER/NODE` of the folder.
+    /// Whose network in the kernel goes: `CLUSTER/NODE` of the directory.
     pub owners: BTreeSet<String>,
 }
 
@@ -104,20 +104,20 @@ impl Found {
     }
 }
 
-/// A locked data folder: no daemon uses it, or can start to.
+/// A locked data directory: no daemon uses it, or can start to.
 pub struct Reset {
     data_dir: PathBuf,
-    /// Set if the data folder is a symlink: the folder itself is kept.
+    /// Set if the data directory is a symlink: the directory itself is kept.
     kept: Option<PathBuf>,
     engine: Option<Box<dyn Runtime>>,
     _locks: daemons::Locks,
 }
 
 impl Reset {
-    /// Locks the data folder, which need not exist. Without an engine, only files and mounts are handled.
+    /// Locks the data directory, which need not exist. Without an engine, only files and mounts are handled.
     ///
     /// # Errors
-    /// If a daemon uses the folder.
+    /// If a daemon uses the directory.
     pub fn begin(data_dir: &Path, engine: Option<Box<dyn Runtime>>) -> Result<Self, ResetError> {
         let is_linked = data_dir.is_symlink();
         let data_dir = files::real(data_dir);
@@ -132,12 +132,12 @@ impl Reset {
     /// Finds everything that belongs to skep.
     ///
     /// # Errors
-    /// If the engine does not answer, or the folder cannot be read.
+    /// If the engine does not answer, or the directory cannot be read.
     pub async fn look(&self) -> Result<Found, ResetError> {
         let mut found = files::look(&self.data_dir)?;
         self.look_at_engine(&mut found).await?;
         found.proxies = proxies::running(&self.data_dir);
-        // The folder may have been deleted by hand, with the gate in it.
+        // The directory may have been deleted by hand, with the gate in it.
         let mut networks = found.containers.iter().map(|container| &container.network);
         if files::has_gate(&self.data_dir) || networks.any(|network| *network == ContainerNetwork::Own) {
             found.owners = owner::owners(&self.data_dir, &found.containers);

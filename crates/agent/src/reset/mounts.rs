@@ -7,15 +7,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Mount points below a folder whose path has no symlinks, in the order of mounting.
-pub(super) fn below(folder: &Path) -> io::Result<Vec<PathBuf>> {
+/// Mount points below a directory whose path has no symlinks, in the order of mounting.
+pub(super) fn below(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let table = fs::read("/proc/self/mountinfo")?;
     let lines = table.split(|byte| *byte == b'\n');
     let points = lines
         .filter_map(|line| line.split(|byte| *byte == b' ').nth(4))
         .map(unescaped);
     Ok(points
-        .filter(|point| point != folder && point.starts_with(folder))
+        .filter(|point| point != directory && point.starts_with(directory))
         .collect())
 }
 

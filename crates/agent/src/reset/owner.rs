@@ -1,4 +1,4 @@
-//! Determines to which data folder an engine's containers and networks belong. Several can share an engine.
+//! Determines to which data directory an engine's containers and networks belong. Several can share an engine.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,10 +14,10 @@ use crate::{
     spec::label,
 };
 
-/// Containers and networks of another data folder.
+/// Containers and networks of another data directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Elsewhere {
-    /// The folder, as a value for `--data-dir`; `None` if unknown.
+    /// The directory, as a value for `--data-dir`; `None` if unknown.
     pub data_dir: Option<PathBuf>,
     /// False if it was deleted.
     pub exists: bool,
@@ -35,7 +35,7 @@ enum Owner {
     Unknown,
 }
 
-/// The characteristics of a data folder's containers and networks.
+/// The characteristics of a data directory's containers and networks.
 #[derive(Debug, Default)]
 pub(super) struct Claim {
     data_dir: PathBuf,
@@ -43,7 +43,7 @@ pub(super) struct Claim {
     pods: BTreeSet<String>,
     /// Cluster and names of its node, including former names.
     nodes: BTreeSet<(String, String)>,
-    /// True if an agent runs on this machine in another folder.
+    /// True if an agent runs on this machine in another directory.
     has_neighbours: bool,
 }
 
@@ -65,7 +65,7 @@ impl Claim {
         }
     }
 
-    /// Separates the engine's containers and networks into those of this folder and others.
+    /// Separates the engine's containers and networks into those of this directory and others.
     pub(super) fn divide(&self, containers: Vec<Container>, networks: Vec<FoundNetwork>, found: &mut Found) {
         let mut others: BTreeMap<Owner, Elsewhere> = BTreeMap::new();
         // Containers without volumes are recognized by others of the same node.
@@ -118,11 +118,14 @@ impl Claim {
 
     fn owner(&self, container: &Container) -> Owner {
         let uid = text(&container.labels, label::POD_UID);
-        let agent = container.mounts.iter().find_map(|mount| agent_folder(mount, uid));
+        let agent = container
+            .mounts
+            .iter()
+            .find_map(|mount| agent_directory(mount, uid));
         match agent {
             Some(agent) if agent == self.data_dir || agent == self.data_dir.join("agent") => Owner::Ours,
             Some(agent) if agent.exists() => Owner::Other(data_dir_of(agent)),
-            // The folder may have been moved here.
+            // The directory may have been moved here.
             _ if self.pods.contains(uid) || self.nodes.contains(&node_of(&container.labels)) => Owner::Ours,
             Some(agent) => Owner::Other(data_dir_of(agent)),
             None => Owner::Unknown,
@@ -141,8 +144,8 @@ fn described(owner: Owner, found: Elsewhere) -> Elsewhere {
     }
 }
 
-/// The agent's folder, if the mount comes from `{folder}/pods/{uid}`.
-fn agent_folder<'a>(mount: &'a Path, uid: &str) -> Option<&'a Path> {
+/// The agent's directory, if the mount comes from `{directory}/pods/{uid}`.
+fn agent_directory<'a>(mount: &'a Path, uid: &str) -> Option<&'a Path> {
     let pod = mount
         .ancestors()
         .find(|path| path.file_name().is_some_and(|name| name == uid))?;
@@ -150,7 +153,7 @@ fn agent_folder<'a>(mount: &'a Path, uid: &str) -> Option<&'a Path> {
     pods.parent()
 }
 
-/// The value of `--data-dir` for the agent in this folder.
+/// The value of `--data-dir` for the agent in this directory.
 fn data_dir_of(agent: &Path) -> PathBuf {
     let above = agent.parent().filter(|_| agent.ends_with("agent"));
     above.unwrap_or(agent).to_owned()
@@ -167,7 +170,7 @@ fn node_of(labels: &BTreeMap<String, String>) -> (String, String) {
     )
 }
 
-/// Whose network the pods of a data folder have in the kernel; see [`crate::node::NodeIdentity::owner`].
+/// Whose network the pods of a data directory have in the kernel; see [`crate::node::NodeIdentity::owner`].
 pub(super) fn owners(data_dir: &Path, containers: &[Container]) -> BTreeSet<String> {
     let records = [data_dir.join("node.json"), data_dir.join("agent/node.json")];
     let recorded = records.iter().flat_map(|record| nodes(record));
@@ -243,9 +246,9 @@ mod tests {
             networks,
         } in found.elsewhere
         {
-            let folder = data_dir.map_or("?".to_owned(), |folder| folder.display().to_string());
+            let directory = data_dir.map_or("?".to_owned(), |directory| directory.display().to_string());
             text += &format!(
-                "; {folder} {exists}: {} {}",
+                "; {directory} {exists}: {} {}",
                 containers.join(" "),
                 networks.join(" ")
             );
@@ -280,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_was_moved_keeps_its_containers() {
+    fn a_directory_that_was_moved_keeps_its_containers() {
         let claim = Claim {
             data_dir: "/new".into(),
             pods: ["a".to_owned()].into(),

@@ -1,4 +1,4 @@
-//! The proxies for Ingresses and the netd of a data folder: they go on without an agent, and have its path on their command line.
+//! The proxies for Ingresses and the netd of a data directory: they go on without an agent, and have its path on their command line.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -22,7 +22,7 @@ pub(super) fn running(data_dir: &Path) -> Vec<i32> {
 
 fn is_proxy(id: i32, data_dir: &Path) -> bool {
     let sockets = [data_dir.to_owned(), data_dir.join("agent")]
-        .map(|folder| [socket(&folder), skep_net_daemon::socket(&folder)])
+        .map(|directory| [socket(&directory), skep_net_daemon::socket(&directory)])
         .concat();
     let line = fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
     let words: Vec<&str> = line
@@ -64,18 +64,20 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_proxies_of_the_folder_end() {
-        let folder = tempfile::tempdir().unwrap();
+    async fn only_proxies_of_the_directory_end() {
+        let directory = tempfile::tempdir().unwrap();
         // `sh ingress --socket …` runs the script `ingress`.
-        let script = folder.path().join("ingress");
+        let script = directory.path().join("ingress");
         fs::write(&script, "read line\n").unwrap();
         let proxy = |data_dir: &Path| {
             let mut command = Command::new("/bin/sh");
-            command.current_dir(folder.path()).args(["ingress", "--socket"]);
+            command
+                .current_dir(directory.path())
+                .args(["ingress", "--socket"]);
             command.arg(socket(&data_dir.join("agent"))).stdin(Stdio::piped());
             command.spawn().unwrap()
         };
-        let (ours, others) = (folder.path().join("ours"), folder.path().join("others"));
+        let (ours, others) = (directory.path().join("ours"), directory.path().join("others"));
         let (mut own, mut other) = (proxy(&ours), proxy(&others));
         while running(&ours).is_empty() || running(&others).is_empty() {
             sleep(Duration::from_millis(1)).await;

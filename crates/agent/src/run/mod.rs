@@ -72,7 +72,7 @@ pub(crate) async fn run(
     tasks.abort_all();
     stop_writing.cancel();
     let ends = async {
-        // The last statuses are written before another agent can use the folder.
+        // The last statuses are written before another agent can use the directory.
         drop(writer.await);
         while tasks.join_next().await.is_some() {}
         storage::resume_paused(&parts.storage).await;

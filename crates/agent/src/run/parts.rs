@@ -259,10 +259,10 @@ fn machine(config: &AgentConfig, membership: Option<&Membership>) -> Machine {
 }
 
 async fn install_gate(config: &AgentConfig) -> Result<PathBuf, AgentError> {
-    let folder = config.data_dir.clone();
+    let directory = config.data_dir.clone();
     let gate = match config.pod_network {
         PodNetwork::Engine => Ok(PathBuf::new()),
-        PodNetwork::Own => blocking(move || gate::install(&folder)).await,
+        PodNetwork::Own => blocking(move || gate::install(&directory)).await,
     };
     gate.map_err(|source| AgentError::DataDir {
         path: config.data_dir.clone(),

@@ -51,7 +51,7 @@ pub struct ContainerSpec {
     pub recursive_read_only: Vec<String>,
     /// Mounted volumes of the engine.
     pub volumes: Vec<EngineMount>,
-    /// Device files of the node, mounted at the same paths; a folder stands for the devices in it.
+    /// Device files of the node, mounted at the same paths; a directory stands for the devices in it.
     pub devices: Vec<String>,
     /// Volumes that are block devices.
     pub block_devices: Vec<BlockDevice>,

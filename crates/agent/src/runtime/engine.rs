@@ -15,9 +15,9 @@ pub struct EngineInfo {
     pub id: String,
     /// Such as `20.10.24`.
     pub version: String,
-    /// Its data folder.
+    /// Its data directory.
     pub root: PathBuf,
-    /// The folder of its images and writable layers, if that is another one.
+    /// The directory of its images and writable layers, if that is another one.
     pub image_root: Option<PathBuf>,
     /// Names of its runtimes, such as `runc` and `nvidia`.
     pub runtimes: Vec<String>,
@@ -28,8 +28,8 @@ pub struct EngineInfo {
 }
 
 impl EngineInfo {
-    /// A folder on the disk that images fill.
-    pub fn image_folder(&self) -> &Path {
+    /// A directory on the disk that images fill.
+    pub fn image_directory(&self) -> &Path {
         self.image_root.as_deref().unwrap_or(&self.root)
     }
 }

@@ -51,11 +51,11 @@ pub trait EngineStorage: Send + Sync {
     /// not find it there. Succeeds if it does not exist.
     async fn remove_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError>;
 
-    /// Gives an empty folder of the node the content, owner and mode of a path of an image, if the image has that path.
-    async fn copy_from_image(&self, image: &str, path: &str, folder: &Path) -> Result<(), RuntimeError>;
+    /// Gives an empty directory of the node the content, owner and mode of a path of an image, if the image has that path.
+    async fn copy_from_image(&self, image: &str, path: &str, directory: &Path) -> Result<(), RuntimeError>;
 
-    /// Unpacks all files of an image into a folder of the node.
-    async fn unpack_image(&self, image: &str, folder: &Path) -> Result<(), RuntimeError>;
+    /// Unpacks all files of an image into a directory of the node.
+    async fn unpack_image(&self, image: &str, directory: &Path) -> Result<(), RuntimeError>;
 
     /// Freezes all processes of a container.
     async fn pause(&self, id: &str) -> Result<(), RuntimeError>;

@@ -126,7 +126,7 @@ pub enum SpecError {
     /// A `subPathExpr` cannot be expanded.
     #[error("subPathExpr: the variable {0} is unset or empty: give it a value in the container's env")]
     SubPathVariable(String),
-    /// No process could be started with the command, or no folder has so long a name.
+    /// No process could be started with the command, or no directory has so long a name.
     #[error(transparent)]
     TooLarge(#[from] super::TooLarge),
     /// An entry would add lines to `resolv.conf`.
@@ -142,7 +142,7 @@ pub enum SpecError {
     #[error("appArmorProfile: `unconfined` is no profile of the node: use the type Unconfined")]
     UnconfinedProfile,
     /// A Localhost seccomp profile was not read.
-    #[error("cannot find the seccomp profile `{0}` in the node's seccomp folder")]
+    #[error("cannot find the seccomp profile `{0}` in the node's seccomp directory")]
     NoSeccompProfile(String),
     /// The kernel takes no host name of this length.
     #[error(

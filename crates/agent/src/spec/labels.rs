@@ -38,7 +38,7 @@ pub mod label {
     pub const HEALTH_CHECK: &str = "skep.io/health-check";
     /// The paths of the image's volumes that outlast the container, as JSON; absent if there are none.
     pub const IMAGE_VOLUMES: &str = "skep.io/image-volumes";
-    /// On a network: the data folder of the agent that made it.
+    /// On a network: the data directory of the agent that made it.
     pub const DATA_DIR: &str = "skep.io/data-dir";
 }
 

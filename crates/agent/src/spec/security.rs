@@ -18,7 +18,7 @@ const NAMESPACED_SYSCTLS: [&str; 6] = [
     "kernel.domainname",
 ];
 
-/// The file of the Localhost seccomp profile that this container wants, below the node's `seccomp` folder.
+/// The file of the Localhost seccomp profile that this container wants, below the node's `seccomp` directory.
 pub fn localhost_profile<'a>(pod: &'a Pod, container: &'a Container) -> Option<&'a str> {
     seccomp(pod, container)
         .filter(|profile| profile.r#type == SeccompProfileType::Localhost)

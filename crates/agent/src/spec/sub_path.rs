@@ -12,7 +12,7 @@ use super::{
 /// The container with the `subPath` that each `subPathExpr` stands for. Mounting checks that it stays within the volume.
 ///
 /// # Errors
-/// If a variable is unset or empty: the container would get a folder that is not its own. If the result is too large.
+/// If a variable is unset or empty: the container would get a directory that is not its own. If the result is too large.
 pub(crate) fn expand_sub_paths(
     container: &Container,
     env: &[(String, String)],

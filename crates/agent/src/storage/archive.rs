@@ -1,4 +1,4 @@
-//! Tar archives of folders, by GNU tar.
+//! Tar archives of directories, by GNU tar.
 
 use std::{path::Path, pin::pin, process::Stdio};
 
@@ -94,8 +94,8 @@ pub(super) async fn send<T: From<Vec<u8>>>(
     }
 }
 
-/// Reads the stream to its end. GNU tar writes nothing outside an empty folder: it refuses `..`, and creates symlinks that lead out
-/// only at the end. It does follow those that a folder has already.
+/// Reads the stream to its end. GNU tar writes nothing outside an empty directory: it refuses `..`, and creates symlinks that lead out
+/// only at the end. It does follow those that a directory has already.
 pub(super) async fn unpack(empty: &Path, archive: impl Stream<Item = Result<Vec<u8>>>) -> Result<()> {
     extract(empty, archive, &[]).await
 }
@@ -161,7 +161,7 @@ async fn packed(mut child: Child, selection: Selection<'_>) -> Result<()> {
     }
 }
 
-fn tar(folder: &Path) -> Command {
+fn tar(directory: &Path) -> Command {
     let mut command = Command::from(program::command("tar"));
     command
         .args([
@@ -172,7 +172,7 @@ fn tar(folder: &Path) -> Command {
             "--warning=no-timestamp",
             "--directory",
         ])
-        .arg(folder)
+        .arg(directory)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

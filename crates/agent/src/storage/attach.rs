@@ -29,7 +29,7 @@ const PROVISION_TIMEOUT: Duration = Duration::from_secs(10);
 
 const PROMOTION_POLL: Duration = Duration::from_millis(100);
 
-/// The file of a block volume in its folder.
+/// The file of a block volume in its directory.
 pub(super) const DEVICE: &str = "device";
 
 /// Mounts the pod's persistent volumes; idempotent.
@@ -112,12 +112,12 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
         if record.is_docker {
             return Ok(());
         }
-        if let Backend::Folder(folder) = &backend
-            && !folder.is_replicated()
+        if let Backend::Directory(directory) = &backend
+            && !directory.is_replicated()
             && volume.provided_size() < volume.size()
         {
             // The moment for a file system that cannot grow while mounted; the reconciler reports failures.
-            drop(folder.resize(size_bytes(&volume)));
+            drop(directory.resize(size_bytes(&volume)));
         }
         let group = (backend.takes_fs_group() && !record.read_only).then_some(&*pod);
         bind(
@@ -254,12 +254,12 @@ async fn promoted(
     volume: Arc<PersistentVolume>,
     backend: &Backend,
 ) -> Arc<PersistentVolume> {
-    let (Backend::Folder(folder), Some(_)) = (backend, volume.replication()) else {
+    let (Backend::Directory(directory), Some(_)) = (backend, volume.replication()) else {
         return volume;
     };
     let is_mountable = || {
-        let folder = folder.clone();
-        blocking(move || replication::device(&folder).is_ok())
+        let directory = directory.clone();
+        blocking(move || replication::device(&directory).is_ok())
     };
     let ready = async {
         while !is_mountable().await {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use skep_api::{HostPathVolumeSource, NfsVolumeSource, PersistentVolume, StorageDriver, VolumeMode};
 
-use super::{Result, StorageError, folder::Folder, id, mounts::Opened, users};
+use super::{Result, StorageError, directory::Directory, id, mounts::Opened, users};
 use crate::{
     runtime::EngineVolume,
     spec::absolute,
@@ -13,7 +13,7 @@ use crate::{
 
 #[derive(Clone, Debug)]
 pub(super) enum Backend {
-    Folder(Folder),
+    Directory(Directory),
     Docker(EngineVolume),
     Export {
         data_dir: PathBuf,
@@ -57,7 +57,7 @@ impl Backend {
                     owner: volume.metadata.name.clone(),
                 })
             }
-            (Some((_, source)), ..) => Self::Folder(Folder {
+            (Some((_, source)), ..) => Self::Directory(Directory {
                 data_dir,
                 source: source.clone(),
                 mount_options,
@@ -82,7 +82,7 @@ impl Backend {
     /// The volume's files; blocks.
     pub(super) fn open(&self) -> Result<Opened> {
         match self {
-            Self::Folder(folder) => folder.open(),
+            Self::Directory(directory) => directory.open(),
             Self::Docker(_) => Err(StorageError::NotWithDocker("reading files outside a container")),
             Self::Export {
                 data_dir,
@@ -91,7 +91,7 @@ impl Backend {
             } => Opened::nfs(data_dir, &source.server, &source.path, mount_options),
             Self::Csi { data_dir, id } => published(data_dir, id),
             Self::Local(path) if path.is_dir() => Ok(Opened::plain(path)),
-            Self::Local(path) => Err(StorageError::Missing(format!("folder {}", path.display()))),
+            Self::Local(path) => Err(StorageError::Missing(format!("directory {}", path.display()))),
             Self::HostPath(source) => {
                 Ok(host_path::check(source).map(|()| Opened::plain(absolute(&source.path)))?)
             }
@@ -100,7 +100,7 @@ impl Backend {
 
     /// As in Kubernetes, `fsGroup` leaves NFS and host paths alone.
     pub(super) fn takes_fs_group(&self) -> bool {
-        matches!(self, Self::Local(_)) || matches!(self, Self::Folder(folder) if folder.is_local())
+        matches!(self, Self::Local(_)) || matches!(self, Self::Directory(directory) if directory.is_local())
     }
 }
 

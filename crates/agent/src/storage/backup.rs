@@ -15,8 +15,8 @@ use super::{
     Result, Source, Storage, StorageError,
     archive::{self, Compression, Piece, Selection},
     changes::{Listing, Unchanged},
+    directory::{self, Scratch},
     error::At,
-    folder::{self, Scratch},
     in_place::SINGLE_FILE,
     mounts::Opened,
     pause, program,
@@ -183,7 +183,7 @@ async fn check_whole_copies(storage: &Storage, members: &[Member]) -> Result<()>
         {
             let data = member.data.clone();
             let bytes = bytes_by_disk.entry(disk_of(copy)?).or_default();
-            *bytes += blocking(move || folder::used_bytes(&data)).await?;
+            *bytes += blocking(move || directory::used_bytes(&data)).await?;
             check_room(storage, copy, *bytes)?;
         }
     }
@@ -248,7 +248,7 @@ impl Member {
                     .arg(copy.join(SINGLE_FILE));
                 blocking(move || program::run(&mut cp)).await?;
             }
-            Form::Whole(_) => folder::copy(&data, &copy).await?,
+            Form::Whole(_) => directory::copy(&data, &copy).await?,
             Form::Changes(listing) => {
                 let unchanged = compare(listing, &data).await?;
                 check_room(storage, &copy, unchanged.other_bytes)?;

@@ -28,17 +28,17 @@ pub(super) fn apply(root: &Path, pod: &Pod) -> io::Result<()> {
     {
         return Ok(());
     }
-    let mut folders = vec![PathBuf::from(".")];
-    while let Some(path) = folders.pop() {
-        let Some(folder) = open_below(&root, &path)? else {
+    let mut directories = vec![PathBuf::from(".")];
+    while let Some(path) = directories.pop() {
+        let Some(directory) = open_below(&root, &path)? else {
             continue;
         };
-        for entry in fs::read_dir(by_descriptor(&folder))? {
+        for entry in fs::read_dir(by_descriptor(&directory))? {
             let name = entry?.file_name();
-            if let Some(file) = open_below(&folder, Path::new(&name))?
+            if let Some(file) = open_below(&directory, Path::new(&name))?
                 && give(&file, group)?.is_dir()
             {
-                folders.push(path.join(name));
+                directories.push(path.join(name));
             }
         }
     }
@@ -65,11 +65,11 @@ fn mode(meta: &Metadata) -> u32 {
 }
 
 /// `None` for a symlink, another file system, or a file that is gone.
-fn open_below(folder: &File, path: &Path) -> io::Result<Option<File>> {
+fn open_below(directory: &File, path: &Path) -> io::Result<Option<File>> {
     let resolve =
         ResolveFlag::RESOLVE_BENEATH | ResolveFlag::RESOLVE_NO_SYMLINKS | ResolveFlag::RESOLVE_NO_XDEV;
     match openat2(
-        folder,
+        directory,
         path,
         OpenHow::new()
             .flags(OFlag::O_PATH | OFlag::O_CLOEXEC)

@@ -121,8 +121,8 @@ async fn populate(
     wanted: &VolumeMount,
 ) -> Result<()> {
     let _alone = storage.lock(&format!("{}/image", found.volume_id)).await;
-    let folder = path.to_owned();
-    if blocking(move || fs::read_dir(folder).map(|mut entries| entries.next().is_none()))
+    let directory = path.to_owned();
+    if blocking(move || fs::read_dir(directory).map(|mut entries| entries.next().is_none()))
         .await
         .at("list", path)?
     {

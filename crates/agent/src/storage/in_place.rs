@@ -13,7 +13,7 @@ use nix::unistd::syncfs;
 use skep_proto::{ExistingFiles, VolumeContent};
 use skep_sys::file::{Durability, rename};
 
-use super::{Result, StorageError, error::At, folder::Scratch, program};
+use super::{Result, StorageError, directory::Scratch, error::At, program};
 use crate::volumes::{
     tmpfs::mounts_below,
     walk::{self, there},

@@ -116,7 +116,7 @@ pub(super) fn reserve(image: &Path, bytes: u64) -> Result<()> {
         .open(image)
         .at("open", image)?;
     let length = file.metadata().at("look at", image)?.len();
-    super::folder::check_room(image, bytes.saturating_sub(length))?;
+    super::directory::check_room(image, bytes.saturating_sub(length))?;
     posix_fallocate(&file, 0, i64::try_from(bytes).unwrap_or(i64::MAX)).at("reserve room for", image)
 }
 

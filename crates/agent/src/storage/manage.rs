@@ -10,7 +10,7 @@ use skep_proto::VolumeReport;
 use super::{
     Result, Storage, StorageError,
     backend::Backend,
-    folder::Folder,
+    directory::Directory,
     id, pause, replication, restore, size_bytes,
     strays::{self, Label},
     users,
@@ -75,14 +75,14 @@ async fn advance(
                 .await
                 .map(|()| VolumeLimit::None)?
         }
-        (_, Backend::Folder(folder)) => {
-            if is_new && !provision(storage, volume, &folder).await? {
+        (_, Backend::Directory(directory)) => {
+            if is_new && !provision(storage, volume, &directory).await? {
                 return Ok(());
             }
-            let Some(limit) = resize(volume, &folder).await? else {
+            let Some(limit) = resize(volume, &directory).await? else {
                 return Ok(());
             };
-            tidy(storage, volume, folder).await?;
+            tidy(storage, volume, directory).await?;
             limit
         }
         _ => return Ok(()),
@@ -92,13 +92,13 @@ async fn advance(
 }
 
 /// Returns how the size is enforced; `None` while a replicated volume waits for its other copy.
-async fn resize(volume: &PersistentVolume, folder: &Folder) -> Result<Option<VolumeLimit>> {
-    let (volume, folder) = (volume.clone(), folder.clone());
+async fn resize(volume: &PersistentVolume, directory: &Directory) -> Result<Option<VolumeLimit>> {
+    let (volume, directory) = (volume.clone(), directory.clone());
     blocking(move || {
-        if !folder.is_replicated() {
-            return folder.resize(size_bytes(&volume)).map(Some);
+        if !directory.is_replicated() {
+            return directory.resize(size_bytes(&volume)).map(Some);
         }
-        let is_done = !is_growing(&volume) || replication::grow(&folder, &volume)?;
+        let is_done = !is_growing(&volume) || replication::grow(&directory, &volume)?;
         Ok(is_done.then_some(VolumeLimit::Loop))
     })
     .await
@@ -108,13 +108,13 @@ fn is_growing(volume: &PersistentVolume) -> bool {
     volume.status.data == VolumeData::Provisioned && volume.provided_size() < volume.size()
 }
 
-/// Labels the volume's folder, and removes the copy of an interrupted backup. A full disk does not keep a volume from its pods.
-async fn tidy(storage: &Storage, volume: &PersistentVolume, folder: Folder) -> Result<()> {
+/// Labels the volume's directory, and removes the copy of an interrupted backup. A full disk does not keep a volume from its pods.
+async fn tidy(storage: &Storage, volume: &PersistentVolume, directory: Directory) -> Result<()> {
     let label = Label::of(volume);
     let place = blocking(move || {
-        let place = folder.place()?;
+        let place = directory.place()?;
         if let Some(Err(error)) = label.map(|label| label.write(&place.path)) {
-            tracing::warn!(%error, "cannot label a volume's folder");
+            tracing::warn!(%error, "cannot label a volume's directory");
         }
         Ok::<_, StorageError>(place.path.clone())
     });
@@ -123,18 +123,18 @@ async fn tidy(storage: &Storage, volume: &PersistentVolume, folder: Folder) -> R
 }
 
 /// False while the volume waits for a backup.
-async fn provision(storage: &Arc<Storage>, volume: &PersistentVolume, folder: &Folder) -> Result<bool> {
-    let place = folder.clone();
+async fn provision(storage: &Arc<Storage>, volume: &PersistentVolume, directory: &Directory) -> Result<bool> {
+    let place = directory.clone();
     let exists = blocking(move || place.exists()).await?;
     if exists || volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
         return Ok(exists);
     }
-    let draft = restore::draft(storage, volume, folder).await?;
+    let draft = restore::draft(storage, volume, directory).await?;
     let filled = match volume.metadata.annotations.get(well_known::COPY_OF) {
         Some(name) => copy(storage, name, &draft.data.path).await,
         None => Ok(()),
     };
-    restore::commit(storage, volume, folder, draft, filled)
+    restore::commit(storage, volume, directory, draft, filled)
         .await
         .map(|()| true)
 }
@@ -184,7 +184,7 @@ async fn erase(storage: &Storage, volume: &PersistentVolume, backend: Backend) -
         return Err(StorageError::InUse(user.pod_name));
     }
     match backend {
-        Backend::Folder(folder) => blocking(move || folder.erase()).await,
+        Backend::Directory(directory) => blocking(move || directory.erase()).await,
         Backend::Docker(own) => Ok(engine(storage)?.remove_volume(&own).await?),
         _ => Ok(()),
     }

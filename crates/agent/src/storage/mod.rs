@@ -1,8 +1,8 @@
-//! Persistent volumes on the node: provisions, expands, copies and erases them, and mounts them into the folders of pods.
+//! Persistent volumes on the node: provisions, expands, copies and erases them, and mounts them into the directories of pods.
 //!
-//! A volume's folder appears by a rename once it is complete, and is created only while its status is `Pending`: data that is
+//! A volume's directory appears by a rename once it is complete, and is created only while its status is `Pending`: data that is
 //! missing later is an error, never an empty volume. Data is erased only while the status is `Erasing`, never because a volume is
-//! unknown. Nothing stays mounted but in the folders of pods. The volumes of CSI drivers are left to [`csi`].
+//! unknown. Nothing stays mounted but in the directories of pods. The volumes of CSI drivers are left to [`csi`].
 
 mod archive;
 mod attach;
@@ -10,8 +10,8 @@ mod backend;
 mod backup;
 mod changes;
 pub(crate) mod csi;
+mod directory;
 mod error;
-mod folder;
 mod fs_group;
 mod held;
 mod in_place;
@@ -59,8 +59,8 @@ use crate::{
     volumes::Volumes,
 };
 
-/// The folder of local volumes in the agent's data folder.
-pub(crate) const FOLDER: &str = "volumes";
+/// The directory of local volumes in the agent's data directory.
+pub(crate) const DIRECTORY: &str = "volumes";
 
 type Result<T> = std::result::Result<T, StorageError>;
 

@@ -15,7 +15,7 @@ use super::{
     program::{command, outcome, run},
 };
 
-const FOLDER: &str = "mounts";
+const DIRECTORY: &str = "mounts";
 const NFS_PORT: u16 = 2049;
 
 /// Tried in this order unless the options name one: the kernel does not negotiate.
@@ -25,7 +25,7 @@ const NFS_VERSIONS: [&str; 4] = ["vers=4.2", "vers=4.1", "vers=4.0", "vers=3"];
 const NFS_TIMEOUT: &str = "30s";
 const TIMED_OUT: i32 = 124;
 
-/// A folder that stays reachable while this lives.
+/// A directory that stays reachable while this lives.
 #[derive(Debug)]
 pub(super) struct Opened {
     pub(super) path: PathBuf,
@@ -123,7 +123,7 @@ impl Opened {
     }
 
     fn point(data_dir: &Path) -> Result<Self> {
-        let path = unique_folder(&data_dir.join(FOLDER))?;
+        let path = unique_directory(&data_dir.join(DIRECTORY))?;
         Ok(Self {
             mount_point: Some(path.clone()),
             path,
@@ -139,27 +139,27 @@ impl Drop for Opened {
     }
 }
 
-/// A new folder that only root can enter.
-pub(super) fn unique_folder(parent: &Path) -> Result<PathBuf> {
+/// A new directory that only root can enter.
+pub(super) fn unique_directory(parent: &Path) -> Result<PathBuf> {
     let path = parent.join(format!("{:016x}", rand::random::<u64>()));
     fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(&path)
-        .at("create a folder in", parent)?;
+        .at("create a directory in", parent)?;
     Ok(path)
 }
 
 /// Removes the mounts that a killed agent has left.
 pub(crate) fn clear(data_dir: &Path) {
-    let folder = data_dir.join(FOLDER);
-    for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
+    let directory = data_dir.join(DIRECTORY);
+    for entry in fs::read_dir(&directory).into_iter().flatten().flatten() {
         release(&entry.path());
     }
-    let _ = fs::remove_dir(folder);
+    let _ = fs::remove_dir(directory);
 }
 
-/// Only an empty folder is removed, so a mount that stays loses nothing.
+/// Only an empty directory is removed, so a mount that stays loses nothing.
 fn release(point: &Path) {
     let _ = umount2(point, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW);
     let _ = fs::remove_dir(point);

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use super::{Result, Storage, StorageError, error::At, folder, manage::engine, users};
+use super::{Result, Storage, StorageError, directory, error::At, manage::engine, users};
 use crate::{
     blocking::blocking,
     node::Note,
@@ -51,8 +51,14 @@ pub(super) async fn running(storage: &Storage, pods: BTreeSet<String>) -> Result
 pub(super) async fn copy(storage: &Storage, writers: Vec<Container>, from: &Path, to: &Path) -> Result<()> {
     let source = from.to_owned();
     let target = to.to_owned();
-    blocking(move || folder::check_room(&target, folder::used_bytes(&source)?)).await?;
-    during(storage, writers, std::future::pending(), folder::copy(from, to)).await
+    blocking(move || directory::check_room(&target, directory::used_bytes(&source)?)).await?;
+    during(
+        storage,
+        writers,
+        std::future::pending(),
+        directory::copy(from, to),
+    )
+    .await
 }
 
 /// As [`copy`], for any reading of volumes, unless `abandoned` ends first.

@@ -20,7 +20,7 @@ pub(super) fn command(program: &str) -> Command {
 }
 
 pub(super) fn exists(program: &str) -> bool {
-    env::split_paths(&path()).any(|folder| folder.join(program).exists())
+    env::split_paths(&path()).any(|directory| directory.join(program).exists())
 }
 
 fn path() -> OsString {

@@ -1,4 +1,4 @@
-//! Project quotas of ext4 and XFS, which limit a folder. Needs the mount option `prjquota` and Linux 5.14 (`quotactl_fd`).
+//! Project quotas of ext4 and XFS, which limit a directory. Needs the mount option `prjquota` and Linux 5.14 (`quotactl_fd`).
 
 #![expect(unsafe_code, reason = "no library wraps project ids or quotactl_fd")]
 
@@ -37,9 +37,9 @@ struct Quota {
     valid: u32,
 }
 
-/// Makes an empty folder a project of its own; `None` if the file system has no project quotas.
-pub(super) fn begin(folder: &Path) -> Option<()> {
-    let file = File::open(folder).ok()?;
+/// Makes an empty directory a project of its own; `None` if the file system has no project quotas.
+pub(super) fn begin(directory: &Path) -> Option<()> {
+    let file = File::open(directory).ok()?;
     let project = loop {
         let (project, mut quota) = (rand::random_range(PROJECTS), Quota::default());
         match control(&file, libc::Q_GETQUOTA, project, &mut quota) {
@@ -56,9 +56,9 @@ pub(super) fn begin(folder: &Path) -> Option<()> {
     (unsafe { libc::ioctl(file.as_raw_fd(), request, &raw const changed) } == 0).then_some(())
 }
 
-/// Limits the folder's project, or with 0 frees it; `Some` if the limit is in force.
-pub(super) fn limit(folder: &Path, bytes: u64) -> Option<()> {
-    let file = File::open(folder).ok()?;
+/// Limits the directory's project, or with 0 frees it; `Some` if the limit is in force.
+pub(super) fn limit(directory: &Path, bytes: u64) -> Option<()> {
+    let file = File::open(directory).ok()?;
     let project = Some(attributes(&file)?.project).filter(|project| PROJECTS.contains(project))?;
     let mut quota = Quota {
         hard_limit_kib: bytes.div_ceil(KIB),

@@ -19,8 +19,8 @@ use super::{
     archive::{self, Piece},
     backend::Backend,
     changes,
+    directory::{Directory, Draft},
     error::At,
-    folder::{Draft, Folder},
     id,
     in_place::{self, Staging},
     manage::{engine, manage},
@@ -54,14 +54,14 @@ pub(crate) async fn restore(
     let mut aside = None;
     match Backend::of(&storage.data_dir, volume)? {
         _ if volume.status.data != VolumeData::Pending => return Err(has_data()),
-        Backend::Folder(folder) => {
-            let place = folder.clone();
+        Backend::Directory(directory) => {
+            let place = directory.clone();
             if blocking(move || place.exists()).await? {
                 return Err(has_data());
             }
-            let draft = draft(storage, volume, &folder).await?;
+            let draft = draft(storage, volume, &directory).await?;
             let filled = upload.unpack(&draft.data.path).await;
-            commit(storage, volume, &folder, draft, filled).await?;
+            commit(storage, volume, &directory, draft, filled).await?;
         }
         Backend::Docker(_) if is_awaited(storage, volume) => {
             aside = fill(storage, &Source::Volume(Box::new(volume.clone())), upload).await?;
@@ -96,7 +96,11 @@ pub(super) fn remove_mark(storage: &Storage, volume: &PersistentVolume) {
     drop(fs::remove_file(mark(storage, volume)));
 }
 
-pub(super) async fn draft(storage: &Storage, volume: &PersistentVolume, folder: &Folder) -> Result<Draft> {
+pub(super) async fn draft(
+    storage: &Storage,
+    volume: &PersistentVolume,
+    directory: &Directory,
+) -> Result<Draft> {
     let layout = storage
         .layouts
         .locked()
@@ -104,21 +108,21 @@ pub(super) async fn draft(storage: &Storage, volume: &PersistentVolume, folder: 
         .copied()
         .unwrap_or_default();
     let bytes = size_bytes(volume);
-    let folder = folder.clone();
-    blocking(move || folder.draft(bytes, layout)).await
+    let directory = directory.clone();
+    blocking(move || directory.draft(bytes, layout)).await
 }
 
 /// Commits the draft if it was `filled`; otherwise discards it, and notes the layout that could make the files fit.
 pub(super) async fn commit(
     storage: &Storage,
     volume: &PersistentVolume,
-    folder: &Folder,
+    directory: &Directory,
     draft: Draft,
     mut filled: Result<()>,
 ) -> Result<()> {
     let layout = storage.layouts.locked().remove(id(volume)).unwrap_or_default();
     if filled.is_err()
-        && folder.is_loop()
+        && directory.is_loop()
         && let Some(next) = layout.after_failure(&draft.data.path)
     {
         storage.layouts.locked().insert(id(volume).to_owned(), next);

@@ -9,7 +9,7 @@ use skep_api::{PersistentVolume, hash::fnv, host_paths::is_within};
 use skep_proto::{VolumeContent, VolumeUsage};
 
 use super::{
-    FOLDER, Result, Storage, StorageError, backend::Backend, csi, error::At, folder, id, in_place,
+    DIRECTORY, Result, Storage, StorageError, backend::Backend, csi, directory, error::At, id, in_place,
     manage::engine, mounts::Opened, pause,
 };
 use crate::{
@@ -39,8 +39,8 @@ impl Source {
         let data = self.lock_and_open(storage).await?;
         blocking(move || {
             Ok(VolumeUsage {
-                used_bytes: folder::used_bytes(&data.path)?,
-                free_bytes: folder::free_bytes(&data.path)?,
+                used_bytes: directory::used_bytes(&data.path)?,
+                free_bytes: directory::free_bytes(&data.path)?,
                 ..VolumeUsage::default()
             })
         })
@@ -112,12 +112,12 @@ impl Source {
     /// Temporary copies are made beside this path: on the volume's own disk, or else in the agent's data directory.
     pub(super) fn scratch_place(&self, storage: &Storage) -> Result<PathBuf> {
         if let Self::Volume(volume) = self
-            && let Backend::Folder(folder) = Backend::of(&storage.data_dir, volume)?
-            && folder.is_local()
+            && let Backend::Directory(directory) = Backend::of(&storage.data_dir, volume)?
+            && directory.is_local()
         {
-            return Ok(folder.place()?.path.clone());
+            return Ok(directory.place()?.path.clone());
         }
-        Ok(storage.data_dir.join(FOLDER).join(self.id()))
+        Ok(storage.data_dir.join(DIRECTORY).join(self.id()))
     }
 
     /// The running containers of the pods that may write to it.

@@ -1,4 +1,4 @@
-//! Records beside each volume's data whose it is, and finds folders that no object accounts for.
+//! Records beside each volume's data whose it is, and finds directories that no object accounts for.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use skep_api::PersistentVolume;
 use skep_sys::file::{Durability, Mode, replace};
 
-use super::{FOLDER, Result, Storage, backup::backup_lock, error::At, folder, id};
+use super::{DIRECTORY, Result, Storage, backup::backup_lock, directory, error::At, id};
 use crate::{blocking::blocking, volumes::walk};
 
 const LABEL: &str = "volume.json";
 
-/// The most folders that get an event.
+/// The most directories that get an event.
 const EVENTS_MAX: usize = 20;
 
 /// The content of a volume's `volume.json`, for the time when the cluster's state is gone.
@@ -26,7 +26,7 @@ pub(super) struct Label {
 }
 
 impl Label {
-    /// `None` for a volume without a claim, whose folder keeps the label of the last one.
+    /// `None` for a volume without a claim, whose directory keeps the label of the last one.
     pub(super) fn of(volume: &PersistentVolume) -> Option<Self> {
         let (kind, key) = volume.holder()?;
         Some(Self {
@@ -38,7 +38,7 @@ impl Label {
         })
     }
 
-    /// Writes it into a volume's folder, unless it is there; blocks.
+    /// Writes it into a volume's directory, unless it is there; blocks.
     pub(super) fn write(&self, place: &Path) -> Result<()> {
         let text = serde_json::to_string_pretty(self).expect("texts") + "\n";
         let path = place.join(LABEL);
@@ -53,9 +53,9 @@ impl Label {
     }
 }
 
-/// Records an event for each local folder whose volume the server has not sent. Nothing is erased.
+/// Records an event for each local directory whose volume the server has not sent. Nothing is erased.
 pub(crate) async fn report_strays(storage: &Storage) {
-    let (root, known) = (storage.data_dir.join(FOLDER), storage.objects.volumes());
+    let (root, known) = (storage.data_dir.join(DIRECTORY), storage.objects.volumes());
     let messages = blocking(move || {
         let is_stray =
             |name: &String| !name.starts_with('.') && known.iter().all(|volume| id(volume) != name);
@@ -77,9 +77,9 @@ fn describe(place: &Path) -> String {
     )
 }
 
-/// Removes the copies of backups that the end of an agent has interrupted, in the folder of local volumes.
+/// Removes the copies of backups that the end of an agent has interrupted, in the directory of local volumes.
 pub(super) async fn remove_backups(storage: &Arc<Storage>) {
-    let root = storage.data_dir.join(FOLDER);
+    let root = storage.data_dir.join(DIRECTORY);
     let listed = root.clone();
     for name in blocking(move || names(&listed)).await {
         if let Some(id) = name
@@ -94,7 +94,7 @@ pub(super) async fn remove_backups(storage: &Arc<Storage>) {
 /// The same for the volume at this place, unless a backup of it is under way.
 pub(super) async fn remove_backup(storage: &Storage, id: &str, place: &Path) {
     let (copy, lock) = (
-        folder::sibling(place, "backup"),
+        directory::sibling(place, "backup"),
         storage.lock_of(&backup_lock(id)),
     );
     blocking(move || {
@@ -108,11 +108,11 @@ pub(super) async fn remove_backup(storage: &Storage, id: &str, place: &Path) {
     .await;
 }
 
-/// The names of the folders in a folder, sorted.
+/// The names of the directories in a directory, sorted.
 fn names(root: &Path) -> Vec<String> {
     let entries = fs::read_dir(root).into_iter().flatten().flatten();
-    let folders = entries.filter(|entry| entry.path().is_dir() && entry.file_name() != "lost+found");
-    let mut names: Vec<String> = folders
+    let directories = entries.filter(|entry| entry.path().is_dir() && entry.file_name() != "lost+found");
+    let mut names: Vec<String> = directories
         .filter_map(|entry| entry.file_name().into_string().ok())
         .collect();
     names.sort();

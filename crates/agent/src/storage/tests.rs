@@ -1,4 +1,4 @@
-//! Folders, loop files and archives on the real file system.
+//! Directories, loop files and archives on the real file system.
 
 use std::{
     fs,
@@ -12,20 +12,20 @@ use tempfile::tempdir;
 use super::{
     StorageError,
     archive::{Compression, Selection, pack, unpack},
-    folder::Folder,
+    directory::Directory,
     fs_group,
     loop_file::Layout,
 };
 
 const MIB: u64 = 1 << 20;
 
-fn folder(data_dir: &Path, limit: &str) -> Folder {
+fn directory(data_dir: &Path, limit: &str) -> Directory {
     let source = CsiVolumeSource {
         volume_handle: "pvc-1".to_owned(),
         volume_attributes: [("limit".to_owned(), limit.to_owned())].into(),
         ..CsiVolumeSource::default()
     };
-    Folder {
+    Directory {
         data_dir: data_dir.to_owned(),
         source,
         mount_options: Vec::new(),
@@ -45,23 +45,23 @@ async fn unpacked(data: &Path, archive: &[u8]) -> super::Result<()> {
 #[test]
 fn a_volume_exists_only_once_its_draft_is_committed() {
     let dir = tempdir().unwrap();
-    let folder = folder(dir.path(), "none");
-    let interrupted = folder.draft(MIB, Layout::Usual).unwrap();
+    let directory = directory(dir.path(), "none");
+    let interrupted = directory.draft(MIB, Layout::Usual).unwrap();
     fs::write(interrupted.data.path.join("half"), "").unwrap();
     std::mem::forget(interrupted);
-    assert!(matches!(folder.open(), Err(StorageError::Missing(_))));
+    assert!(matches!(directory.open(), Err(StorageError::Missing(_))));
 
-    folder.draft(MIB, Layout::Usual).unwrap().commit().unwrap();
-    assert_eq!(fs::read_dir(&folder.open().unwrap().path).unwrap().count(), 0);
-    assert_eq!(folder.resize(MIB).unwrap(), VolumeLimit::None);
-    folder.erase().unwrap();
+    directory.draft(MIB, Layout::Usual).unwrap().commit().unwrap();
+    assert_eq!(fs::read_dir(&directory.open().unwrap().path).unwrap().count(), 0);
+    assert_eq!(directory.resize(MIB).unwrap(), VolumeLimit::None);
+    directory.erase().unwrap();
     assert_eq!(fs::read_dir(dir.path().join("volumes")).unwrap().count(), 0);
 }
 
 #[test]
 fn a_loop_file_beyond_the_disk_is_refused_at_once() {
     let dir = tempdir().unwrap();
-    let error = folder(dir.path(), "loop")
+    let error = directory(dir.path(), "loop")
         .draft(1 << 55, Layout::Usual)
         .unwrap_err()
         .to_string();

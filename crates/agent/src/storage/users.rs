@@ -30,14 +30,14 @@ pub(super) struct Use {
 impl Use {
     /// The record for the pod's volume of this name.
     pub(super) fn read(data_dir: &Path, pod_uid: &str, name: &str) -> Result<Option<Self>> {
-        read(&folder(data_dir, pod_uid).join(name))
+        read(&directory(data_dir, pod_uid).join(name))
     }
 
     pub(super) fn write(&self, data_dir: &Path, name: &str) -> Result<()> {
-        let folder = folder(data_dir, &self.pod_uid);
-        fs::create_dir_all(&folder).at("create", &folder)?;
-        // The draft is outside the folder, whose entries are all read as records.
-        let (draft, path) = (folder.with_extension("new"), folder.join(name));
+        let directory = directory(data_dir, &self.pod_uid);
+        fs::create_dir_all(&directory).at("create", &directory)?;
+        // The draft is outside the directory, whose entries are all read as records.
+        let (draft, path) = (directory.with_extension("new"), directory.join(name));
         let record = serde_json::to_vec(self).expect("texts and flags");
         let mut file = Draft::at(draft.clone(), Mode::Umask).at("write", &draft)?;
         file.write_all(&record).at("write", &draft)?;
@@ -51,7 +51,7 @@ impl Use {
     }
 
     pub(super) fn remove(data_dir: &Path, pod_uid: &str, name: &str) -> Result<()> {
-        let path = folder(data_dir, pod_uid).join(name);
+        let path = directory(data_dir, pod_uid).join(name);
         there(fs::remove_file(&path)).at("remove", &path).map(drop)
     }
 }
@@ -66,16 +66,16 @@ pub(super) fn of(data_dir: &Path, id: &str) -> Result<Vec<Use>> {
 pub(super) fn all(data_dir: &Path) -> Result<Vec<(String, Use)>> {
     let mut uses = Vec::new();
     for uid in Volumes::new(data_dir).known()? {
-        let folder = folder(data_dir, &uid);
+        let directory = directory(data_dir, &uid);
         if !data_dir.join("pods").join(&uid).is_dir() {
             continue;
         }
-        for entry in there(fs::read_dir(&folder))
-            .at("list", &folder)?
+        for entry in there(fs::read_dir(&directory))
+            .at("list", &directory)?
             .into_iter()
             .flatten()
         {
-            let entry = entry.at("list", &folder)?;
+            let entry = entry.at("list", &directory)?;
             let name = entry.file_name().to_string_lossy().into_owned();
             uses.extend(read(&entry.path())?.map(|found| (name, found)));
         }
@@ -91,6 +91,6 @@ fn read(path: &Path) -> Result<Option<Use>> {
     }
 }
 
-fn folder(data_dir: &Path, pod_uid: &str) -> PathBuf {
+fn directory(data_dir: &Path, pod_uid: &str) -> PathBuf {
     data_dir.join("pods").join(pod_uid).join("persistent")
 }

@@ -35,7 +35,7 @@ impl Before {
         }
     }
 
-    fn folder(&self) -> PathBuf {
+    fn directory(&self) -> PathBuf {
         self.dir.path().join("data/pods").join(uid("web"))
     }
 
@@ -69,7 +69,7 @@ async fn under_another_name_the_old_containers_end_before_their_volumes_go() {
     server.until("a session stands", |told| told.sessions == 1).await;
     assert_eq!(before.runtime.running().len(), 1, "no server has spoken yet");
     server.snapshot(&[node_called("n2")]).await;
-    until("the folder is gone", || !before.folder().exists()).await;
+    until("the directory is gone", || !before.directory().exists()).await;
     assert!(before.runtime.all().is_empty(), "{:?}", before.runtime.all());
     until("the old name's network is gone", || {
         before.runtime.network_names() == ["skep-n2-testclus"]
@@ -79,7 +79,7 @@ async fn under_another_name_the_old_containers_end_before_their_volumes_go() {
 }
 
 #[tokio::test]
-async fn a_folder_stays_while_a_container_that_is_not_known_uses_it() {
+async fn a_directory_stays_while_a_container_that_is_not_known_uses_it() {
     let before = Before::new().await;
     // As after renaming the node with a version that kept no record of its name.
     let data = before.dir.path().join("data");
@@ -97,16 +97,16 @@ async fn a_folder_stays_while_a_container_that_is_not_known_uses_it() {
         }
     };
     server
-        .until("the folder is told of", told("PodFolderInUse"))
+        .until("the directory is told of", told("PodFolderInUse"))
         .await;
     server
         .until("the container is told of", told("LeftoverContainers"))
         .await;
-    assert!(before.folder().exists());
+    assert!(before.directory().exists());
     assert_eq!(before.runtime.running(), ["skep_main_web_default_uidweb_0"]);
     before.runtime.exit("c1", 0);
-    until("the folder goes once nobody uses it", || {
-        !before.folder().exists()
+    until("the directory goes once nobody uses it", || {
+        !before.directory().exists()
     })
     .await;
     agent.stop().await;
@@ -122,7 +122,7 @@ async fn a_server_of_another_cluster_changes_nothing_and_hears_why() {
             is_not_ready(told, "OtherCluster")
         })
         .await;
-    assert!(before.folder().exists());
+    assert!(before.directory().exists());
     assert_eq!(before.runtime.running().len(), 1);
     drop(stranger);
     std::fs::remove_file(socket(&before.dir)).unwrap();
@@ -255,7 +255,7 @@ async fn an_earlier_clusters_network_without_containers_makes_way() {
 
 #[tokio::test]
 async fn a_network_with_an_earlier_clusters_containers_is_shared_with_them() {
-    // The data folder is deleted under a running pod, and the node starts over.
+    // The data directory is deleted under a running pod, and the node starts over.
     let before = Before::new().await;
     std::fs::remove_dir_all(before.dir.path().join("data")).unwrap();
     let server = FakeServer::listen_as(&socket(&before.dir), "next-cluster");

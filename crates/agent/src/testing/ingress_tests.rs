@@ -15,21 +15,21 @@ use crate::config::{AgentConfig, IngressConfig, PodNetwork};
 
 /// Has one of its ports, follows revision 7, and ends when a file says so.
 const PROXY: &str = r#"#!/bin/sh
-echo started >> FOLDER/starts
+echo started >> DIRECTORY/starts
 echo '{"listening":{"http":"0.0.0.0:80","https":null}}'
 echo '{"unavailable":{"address":"0.0.0.0:443","message":"it is taken"}}'
 echo '{"traffic":{"namespace":"shop","ingress":"front","host":"","path":"/","answers":[0,3,0,0,1],"bytes":0,"micros":9000}}'
-while [ ! -e FOLDER/applied ]; do sleep 0.01; done
+while [ ! -e DIRECTORY/applied ]; do sleep 0.01; done
 echo '{"applied":7}'
-while [ ! -e FOLDER/crash ]; do sleep 0.01; done
-rm FOLDER/crash
+while [ ! -e DIRECTORY/crash ]; do sleep 0.01; done
+rm DIRECTORY/crash
 "#;
 
 fn config(dir: &TempDir) -> AgentConfig {
     let program = dir.path().join("proxy");
     fs::write(
         &program,
-        PROXY.replace("FOLDER", &dir.path().display().to_string()),
+        PROXY.replace("DIRECTORY", &dir.path().display().to_string()),
     )
     .unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();

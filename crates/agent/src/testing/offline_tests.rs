@@ -316,7 +316,7 @@ async fn a_copy_of_a_machine_that_lives_starts_nothing() {
 }
 
 #[tokio::test]
-async fn a_folder_is_one_agents_at_a_time() {
+async fn a_directory_is_one_agents_at_a_time() {
     let scene = scene(&[]).await;
     let second = Agent::start(&scene.dir, &scene.runtime).error().await;
     assert!(matches!(second, AgentError::Taken(_)), "{second}");

@@ -63,7 +63,7 @@ impl Agent {
     }
 }
 
-/// The configuration of an agent whose server listens on the folder's socket.
+/// The configuration of an agent whose server listens on the directory's socket.
 pub(super) fn config(dir: &TempDir) -> AgentConfig {
     AgentConfig {
         node_name: "n1".to_owned(),

@@ -17,12 +17,12 @@ fn pod(name: &str) -> Object {
     pod.into()
 }
 
-fn folder(dir: &TempDir, pod: &str) -> PathBuf {
+fn directory(dir: &TempDir, pod: &str) -> PathBuf {
     dir.path().join(format!("data/pods/{}/service-account", uid(pod)))
 }
 
 fn token(dir: &TempDir, pod: &str) -> Option<u32> {
-    fs::read_to_string(folder(dir, pod).join("token"))
+    fs::read_to_string(directory(dir, pod).join("token"))
         .ok()?
         .parse()
         .ok()
@@ -33,7 +33,7 @@ async fn a_token_is_there_at_the_start_and_is_replaced_with_the_cas() {
     let scene = scene(&[pod("web"), scene::pod("without-account").into()]).await;
     until("both run", || scene.runtime.running().len() == 2).await;
     assert_eq!(token(&scene.dir, "web"), Some(1));
-    assert!(!folder(&scene.dir, "without-account").exists());
+    assert!(!directory(&scene.dir, "without-account").exists());
     scene.server.announce_cas("new").await;
     until("it is replaced", || token(&scene.dir, "web") == Some(2)).await;
 }
@@ -59,7 +59,7 @@ async fn a_refusal_is_retried_and_tokens_rotate_without_a_restart() {
 async fn cut_off_pods_start_with_their_old_token_or_none_and_get_one_later() {
     let pods = [pod("kept"), pod("lost")];
     let node = CutOff::after(&pods, &["kept", "lost"]).await;
-    fs::remove_dir_all(folder(&node.dir, "lost")).unwrap();
+    fs::remove_dir_all(directory(&node.dir, "lost")).unwrap();
     node.runtime.reboot();
     let agent = node.start();
     until("both run again", || node.runtime.running().len() == 2).await;
@@ -71,7 +71,7 @@ async fn cut_off_pods_start_with_their_old_token_or_none_and_get_one_later() {
 }
 
 #[tokio::test]
-async fn the_volume_from_admission_takes_the_place_of_the_agents_folder() {
+async fn the_volume_from_admission_takes_the_place_of_the_agents_directory() {
     let mut pod = scene::pod("web");
     pod.spec.service_account_name = "default".to_owned();
     let sources = json!([
@@ -89,7 +89,7 @@ async fn the_volume_from_admission_takes_the_place_of_the_agents_folder() {
         .server
         .status(&uid("web"), "it runs without the config map", is_ready)
         .await;
-    let own = folder(&scene.dir, "web");
+    let own = directory(&scene.dir, "web");
     let volume = own.with_file_name("volumes").join(name);
     let files = ["token", "ca.crt", "namespace"].map(|file| fs::read_to_string(volume.join(file)).unwrap());
     assert_eq!(files, ["1", "ca", "default"]);

@@ -21,10 +21,10 @@ pub(super) type Interfaces<'a> = BTreeMap<&'a str, NetworkUsage>;
 #[derive(Debug)]
 pub(super) struct Cgroup(Vec<(File, &'static CgroupFile)>);
 
-/// The folder in `/proc` of a container's first process.
+/// The directory in `/proc` of a container's first process.
 #[derive(Debug)]
 pub(super) struct Process {
-    folder: PathBuf,
+    directory: PathBuf,
     /// `None` if the cgroup file system is not mounted where the agent runs.
     pub(super) cgroup: Option<Cgroup>,
 }
@@ -32,8 +32,8 @@ pub(super) struct Process {
 impl Process {
     /// `None` unless the process is visible, and belongs to the container.
     pub(super) fn find(root: &Path, pid: i32, container_id: &str) -> Option<Self> {
-        let folder = root.join(format!("proc/{pid}"));
-        let files = kernel::cgroup_files(&fs::read_to_string(folder.join("cgroup")).ok()?, container_id)?;
+        let directory = root.join(format!("proc/{pid}"));
+        let files = kernel::cgroup_files(&fs::read_to_string(directory.join("cgroup")).ok()?, container_id)?;
         let opened = files.into_iter().filter_map(|(path, kind)| {
             match File::open(root.join("sys/fs/cgroup").join(path)) {
                 Ok(file) => Some(Some((file, kind))),
@@ -41,14 +41,14 @@ impl Process {
             }
         });
         Some(Self {
-            folder,
+            directory,
             cgroup: opened.collect::<Option<_>>().map(Cgroup),
         })
     }
 
     /// Opened each time: an open file would keep the pod's network namespace alive.
     pub(super) fn network(&self, buffer: &mut Buffer) -> Option<NetworkUsage> {
-        let file = File::open(self.folder.join("net/dev")).ok()?;
+        let file = File::open(self.directory.join("net/dev")).ok()?;
         kernel::interfaces(text(&file, buffer)?).remove("eth0")
     }
 }
@@ -93,9 +93,9 @@ mod tests {
 
     const SCOPE: &str = "sys/fs/cgroup/system.slice/docker-c0ffee.scope";
 
-    fn write(root: &Path, folder: &str, name: &str, text: &str) {
-        fs::create_dir_all(root.join(folder)).unwrap();
-        fs::write(root.join(folder).join(name), text).unwrap();
+    fn write(root: &Path, directory: &str, name: &str, text: &str) {
+        fs::create_dir_all(root.join(directory)).unwrap();
+        fs::write(root.join(directory).join(name), text).unwrap();
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Replaces all files of a volume atomically.
 //!
-//! The files are in a folder `..N`, to which the symlink `..data` points; the names that containers open are symlinks
+//! The files are in a directory `..N`, to which the symlink `..data` points; the names that containers open are symlinks
 //! through `..data`. An update writes `..N+1` and renames a new `..data` over the old one, so that a reader sees either all
 //! old or all new files.
 
@@ -22,7 +22,7 @@ use super::{
 const DATA: &str = "..data";
 const NEW_DATA: &str = "..data_new";
 
-/// Updates the folder's files. True if something has changed.
+/// Updates the directory's files. True if something has changed.
 pub(super) fn write(root: &Path, files: &Files, fs_group: Option<u32>) -> Result<bool, VolumeError> {
     let current = fs::read_link(root.join(DATA)).ok();
     let unchanged = current
@@ -30,7 +30,7 @@ pub(super) fn write(root: &Path, files: &Files, fs_group: Option<u32>) -> Result
         .is_some_and(|dir| holds(&root.join(dir), files, fs_group));
     if !unchanged {
         let next = next_name(current.as_deref());
-        write_folder(&root.join(&next), files, fs_group)?;
+        write_directory(&root.join(&next), files, fs_group)?;
         ownership::give(root, fs_group)?;
         point_data_to(root, &next)?;
     }
@@ -39,7 +39,7 @@ pub(super) fn write(root: &Path, files: &Files, fs_group: Option<u32>) -> Result
     Ok(linked || !unchanged)
 }
 
-/// True if a folder has exactly these files. Unreadable ones count as different.
+/// True if a directory has exactly these files. Unreadable ones count as different.
 fn holds(dir: &Path, files: &Files, fs_group: Option<u32>) -> bool {
     let same = |(path, file): (&String, &File)| {
         let path = dir.join(path);
@@ -68,7 +68,7 @@ fn next_name(current: Option<&Path>) -> PathBuf {
     PathBuf::from(format!("..{}", number.map_or(1, |number| number + 1)))
 }
 
-fn write_folder(dir: &Path, files: &Files, fs_group: Option<u32>) -> Result<(), VolumeError> {
+fn write_directory(dir: &Path, files: &Files, fs_group: Option<u32>) -> Result<(), VolumeError> {
     // Left behind by an interrupted update.
     remove(dir)?;
     make_dir(dir, fs_group)?;
@@ -98,10 +98,10 @@ fn make_dir(path: &Path, fs_group: Option<u32>) -> Result<(), VolumeError> {
     ownership::give(path, fs_group)
 }
 
-fn point_data_to(root: &Path, folder: &Path) -> Result<(), VolumeError> {
+fn point_data_to(root: &Path, directory: &Path) -> Result<(), VolumeError> {
     let new = root.join(NEW_DATA);
     remove(&new)?;
-    symlink(folder, &new)
+    symlink(directory, &new)
         .and_then(|()| rename(&new, root.join(DATA), Durability::Cached))
         .map_err(|error| VolumeError::io("replace", &root.join(DATA), &error))
 }
@@ -122,7 +122,7 @@ fn link_names(root: &Path, files: &Files) -> Result<bool, VolumeError> {
     Ok(changed)
 }
 
-/// Removes outdated names, and folders that `..data` does not point to.
+/// Removes outdated names, and directories that `..data` does not point to.
 fn remove_leftovers(root: &Path, files: &Files) -> Result<(), VolumeError> {
     let mut keep = names(files);
     keep.insert(DATA.into());

@@ -11,7 +11,7 @@ use super::{
 
 /// Writable for every user.
 const MODE: u32 = 0o777;
-/// New files inherit the folder's group.
+/// New files inherit the directory's group.
 const SET_GID: u32 = 0o2000;
 /// Only its owner may remove a file. The default of a tmpfs, which a kubelet and Docker keep; Ruby refuses a `/tmp` without it.
 const STICKY: u32 = 0o1000;
@@ -79,7 +79,7 @@ pub(super) fn exceeded(path: &Path, volume: &Volume) -> Result<Option<String>, V
                 "Usage of EmptyDir volume {name:?} exceeds the limit \"{limit}\"."
             )),
             Usage::Hidden => Some(format!(
-                "EmptyDir volume {name:?} has a limit of \"{limit}\", and folders that lie too deep to be measured."
+                "EmptyDir volume {name:?} has a limit of \"{limit}\", and directories that lie too deep to be measured."
             )),
         },
     )

@@ -50,10 +50,10 @@ pub enum VolumeError {
         /// The volume's name.
         volume: String,
     },
-    /// A name is not valid as a folder's.
-    #[error("{0:?} cannot be the name of a folder")]
+    /// A name is not valid as a directory's.
+    #[error("{0:?} cannot be the name of a directory")]
     Name(String),
-    /// Something is still mounted below a folder to be removed.
+    /// Something is still mounted below a directory to be removed.
     #[error("{0} is still mounted; nothing was removed")]
     StillMounted(String),
     /// An I/O error.
@@ -61,7 +61,7 @@ pub enum VolumeError {
     Io {
         /// The attempted operation.
         action: &'static str,
-        /// Path of the file or folder.
+        /// Path of the file or directory.
         path: String,
         /// The system's message.
         error: String,

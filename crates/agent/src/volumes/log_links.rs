@@ -1,7 +1,7 @@
 //! Symlinks to the engine's logs, where log shippers look: `pods/{namespace}_{pod}_{uid}/{container}/{attempt}.log`, and
 //! `containers/{pod}_{namespace}_{container}-{id}.log`, which leads to the former.
 //!
-//! The pod's own folder has a symlink `logs/{id}` to each of the latter. Removal follows these, so it needs neither the pod
+//! The pod's own directory has a symlink `logs/{id}` to each of the latter. Removal follows these, so it needs neither the pod
 //! nor the configuration, and touches nothing that another program has made.
 
 use std::{
@@ -27,16 +27,16 @@ pub(crate) struct Log {
     pub(crate) file: PathBuf,
 }
 
-/// Makes both links below `root`, and their record in the folder `records`; idempotent.
+/// Makes both links below `root`, and their record in the directory `records`; idempotent.
 pub(super) fn link(records: &Path, root: &Path, pod: &Pod, log: &Log) -> Result<(), VolumeError> {
     let (meta, container) = (&pod.metadata, name(&log.container)?);
-    let folder = fitted(
+    let directory = fitted(
         &format!("{}_{}", meta.namespace, meta.name),
         &format!("_{}", meta.uid),
     );
     let of_pod = root
         .join("pods")
-        .join(name(&folder)?)
+        .join(name(&directory)?)
         .join(container)
         .join(format!("{}.log", log.attempt));
     let file = fitted(
@@ -50,7 +50,7 @@ pub(super) fn link(records: &Path, root: &Path, pod: &Pod, log: &Log) -> Result<
     point(&of_container, &of_pod)
 }
 
-/// Removes the links of a run, and the folders that this empties; idempotent.
+/// Removes the links of a run, and the directories that this empties; idempotent.
 pub(super) fn unlink(records: &Path, id: &str) -> Result<(), VolumeError> {
     let record = records.join(name(id)?);
     let Ok(of_container) = fs::read_link(&record) else {
@@ -61,9 +61,9 @@ pub(super) fn unlink(records: &Path, id: &str) -> Result<(), VolumeError> {
         if !fs::read_link(&of_pod).is_ok_and(|file| !file.to_string_lossy().contains(id)) {
             remove(&of_pod)?;
         }
-        for folder in of_pod.ancestors().skip(1).take(2) {
+        for directory in of_pod.ancestors().skip(1).take(2) {
             // Only if it is empty.
-            drop(fs::remove_dir(folder));
+            drop(fs::remove_dir(directory));
         }
     }
     remove(&of_container).and_then(|()| remove(&record))

@@ -157,10 +157,10 @@ impl Volumes {
             return Ok(());
         }
         let is_wanted = |point: &PathBuf| {
-            let mut folders = point.ancestors();
-            folders.any(|folder| {
-                folder.ends_with(Path::new(pod_uid).join("sub-paths"))
-                    || folder.ends_with(Path::new(pod_uid).join("volumes").join(name))
+            let mut directories = point.ancestors();
+            directories.any(|directory| {
+                directory.ends_with(Path::new(pod_uid).join("sub-paths"))
+                    || directory.ends_with(Path::new(pod_uid).join("volumes").join(name))
             })
         };
         tmpfs::unmount_points(&Vec::from_iter(
@@ -179,7 +179,7 @@ impl Volumes {
         log_links::unlink(&self.place.logs(pod_uid)?, id)
     }
 
-    /// An empty folder for the files of an image volume; `None` if the volume has them already.
+    /// An empty directory for the files of an image volume; `None` if the volume has them already.
     pub(crate) fn begin_image(&self, pod: &Pod, volume: &Volume) -> Result<Option<PathBuf>, VolumeError> {
         self.place.prepare()?;
         let path = self.place.volume(pod, volume)?;
@@ -191,7 +191,7 @@ impl Volumes {
         make_dir(&draft).map(|()| Some(draft))
     }
 
-    /// Makes the filled folder of [`Self::begin_image`] the volume. Synced: nothing fills it again after a power cut.
+    /// Makes the filled directory of [`Self::begin_image`] the volume. Synced: nothing fills it again after a power cut.
     pub(crate) fn commit_image(draft: &Path) -> Result<(), VolumeError> {
         let commit = || {
             fs::set_permissions(draft, fs::Permissions::from_mode(0o755))?;
@@ -201,14 +201,14 @@ impl Volumes {
         commit().map_err(|error| VolumeError::io("complete", draft, &error))
     }
 
-    /// Creates the folder at which a persistent volume of the pod is mounted.
+    /// Creates the directory at which a persistent volume of the pod is mounted.
     pub(crate) fn mount_point(&self, pod: &Pod, volume: &Volume) -> Result<PathBuf, VolumeError> {
         self.place.prepare()?;
         let path = self.place.volume(pod, volume)?;
         make_dir(&path).map(|()| path)
     }
 
-    /// The folder for the pod's `hosts`, `hostname` and `resolv.conf`; it may not exist.
+    /// The directory for the pod's `hosts`, `hostname` and `resolv.conf`; it may not exist.
     pub(crate) fn name_files(&self, pod_uid: &str) -> Result<PathBuf, VolumeError> {
         Ok(self.place.pod(pod_uid)?.join("etc"))
     }

@@ -11,7 +11,7 @@ use skep_api::{Pod, Volume};
 
 use super::VolumeError;
 
-/// Mode of the folder of all pods.
+/// Mode of the directory of all pods.
 const MODE: u32 = 0o700;
 
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ impl Place {
         }
     }
 
-    /// Creates the folder of all pods, accessible only to root: the files of volumes are readable by every user, but only
+    /// Creates the directory of all pods, accessible only to root: the files of volumes are readable by every user, but only
     /// containers should read them.
     pub(super) fn prepare(&self) -> Result<(), VolumeError> {
         let failed = |error: io::Error| VolumeError::io("create", &self.pods, &error);
@@ -105,7 +105,7 @@ impl Place {
     }
 }
 
-/// Checks that a name is a single path component, so that nothing outside the pod's folder is ever touched.
+/// Checks that a name is a single path component, so that nothing outside the pod's directory is ever touched.
 pub(super) fn name(text: &str) -> Result<&str, VolumeError> {
     let mut components = Path::new(text).components();
     match (components.next(), components.next()) {

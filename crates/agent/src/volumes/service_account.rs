@@ -1,5 +1,5 @@
-//! The folder with the token of a pod's service account: the projected volume that admission adds to a pod, or the agent's
-//! own folder for a pod that was stored without it.
+//! The directory with the token of a pod's service account: the projected volume that admission adds to a pod, or the agent's
+//! own directory for a pod that was stored without it.
 //!
 //! Either is on disk, which saves a mount per pod and survives a reboot; the node's key, on the same disk, could obtain these
 //! tokens anyway. The CAs come with the token, so no pod waits for the config map that has them.
@@ -15,7 +15,7 @@ use skep_api::{Container, Pod, ServiceAccount, ServiceAccountTokenProjection, Vo
 use super::{VolumeError, atomic, make_dir, payload::File};
 use crate::{runtime::Mount, spec::Sources};
 
-/// The token in the folder.
+/// The token in the directory.
 pub(crate) fn projection() -> ServiceAccountTokenProjection {
     ServiceAccountTokenProjection {
         expiration_seconds: ServiceAccount::TOKEN_SECONDS,
@@ -46,17 +46,17 @@ pub(super) fn is_standard(volume: &Volume) -> bool {
         && matches!(fields, Some([item]) if item.path == "namespace")
 }
 
-/// True if a container of the pod gets the agent's own folder.
+/// True if a container of the pod gets the agent's own directory.
 pub(crate) fn is_added(pod: &Pod) -> bool {
     pod.spec.mounts_api_token() && pod.spec.all_containers().any(|container| is_free(pod, container))
 }
 
 /// Writes `token`, `ca.crt` and `namespace`. Without a new token, existing files stay.
-pub(super) fn fill(folder: &Path, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
+pub(super) fn fill(directory: &Path, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
     let mut texts = vec![("namespace", pod.metadata.namespace.clone())];
     match sources.token(&projection()) {
         Some(issued) => texts.extend([("token", issued.token), ("ca.crt", issued.ca_bundle_pem)]),
-        None if folder.join("token").exists() => return Ok(false),
+        None if directory.join("token").exists() => return Ok(false),
         None => {}
     }
     let files = texts.into_iter().map(|(name, text)| {
@@ -68,17 +68,17 @@ pub(super) fn fill(folder: &Path, pod: &Pod, sources: &dyn Sources) -> Result<bo
             },
         )
     });
-    make_dir(folder)?;
+    make_dir(directory)?;
     // Whatever the agent's umask, every user of a container may read them.
-    fs::set_permissions(folder, fs::Permissions::from_mode(0o755))
-        .map_err(|error| VolumeError::io("create", folder, &error))?;
-    atomic::write(folder, &files.collect(), None)
+    fs::set_permissions(directory, fs::Permissions::from_mode(0o755))
+        .map_err(|error| VolumeError::io("create", directory, &error))?;
+    atomic::write(directory, &files.collect(), None)
 }
 
-/// The folder's mount, unless one of the container's own is in the way.
-pub(super) fn mount(folder: PathBuf, pod: &Pod, container: &Container) -> Option<Mount> {
+/// The directory's mount, unless one of the container's own is in the way.
+pub(super) fn mount(directory: PathBuf, pod: &Pod, container: &Container) -> Option<Mount> {
     (is_added(pod) && is_free(pod, container)).then(|| Mount {
-        source: folder,
+        source: directory,
         target: ServiceAccount::MOUNT_PATH.to_owned(),
         read_only: true,
         propagation: "rprivate",

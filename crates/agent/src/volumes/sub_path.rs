@@ -21,7 +21,7 @@ use skep_api::{MountPropagation, VolumeMount};
 
 use super::{VolumeError, tmpfs};
 
-/// Bind-mounts the subPath to `target` and returns that. Missing folders are created if `create` is set.
+/// Bind-mounts the subPath to `target` and returns that. Missing directories are created if `create` is set.
 pub(super) fn bind(
     root: &Path,
     wanted: &VolumeMount,
@@ -87,11 +87,11 @@ fn find(root: &Path, wanted: &VolumeMount, create: bool) -> Result<OwnedFd, Volu
     Ok(found)
 }
 
-/// Gives a new folder its parent's mode, whatever the umask: who may write to the volume may write to the subPath.
+/// Gives a new directory its parent's mode, whatever the umask: who may write to the volume may write to the subPath.
 fn copy_mode(parent: &OwnedFd, name: &OsStr) -> nix::Result<()> {
     let flags = OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
-    let folder = openat(parent, name, flags, Mode::empty())?;
-    fchmod(folder, Mode::from_bits_truncate(fstat(parent)?.st_mode))
+    let directory = openat(parent, name, flags, Mode::empty())?;
+    fchmod(directory, Mode::from_bits_truncate(fstat(parent)?.st_mode))
 }
 
 /// Removes the bind mount of the previous run.
@@ -102,7 +102,7 @@ fn free(target: &Path) -> Result<(), VolumeError> {
     tmpfs::unmount_all(target)
 }
 
-/// The mount point has to be a folder for a folder, and a file for anything else.
+/// The mount point has to be a directory for a directory, and a file for anything else.
 fn make_target(found: &OwnedFd, target: &Path) -> Result<(), VolumeError> {
     let failed = |error: std::io::Error| VolumeError::io("create", target, &error);
     let stat = fstat(found).map_err(|error| VolumeError::errno("look at", target, error))?;
@@ -112,7 +112,9 @@ fn make_target(found: &OwnedFd, target: &Path) -> Result<(), VolumeError> {
         Ok(meta) if !meta.is_dir() && is_dir => fs::remove_file(target).map_err(failed)?,
         _ => {}
     }
-    let parent = target.parent().expect("a sub-path lies below the pod's folder");
+    let parent = target
+        .parent()
+        .expect("a sub-path lies below the pod's directory");
     super::make_dir(parent)?;
     if is_dir {
         return super::make_dir(target);

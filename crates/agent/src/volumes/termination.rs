@@ -21,7 +21,7 @@ pub(super) fn prepare(
 ) -> Result<PathBuf, VolumeError> {
     let path = place.termination(uid, container, attempt)?;
     let failed = |error: std::io::Error| VolumeError::io("create", &path, &error);
-    super::make_dir(path.parent().expect("the file lies below the pod's folder"))?;
+    super::make_dir(path.parent().expect("the file lies below the pod's directory"))?;
     let file = fs::OpenOptions::new()
         .write(true)
         .create(true)
@@ -51,7 +51,7 @@ pub(super) fn read(place: &Place, uid: &str, container: &str, attempt: u32) -> S
 
 /// Only this run's and the previous one's are ever requested.
 fn remove_older(path: &std::path::Path, attempt: u32) -> Result<(), VolumeError> {
-    let dir = path.parent().expect("the file lies below the pod's folder");
+    let dir = path.parent().expect("the file lies below the pod's directory");
     let entries = fs::read_dir(dir).map_err(|error| VolumeError::io("list", dir, &error))?;
     for entry in entries.flatten() {
         let number = entry

@@ -12,13 +12,13 @@ use nix::mount::{MntFlags, MsFlags, mount as mount_at, umount2};
 use super::VolumeError;
 
 pub(super) struct Options {
-    /// Permission bits of the root folder.
+    /// Permission bits of the root directory.
     pub(super) mode: u32,
     /// Size limit; default: half of the node's memory.
     pub(super) size_bytes: Option<u64>,
 }
 
-/// Mounts a tmpfs on a folder. False if there is one already.
+/// Mounts a tmpfs on a directory. False if there is one already.
 pub(super) fn mount(path: &Path, options: &Options) -> Result<bool, VolumeError> {
     if is_mounted(path)? {
         return Ok(false);
@@ -77,7 +77,7 @@ pub(crate) fn mounts_below(path: &Path) -> Result<Vec<PathBuf>, VolumeError> {
     mounts(path, None)
 }
 
-/// Lazily unmounts the device `MAJOR:MINOR` wherever it is mounted below the folder.
+/// Lazily unmounts the device `MAJOR:MINOR` wherever it is mounted below the directory.
 pub(crate) fn unmount_device(path: &Path, device: &str) -> Result<(), VolumeError> {
     mounts(path, Some(device))?
         .iter()
@@ -95,7 +95,7 @@ fn mounts(path: &Path, device: Option<&str>) -> Result<Vec<PathBuf>, VolumeError
         .collect())
 }
 
-/// True if something is mounted at the path, also a folder of the same file system. The mount may be one whose server is gone.
+/// True if something is mounted at the path, also a directory of the same file system. The mount may be one whose server is gone.
 pub(crate) fn is_mount_point(path: &Path) -> Result<bool, VolumeError> {
     let Some((parent, name)) = path
         .parent()
@@ -108,7 +108,7 @@ pub(crate) fn is_mount_point(path: &Path) -> Result<bool, VolumeError> {
     Ok(table()?.iter().any(|row| row.point == path))
 }
 
-/// True if mounts below the folder propagate to its copies in other namespaces, and back.
+/// True if mounts below the directory propagate to its copies in other namespaces, and back.
 pub(crate) fn is_shared(path: &Path) -> Result<bool, VolumeError> {
     let path = resolved(path)?;
     let above = table()?.into_iter().filter(|row| path.starts_with(&row.point));
@@ -145,7 +145,7 @@ fn resolved(path: &Path) -> Result<PathBuf, VolumeError> {
     fs::canonicalize(path).map_err(|error| VolumeError::io("look at", path, &error))
 }
 
-/// True if something is mounted within the folder.
+/// True if something is mounted within the directory.
 pub(crate) fn has_submounts(path: &Path) -> Result<bool, VolumeError> {
     let own = resolved(path)?;
     Ok(mounts_below(&own)?.iter().any(|point| *point != own))
@@ -157,7 +157,7 @@ fn is_mounted(path: &Path) -> Result<bool, VolumeError> {
             .map(|meta| meta.dev())
             .map_err(|error| VolumeError::io("look at", path, &error))
     };
-    let parent = path.parent().expect("a volume lies below the pod's folder");
+    let parent = path.parent().expect("a volume lies below the pod's directory");
     Ok(device(path)? != device(parent)?)
 }
 

@@ -1,4 +1,4 @@
-//! Measures and removes folders filled by containers, whatever is in them: nested deeper than the limits on path length or
+//! Measures and removes directories filled by containers, whatever is in them: nested deeper than the limits on path length or
 //! open files, or changing meanwhile. Symlinks are not followed, and few files are open at a time.
 
 use std::{
@@ -23,47 +23,47 @@ use skep_sys::file::{Durability, rename};
 /// The unit of `st_blocks`.
 pub(crate) const BLOCK_BYTES: u64 = 512;
 
-/// The most folders queued for measuring; each takes some memory.
+/// The most directories queued for measuring; each takes some memory.
 const WAITING_MAX: usize = 1_000_000;
 
-/// The size of a folder.
+/// The size of a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Usage {
     /// Bytes on disk.
     Bytes(u64),
-    /// Too many or too deep folders to measure, which only serves to hide something.
+    /// Too many or too deep directories to measure, which only serves to hide something.
     Hidden,
 }
 
-/// A subfolder that is still to be measured; its path is built only when it is opened.
-struct Folder {
-    parent: Option<Rc<Folder>>,
+/// A subdirectory that is still to be measured; its path is built only when it is opened.
+struct Directory {
+    parent: Option<Rc<Directory>>,
     name: OsString,
 }
 
-impl Folder {
+impl Directory {
     fn path(&self) -> PathBuf {
         let mut names = vec![&self.name];
         let mut next = self.parent.as_deref();
-        while let Some(folder) = next {
-            names.push(&folder.name);
-            next = folder.parent.as_deref();
+        while let Some(directory) = next {
+            names.push(&directory.name);
+            next = directory.parent.as_deref();
         }
         names.into_iter().rev().collect()
     }
 }
 
-/// Bytes on disk below a folder. Files that disappear meanwhile do not count.
+/// Bytes on disk below a directory. Files that disappear meanwhile do not count.
 pub(crate) fn usage(dir: &Path) -> io::Result<Usage> {
     let Some(root) = there(File::open(dir))? else {
         return Ok(Usage::Bytes(0));
     };
     let mut bytes = 0;
-    let mut waiting: Vec<Option<Rc<Folder>>> = vec![None];
-    while let Some(folder) = waiting.pop() {
-        let opened = match &folder {
+    let mut waiting: Vec<Option<Rc<Directory>>> = vec![None];
+    while let Some(directory) = waiting.pop() {
+        let opened = match &directory {
             None => Ok(root.try_clone()?.into()),
-            Some(folder) => open_below(&root, &folder.path()),
+            Some(directory) => open_below(&root, &directory.path()),
         };
         let opened = match opened {
             Ok(opened) => opened,
@@ -84,8 +84,8 @@ pub(crate) fn usage(dir: &Path) -> io::Result<Usage> {
             if waiting.len() >= WAITING_MAX {
                 return Ok(Usage::Hidden);
             }
-            waiting.push(Some(Rc::new(Folder {
-                parent: folder.clone(),
+            waiting.push(Some(Rc::new(Directory {
+                parent: directory.clone(),
                 name: entry.file_name(),
             })));
         }
@@ -93,7 +93,7 @@ pub(crate) fn usage(dir: &Path) -> io::Result<Usage> {
     Ok(Usage::Bytes(bytes))
 }
 
-/// Removes a folder with its content. Nested folders are moved up first, so that nothing is ever deep.
+/// Removes a directory with its content. Nested directories are moved up first, so that nothing is ever deep.
 pub(crate) fn remove(dir: &Path) -> io::Result<()> {
     let Some(root) = there(File::open(dir))? else {
         return Ok(());
@@ -121,11 +121,11 @@ pub(crate) fn remove(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes the files in a folder, and moves its folders to `root`.
-fn empty(folder: &OwnedFd, root: &OwnedFd, moved: &mut u64) -> io::Result<()> {
-    for entry in list(folder)? {
+/// Removes the files in a directory, and moves its directories to `root`.
+fn empty(directory: &OwnedFd, root: &OwnedFd, moved: &mut u64) -> io::Result<()> {
+    for entry in list(directory)? {
         let entry = entry?;
-        let from = at(folder, &entry.file_name());
+        let from = at(directory, &entry.file_name());
         if !entry.file_type()?.is_dir() {
             there(fs::remove_file(from))?;
             continue;
@@ -148,7 +148,7 @@ fn raw(error: &io::Error) -> Errno {
     Errno::from_raw(error.raw_os_error().unwrap_or_default())
 }
 
-/// Opens a folder on the same file system, through no symlink.
+/// Opens a directory on the same file system, through no symlink.
 pub(crate) fn open_below(root: &impl std::os::fd::AsFd, path: &Path) -> nix::Result<OwnedFd> {
     let flags = OFlag::O_RDONLY | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
     let resolve =
@@ -160,13 +160,13 @@ pub(crate) fn open_below(root: &impl std::os::fd::AsFd, path: &Path) -> nix::Res
     )
 }
 
-pub(crate) fn list(folder: &OwnedFd) -> io::Result<ReadDir> {
-    fs::read_dir(at(folder, &OsString::new()))
+pub(crate) fn list(directory: &OwnedFd) -> io::Result<ReadDir> {
+    fs::read_dir(at(directory, &OsString::new()))
 }
 
-/// A short path to an entry of an open folder, however deep that is.
-pub(crate) fn at(folder: &OwnedFd, name: &OsStr) -> PathBuf {
-    PathBuf::from(format!("/proc/self/fd/{}", folder.as_raw_fd())).join(name)
+/// A short path to an entry of an open directory, however deep that is.
+pub(crate) fn at(directory: &OwnedFd, name: &OsStr) -> PathBuf {
+    PathBuf::from(format!("/proc/self/fd/{}", directory.as_raw_fd())).join(name)
 }
 
 /// `None` if the file no longer exists.
@@ -186,14 +186,14 @@ mod tests {
 
     use super::*;
 
-    /// Nested folders, with a file of 64 KiB in the innermost one.
+    /// Nested directories, with a file of 64 KiB in the innermost one.
     fn nest(dir: &Path, depth: usize) {
-        let mut folder = OwnedFd::from(File::open(dir).unwrap());
+        let mut directory = OwnedFd::from(File::open(dir).unwrap());
         for _ in 0..depth {
-            mkdirat(&folder, "d", Mode::from_bits_truncate(0o755)).unwrap();
-            folder = open_below(&folder, Path::new("d")).unwrap();
+            mkdirat(&directory, "d", Mode::from_bits_truncate(0o755)).unwrap();
+            directory = open_below(&directory, Path::new("d")).unwrap();
         }
-        fs::write(at(&folder, "file".as_ref()), vec![1; 64 * 1024]).unwrap();
+        fs::write(at(&directory, "file".as_ref()), vec![1; 64 * 1024]).unwrap();
     }
 
     #[test]
@@ -203,7 +203,7 @@ mod tests {
         fs::create_dir(&volume).unwrap();
         nest(&volume, 100);
         let Usage::Bytes(bytes) = usage(&volume).unwrap() else {
-            panic!("a hundred folders can be measured")
+            panic!("a hundred directories can be measured")
         };
         assert!((64 * 1024..1024 * 1024).contains(&bytes), "{bytes}");
         rename(volume.join("d"), volume.join("e"), Durability::Cached).unwrap();
@@ -225,7 +225,7 @@ mod tests {
         symlink(&other, volume.join("link")).unwrap();
         symlink(&other, volume.join("a/b/link")).unwrap();
         let Usage::Bytes(bytes) = usage(&volume).unwrap() else {
-            panic!("three folders can be measured")
+            panic!("three directories can be measured")
         };
         assert!(bytes < 64 * 1024, "{bytes}");
         remove(&volume).unwrap();

@@ -24,8 +24,8 @@ async fn a_missing_socket_means_unavailable() {
 
 #[tokio::test]
 async fn a_socket_that_nobody_listens_on_means_unavailable() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("docker.sock");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("docker.sock");
     drop(std::os::unix::net::UnixListener::bind(&path).expect("a socket"));
     let error = Docker::new(&format!("unix://{}", path.display()))
         .info()
@@ -55,8 +55,8 @@ async fn a_port_that_nobody_listens_on_means_unavailable() {
 
 #[tokio::test]
 async fn an_engine_that_comes_late_is_found_by_the_same_client() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("docker.sock");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("docker.sock");
     let docker = Docker::new(&path.display().to_string());
     assert!(matches!(docker.info().await, Err(RuntimeError::Unavailable(_))));
     std::os::unix::fs::symlink("/var/run/docker.sock", &path).expect("a link");
@@ -103,8 +103,8 @@ async fn answer(mut stream: UnixStream) {
 
 #[tokio::test]
 async fn a_container_that_hangs_is_listed_with_the_others() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("docker.sock");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("docker.sock");
     let listener = UnixListener::bind(&path).expect("a socket");
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {

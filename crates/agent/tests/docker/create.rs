@@ -50,7 +50,7 @@ async fn a_missing_image_is_named_in_the_engines_words() {
 }
 
 #[tokio::test]
-async fn entry_point_command_variables_and_folder_reach_the_process() {
+async fn entry_point_command_variables_and_directory_reach_the_process() {
     let engine = Engine::new().await;
     let spec = ContainerSpec {
         entrypoint: vec!["/bin/busybox".to_owned()],
@@ -94,7 +94,7 @@ async fn logs_are_bounded() {
 }
 
 #[tokio::test]
-async fn the_root_folder_can_be_mounted_without_a_stated_propagation() {
+async fn the_root_directory_can_be_mounted_without_a_stated_propagation() {
     let engine = Engine::new().await;
     let mut spec = engine.script("true");
     spec.mounts.push(skep_agent::runtime::Mount {

@@ -43,7 +43,7 @@ impl Node {
     async fn new(spec: serde_json::Value) -> Self {
         let engine = Engine::new().await;
         let network = engine.network().await;
-        let data = tempfile::tempdir().expect("a folder");
+        let data = tempfile::tempdir().expect("a directory");
         let volumes = Volumes::new(data.path());
         let [a, b, c, _] = network.gateway.expect("it has one").octets();
         let facts = Facts {

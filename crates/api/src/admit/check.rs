@@ -102,7 +102,7 @@ impl Checker {
                 .iter()
                 .all(|(name, value)| name == "name" || value.is_null())
         {
-            // `emptyDir:` without braces, or a volume with a name alone: Kubernetes gives the pod an empty folder.
+            // `emptyDir:` without braces, or a volume with a name alone: Kubernetes gives the pod an empty directory.
             fields.insert("emptyDir".to_owned(), Value::Object(Map::new()));
         }
         if shape.name == "CustomResourceValidation"

@@ -26,13 +26,13 @@ pub struct ApplicationSource {
     /// This cluster's name in the channel. With `folder`, the stick is one that `skep fleet stick` has written.
     #[serde(skip_serializing_if = "is_default")]
     pub site: String,
-    /// A folder of a server, such as a mounted stick. Without `site`, its newest bundle is installed.
+    /// A directory of a server, such as a mounted stick. Without `site`, its newest bundle is installed.
     #[serde(skip_serializing_if = "is_default")]
     pub folder: String,
-    /// The server that fetches; the leader by default. Name the one that has the folder.
+    /// The server that fetches; the leader by default. Name the one that has the directory.
     #[serde(skip_serializing_if = "is_default")]
     pub server: String,
-    /// In a repository or artifact: a chart, a kustomization, a Compose project, or manifests; the root by default. In a folder or
+    /// In a repository or artifact: a chart, a kustomization, a Compose project, or manifests; the root by default. In a directory or
     /// channel: a pattern for the names with which its bundles were created, such as `shop-*`.
     #[serde(skip_serializing_if = "is_default")]
     pub path: String,
@@ -51,7 +51,7 @@ pub struct ApplicationSource {
     pub values_files: Vec<String>,
     /// The ServiceAccount with whose rights releases are installed.
     pub service_account_name: String,
-    /// How often the source is looked at, from `1s` to `720h`; `3m` by default, and `10s` for a folder.
+    /// How often the source is looked at, from `1s` to `720h`; `3m` by default, and `10s` for a directory.
     #[serde(skip_serializing_if = "is_default")]
     pub interval: String,
     /// With `rollbackOnFailure`: how long each workload has to become ready, up to `1h`; `5m` by default. Also for Helm's hooks.

@@ -34,11 +34,11 @@ pub struct BackupScheduleSpec {
     /// True makes backups only on request.
     #[serde(skip_serializing_if = "is_default")]
     pub suspend: bool,
-    /// The absolute path of an existing folder on the server, `s3:https://HOST/BUCKET[/PATH]`, `sftp:USER@HOST:PATH` or `rest:https://HOST/PATH`.
+    /// The absolute path of an existing directory on the server, `s3:https://HOST/BUCKET[/PATH]`, `sftp:USER@HOST:PATH` or `rest:https://HOST/PATH`.
     pub repository: String,
     /// A Secret in `kube-system` with `RESTIC_PASSWORD`, and the credentials and `ca.crt` of the repository's server.
     pub secret_name: String,
-    /// The server that makes the backups; the leader by default. Among several servers, a folder needs one.
+    /// The server that makes the backups; the leader by default. Among several servers, a directory needs one.
     #[serde(skip_serializing_if = "is_default")]
     pub server: String,
     /// The namespaces whose data is saved, with `*` for any text; all by default. Objects are saved from all namespaces.
@@ -231,8 +231,8 @@ impl BackupScheduleSpec {
         Schedule::new(&self.schedule, &self.time_zone)
     }
 
-    /// True if the repository is a folder.
-    pub fn has_folder(&self) -> bool {
+    /// True if the repository is a directory.
+    pub fn has_directory(&self) -> bool {
         self.repository.starts_with('/')
     }
 

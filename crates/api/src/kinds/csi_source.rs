@@ -16,7 +16,7 @@ const NODE_ID_BYTES_MAX: usize = 256;
 pub struct CsiVolumeSource {
     /// `skep.io/local`, `skep.io/replicated`, `skep.io/nfs`, `skep.io/docker`, or the name of a CSI driver.
     pub driver: String,
-    /// Name of the volume's folder or of the Docker volume, or its id at a CSI driver.
+    /// Name of the volume's directory or of the Docker volume, or its id at a CSI driver.
     pub volume_handle: String,
     /// True mounts it read-only.
     #[serde(skip_serializing_if = "is_default")]

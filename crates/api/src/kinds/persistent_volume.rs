@@ -50,10 +50,10 @@ pub struct PersistentVolumeSpec {
     /// The nodes that reach the volume; all where left out.
     #[serde(skip_serializing_if = "is_default")]
     pub node_affinity: Option<VolumeNodeAffinity>,
-    /// A folder of whichever node the pod runs on.
+    /// A directory of whichever node the pod runs on.
     #[serde(skip_serializing_if = "is_default")]
     pub host_path: Option<HostPathVolumeSource>,
-    /// An existing folder of the node that `nodeAffinity` selects.
+    /// An existing directory of the node that `nodeAffinity` selects.
     #[serde(skip_serializing_if = "is_default")]
     pub local: Option<LocalVolumeSource>,
     /// An NFS export.
@@ -99,7 +99,7 @@ pub enum ReclaimPolicy {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum VolumeMode {
-    /// As a folder.
+    /// As a directory.
     #[default]
     Filesystem,
     /// As a block device; for volumes of CSI drivers.
@@ -115,14 +115,14 @@ pub struct VolumeNodeAffinity {
     pub required: NodeSelector,
 }
 
-/// An existing folder of a node.
+/// An existing directory of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LocalVolumeSource {
     /// The absolute path.
     pub path: String,
-    /// The file system of a block device; without effect for a folder.
+    /// The file system of a block device; without effect for a directory.
     #[serde(skip_serializing_if = "is_default")]
     pub fs_type: Option<String>,
 }

@@ -22,13 +22,13 @@ pub struct SecretSource {
 pub struct SecretSourceSpec {
     /// The namespaces that may read from the source; `*` for all.
     pub namespaces: Vec<String>,
-    /// The folder that all paths are relative to. `{namespace}` stands for the namespace of the ExternalSecret.
+    /// The directory that all paths are relative to. `{namespace}` stands for the namespace of the ExternalSecret.
     #[serde(skip_serializing_if = "is_default")]
     pub prefix: String,
     /// A KV secrets engine, version 2, of Vault or OpenBao.
     #[serde(skip_serializing_if = "is_default")]
     pub vault: Option<VaultSource>,
-    /// A folder on every server, within one that `--secret-directory` allows.
+    /// A directory on every server, within one that `--secret-directory` allows.
     #[serde(skip_serializing_if = "is_default")]
     pub directory: String,
     /// A program on every server that `--secret-program` allows. It gets a path as its argument, and prints the secret.

@@ -68,7 +68,7 @@ pub enum FsGroupChangePolicy {
     /// At every start of a pod.
     #[default]
     Always,
-    /// Only if the top folder has another group or lacks its permissions.
+    /// Only if the top directory has another group or lacks its permissions.
     OnRootMismatch,
 }
 
@@ -199,7 +199,7 @@ pub struct SeccompProfile {
     /// Source of the profile.
     #[serde(rename = "type")]
     pub r#type: SeccompProfileType,
-    /// For Localhost: file name of the profile, in the node's `seccomp` folder.
+    /// For Localhost: file name of the profile, in the node's `seccomp` directory.
     #[serde(skip_serializing_if = "is_default")]
     pub localhost_profile: String,
 }

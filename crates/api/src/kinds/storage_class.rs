@@ -72,9 +72,9 @@ pub struct TopologySelectorLabelRequirement {
 /// The storage drivers that are built into the agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StorageDriver {
-    /// A folder or a loop file on one node.
+    /// A directory or a loop file on one node.
     Local,
-    /// A folder of an NFS export.
+    /// A directory of an NFS export.
     Nfs,
     /// A volume of the Docker engine, with any of its volume drivers.
     Docker,

@@ -20,13 +20,13 @@ pub struct Volume {
     /// The keys of a secret as files, in memory only.
     #[serde(skip_serializing_if = "is_default")]
     pub secret: Option<SecretVolumeSource>,
-    /// An empty folder that is deleted with the pod.
+    /// An empty directory that is deleted with the pod.
     #[serde(skip_serializing_if = "is_default")]
     pub empty_dir: Option<EmptyDirVolumeSource>,
-    /// A file or folder of the node.
+    /// A file or directory of the node.
     #[serde(skip_serializing_if = "is_default")]
     pub host_path: Option<HostPathVolumeSource>,
-    /// Several sources in one folder.
+    /// Several sources in one directory.
     #[serde(skip_serializing_if = "is_default")]
     pub projected: Option<ProjectedVolumeSource>,
     /// Fields of the pod as files.
@@ -119,7 +119,7 @@ pub struct KeyToPath {
     pub mode: Option<i32>,
 }
 
-/// An empty folder that is deleted with the pod.
+/// An empty directory that is deleted with the pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -127,13 +127,13 @@ pub struct EmptyDirVolumeSource {
     /// Empty for the node's disk, or `Memory`.
     #[serde(skip_serializing_if = "is_default")]
     pub medium: StorageMedium,
-    /// Most that the folder may hold; for Memory the size of the file system.
+    /// Most that the directory may hold; for Memory the size of the file system.
     #[serde(skip_serializing_if = "is_default")]
     pub size_limit: Option<Quantity>,
 }
 
 open_enum! {
-    /// Storage medium of a folder.
+    /// Storage medium of a directory.
     StorageMedium {
         /// The node's disk.
         Disk = "",
@@ -155,7 +155,7 @@ pub struct ImageVolumeSource {
     pub pull_policy: Option<ImagePullPolicy>,
 }
 
-/// A file or folder of the node.
+/// A file or directory of the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -175,9 +175,9 @@ pub enum HostPathType {
     #[default]
     #[serde(rename = "")]
     Unset,
-    /// A folder, created if it is missing.
+    /// A directory, created if it is missing.
     DirectoryOrCreate,
-    /// An existing folder.
+    /// An existing directory.
     Directory,
     /// A file, created if it is missing.
     FileOrCreate,
@@ -191,7 +191,7 @@ pub enum HostPathType {
     BlockDevice,
 }
 
-/// Several sources in one folder.
+/// Several sources in one directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]

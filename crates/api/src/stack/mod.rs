@@ -33,8 +33,8 @@ pub const STAYS_WITH: &str = "skep.io/stays-with";
 /// The volume of such a pod that names its home: an empty claim that marks the node, and that no container mounts.
 pub const HOME_VOLUME: &str = "home";
 
-/// Namespace annotation: the project's folder that the stack mounts, as `NODE:PATH`.
-pub const FOLDER: &str = "skep.io/project-folder";
+/// Namespace annotation: the project's directory that the stack mounts, as `NODE:PATH`.
+pub const DIRECTORY: &str = "skep.io/project-folder";
 
 /// Pod condition: its containers have Docker volumes for their images' `VOLUME`s. The message lists the paths by container, as JSON.
 pub const IMAGE_VOLUMES: &str = "skep.io/ImageVolumes";

@@ -8,13 +8,13 @@ use crate::{
 };
 
 pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
-    let (is_bundle, is_folder) = (!source.bundle.is_empty(), !source.folder.is_empty());
+    let (is_bundle, is_directory) = (!source.bundle.is_empty(), !source.folder.is_empty());
     let stated = [
         source.git.is_some(),
         !source.oci.is_empty(),
         is_bundle,
         !source.channel.is_empty(),
-        is_folder,
+        is_directory,
     ];
     if stated.into_iter().filter(|is_stated| *is_stated).count() != 1 {
         return errors.required(
@@ -30,8 +30,8 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     about("oci", &source.oci, &|name| {
         name.parse::<Reference>().err().map(|error| error.to_string())
     });
-    about("folder", &source.folder, &|folder| {
-        (!folder.starts_with('/') || climbs(folder))
+    about("folder", &source.folder, &|directory| {
+        (!directory.starts_with('/') || climbs(directory))
             .then(|| "must be an absolute path without `..`".to_owned())
     });
     about("path", &source.path, &|path| {
@@ -92,7 +92,7 @@ fn bundles(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
         "" if is_channel => errors.required(&site, "must be the name that `skep fleet enroll` was given"),
         "" => {}
         name if is_channel || !source.folder.is_empty() => errors.about(&site, name, names::dns_label(name)),
-        _ => errors.forbidden(&site, "is for a channel or a folder"),
+        _ => errors.forbidden(&site, "is for a channel or a directory"),
     }
     if is_channel && source.secret_name.is_empty() {
         let advice = "must name a Secret whose `password` is the token of `skep fleet enroll`";

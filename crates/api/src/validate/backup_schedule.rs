@@ -11,7 +11,7 @@ pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Err
     if !is_repository(spec) {
         errors.invalid(
             &path.field("repository"),
-            "must be a folder's absolute path, `s3:https://HOST/BUCKET[/PATH]`, `sftp:USER@HOST:PATH`, `sftp://USER@HOST:PORT/PATH` or `rest:https://HOST[/PATH]`; credentials belong in the Secret of `secretName`",
+            "must be a directory's absolute path, `s3:https://HOST/BUCKET[/PATH]`, `sftp:USER@HOST:PATH`, `sftp://USER@HOST:PORT/PATH` or `rest:https://HOST[/PATH]`; credentials belong in the Secret of `secretName`",
         );
     }
     meta::reference(&spec.secret_name, &path.field("secretName"), errors);
@@ -78,7 +78,7 @@ fn is_repository(spec: &BackupScheduleSpec) -> bool {
             .ok()
             .filter(is_server)
     };
-    let is_known = spec.has_folder()
+    let is_known = spec.has_directory()
         || url("s3:").is_some_and(|url| url.path().len() > 1)
         || url("rest:").is_some()
         || SftpLogin::of(&spec.repository).is_some();

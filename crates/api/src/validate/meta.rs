@@ -184,7 +184,7 @@ pub(crate) fn port(number: i32, path: &Path<'_>, errors: &mut Errors) {
     between(number, 1, 65535, path, errors);
 }
 
-/// Checks a path below a folder: relative and without `..`.
+/// Checks a path below a directory: relative and without `..`.
 pub(super) fn relative_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
     let text = text.trim();
     if text.starts_with('/') {

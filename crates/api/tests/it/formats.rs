@@ -93,7 +93,7 @@ fn a_released_format_never_changes() {
         let now = format::members(format);
         if format == format::NEWEST && env::var_os("UPDATE_FORMATS").is_some() {
             let lines: String = now.iter().map(|member| format!("{member}\n")).collect();
-            fs::write(&path, lines).expect("the folder takes files");
+            fs::write(&path, lines).expect("the directory takes files");
         }
         let released = fs::read_to_string(&path).expect("a list");
         let released: BTreeSet<String> = released.lines().map(str::to_owned).collect();

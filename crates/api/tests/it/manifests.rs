@@ -70,7 +70,7 @@ fn a_key_without_a_value_stays_when_the_manifest_is_applied_again() {
 }
 
 #[test]
-fn a_volume_without_a_source_is_an_empty_folder() {
+fn a_volume_without_a_source_is_an_empty_directory() {
     for volumes in [
         "[{name: c}]",
         "[{name: c, emptyDir: }]",
@@ -99,7 +99,7 @@ fn a_source_without_a_driver_is_stored_with_a_warning() {
 }
 
 #[test]
-fn a_source_that_is_dropped_does_not_become_an_empty_folder() {
+fn a_source_that_is_dropped_does_not_become_an_empty_directory() {
     let manifest = pod("  volumes: [{name: d, floppy: {drive: a}}]\n");
     let document = yaml::manifests(&manifest).unwrap().remove(0);
     let errors = decode(document, Validation::Warn).unwrap_err();

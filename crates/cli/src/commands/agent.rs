@@ -16,7 +16,7 @@ use crate::{
     node_args::NodeArgs,
 };
 
-/// The default data folder of an agent.
+/// The default data directory of an agent.
 const DATA_DIR: &str = "/var/lib/skep/agent";
 
 /// Arguments of `skep agent`.
@@ -54,16 +54,16 @@ enum Action {
     /// Read a checkpoint's store; the agent runs this before it opens the store itself
     #[command(hide = true)]
     CheckCheckpoint {
-        /// The store's folder
-        folder: PathBuf,
+        /// The store's directory
+        directory: PathBuf,
     },
 }
 
 /// Selects an agent on this machine.
 #[derive(Args, Clone, Debug)]
 struct HereArgs {
-    /// Data folder of the agent
-    #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
+    /// Data directory of the agent
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
 }
 
@@ -78,8 +78,8 @@ struct RunArgs {
     /// File with the join token
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Data folder
-    #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
+    /// Data directory
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
     #[command(flatten)]
     daemon: DaemonArgs,
@@ -114,7 +114,7 @@ pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<Ex
             run::run(&args.run).await
         }
         Some(Action::Falco(here)) => falco::run(&here, ctx).await,
-        Some(Action::CheckCheckpoint { folder }) => Ok(skep_agent::check_checkpoint(&folder)),
+        Some(Action::CheckCheckpoint { directory }) => Ok(skep_agent::check_checkpoint(&directory)),
         Some(Action::Pods(here)) => local::pods(&here, ctx).await,
         Some(Action::Logs(logs)) => local::logs(&logs, ctx).await,
     }

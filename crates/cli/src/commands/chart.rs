@@ -72,7 +72,7 @@ enum Action {
 struct DeployArgs {
     /// The release's name
     release: String,
-    /// A chart's folder or .tgz, or a bundle, whose images and values for this release are used as well
+    /// A chart's directory or .tgz, or a bundle, whose images and values for this release are used as well
     chart: PathBuf,
     #[command(flatten)]
     trust: TrustArgs,

@@ -16,7 +16,7 @@ use crate::{daemon, up::logging};
 /// `skep netd --socket PATH`, with the agent's socket as standard input.
 #[derive(Args, Debug)]
 pub(crate) struct NetdArgs {
-    /// Take over from the process that has this Unix socket in the agent's folder, and pass on to the next one by it
+    /// Take over from the process that has this Unix socket in the agent's directory, and pass on to the next one by it
     #[arg(long, value_name = "PATH")]
     socket: PathBuf,
 }
@@ -35,10 +35,10 @@ pub(crate) async fn run(args: NetdArgs) -> anyhow::Result<ExitCode> {
     agent
         .peer_addr()
         .context("standard input is not an agent's socket: agents start this command themselves")?;
-    let folder = args.socket.parent().context("--socket has no folder")?;
+    let directory = args.socket.parent().context("--socket has no directory")?;
     let mut terminated = signal(SignalKind::terminate())?;
     tokio::select! {
-        served = skep_net_daemon::run(folder.to_owned(), agent.try_into()?) => served?,
+        served = skep_net_daemon::run(directory.to_owned(), agent.try_into()?) => served?,
         _ = terminated.recv() => {}
     }
     Ok(ExitCode::SUCCESS)

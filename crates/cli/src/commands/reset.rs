@@ -27,12 +27,12 @@ Examples:
   sudo skep reset
   skep reset --data-dir ./data --yes
 
-Stop skep first. The command lists what it has found and asks for confirmation. It stops the containers of this data folder
+Stop skep first. The command lists what it has found and asks for confirmation. It stops the containers of this data directory
 with their grace periods, then removes their networks and volumes, skep's files, and the cluster's context in the client's
-config. Images and persistent volumes are kept, and so are foreign containers and those of other data folders. After a failure, run it again.")]
+config. Images and persistent volumes are kept, and so are foreign containers and those of other data directories. After a failure, run it again.")]
 pub(crate) struct ResetArgs {
-    /// Data folder
-    #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
+    /// Data directory
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
     /// Do not ask for confirmation
     #[arg(short, long)]
@@ -72,7 +72,7 @@ pub(crate) async fn run(args: ResetArgs, ctx: &Context) -> anyhow::Result<ExitCo
     let told = |step: String| drop(output::write(&format!("{step}\n")));
     let has_joined = ["identity", "agent/identity"]
         .iter()
-        .any(|folder| args.data_dir.join(folder).exists());
+        .any(|directory| args.data_dir.join(directory).exists());
     reset.remove(&found, told).await?;
     if let Some((names, config)) = contexts {
         let path = ctx.config_path();
@@ -180,10 +180,10 @@ fn elsewhere(other: &Elsewhere) -> String {
     }
     let things = things.join(" and ");
     match &other.data_dir {
-        Some(folder) => {
+        Some(directory) => {
             let deleted = if other.exists { "" } else { ", which was deleted" };
-            let folder = folder.display();
-            format!("{things} of the skep in {folder}{deleted}: `skep reset --data-dir {folder}`")
+            let directory = directory.display();
+            format!("{things} of the skep in {directory}{deleted}: `skep reset --data-dir {directory}`")
         }
         None => format!("{things} of skep, of which nothing says where it is kept"),
     }

@@ -29,7 +29,7 @@ Examples:
 pub(crate) struct SealArgs {
     #[command(flatten)]
     data: Option<DataArgs>,
-    /// File or folder with Secrets, or - for standard input; can be repeated
+    /// File or directory with Secrets, or - for standard input; can be repeated
     #[arg(
         short = 'f',
         long = "filename",

@@ -23,10 +23,10 @@ use crate::{
     recovery_args::RecoveryArgs,
 };
 
-/// The default data folder of a server.
+/// The default data directory of a server.
 pub(crate) const DATA_DIR: &str = "/var/lib/skep";
 
-/// Exists in the data folder of a machine that is a server, or was about to become one.
+/// Exists in the data directory of a machine that is a server, or was about to become one.
 const MEMBER_FILE: &str = "member.json";
 
 /// Arguments of `skep server`.
@@ -70,8 +70,8 @@ enum Action {
 /// Selects a server on this machine.
 #[derive(Args, Clone, Debug)]
 struct HereArgs {
-    /// Data folder of the server
-    #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
+    /// Data directory of the server
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
 }
 
@@ -89,8 +89,8 @@ struct RunArgs {
     /// File with the join token
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Data folder
-    #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
+    /// Data directory
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
     #[command(flatten)]
     daemon: DaemonArgs,

@@ -66,7 +66,7 @@ enum Action {
 struct OpenArgs {
     #[command(flatten)]
     passphrase: PassphraseArgs,
-    /// Encryption key of the server that wrote the backup [default: the seal.key above the folder of backups]
+    /// Encryption key of the server that wrote the backup [default: the seal.key above the directory of backups]
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
 }
@@ -161,7 +161,7 @@ async fn opening(file: &Path, opens: &OpenArgs) -> anyhow::Result<Opener> {
     Ok(Opener::from(&passphrase::unlock(found, &opens.passphrase).await?))
 }
 
-/// The server's data folder that contains a backup or snapshot.
+/// The server's data directory that contains a backup or snapshot.
 fn server_of(file: &Path) -> anyhow::Result<PathBuf> {
     let file = file
         .canonicalize()

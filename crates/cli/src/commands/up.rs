@@ -25,8 +25,8 @@ Ctrl-C stops skep; containers keep running, and the next `skep up` adopts them.
 
 To remove everything, stop skep and run `skep reset`.")]
 pub(crate) struct UpArgs {
-    /// Data folder
-    #[arg(long, value_name = "FOLDER", default_value = "/var/lib/skep")]
+    /// Data directory
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/skep")]
     pub(crate) data_dir: PathBuf,
     /// Loopback address to listen on in addition to the Unix socket, port 0 for any; none for the socket alone
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:7443", value_parser = up::listen::parse)]

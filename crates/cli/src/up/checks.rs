@@ -72,8 +72,8 @@ mod tests {
 
     #[test]
     fn an_engine_that_is_not_there_says_what_to_do() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("docker.sock");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("docker.sock");
         let host = format!("unix://{}", path.display());
         assert!(engine_warning(&host).unwrap().contains("install Docker"));
         let listener = UnixListener::bind(&path).unwrap();

@@ -151,8 +151,8 @@ mod tests {
 
     #[test]
     fn a_new_config_reaches_the_cluster() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("new/config");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("new/config");
         let written = merge(&path, over_socket(Path::new("/data/skep.sock"), "secret")).unwrap();
         assert!(written.current);
         let config = Config::load(&path).unwrap().unwrap();
@@ -163,8 +163,8 @@ mod tests {
 
     #[test]
     fn other_clusters_stay_and_keep_being_current() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
         let mut other = Config::default();
         other.set_cluster("elsewhere", "unix:///elsewhere.sock", "");
         other.save(&path).unwrap();
@@ -177,8 +177,8 @@ mod tests {
 
     #[test]
     fn only_the_machines_own_entry_gets_new_addresses() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
         let (old, new) = ("https://10.0.0.100:443", "https://10.1.0.100:443");
         let mut cluster = ClusterEntry {
             server: old.to_owned(),
@@ -195,8 +195,8 @@ mod tests {
 
     #[test]
     fn a_broken_config_is_left_alone() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
         fs::write(&path, "clusters: 7\n").unwrap();
         assert!(merge(&path, over_socket(Path::new("/data/skep.sock"), "secret")).is_err());
         assert_eq!(fs::read_to_string(&path).unwrap(), "clusters: 7\n");

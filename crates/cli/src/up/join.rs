@@ -18,7 +18,7 @@ use tonic::Code;
 use super::record::{Record, Role};
 use crate::{commands::up::UpArgs, daemon::read_token};
 
-/// The folder of the node's key until it has joined: a failed attempt leaves no agent's folder behind.
+/// The directory of the node's key until it has joined: a failed attempt leaves no agent's directory behind.
 const JOINING: &str = "joining";
 
 /// How long a server may take to answer.

@@ -41,7 +41,7 @@ const CONFIG_WAIT: Duration = Duration::from_secs(5);
 /// Runs the machine's server and agent until a signal; writes the client's config once the server answers.
 ///
 /// # Errors
-/// If the data folder cannot be used, the cluster refuses the machine, the server does not start, or a part fails.
+/// If the data directory cannot be used, the cluster refuses the machine, the server does not start, or a part fails.
 pub(crate) async fn run(args: &UpArgs, config_path: &Path) -> anyhow::Result<()> {
     logging::start(&args.log_level)?;
     args.node.check()?;
@@ -160,14 +160,14 @@ fn stay_as_node(record: Record, data_dir: &Path, host: &Host) -> anyhow::Result<
     Err(host.restart()).context("cannot restart")
 }
 
-/// The absolute path of the data folder, which is created if it is missing.
+/// The absolute path of the data directory, which is created if it is missing.
 ///
 /// # Errors
 /// If it cannot be created or written to.
 pub(crate) fn data_dir(path: &Path) -> anyhow::Result<PathBuf> {
     let refused = || {
         let hint = "run as root (`sudo skep up`) or choose another with --data-dir";
-        format!("cannot use the data folder {}: {hint}", path.display())
+        format!("cannot use the data directory {}: {hint}", path.display())
     };
     DirBuilder::new()
         .recursive(true)
@@ -199,15 +199,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_data_folder_is_for_its_owner_only() {
-        let folder = tempfile::tempdir().unwrap();
-        let made = data_dir(&folder.path().join("a/b")).unwrap();
+    fn the_data_directory_is_for_its_owner_only() {
+        let directory = tempfile::tempdir().unwrap();
+        let made = data_dir(&directory.path().join("a/b")).unwrap();
         assert_eq!(made.metadata().unwrap().permissions().mode() & 0o777, 0o700);
         assert!(made.is_absolute());
     }
 
     #[test]
-    fn a_data_folder_that_cannot_be_says_what_to_do() {
+    fn a_data_directory_that_cannot_be_says_what_to_do() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let error = data_dir(&file.path().join("below")).unwrap_err().to_string();
         assert!(error.contains("--data-dir"), "{error}");

@@ -3,7 +3,7 @@
 use skep_agent::{AgentConfig, host_name, remembered_node_name};
 use skep_api::names;
 
-/// Sets the node's name: the given one, or else the one in the agent's data folder, or else the host name.
+/// Sets the node's name: the given one, or else the one in the agent's data directory, or else the host name.
 ///
 /// # Errors
 /// If the name is not valid for a node.
@@ -17,10 +17,10 @@ pub(crate) fn name_node(config: &mut AgentConfig, given: Option<&str>) -> anyhow
                     tracing::info!(
                         node = name,
                         host,
-                        "the node keeps the name that its data folder knows; --node-name gives it another one"
+                        "the node keeps the name that its data directory knows; --node-name gives it another one"
                     );
                 }
-                (name, "the data folder's name for this node")
+                (name, "the data directory's name for this node")
             }
             None => (after_host(&host), "the host's name"),
         },
@@ -56,9 +56,9 @@ mod tests {
 
     #[test]
     fn a_name_that_is_given_must_be_one_of_a_node() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let mut config = AgentConfig {
-            data_dir: folder.path().to_owned(),
+            data_dir: directory.path().to_owned(),
             ..AgentConfig::default()
         };
         let error = name_node(&mut config, Some("Box_A")).unwrap_err().to_string();
@@ -68,12 +68,12 @@ mod tests {
     }
 
     #[test]
-    fn a_data_folder_that_was_used_knows_the_name() {
-        let folder = tempfile::tempdir().unwrap();
+    fn a_data_directory_that_was_used_knows_the_name() {
+        let directory = tempfile::tempdir().unwrap();
         let record = r#"{"version": 1, "nodeName": "first"}"#;
-        std::fs::write(folder.path().join("node.json"), record).unwrap();
+        std::fs::write(directory.path().join("node.json"), record).unwrap();
         let mut config = AgentConfig {
-            data_dir: folder.path().to_owned(),
+            data_dir: directory.path().to_owned(),
             ..AgentConfig::default()
         };
         name_node(&mut config, None).unwrap();

@@ -13,12 +13,12 @@ const OTHERS: [&str; 6] = ["lo", "*", "docker", "br-", "sk", "veth"];
 /// Routes with a gateway, by their flags.
 const GATEWAY: u32 = 2;
 
-/// Checks the address ranges of a cluster that is about to be created in this folder; those of an existing one stay.
+/// Checks the address ranges of a cluster that is about to be created in this directory; those of an existing one stay.
 ///
 /// # Errors
 /// If this machine has a network with such addresses.
-pub(crate) fn check(config: &ServerConfig, folder: &Path) -> Result<(), ServerError> {
-    if holds_cluster(folder)? {
+pub(crate) fn check(config: &ServerConfig, directory: &Path) -> Result<(), ServerError> {
+    if holds_cluster(directory)? {
         return Ok(());
     }
     check_ranges(config, &of_machine())

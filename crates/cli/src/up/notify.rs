@@ -52,8 +52,8 @@ mod tests {
 
     #[test]
     fn systemd_is_told_on_its_socket() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("notify");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();
         send(path.as_os_str(), "READY=1").unwrap();
         let mut buffer = [0; 32];

@@ -66,7 +66,7 @@ fn port(args: &UpArgs) -> u16 {
 /// Checks that the cluster of this machine's pods still exists: otherwise the agent would attach to a new, empty one.
 fn check_cluster(data_dir: &Path) -> anyhow::Result<()> {
     let (server, agent) = (data_dir.join("server"), data_dir.join("agent"));
-    // The agent starts after the server has answered: if its folder exists, there was a cluster.
+    // The agent starts after the server has answered: if its directory exists, there was a cluster.
     if !agent.exists() || holds_cluster(&server)? {
         return Ok(());
     }
@@ -165,12 +165,12 @@ mod tests {
 
     #[test]
     fn a_cluster_whose_state_is_gone_is_not_begun_anew() {
-        let folder = tempfile::tempdir().unwrap();
-        check_cluster(folder.path()).unwrap();
-        std::fs::create_dir_all(folder.path().join("server")).unwrap();
-        check_cluster(folder.path()).unwrap();
-        std::fs::create_dir_all(folder.path().join("agent")).unwrap();
-        let error = check_cluster(folder.path()).unwrap_err().to_string();
+        let directory = tempfile::tempdir().unwrap();
+        check_cluster(directory.path()).unwrap();
+        std::fs::create_dir_all(directory.path().join("server")).unwrap();
+        check_cluster(directory.path()).unwrap();
+        std::fs::create_dir_all(directory.path().join("agent")).unwrap();
+        let error = check_cluster(directory.path()).unwrap_err().to_string();
         assert!(
             error.contains("mount it") && error.contains("snapshot restore"),
             "{error}"

@@ -25,7 +25,7 @@ pub(crate) enum Role {
     Witness,
 }
 
-/// The file `machine.json` of the data folder.
+/// The file `machine.json` of the data directory.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Record {
@@ -52,7 +52,7 @@ impl Role {
     }
 }
 
-/// True if the data folder is that of `skep up`.
+/// True if the data directory is that of `skep up`.
 pub(crate) fn has_record(data_dir: &Path) -> bool {
     data_dir.join(FILE).exists()
 }

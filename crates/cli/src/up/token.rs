@@ -46,8 +46,8 @@ mod tests {
 
     #[test]
     fn the_token_is_made_once_and_for_its_owner_only() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("token");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("token");
         let token = load_or_make(&path).unwrap();
         assert_eq!(token.len(), 64);
         assert_eq!(load_or_make(&path).unwrap(), token);
@@ -57,8 +57,8 @@ mod tests {
 
     #[test]
     fn a_damaged_token_is_not_taken_for_one() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("token");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("token");
         fs::write(&path, "\n").unwrap();
         assert!(
             load_or_make(&path)

@@ -17,9 +17,9 @@ use tokio_util::sync::CancellationToken;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const TOKEN: &str = "test-token";
 
-/// A server with a temporary folder; stopped when dropped.
+/// A server with a temporary directory; stopped when dropped.
 pub(crate) struct Cluster {
-    folder: TempDir,
+    directory: TempDir,
     runtime: Option<Runtime>,
     shutdown: CancellationToken,
     ready: Ready,
@@ -39,8 +39,8 @@ pub(crate) struct Outcome {
 impl Cluster {
     /// Starts a server and waits until it answers.
     pub(crate) fn start() -> Self {
-        let folder = tempfile::tempdir().expect("a folder for the test");
-        let mut config = ServerConfig::new(folder.path().join("data"));
+        let directory = tempfile::tempdir().expect("a directory for the test");
+        let mut config = ServerConfig::new(directory.path().join("data"));
         config.listen = Some("127.0.0.1:0".parse().expect("an address"));
         TOKEN.clone_into(&mut config.token);
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -56,7 +56,7 @@ impl Cluster {
             .expect("the server answers in time")
             .expect("the server starts");
         let cluster = Self {
-            folder,
+            directory,
             runtime: Some(runtime),
             shutdown,
             ready,
@@ -91,28 +91,28 @@ impl Cluster {
         )
     }
 
-    /// Writes a file into the test's folder and gives its path.
+    /// Writes a file into the test's directory and gives its path.
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.folder.path().join(name);
-        fs::write(&path, text).expect("the test's folder takes files");
+        let path = self.directory.path().join(name);
+        fs::write(&path, text).expect("the test's directory takes files");
         path
     }
 
-    /// The test's folder.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    /// The test's directory.
+    pub(crate) fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
-    /// A command in the test's folder; arguments are separated by spaces.
+    /// A command in the test's directory; arguments are separated by spaces.
     pub(crate) fn command(&self, line: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_skep"));
         command
             .args(line.split_whitespace())
-            .current_dir(self.folder.path())
+            .current_dir(self.directory.path())
             .env_clear();
         command
-            .env("HOME", self.folder.path())
-            .env("SKEP_CONFIG", self.folder.path().join("config"));
+            .env("HOME", self.directory.path())
+            .env("SKEP_CONFIG", self.directory.path().join("config"));
         command.env("PATH", std::env::var_os("PATH").unwrap_or_default());
         command
     }

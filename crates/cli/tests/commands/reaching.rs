@@ -5,7 +5,7 @@ use super::harness::Cluster;
 #[test]
 fn without_a_config_the_way_on_is_told() {
     let cluster = Cluster::start();
-    let config = cluster.folder().join("none").display().to_string();
+    let config = cluster.directory().join("none").display().to_string();
     assert_eq!(
         cluster.fails(&format!("get pods --config {config}")),
         "error: no cluster is configured: run `skep up` on this machine first, or name one with --server\n"
@@ -84,7 +84,7 @@ users:
 current-context: work
 ";
     let file = cluster.write("kubeconfig", kubeconfig);
-    let link = cluster.folder().join("link");
+    let link = cluster.directory().join("link");
     std::os::unix::fs::symlink("kubeconfig", &link).unwrap();
     cluster.ok("config use-context play --config link");
     let written = std::fs::read_to_string(&file).unwrap();

@@ -17,25 +17,25 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 const WORD: &str = "the-secret-word-of-this-test";
 
-/// A server's folder, and its process while it runs.
+/// A server's directory, and its process while it runs.
 struct Server {
-    folder: TempDir,
+    directory: TempDir,
     process: Option<Child>,
 }
 
 impl Server {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("right"), "straw and mud\n").unwrap();
-        fs::write(folder.path().join("wrong"), "bricks\n").unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("right"), "straw and mud\n").unwrap();
+        fs::write(directory.path().join("wrong"), "bricks\n").unwrap();
         Self {
-            folder,
+            directory,
             process: None,
         }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn data(&self) -> PathBuf {
@@ -74,7 +74,7 @@ impl Server {
         command
     }
 
-    /// A command about this server's own folder.
+    /// A command about this server's own directory.
     fn here(&self, args: &[&str]) -> Vec<String> {
         let data = self.data().display().to_string();
         args.iter()
@@ -320,7 +320,7 @@ fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
     assert_eq!(server.telling(), Vec::<PathBuf>::new());
     server.stop();
 
-    // Commands on a folder that is locked, or not a server's.
+    // Commands on a directory that is locked, or not a server's.
     let elsewhere = server.path("elsewhere").display().to_string();
     for command in ["lock", "recover"] {
         let mut args = vec!["server", command, "--data-dir", &elsewhere];

@@ -36,7 +36,7 @@ fn apply_tells_what_became_of_each_document() {
 }
 
 #[test]
-fn apply_reads_standard_input_and_folders() {
+fn apply_reads_standard_input_and_directories() {
     let cluster = Cluster::start();
     let piped = cluster.skep_with("apply -f -", &config_map("piped", "a"));
     assert_eq!(
@@ -44,7 +44,7 @@ fn apply_reads_standard_input_and_folders() {
         (0, "configmap/piped created\n"),
         "{piped:?}"
     );
-    fs::create_dir_all(cluster.folder().join("conf/deep")).unwrap();
+    fs::create_dir_all(cluster.directory().join("conf/deep")).unwrap();
     cluster.write("conf/a.yaml", &config_map("a", "x"));
     cluster.write("conf/deep/b.yml", &config_map("b", "x"));
     assert_eq!(cluster.ok("apply -f conf -o name"), "configmap/a\n");

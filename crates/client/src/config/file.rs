@@ -42,11 +42,11 @@ impl Config {
         Ok(Some(config))
     }
 
-    /// Writes the file atomically, readable only by its owner. Creates missing folders, and preserves symlinks and
+    /// Writes the file atomically, readable only by its owner. Creates missing directories, and preserves symlinks and
     /// comments.
     ///
     /// # Errors
-    /// If the folder or the file cannot be written.
+    /// If the directory or the file cannot be written.
     pub fn save(&self, path: &Path) -> anyhow::Result<()> {
         self.write(path)
             .with_context(|| format!("cannot write {}", path.display()))
@@ -54,11 +54,14 @@ impl Config {
 
     fn write(&self, path: &Path) -> anyhow::Result<()> {
         let path = followed(path)?;
-        let folder = path
+        let directory = path
             .parent()
-            .filter(|folder| !folder.as_os_str().is_empty())
+            .filter(|directory| !directory.as_os_str().is_empty())
             .unwrap_or(Path::new("."));
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(directory)?;
         let before = read_text(&path).unwrap_or_default();
         let text = edit::updated(&before, &serde_json::to_value(self)?);
         let mut draft = Draft::unique(&path, Mode::PRIVATE)?;
@@ -100,8 +103,8 @@ mod tests {
 
     #[test]
     fn what_is_saved_is_loaded_and_only_the_owner_may_read_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("new/config");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("new/config");
         assert_eq!(Config::load(&path).unwrap(), None);
         local().save(&path).unwrap();
         assert_eq!(Config::load(&path).unwrap(), Some(local()));
@@ -112,23 +115,26 @@ mod tests {
 
     #[test]
     fn a_symlink_stays_one_wherever_it_leads() {
-        let folder = tempfile::tempdir().unwrap();
-        let (link, file) = (folder.path().join("config"), folder.path().join("dotfiles/kube"));
+        let directory = tempfile::tempdir().unwrap();
+        let (link, file) = (
+            directory.path().join("config"),
+            directory.path().join("dotfiles/kube"),
+        );
         std::os::unix::fs::symlink("dotfiles/kube", &link).unwrap();
         for _ in 0..2 {
             local().save(&link).unwrap();
             assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
             assert_eq!(Config::load(&file).unwrap(), Some(local()));
         }
-        let round = folder.path().join("round");
+        let round = directory.path().join("round");
         std::os::unix::fs::symlink("round", &round).unwrap();
         assert!(local().save(&round).is_err());
     }
 
     #[test]
     fn a_file_that_is_no_config_is_named() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
         for text in ["a: [", "clusters: 3", "[1]"] {
             fs::write(&path, text).unwrap();
             let error = format!("{:#}", Config::load(&path).unwrap_err());

@@ -65,18 +65,18 @@ fn listed(names: &[String]) -> String {
 /// Recognizes files of other programs, and explains how to get manifests from them.
 fn other_file(origin: &str, document: &Value) -> Option<String> {
     let has = |field: &str| !document[field].is_null();
-    let (folder, file) = origin.rsplit_once('/').unwrap_or((".", origin));
+    let (directory, file) = origin.rsplit_once('/').unwrap_or((".", origin));
     let is_kustomization = document["kind"] == "Kustomization"
         || !has("kind") && matches!(file, "kustomization.yaml" | "kustomization.yml" | "Kustomization");
     let is_chart = file == "Chart.yaml" && !has("kind") && has("name");
     let is_compose = document["services"].is_object() && !has("kind");
     if is_kustomization {
         Some(format!(
-            "is a kustomization, from which manifests are made: `skep apply -k {folder}`"
+            "is a kustomization, from which manifests are made: `skep apply -k {directory}`"
         ))
     } else if is_chart {
         Some(format!(
-            "is a Helm chart, from which manifests are made: `helm template {folder} | skep apply -f -`"
+            "is a Helm chart, from which manifests are made: `helm template {directory} | skep apply -f -`"
         ))
     } else if is_compose {
         Some(

@@ -103,7 +103,7 @@ impl<'a> Provision<'a> {
     /// The volume that this node is to provision.
     pub(super) fn volume(&self, node: &str) -> PersistentVolume {
         let (claim, class) = (self.claim, self.class);
-        // A claim that has given up a volume must not find that one's folder again.
+        // A claim that has given up a volume must not find that one's directory again.
         let name = match claim.abandoned() {
             None => format!("pvc-{}", claim.metadata.uid),
             Some(_) => format!("pvc-{}-{}", claim.metadata.uid, claim.metadata.generation),

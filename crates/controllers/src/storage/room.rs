@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skep_api::{Node, PersistentVolume, Quantity, StorageDriver};
 use skep_state::State;
 
-/// A loop file has to fit beside the others. A folder takes only the room of its files, so its size is merely compared with the disk's.
+/// A loop file has to fit beside the others. A directory takes only the room of its files, so its size is merely compared with the disk's.
 ///
 /// # Errors
 /// Why it does not fit, for people.

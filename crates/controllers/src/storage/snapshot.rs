@@ -150,7 +150,7 @@ fn take(state: &State, snapshot: &VolumeSnapshot) -> Result<Change, String> {
     spec.claim_ref = Some(reference(Kind::VolumeSnapshot, &snapshot.metadata));
     spec.capacity.insert(STORAGE.to_owned(), source.provided_size());
     spec.persistent_volume_reclaim_policy = deletion_policy(state, snapshot)?;
-    // A plain folder takes only the room of the files.
+    // A plain directory takes only the room of the files.
     spec.mount_options.clear();
     let node = source.home().unwrap_or_default();
     let csi = spec.csi.get_or_insert_default();

@@ -35,7 +35,7 @@ pub struct Builder {
     plans: Vec<Plan>,
     /// Members in memory, by name.
     files: BTreeMap<String, Vec<u8>>,
-    /// Members in the staging folder.
+    /// Members in the staging directory.
     blobs: BTreeSet<Digest>,
     /// Members that are hard links to blobs.
     links: Sums,

@@ -1,4 +1,4 @@
-//! The folder `OUTPUT.parts`, where blobs wait for the tar file. It survives an interruption, so downloads resume.
+//! The directory `OUTPUT.parts`, where blobs wait for the tar file. It survives an interruption, so downloads resume.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -12,7 +12,7 @@ use skep_sys::file::{Durability, rename};
 
 use crate::{blocking, gzip, hashing::Hashing};
 
-/// Also marks the folder as one that may be removed.
+/// Also marks the directory as one that may be removed.
 const LOCK: &str = "skep-bundle.lock";
 
 /// Blobs that a run computes. No later run reads them, so they are not synced, and mostly never reach the disk.
@@ -26,14 +26,14 @@ pub(super) struct Staging {
 
 impl Staging {
     pub(super) fn open(output: &Path) -> Result<Self> {
-        let folder = output.with_added_extension("parts");
-        if !folder.join(LOCK).exists() {
+        let directory = output.with_added_extension("parts");
+        if !directory.join(LOCK).exists() {
             DirBuilder::new()
                 .mode(0o700)
-                .create(&folder)
-                .map_err(Error::disk(&folder))?;
+                .create(&directory)
+                .map_err(Error::disk(&directory))?;
         }
-        let lock = File::create(folder.join(LOCK)).map_err(Error::disk(&folder))?;
+        let lock = File::create(directory.join(LOCK)).map_err(Error::disk(&directory))?;
         if let Err(fs::TryLockError::WouldBlock) = lock.try_lock() {
             return Err(Error::Disk(format!(
                 "another process is writing {}",
@@ -41,7 +41,7 @@ impl Staging {
             )));
         }
         let staging = Self {
-            store: Store::new(folder),
+            store: Store::new(directory),
             _lock: lock,
         };
         let computed = staging.computed();
@@ -98,10 +98,10 @@ impl Staging {
     }
 
     pub(super) fn remove(self) -> Result<()> {
-        let folder = self.store.root().to_owned();
-        // On NFS and FUSE, an open file keeps its folder from being removed.
+        let directory = self.store.root().to_owned();
+        // On NFS and FUSE, an open file keeps its directory from being removed.
         drop(self);
-        fs::remove_dir_all(&folder).map_err(Error::disk(&folder))
+        fs::remove_dir_all(&directory).map_err(Error::disk(&directory))
     }
 
     fn computed(&self) -> PathBuf {

@@ -117,7 +117,7 @@ impl Source for Overlay<'_> {
 
 fn apply(bases: &[File], patch: impl io::Read, layer: Digest, size: u64) -> Result<File> {
     let output = scratch::file()?;
-    let applied = Base::new(bases, &scratch::folder()).and_then(|base| base.apply(patch, size, &output));
+    let applied = Base::new(bases, &scratch::directory()).and_then(|base| base.apply(patch, size, &output));
     match applied.and_then(|()| output.metadata()) {
         Ok(written) if written.len() == size => Ok(output),
         Err(error) if error.raw_os_error().is_some() => Err(scratch::error(&error)),

@@ -1,5 +1,5 @@
 //! Bind mounts. An absolute path is that of a node. A relative one is a copy in a Secret if it is only read and small, else the
-//! path in the project's folder if a node has that, and else a claim.
+//! path in the project's directory if a node has that, and else a claim.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use super::{
     mounts::{Entry, Mount},
     volumes::Claim,
 };
-use crate::{Files, Folder, Project, Upload, files, node::Node};
+use crate::{Directory, Files, Project, Upload, files, node::Node};
 
 /// Label of a service: the paths that all nodes share, such as those of a network file system, separated by commas.
 const SHARED_PATHS: &str = "skep.io/shared-paths";
@@ -73,14 +73,14 @@ impl Converter<'_> {
         {
             return Some(self.in_claim(entry.node, root, None));
         }
-        let is_reachable = self.reaches_folder(service);
+        let is_reachable = self.reaches_directory(service);
         if let Some(copies) = self.configuration(service, entry, is_reachable) {
             return Some(self.copied(service, entry.node, copies));
         }
-        let (node, directory) = match &site.folder {
-            Folder::Elsewhere => return self.uploaded(service, entry.node),
-            Folder::On { node, path } => (Some(node.clone()), path.as_str()),
-            Folder::Unknown => (None, self.project.directory()),
+        let (node, directory) = match &site.directory {
+            Directory::Elsewhere => return self.uploaded(service, entry.node),
+            Directory::On { node, path } => (Some(node.clone()), path.as_str()),
+            Directory::Unknown => (None, self.project.directory()),
         };
         let path = files::join(directory, source);
         if service.is_global() {
@@ -92,14 +92,14 @@ impl Converter<'_> {
             let message = format!("{path} has to be on the service's node: `skep stack deploy` sees to that");
             self.report.warn(&entry.node.at, message);
         }
-        self.output.mounts_folder = true;
+        self.output.mounts_directory = true;
         let place = Place::Path(path.clone());
         Some(host_path(&path, entry.node, Some(Data { place, node })))
     }
 
-    /// True if the service can run on the node of the project's folder without leaving anything behind.
-    fn reaches_folder(&self, service: &Service<'_>) -> bool {
-        let Folder::On { node, .. } = &self.options.site.folder else {
+    /// True if the service can run on the node of the project's directory without leaving anything behind.
+    fn reaches_directory(&self, service: &Service<'_>) -> bool {
+        let Directory::On { node, .. } = &self.options.site.directory else {
             return false;
         };
         !service.is_swarms() && self.former_node(service).is_none_or(|former| former == node)
@@ -163,12 +163,12 @@ impl Converter<'_> {
             "write an absolute path that each node has, or add `:ro` for a copy of up to 1 MiB"
         } else if !is_empty && node.is_none() && self.options.site.is_restricted {
             let message = format!(
-                "your rights do not cover the nodes' folders, such as {root}: pass --copy-files=NODE to copy it into a volume once, or ask an administrator to deploy"
+                "your rights do not cover the nodes' directories, such as {root}: pass --copy-files=NODE to copy it into a volume once, or ask an administrator to deploy"
             );
             self.report.error(&entry.at, message);
             return None;
         } else if !is_empty && node.is_none() {
-            "pass --copy-files to copy it into a volume once, or deploy on a node that has the project's folder"
+            "pass --copy-files to copy it into a volume once, or deploy on a node that has the project's directory"
         } else {
             return Some(self.in_claim(entry, root, node));
         };

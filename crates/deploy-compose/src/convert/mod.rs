@@ -73,8 +73,8 @@ pub struct Stack {
     pub adopted: Vec<Adopted>,
     /// The claims that wait for files of the project.
     pub uploads: Vec<Upload>,
-    /// True if pods mount paths in the project's folder on a node.
-    pub mounts_folder: bool,
+    /// True if pods mount paths in the project's directory on a node.
+    pub mounts_directory: bool,
     /// By the names of containers that stay when they are unhealthy: how long Docker lets their health check fail.
     pub health_deadlines: BTreeMap<String, Duration>,
 }

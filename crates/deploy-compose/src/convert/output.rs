@@ -25,7 +25,7 @@ pub(super) struct Output {
     pub(super) requirements: Vec<Requirement>,
     pub(super) adopted: Vec<Adopted>,
     pub(super) uploads: Vec<Upload>,
-    pub(super) mounts_folder: bool,
+    pub(super) mounts_directory: bool,
     pub(super) health_deadlines: BTreeMap<String, Duration>,
     pub(super) published: Published,
     /// By the keys of their volumes.
@@ -50,7 +50,7 @@ impl Output {
             requirements: self.requirements,
             adopted: self.adopted,
             uploads: self.uploads,
-            mounts_folder: self.mounts_folder,
+            mounts_directory: self.mounts_directory,
             health_deadlines: self.health_deadlines,
         }
     }

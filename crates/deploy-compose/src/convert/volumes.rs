@@ -133,7 +133,7 @@ impl<'a> Converter<'a> {
                 body,
             );
         } else {
-            self.of_folder(&volume.at, &name, body);
+            self.of_directory(&volume.at, &name, body);
         }
         Some(self.placed(name, volume, is_local, named.and_then(|named| named.node)))
     }
@@ -223,7 +223,7 @@ impl<'a> Converter<'a> {
                 json!({"metadata": {"annotations": annotations}, "spec": {"accessModes": ["ReadWriteOnce"]}});
             match named {
                 Some(_) => self.of_docker(&entry.at, &name, &json!({}), named, body),
-                None => self.of_folder(&entry.at, &name, body),
+                None => self.of_directory(&entry.at, &name, body),
             }
         }
         Claim::local(&self.options.site, name, named.and_then(|named| named.node))
@@ -250,14 +250,14 @@ impl<'a> Converter<'a> {
         }
     }
 
-    /// Adds a claim for a folder on one node.
+    /// Adds a claim for a directory on one node.
     pub(super) fn local_claim(&mut self, at: &Location, name: &str, annotations: Json) {
         let mut body = json!({"spec": {"accessModes": ["ReadWriteOnce"]}});
         body["metadata"]["annotations"] = annotations;
-        self.of_folder(at, name, body);
+        self.of_directory(at, name, body);
     }
 
-    fn of_folder(&mut self, at: &Location, name: &str, mut claim: Json) {
+    fn of_directory(&mut self, at: &Location, name: &str, mut claim: Json) {
         let site = &self.options.site;
         match site.claims.get(name) {
             Some(known) if known.is_foreign => {}

@@ -5,7 +5,7 @@ use skep_api::{
     stack::{DOCKER_VOLUME, MOUNT_PATH, anonymous_claim},
     well_known::SELECTED_NODE,
 };
-use skep_deploy_compose::{Folder, KnownClaim, KnownService, Report, Stack};
+use skep_deploy_compose::{Directory, KnownClaim, KnownService, Report, Stack};
 
 use crate::{Fixture, compose, web};
 
@@ -14,7 +14,7 @@ impl Fixture {
     fn on_node(mut self) -> Self {
         self.input.directory = "/srv/shop".to_owned();
         self.site.node = Some("a".to_owned());
-        self.site.folder = Folder::On {
+        self.site.directory = Directory::On {
             node: "a".to_owned(),
             path: "/srv/shop".to_owned(),
         };
@@ -22,7 +22,7 @@ impl Fixture {
     }
 
     fn elsewhere(mut self) -> Self {
-        self.site.folder = Folder::Elsewhere;
+        self.site.directory = Directory::Elsewhere;
         self
     }
 

@@ -39,9 +39,9 @@ impl Helm {
             unpack(bundle, &kept).with_context(|| format!("cannot write {}", kept.display()))?;
             return Ok(Self(kept));
         }
-        let folders = env::var_os("PATH").unwrap_or_default();
-        let mut candidates = env::split_paths(&folders)
-            .map(|folder| folder.join("helm"))
+        let directories = env::var_os("PATH").unwrap_or_default();
+        let mut candidates = env::split_paths(&directories)
+            .map(|directory| directory.join("helm"))
             .chain([kept]);
         let found = candidates.find(|path| path.is_file()).map(Self);
         let advice = match bundle.and_then(|bundle| bundle.contents().since.as_ref()) {
@@ -163,8 +163,8 @@ pub async fn capture(command: &mut Command) -> anyhow::Result<String> {
 }
 
 fn unpack(bundle: &Bundle, path: &Path) -> anyhow::Result<()> {
-    let folder = path.parent().context("the config has no folder")?;
-    fs::create_dir_all(folder)?;
+    let directory = path.parent().context("the config has no directory")?;
+    fs::create_dir_all(directory)?;
     let mut draft = Draft::unique(path, Mode::Exact(0o755))?;
     bundle.unpack(Tool::Helm, &mut draft)?;
     draft.commit(path, Durability::Cached)?;

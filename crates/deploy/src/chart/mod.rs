@@ -39,11 +39,11 @@ fn check_release(name: &str) -> anyhow::Result<()> {
 }
 
 /// Values often hold passwords.
-pub fn private_folder() -> anyhow::Result<TempDir> {
-    let folder = tempfile::Builder::new()
+pub fn private_directory() -> anyhow::Result<TempDir> {
+    let directory = tempfile::Builder::new()
         .permissions(Permissions::from_mode(0o700))
         .tempdir();
-    folder.context("cannot create a temporary folder")
+    directory.context("cannot create a temporary directory")
 }
 
 /// A values file in UTF-8. Its syntax is checked here, because Helm's error would name a temporary copy.

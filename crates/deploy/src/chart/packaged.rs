@@ -10,7 +10,7 @@ use skep_deploy_bundle::{Builder, Chart};
 
 use super::{
     helm::{Helm, capture},
-    private_folder,
+    private_directory,
     unpacked::Unpacked,
 };
 
@@ -96,20 +96,22 @@ impl Packaged {
     }
 }
 
-/// Dependencies come from the chart's folder `charts`; Helm names the missing ones.
+/// Dependencies come from the chart's directory `charts`; Helm names the missing ones.
 async fn package(chart: &Path, helm: &Helm) -> anyhow::Result<Vec<u8>> {
     if chart.is_file() {
         return Ok(fs::read(chart)?);
     }
-    let folder = private_folder()?;
+    let directory = private_directory()?;
     capture(
         helm.command()
             .arg("package")
             .arg(chart)
             .arg("--destination")
-            .arg(folder.path()),
+            .arg(directory.path()),
     )
     .await?;
-    let package = fs::read_dir(&folder)?.next().context("Helm wrote no package")??;
+    let package = fs::read_dir(&directory)?
+        .next()
+        .context("Helm wrote no package")??;
     Ok(fs::read(package.path())?)
 }

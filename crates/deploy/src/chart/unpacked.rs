@@ -1,4 +1,4 @@
-//! A chart with its values in a temporary folder, where Helm can read them.
+//! A chart with its values in a temporary directory, where Helm can read them.
 
 use std::{ffi::OsString, fs};
 
@@ -15,7 +15,7 @@ pub struct Unpacked {
     pub has_remote_schema: bool,
     /// See [`Self::fingerprints`].
     hashers: [Hasher; 2],
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Unpacked {
@@ -29,7 +29,7 @@ impl Unpacked {
             args: vec![chart.release.clone().into()],
             has_remote_schema: content.has_remote_schema,
             hashers: Default::default(),
-            folder: super::private_folder()?,
+            directory: super::private_directory()?,
         };
         unpacked.add_file("tgz", &package)?;
         unpacked.hashers[0].update(&content.digest.0);
@@ -75,7 +75,7 @@ impl Unpacked {
 
     fn add_file(&mut self, extension: &str, content: &[u8]) -> anyhow::Result<()> {
         let path = self
-            .folder
+            .directory
             .path()
             .join(format!("{}.{extension}", self.args.len()));
         fs::write(&path, content).with_context(|| format!("cannot write {}", path.display()))?;

@@ -42,7 +42,7 @@ pub enum Release {
 pub struct Files {
     /// The name and the documents of each.
     pub read: Vec<(String, Vec<Value>)>,
-    /// Files in the named folders that look like manifests, and are not read.
+    /// Files in the named directories that look like manifests, and are not read.
     pub skipped: Vec<PathBuf>,
 }
 

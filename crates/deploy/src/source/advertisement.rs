@@ -60,13 +60,13 @@ mod tests {
 
     #[test]
     fn references_are_those_that_git_lists_and_a_cut_answer_has_none() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let run = |script: &str| {
             let mut shell = Command::new("sh");
             shell
                 .args(["-ec", script])
-                .current_dir(&folder)
-                .env("HOME", folder.path());
+                .current_dir(&directory)
+                .env("HOME", directory.path());
             let output = shell.output().unwrap();
             assert!(output.status.success(), "{output:?}");
             output.stdout

@@ -10,7 +10,7 @@ use skep_image_registry::{Auth, Credentials, Reference, Remote, Source, fetch_ma
 
 use super::tree::{BYTES_MAX, Budget};
 
-/// Its files are in a folder with the chart's name.
+/// Its files are in a directory with the chart's name.
 const HELM_CHART: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 
 /// `NAME@DIGEST`.
@@ -38,7 +38,7 @@ pub(super) async fn unpack(order: &Order, revision: &str, root: &Path) -> anyhow
         .filter(|layer| layer.media_type.ends_with("gzip"));
     let layer = layer.context("the artifact's first layer is no gzipped tar file")?;
     ensure!(layer.size < BYTES_MAX, "the artifact is larger than 1 GiB");
-    let mut file = tempfile::tempfile_in(&order.folder)?;
+    let mut file = tempfile::tempfile_in(&order.directory)?;
     let mut content = verified(remote.blob(&image, layer, 0).await?, layer);
     while let Some(bytes) = content.try_next().await? {
         file.write_all(&bytes)?;

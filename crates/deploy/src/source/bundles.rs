@@ -1,4 +1,4 @@
-//! Bundles in a folder of the server, such as a mounted stick.
+//! Bundles in a directory of the server, such as a mounted stick.
 
 use std::{fs, path::Path};
 
@@ -32,7 +32,7 @@ pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<Vec<Bundle>>
     }
     anyhow::ensure!(
         !chain.is_empty(),
-        "the folder has no such bundle that fits spec.source.path and its keys"
+        "the directory has no such bundle that fits spec.source.path and its keys"
     );
     Ok(chain)
 }
@@ -53,7 +53,7 @@ pub(super) fn pattern(order: &Order) -> anyhow::Result<glob::Pattern> {
     glob::Pattern::new(pattern.unwrap_or("*")).context("spec.source.path")
 }
 
-/// Also for the answer of an automounted folder without its device.
+/// Also for the answer of an automounted directory without its device.
 pub(super) fn is_absent(error: &std::io::Error) -> bool {
     error.kind() == std::io::ErrorKind::NotFound || error.raw_os_error() == Some(nix::libc::ENODEV)
 }
@@ -61,11 +61,11 @@ pub(super) fn is_absent(error: &std::io::Error) -> bool {
 /// The signed bundles of this application, oldest first. The pattern is matched against the signed name, so that a renamed
 /// bundle of another application does not take this one's place.
 fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
-    let (folder, keys) = (Path::new(&order.source.folder), super::public_keys(order)?);
+    let (directory, keys) = (Path::new(&order.source.folder), super::public_keys(order)?);
     let wanted = pattern(order)?;
-    let entries = match fs::read_dir(folder) {
+    let entries = match fs::read_dir(directory) {
         Err(error) if is_absent(&error) => return Ok(Vec::new()),
-        entries => entries.with_context(|| format!("cannot read {}", folder.display()))?,
+        entries => entries.with_context(|| format!("cannot read {}", directory.display()))?,
     };
     // FAT writes short names in capitals, and macOS leaves files `._NAME` beside the real ones.
     let is_bundle = |name: String| {
@@ -80,7 +80,7 @@ fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
     anyhow::ensure!(
         paths.len() <= BUNDLES_MAX,
         "{} has more than {BUNDLES_MAX} bundles: delete old ones",
-        folder.display()
+        directory.display()
     );
     paths.sort();
     let (mut bundles, mut refusals) = (Vec::new(), Vec::new());
@@ -100,7 +100,7 @@ fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
     }
     // It may be the newest one, and the site would stay behind without a word.
     if let Some(refusal) = refusals.first() {
-        bail!("{refusal}; nothing is installed while that file is in the folder");
+        bail!("{refusal}; nothing is installed while that file is in the directory");
     }
     bundles.sort_by_key(|bundle| (created(bundle), bundle.contents().since.is_some()));
     Ok(bundles)

@@ -53,8 +53,8 @@ pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
 
 /// A stick that is not meant for this site is not written to. An unchanged report is not rewritten.
 pub(super) fn offer_on_stick(order: &Order) -> anyhow::Result<String> {
-    let (folder, site) = (Path::new(&order.source.folder), &order.source.site);
-    let (offer, report) = (offer_file(folder, site), report_file(folder, site));
+    let (directory, site) = (Path::new(&order.source.folder), &order.source.site);
+    let (offer, report) = (offer_file(directory, site), report_file(directory, site));
     let text = match read_start(&offer) {
         Err(error) if super::bundles::is_absent(&error) => return Ok(String::new()),
         text => text.with_context(|| format!("cannot read {}", offer.display()))?,
@@ -72,8 +72,8 @@ pub(super) fn offer_on_stick(order: &Order) -> anyhow::Result<String> {
 
 /// Downloads a revision, and its bases up to one that a kept release was installed from: the cluster has that one's layers.
 pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> anyhow::Result<Vec<Bundle>> {
-    let folder = order.folder.join("download");
-    fs::create_dir_all(&folder)?;
+    let directory = order.directory.join("download");
+    fs::create_dir_all(&directory)?;
     let is_kept = |id: &Digest| {
         app.spec
             .releases
@@ -89,7 +89,7 @@ pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> a
         let bundle = download::bundle(
             order,
             &url(order, &release_path(&id.hex())),
-            &folder.join(id.hex()),
+            &directory.join(id.hex()),
             None,
         )
         .await?;
@@ -108,7 +108,7 @@ pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> a
     }
     // Only now: a download that was begun for a replaced release may be this one's base.
     let needed = BTreeSet::from_iter(chain.iter().map(|bundle| bundle.id().hex()));
-    for path in fs::read_dir(&folder)?.flatten().map(|entry| entry.path()) {
+    for path in fs::read_dir(&directory)?.flatten().map(|entry| entry.path()) {
         if !needed.contains(&*path.file_stem().unwrap_or_default().to_string_lossy()) {
             fs::remove_file(path)?;
         }

@@ -29,14 +29,14 @@ pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
 }
 
 pub(super) async fn fetch(order: &Order, revision: &str) -> anyhow::Result<Bundle> {
-    let folder = order.folder.join("download");
-    if !folder.join(revision).with_extension("bundle").exists() {
-        super::renew(&folder)?;
+    let directory = order.directory.join("download");
+    if !directory.join(revision).with_extension("bundle").exists() {
+        super::renew(&directory)?;
     }
     bundle(
         order,
         &order.source.bundle,
-        &folder.join(revision),
+        &directory.join(revision),
         Some(revision),
     )
     .await
@@ -130,7 +130,7 @@ async fn download(order: &Order, url: &str, expected: Option<&str>, path: &Path)
         total.saturating_sub(length) <= free / 2,
         "the bundle has {}, more than half of the room in {}: make room, or set TMPDIR for the server",
         size(total),
-        order.folder.parent().unwrap_or(path).display()
+        order.directory.parent().unwrap_or(path).display()
     );
     let cut = "the download was cut off, and goes on with the next attempt";
     while let Some(frame) = timeout(STALL_TIMEOUT, response.frame()).await.context(cut)? {

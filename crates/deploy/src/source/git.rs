@@ -24,32 +24,39 @@ use super::{
 const CREDENTIAL_HELPER: &str =
     r#"!f() { printf 'username=%s\npassword=%s\n' "$SKEP_USERNAME" "$SKEP_PASSWORD"; }; f"#;
 
-/// `$SKEP_GIT` is the folder with the keys.
+/// `$SKEP_GIT` is the directory with the keys.
 const SSH: &str = r#"ssh -F none -o BatchMode=yes -o IdentitiesOnly=yes -o IdentityAgent=none -o StrictHostKeyChecking=yes -o GlobalKnownHostsFile=none -o ConnectTimeout=30 -o ServerAliveInterval=20 -o UserKnownHostsFile="$SKEP_GIT/known_hosts" -i "$SKEP_GIT/identity""#;
 
 pub(super) struct Git<'a> {
     order: &'a Order,
     url: &'a str,
     /// For the repository and the keys; deleted at the end.
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl<'a> Git<'a> {
     pub(super) fn new(order: &'a Order, url: &'a str) -> anyhow::Result<Self> {
-        let folder = order.folder.join("git");
-        super::renew(&folder)?;
+        let directory = order.directory.join("git");
+        super::renew(&directory)?;
         for name in ["identity", "known_hosts", "ca.crt"] {
             if let Some(text) = order.credentials.get(name) {
                 // OpenSSH refuses a key with Windows' line ends, or without the last one.
-                fs::write(folder.join(name), format!("{}\n", text.trim().replace('\r', "")))?;
-                fs::set_permissions(folder.join(name), fs::Permissions::from_mode(0o600))?;
+                fs::write(
+                    directory.join(name),
+                    format!("{}\n", text.trim().replace('\r', "")),
+                )?;
+                fs::set_permissions(directory.join(name), fs::Permissions::from_mode(0o600))?;
             } else if name != "ca.crt" && !url.starts_with("http") {
                 bail!(
                     "a repository over SSH needs a Secret with `identity` and `known_hosts` (from ssh-keyscan): name it in spec.source.secretName"
                 );
             }
         }
-        Ok(Self { order, url, folder })
+        Ok(Self {
+            order,
+            url,
+            directory,
+        })
     }
 
     /// The output of `git ls-remote`, without the references of pull requests.
@@ -111,7 +118,7 @@ impl<'a> Git<'a> {
         if keys.is_empty() {
             return Ok(None);
         }
-        let home = self.folder.join("gnupg");
+        let home = self.directory.join("gnupg");
         fs::create_dir(&home)?;
         fs::set_permissions(&home, fs::Permissions::from_mode(0o700))?;
         fs::write(home.join("gpg.conf"), "no-autostart\n")?;
@@ -130,7 +137,7 @@ impl<'a> Git<'a> {
                 signers += &format!("* {key}\n");
             }
         }
-        fs::write(self.folder.join("signers"), signers)?;
+        fs::write(self.directory.join("signers"), signers)?;
         let verified = self.run(&["-C", "repository", "verify-commit", commit]).await;
         verified.map_err(|error| {
             let why = error.to_string();
@@ -200,7 +207,7 @@ impl<'a> Git<'a> {
 
     /// The process may write no larger file, and Git keeps what it fetches in one.
     fn has_hit_the_limit(&self) -> bool {
-        let packs = fs::read_dir(self.folder.join("repository/objects/pack"))
+        let packs = fs::read_dir(self.directory.join("repository/objects/pack"))
             .into_iter()
             .flatten();
         packs
@@ -213,7 +220,7 @@ impl<'a> Git<'a> {
     }
 
     fn command(&self) -> Command {
-        let file = |name: &str| self.folder.join(name).to_string_lossy().into_owned();
+        let file = |name: &str| self.directory.join(name).to_string_lossy().into_owned();
         let mut settings = vec![
             ("fetch.unpackLimit".to_owned(), "1".to_owned()),
             ("gc.auto".to_owned(), "0".to_owned()),
@@ -255,10 +262,10 @@ impl<'a> Git<'a> {
             ("GIT_SSH_VARIANT", "ssh"),
         ]);
         command
-            .env("SKEP_GIT", &self.folder)
+            .env("SKEP_GIT", &self.directory)
             .env("GNUPGHOME", file("gnupg"));
         command
-            .current_dir(&self.folder)
+            .current_dir(&self.directory)
             .stdin(Stdio::null())
             .kill_on_drop(true);
         command
@@ -267,7 +274,7 @@ impl<'a> Git<'a> {
 
 impl Drop for Git<'_> {
     fn drop(&mut self) {
-        fs::remove_dir_all(&self.folder).ok();
+        fs::remove_dir_all(&self.directory).ok();
     }
 }
 

@@ -1,4 +1,4 @@
-//! The sources of applications: what each offers, and fetching that into the order's folder.
+//! The sources of applications: what each offers, and fetching that into the order's directory.
 //!
 //! Nothing that arrives is trusted: sizes are bounded, signatures checked, and no link leads out of a tree.
 
@@ -36,19 +36,19 @@ pub enum Fetched {
 #[error("{0}")]
 pub struct Unacceptable(String);
 
-/// Creates the order's folder, or checks that it is this user's alone: its parent is open to all.
+/// Creates the order's directory, or checks that it is this user's alone: its parent is open to all.
 ///
 /// # Errors
 /// If somebody else has made it.
-pub fn prepare_folder(order: &Order) -> anyhow::Result<()> {
-    let (folder, shown) = (&order.folder, order.folder.display());
-    match DirBuilder::new().mode(0o700).create(folder) {
+pub fn prepare_directory(order: &Order) -> anyhow::Result<()> {
+    let (directory, shown) = (&order.directory, order.directory.display());
+    match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => {
             return Err(error).context(format!("cannot create {shown}"));
         }
         _ => {}
     }
-    let found = fs::symlink_metadata(folder)?;
+    let found = fs::symlink_metadata(directory)?;
     let is_own =
         found.is_dir() && found.uid() == nix::unistd::geteuid().as_raw() && found.mode() & 0o777 == 0o700;
     ensure!(is_own, "{shown} on the server is another user's: delete it");
@@ -74,7 +74,7 @@ pub async fn offer(order: &Order) -> anyhow::Result<String> {
     }
 }
 
-/// Fetches a revision, unless an earlier run has left it in the folder. Also returns when it was made, if it is signed.
+/// Fetches a revision, unless an earlier run has left it in the directory. Also returns when it was made, if it is signed.
 ///
 /// # Errors
 /// If the source is away, the revision exceeds a limit, or no key has signed it.
@@ -93,7 +93,7 @@ pub async fn fetch(
         let signed_at = chain.last().and_then(created);
         return Ok((Fetched::Bundles(chain), signed_at));
     }
-    let (root, mark) = (order.folder.join("tree"), order.folder.join("tree.json"));
+    let (root, mark) = (order.directory.join("tree"), order.directory.join("tree.json"));
     // A tree is not synced, so it counts until the next boot: after a power cut, an empty file would pass for dropped objects.
     let boot = skep_sys::boot_id();
     let label = serde_json::json!([revision, source.location(), source.keys, source.path, boot]);
@@ -114,12 +114,12 @@ pub async fn fetch(
     Ok((Fetched::Tree(root), signed_at))
 }
 
-/// Makes an empty folder.
-fn renew(folder: &Path) -> anyhow::Result<()> {
-    if folder.exists() {
-        fs::remove_dir_all(folder)?;
+/// Makes an empty directory.
+fn renew(directory: &Path) -> anyhow::Result<()> {
+    if directory.exists() {
+        fs::remove_dir_all(directory)?;
     }
-    Ok(fs::create_dir(folder)?)
+    Ok(fs::create_dir(directory)?)
 }
 
 fn public_keys(order: &Order) -> anyhow::Result<Vec<PublicKey>> {

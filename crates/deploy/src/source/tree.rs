@@ -33,13 +33,13 @@ impl Budget {
 pub(super) fn confine(root: &Path, used: &str) -> anyhow::Result<()> {
     let root = root.canonicalize()?;
     let used = root.join(used).canonicalize().unwrap_or_else(|_| root.join(used));
-    let (mut folders, mut foreign) = (vec![root.clone()], Vec::new());
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder)? {
+    let (mut directories, mut foreign) = (vec![root.clone()], Vec::new());
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(directory)? {
             let entry = entry?;
             let (kind, path) = (entry.file_type()?, entry.path());
             if kind.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else if kind.is_symlink() && !path.canonicalize().is_ok_and(|target| target.starts_with(&root))
             {
                 let name = path.strip_prefix(&root)?.display();

@@ -4,7 +4,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::Kind;
 use skep_client::{Context, ResourceId, errors, live, reads};
-use skep_deploy_compose::{Adopted, Folder};
+use skep_deploy_compose::{Adopted, Directory};
 
 use super::{
     DeployOptions, RemoveOptions, Survey,
@@ -45,7 +45,7 @@ impl Survey {
         }
         self.check_volumes(ctx, wanted)?;
         let started_in = self.former.iter().find_map(|former| former.directory.as_ref());
-        if let (Some(other), Folder::On { path, .. }) = (started_in, &self.site.folder)
+        if let (Some(other), Directory::On { path, .. }) = (started_in, &self.site.directory)
             && other != path
         {
             ctx.warn(format_args!(
@@ -113,14 +113,14 @@ impl Survey {
         former::stop(&running).await
     }
 
-    /// Notes the folder that the stack mounts, for deployments from other machines.
-    pub(super) async fn note_folder(&self, ctx: &Context, stack: &str) -> anyhow::Result<()> {
-        match &self.site.folder {
-            Folder::On { node, path } if self.site.node.as_ref() == Some(node) => {
+    /// Notes the directory that the stack mounts, for deployments from other machines.
+    pub(super) async fn note_directory(&self, ctx: &Context, stack: &str) -> anyhow::Result<()> {
+        match &self.site.directory {
+            Directory::On { node, path } if self.site.node.as_ref() == Some(node) => {
                 annotate(
                     ctx,
                     stack,
-                    skep_api::stack::FOLDER,
+                    skep_api::stack::DIRECTORY,
                     format!("{node}:{path}").into(),
                 )
                 .await

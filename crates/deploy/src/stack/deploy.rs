@@ -69,8 +69,8 @@ impl Deploy<'_> {
         converted: &Stack,
         upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        if converted.mounts_folder && !self.options.dry_run {
-            self.survey.note_folder(self.ctx, self.stack).await?;
+        if converted.mounts_directory && !self.options.dry_run {
+            self.survey.note_directory(self.ctx, self.stack).await?;
         }
         for files in &converted.uploads {
             if !self.options.dry_run {

@@ -56,7 +56,7 @@ pub(crate) async fn redeploy(
         requirements: Vec::new(),
         adopted: Vec::new(),
         uploads: Vec::new(),
-        mounts_folder: false,
+        mounts_directory: false,
         health_deadlines: Default::default(),
     };
     let deploy = Deploy {

@@ -9,11 +9,11 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 use skep_api::{
     Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
-    stack::{CONTAINER_OPTIONS, DOCKER_VOLUME, FOLDER, MOUNT_PATH, SERVICE, STACK, member_name},
+    stack::{CONTAINER_OPTIONS, DIRECTORY, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
 use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
-use skep_deploy_compose::{Folder, KnownClaim, KnownService, Project, Site};
+use skep_deploy_compose::{Directory, KnownClaim, KnownService, Project, Site};
 
 use super::{
     docker, earlier,
@@ -48,7 +48,7 @@ impl Survey {
         Self::take(ctx, stack, project, copy_to, is_this_machine).await
     }
 
-    /// For files that will not stay: their folder is not mounted, also if this machine is a node.
+    /// For files that will not stay: their directory is not mounted, also if this machine is a node.
     ///
     /// # Errors
     /// If the server fails.
@@ -89,9 +89,9 @@ impl Survey {
             .find(|node| is_here(node))
             .map(|node| node.metadata.name.clone());
         let namespace = namespace?.unwrap_or_default();
-        let recorded = namespace["metadata"]["annotations"][FOLDER].as_str();
+        let recorded = namespace["metadata"]["annotations"][DIRECTORY].as_str();
         let mut site = Site {
-            folder: folder(ctx, node.as_deref(), project, recorded),
+            directory: directory(ctx, node.as_deref(), project, recorded),
             node,
             is_restricted: volumes.is_none(),
             opens_localhost: if_permitted(access)?.is_some_and(|access| access["allowed"] == true),
@@ -99,9 +99,9 @@ impl Survey {
             services: known_services(&pods),
             ..Site::default()
         };
-        if let (Some(_), Folder::On { node, path }) = (copy_to, &site.folder) {
+        if let (Some(_), Directory::On { node, path }) = (copy_to, &site.directory) {
             ctx.warn(format_args!(
-                "--copy-files copies nothing new: the stack mounts the project's folder {path} on node {node}"
+                "--copy-files copies nothing new: the stack mounts the project's directory {path} on node {node}"
             ));
         }
         site.copy_to = copy_to.map(|name| target(name, &site, &nodes)).transpose()?;
@@ -192,26 +192,26 @@ fn is_this_machine(node: &Node) -> bool {
         && addresses.any(|address| UdpSocket::bind((address, 0)).is_ok())
 }
 
-/// A stack keeps the folder that it mounts, also when it is deployed from another machine.
-fn folder(ctx: &Context, here: Option<&str>, project: &Project, recorded: Option<&str>) -> Folder {
-    let on = |node: &str, path: &str| Folder::On {
+/// A stack keeps the directory that it mounts, also when it is deployed from another machine.
+fn directory(ctx: &Context, here: Option<&str>, project: &Project, recorded: Option<&str>) -> Directory {
+    let on = |node: &str, path: &str| Directory::On {
         node: node.to_owned(),
         path: path.to_owned(),
     };
     match (recorded.and_then(|text| text.split_once(':')), here) {
         (Some((node, path)), here) if here != Some(node) => {
-            ctx.warn(format_args!("the stack keeps its folder {path} on node {node}: only small read-only files are taken from here"));
+            ctx.warn(format_args!("the stack keeps its directory {path} on node {node}: only small read-only files are taken from here"));
             on(node, path)
         }
         (Some((node, path)), _) if path != project.directory() => {
             ctx.warn(format_args!(
-                "the stack has used the folder {path}, and now gets the data in {}",
+                "the stack has used the directory {path}, and now gets the data in {}",
                 project.directory()
             ));
             on(node, project.directory())
         }
         (_, Some(node)) => on(node, project.directory()),
-        (_, None) => Folder::Elsewhere,
+        (_, None) => Directory::Elsewhere,
     }
 }
 

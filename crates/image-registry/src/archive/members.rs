@@ -1,4 +1,4 @@
-//! Random access to the files of a tar archive or a folder.
+//! Random access to the files of a tar archive or a directory.
 
 use std::{
     collections::BTreeMap,
@@ -23,7 +23,7 @@ const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 #[derive(Debug)]
 pub(super) enum Members {
     /// A canonical path.
-    Folder(PathBuf),
+    Directory(PathBuf),
     Tar(BTreeMap<String, Member>),
 }
 
@@ -57,7 +57,7 @@ impl Members {
     pub(super) fn get(&self, path: &str) -> Option<Member> {
         match self {
             Self::Tar(members) => members.get(&normalize(path)).cloned(),
-            Self::Folder(root) => {
+            Self::Directory(root) => {
                 let path = root
                     .join(path)
                     .canonicalize()

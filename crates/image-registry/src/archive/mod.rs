@@ -31,12 +31,12 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Opens a folder or a tar file. A pipe, gzip or zstd is first unpacked into `TMPDIR` or `/var/tmp`.
+    /// Opens a directory or a tar file. A pipe, gzip or zstd is first unpacked into `TMPDIR` or `/var/tmp`.
     pub async fn open(path: &Path) -> Result<Self> {
         let label = path.display().to_string();
         if path.is_dir() {
             return Self::read(
-                Members::Folder(path.canonicalize().map_err(Error::disk(path))?),
+                Members::Directory(path.canonicalize().map_err(Error::disk(path))?),
                 label,
             )
             .await;

@@ -1,4 +1,4 @@
-//! Reads images from the folder of a local engine with the classic store and `overlay2`. An export copies and hashes each layer
+//! Reads images from the directory of a local engine with the classic store and `overlay2`. An export copies and hashes each layer
 //! twice, and needs room for both copies.
 //!
 //! The layout is Docker's own (`layer/filestore.go` in moby). Everything in it is named by digest, so a misread layer is refused like
@@ -27,7 +27,7 @@ pub struct EngineFiles {
 }
 
 impl EngineFiles {
-    /// From the answer to `/info`. Without native diffs, a layer's folder may hold stubs that only a mount resolves.
+    /// From the answer to `/info`. Without native diffs, a layer's directory may hold stubs that only a mount resolves.
     pub(super) fn of(info: &Value) -> Option<Self> {
         let mut status = info["DriverStatus"].as_array()?.iter();
         let is_plain = info["Driver"] == "overlay2"
@@ -66,11 +66,11 @@ impl EngineFiles {
 
     async fn open_layer(&self, chain: Digest) -> Result<SplitLayer> {
         let record = self.root.join("image/overlay2/layerdb/sha256").join(chain.hex());
-        let folders = self.root.join("overlay2");
+        let directories = self.root.join("overlay2");
         blocking(move || {
             let open = || -> io::Result<_> {
-                let folder = folders.join(fs::read_to_string(record.join("cache-id"))?.trim());
-                SplitLayer::open(record.join("tar-split.json.gz"), folder.join("diff"))
+                let directory = directories.join(fs::read_to_string(record.join("cache-id"))?.trim());
+                SplitLayer::open(record.join("tar-split.json.gz"), directory.join("diff"))
             };
             open().map_err(Error::disk(&record))
         })

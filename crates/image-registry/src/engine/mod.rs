@@ -69,7 +69,7 @@ impl Engine {
         }))
     }
 
-    /// The engine's folder, from which images are read faster than by [`Engine::save`]; `None` for a store of another kind.
+    /// The engine's directory, from which images are read faster than by [`Engine::save`]; `None` for a store of another kind.
     pub async fn files(&self) -> Result<Option<EngineFiles>> {
         let info = json(self.get("/info", INSPECT_IDLE).await?).await?;
         Ok(EngineFiles::of(&info))

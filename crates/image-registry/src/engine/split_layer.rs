@@ -1,4 +1,4 @@
-//! A layer as the classic store keeps it: its files in a folder, and the rest of its tar stream in a list of the library tar-split.
+//! A layer as the classic store keeps it: its files in a directory, and the rest of its tar stream in a list of the library tar-split.
 
 use std::{
     ffi::OsString,
@@ -26,7 +26,7 @@ const ENTRY_SEGMENT: u8 = 2;
 #[derive(Debug)]
 pub(super) struct SplitLayer {
     list: PathBuf,
-    folder: PathBuf,
+    directory: PathBuf,
     size: u64,
 }
 
@@ -53,15 +53,15 @@ enum Piece {
 
 /// Reads the pieces one after another.
 struct Assembly {
-    folder: File,
+    directory: File,
     pieces: Box<dyn Iterator<Item = io::Result<Piece>> + Send>,
     current: Box<dyn Read + Send>,
 }
 
 impl SplitLayer {
-    /// Blocks. Fails unless the folder has every file of the list, with its size.
-    pub(super) fn open(list: PathBuf, folder: PathBuf) -> io::Result<Self> {
-        let (mut size, root) = (0, File::open(&folder)?);
+    /// Blocks. Fails unless the directory has every file of the list, with its size.
+    pub(super) fn open(list: PathBuf, directory: PathBuf) -> io::Result<Self> {
+        let (mut size, root) = (0, File::open(&directory)?);
         for piece in pieces(&list)? {
             size += match piece? {
                 Piece::Bytes(bytes) => bytes.len() as u64,
@@ -74,7 +74,11 @@ impl SplitLayer {
                 }
             };
         }
-        Ok(Self { list, folder, size })
+        Ok(Self {
+            list,
+            directory,
+            size,
+        })
     }
 
     /// Of the tar stream.
@@ -85,14 +89,14 @@ impl SplitLayer {
     /// The tar stream, not verified.
     pub(super) fn stream(&self) -> Result<ByteStream> {
         let assembly = Assembly {
-            folder: File::open(&self.folder).map_err(Error::disk(&self.folder))?,
+            directory: File::open(&self.directory).map_err(Error::disk(&self.directory))?,
             pieces: Box::new(pieces(&self.list).map_err(Error::disk(&self.list))?),
             current: Box::new(io::empty()),
         };
         let step = |mut assembly: Assembly| {
             blocking(move || {
                 let chunk = assembly.next_chunk().map_err(|error| {
-                    Error::Disk(format!("cannot read a layer in the engine's folder: {error}"))
+                    Error::Disk(format!("cannot read a layer in the engine's directory: {error}"))
                 })?;
                 Ok((!chunk.is_empty()).then_some((chunk, assembly)))
             })
@@ -112,7 +116,7 @@ impl Entry {
         let decode = |text: String| BASE64_STANDARD.decode(text).map_err(io::Error::other);
         match (self.r#type, self.size.unwrap_or(0)) {
             (ENTRY_SEGMENT, _) => decode(self.payload.unwrap_or_default()).map(Piece::Bytes),
-            // Folders, links and whiteouts too.
+            // Directories, links and whiteouts too.
             (ENTRY_FILE, 0) => Ok(Piece::Bytes(Vec::new())),
             (ENTRY_FILE, size) => {
                 let name = match self.name_raw {
@@ -129,12 +133,12 @@ impl Entry {
     }
 }
 
-/// Resolves links and `..` as the engine did when it unpacked the layer: with the layer's folder as the root.
-fn open_in(folder: &File, path: &Path, flags: OFlag) -> io::Result<File> {
+/// Resolves links and `..` as the engine did when it unpacked the layer: with the layer's directory as the root.
+fn open_in(directory: &File, path: &Path, flags: OFlag) -> io::Result<File> {
     let how = OpenHow::new()
         .flags(flags | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC)
         .resolve(ResolveFlag::RESOLVE_IN_ROOT);
-    Ok(openat2(folder, path, how)?.into())
+    Ok(openat2(directory, path, how)?.into())
 }
 
 impl Assembly {
@@ -150,7 +154,7 @@ impl Assembly {
             self.current = match self.pieces.next().transpose()? {
                 Some(Piece::Bytes(bytes)) => Box::new(Cursor::new(bytes)),
                 Some(Piece::File { path, size }) => {
-                    Box::new(open_in(&self.folder, &path, OFlag::O_RDONLY)?.take(size))
+                    Box::new(open_in(&self.directory, &path, OFlag::O_RDONLY)?.take(size))
                 }
                 None => return Ok(chunk.into()),
             };

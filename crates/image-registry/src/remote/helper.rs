@@ -16,11 +16,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 
 pub(super) async fn of_machine(image: &Reference) -> Result<Option<Credentials>> {
-    let folder = env::var_os("DOCKER_CONFIG")
+    let directory = env::var_os("DOCKER_CONFIG")
         .map(PathBuf::from)
         .or_else(|| Some(env::home_dir()?.join(".docker")));
-    let Some(path) = folder
-        .map(|folder| folder.join("config.json"))
+    let Some(path) = directory
+        .map(|directory| directory.join("config.json"))
         .filter(|path| path.is_file())
     else {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! Content-addressed blobs in a folder. Manifests are blobs too.
+//! Content-addressed blobs in a directory. Manifests are blobs too.
 //!
 //! `blobs/sha256/HEX` is verified and synced, `partial/HEX` is the start of a blob, and `names.json` maps names to digests.
 
@@ -29,7 +29,7 @@ use crate::{
 const BLOBS: &str = "blobs/sha256";
 const PARTIAL: &str = "partial";
 
-/// A folder of blobs, created by the first write. Clones share their locks; one process uses a folder at a time.
+/// A directory of blobs, created by the first write. Clones share their locks; one process uses a directory at a time.
 #[derive(Clone, Debug)]
 pub struct Store {
     root: Arc<Path>,
@@ -58,7 +58,7 @@ impl Store {
         }
     }
 
-    /// The folder, which may not exist yet.
+    /// The directory, which may not exist yet.
     pub fn root(&self) -> &Path {
         &self.root
     }
@@ -182,9 +182,9 @@ impl Store {
         Ok(())
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<StoredBlob>> {
-        let folder = self.root.join(folder);
-        let entries = if_exists(fs::read_dir(&folder)).map_err(Error::disk(&folder))?;
+    fn list(&self, directory: &str) -> Result<Vec<StoredBlob>> {
+        let directory = self.root.join(directory);
+        let entries = if_exists(fs::read_dir(&directory)).map_err(Error::disk(&directory))?;
         let describe = |entry: fs::DirEntry| {
             let file = entry.metadata().ok()?;
             Some(StoredBlob {

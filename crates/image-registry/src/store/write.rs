@@ -142,7 +142,7 @@ impl Writer {
     }
 }
 
-/// Folders are private: images may be.
+/// Directories are private: images may be.
 pub(super) fn create_parent(path: &Path) -> io::Result<()> {
     DirBuilder::new()
         .recursive(true)

@@ -20,7 +20,7 @@ async fn saved() -> (Manifest, Vec<u8>) {
 
 async fn load(content: &[u8]) -> Result<Manifest> {
     let store = TestStore::new();
-    let path = store.folder.path().join("images");
+    let path = store.directory.path().join("images");
     fs::write(&path, content).unwrap();
     Ok(copy(
         &Archive::open(&path).await?,
@@ -65,7 +65,7 @@ async fn bad_archives_are_refused_with_the_reason() {
 }
 
 #[tokio::test]
-async fn a_layout_in_a_folder_is_read_without_leaving_it() {
+async fn a_layout_in_a_directory_is_read_without_leaving_it() {
     let store = TestStore::new();
     let image = store.image("web", "layer").await;
     let entries = ["web:1", "only-a-tag"].map(|name| {
@@ -80,7 +80,7 @@ async fn a_layout_in_a_folder_is_read_without_leaving_it() {
         Manifest::index(&entries).unwrap().bytes,
     )
     .unwrap();
-    fs::write(store.folder.path().join("outside"), "").unwrap();
+    fs::write(store.directory.path().join("outside"), "").unwrap();
     symlink("../outside", store.root().join("link")).unwrap();
 
     let archive = Archive::open(store.root()).await.unwrap();

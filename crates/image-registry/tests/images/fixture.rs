@@ -1,4 +1,4 @@
-//! A store in a temporary folder, with tiny images.
+//! A store in a temporary directory, with tiny images.
 
 use std::ops::Deref;
 
@@ -13,7 +13,7 @@ pub(crate) const EVERYTHING: CopyOptions = CopyOptions {
 
 pub(crate) struct TestStore {
     store: Store,
-    pub(crate) folder: TempDir,
+    pub(crate) directory: TempDir,
 }
 
 pub(crate) fn name(text: &str) -> Reference {
@@ -22,10 +22,10 @@ pub(crate) fn name(text: &str) -> Reference {
 
 impl TestStore {
     pub(crate) fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         Self {
-            store: Store::new(folder.path().join("store")),
-            folder,
+            store: Store::new(directory.path().join("store")),
+            directory,
         }
     }
 

@@ -47,7 +47,7 @@ async fn a_blob_damaged_on_disk_is_removed_when_read() {
 }
 
 #[tokio::test]
-async fn reads_create_no_folder() {
+async fn reads_create_no_directory() {
     let store = TestStore::new();
     store.update_names(std::collections::BTreeMap::clear).unwrap();
     store.sweep(&Sweep::default(), SystemTime::now()).await.unwrap();

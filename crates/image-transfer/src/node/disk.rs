@@ -13,8 +13,8 @@ use skep_image_registry::{Error, Result};
 
 /// The space left on the file system of a path, which need not exist yet.
 pub fn free_bytes(path: &Path) -> u64 {
-    let mut folders = path.ancestors().chain([Path::new(".")]);
-    let stats = folders.find_map(|folder| nix::sys::statvfs::statvfs(folder).ok());
+    let mut directories = path.ancestors().chain([Path::new(".")]);
+    let stats = directories.find_map(|directory| nix::sys::statvfs::statvfs(directory).ok());
     stats.map_or(0, |stats| {
         stats.blocks_available().saturating_mul(stats.fragment_size())
     })

@@ -101,7 +101,7 @@ impl Mesh {
         let node = &self.context.node;
         let (mut changes, mut written) = (
             node.changes.subscribe(),
-            Strict::read(&node.folder).unwrap_or_default(),
+            Strict::read(&node.directory).unwrap_or_default(),
         );
         loop {
             let mut is_done = true;
@@ -116,8 +116,8 @@ impl Mesh {
             let strict =
                 Strict::of(policies.map(|proxy| (proxy.pod.uid.clone(), proxy.policy(&self.context))));
             if strict != written {
-                let folder = node.folder.clone();
-                match blocking(move || strict.write(&folder).map(|()| strict)).await {
+                let directory = node.directory.clone();
+                match blocking(move || strict.write(&directory).map(|()| strict)).await {
                     Ok(strict) => written = strict,
                     Err(error) => tracing::warn!(%error, "cannot save which pods refuse plaintext"),
                 }
@@ -255,7 +255,7 @@ impl Mesh {
         let (mut pods, mut node_proxy) = (self.pods.locked(), self.node_proxy.locked());
         pods.retain(|_, pod| pod.proxy().is_some_and(|proxy| !proxy.has_ended()));
         node_proxy.take_if(|running| running.proxy.has_ended());
-        if let Some(strict) = Strict::read(&self.context.node.folder) {
+        if let Some(strict) = Strict::read(&self.context.node.directory) {
             for (uid, pod) in pods.iter() {
                 pod.proxy().inspect(|proxy| proxy.set_policy(strict.policy(uid)));
             }

@@ -22,15 +22,15 @@ impl Strict {
         )
     }
 
-    pub(super) fn read(folder: &Path) -> Option<Self> {
-        serde_json::from_slice(&std::fs::read(folder.join(FILE)).ok()?)
+    pub(super) fn read(directory: &Path) -> Option<Self> {
+        serde_json::from_slice(&std::fs::read(directory.join(FILE)).ok()?)
             .ok()
             .map(Self)
     }
 
-    pub(super) fn write(&self, folder: &Path) -> io::Result<()> {
+    pub(super) fn write(&self, directory: &Path) -> io::Result<()> {
         file::replace(
-            &folder.join(FILE),
+            &directory.join(FILE),
             serde_json::to_vec(&self.0)?,
             Mode::PRIVATE,
             Durability::Cached,

@@ -73,8 +73,8 @@ mod tests {
 
     #[test]
     fn a_full_file_is_set_aside_and_the_one_before_it_goes() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("access.log");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("access.log");
         let mut log = LogFile {
             bytes_max: 4,
             ..LogFile::new(path.clone())
@@ -83,7 +83,7 @@ mod tests {
         for line in ["one\n", "two\n", "three\n"] {
             log.write_all(line.as_bytes()).unwrap();
         }
-        let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
+        let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
         assert_eq!(
             (read("access.log.1"), read("access.log")),
             ("two\n".into(), "three\n".into())

@@ -26,8 +26,8 @@ pub(crate) fn normal(path: &str) -> Option<Cow<'_, str>> {
         normal.push('/');
         normal.push_str(segment);
     }
-    let is_folder = decoded.ends_with('/') || decoded.ends_with("/.") || decoded.ends_with("/..");
-    if is_folder || normal.is_empty() {
+    let is_directory = decoded.ends_with('/') || decoded.ends_with("/.") || decoded.ends_with("/..");
+    if is_directory || normal.is_empty() {
         normal.push('/');
     }
     Some(Cow::Owned(normal))

@@ -150,8 +150,8 @@ mod tests {
 
     #[tokio::test]
     async fn sockets_arrive_with_the_connections_that_wait_on_them() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("ingress.sock");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("ingress.sock");
         assert_eq!(take_over(&path).await.unwrap().iter().count(), 0);
         let mut listeners = Listeners::default();
         for role in [Role::Http, Role::Https] {

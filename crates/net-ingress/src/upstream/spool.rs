@@ -25,7 +25,7 @@ const READ_BYTES: u64 = 64 << 10;
 /// The room for bodies.
 #[derive(Debug)]
 pub(crate) struct Spool {
-    folder: PathBuf,
+    directory: PathBuf,
     /// The bytes that are left of each budget.
     memory: Arc<AtomicU64>,
     disk: Arc<AtomicU64>,
@@ -51,13 +51,13 @@ struct Share {
 }
 
 impl Spool {
-    pub(crate) fn new(folder: PathBuf) -> Self {
-        Self::with_budgets(folder, MEMORY_MAX, DISK_MAX)
+    pub(crate) fn new(directory: PathBuf) -> Self {
+        Self::with_budgets(directory, MEMORY_MAX, DISK_MAX)
     }
 
-    fn with_budgets(folder: PathBuf, memory: u64, disk: u64) -> Self {
+    fn with_budgets(directory: PathBuf, memory: u64, disk: u64) -> Self {
         Self {
-            folder,
+            directory,
             memory: Arc::new(memory.into()),
             disk: Arc::new(disk.into()),
         }
@@ -92,7 +92,7 @@ impl Spool {
         if let Some(Err(error)) = &written {
             tracing::debug!(
                 "cannot keep a request's body in {}: {error}",
-                self.folder.display()
+                self.directory.display()
             );
         }
         matches!(written, Some(Ok(())))
@@ -101,7 +101,7 @@ impl Spool {
     fn spill(&self, stored: &mut Stored) -> io::Result<()> {
         let file = match &mut stored.file {
             Some(file) => file,
-            none => none.insert(tempfile::tempfile_in(&self.folder)?),
+            none => none.insert(tempfile::tempfile_in(&self.directory)?),
         };
         file.write_all(&stored.tail)?;
         stored.file_bytes += std::mem::take(&mut stored.tail).len() as u64;
@@ -171,8 +171,8 @@ mod tests {
 
     #[test]
     fn bodies_share_the_budgets_and_give_them_back() {
-        let folder = tempfile::tempdir().unwrap();
-        let spool = Spool::with_budgets(folder.path().to_owned(), 30, 100);
+        let directory = tempfile::tempdir().unwrap();
+        let spool = Spool::with_budgets(directory.path().to_owned(), 30, 100);
         let first = fill(&spool);
         assert_eq!((first.file_bytes, first.tail.len()), (100, 10));
         let second = fill(&spool);

@@ -69,8 +69,8 @@ async fn no_request_and_no_connection_is_lost_while_rules_and_endpoints_change()
 
 #[tokio::test]
 async fn the_next_proxy_takes_over_without_a_lost_request() {
-    let folder = tempfile::tempdir().unwrap();
-    let socket = folder.path().join("ingress.sock");
+    let directory = tempfile::tempdir().unwrap();
+    let socket = directory.path().join("ingress.sock");
     let objects = [
         service("web", &[echo("web").await]),
         vec![ingress("a.com", "web", &[])],
@@ -108,8 +108,8 @@ async fn the_next_proxy_takes_over_without_a_lost_request() {
 
 #[tokio::test]
 async fn a_proxy_without_an_agent_goes_on_until_its_socket_is_removed() {
-    let folder = tempfile::tempdir().unwrap();
-    let socket = folder.path().join("ingress.sock");
+    let directory = tempfile::tempdir().unwrap();
+    let socket = directory.path().join("ingress.sock");
     let place = Place {
         socket: Some(socket.clone()),
         ..Place::default()

@@ -67,9 +67,9 @@ impl Container {
         Self::start_from(&std::env::temp_dir().join("skep-dataplane-tests"), command)
     }
 
-    /// The same, with the gate in this folder.
-    pub(crate) fn start_from(folder: &Path, command: &str) -> Self {
-        let gate = gate::install(folder).unwrap();
+    /// The same, with the gate in this directory.
+    pub(crate) fn start_from(directory: &Path, command: &str) -> Self {
+        let gate = gate::install(directory).unwrap();
         // The empty line says that the namespace is there.
         let script = r#"echo; exec "$0" "" sh -c "$1""#;
         let mut child = Command::new("unshare")

@@ -33,7 +33,7 @@ fn expired_changes_leave_the_disk_and_other_files_stay() {
     let mut server = Server::new();
     server.write(20, set_mode("second"));
     let (first, _) = server.files().remove(0);
-    let foreign = server.folder.path().join("1.notes");
+    let foreign = server.directory.path().join("1.notes");
     fs::write(&foreign, "mine").unwrap();
     server.seconds = 3 * DAY;
     server.restart(1);
@@ -146,7 +146,7 @@ fn only_the_new_key_opens_a_resealed_journal() {
     let mut server = Server::new();
     server.write(20, set_mode("second"));
     assert!(!String::from_utf8_lossy(&server.files()[0].1).contains("second"));
-    skep_observe_history::reseal(server.folder.path(), keys(&[2, 1])).unwrap();
+    skep_observe_history::reseal(server.directory.path(), keys(&[2, 1])).unwrap();
     assert_eq!(server.restart(2), Continuity::Continued);
     assert_eq!(server.mode_at(15), "first");
     assert_eq!(server.restart(1), Continuity::Restarted);

@@ -43,7 +43,7 @@ fn keys(seeds: &[u8]) -> Arc<Keys> {
 
 /// A state and its journal. At second 10, it has the ConfigMap `settings` with the mode `first`.
 struct Server {
-    folder: TempDir,
+    directory: TempDir,
     journal: Journal,
     state: State,
     seconds: u64,
@@ -51,14 +51,14 @@ struct Server {
 
 impl Server {
     fn new() -> Self {
-        let folder = TempDir::new().expect("a folder");
-        let journal = Journal::open(folder.path().into(), keys(&[1]), RETENTION).expect("a journal");
+        let directory = TempDir::new().expect("a directory");
+        let journal = Journal::open(directory.path().into(), keys(&[1]), RETENTION).expect("a journal");
         let objects = [
             namespace("default").object(),
             config_map("settings").data("mode", "first").object(),
         ];
         let mut server = Self {
-            folder,
+            directory,
             journal,
             state: State::from_objects(2, objects),
             seconds: 10,
@@ -68,7 +68,8 @@ impl Server {
     }
 
     fn restart(&mut self, key: u8) -> Continuity {
-        self.journal = Journal::open(self.folder.path().into(), keys(&[key]), RETENTION).expect("a journal");
+        self.journal =
+            Journal::open(self.directory.path().into(), keys(&[key]), RETENTION).expect("a journal");
         self.record()
     }
 
@@ -121,8 +122,8 @@ impl Server {
     }
 
     fn files(&self) -> Vec<(PathBuf, Vec<u8>)> {
-        let paths = fs::read_dir(self.folder.path())
-            .expect("a folder")
+        let paths = fs::read_dir(self.directory.path())
+            .expect("a directory")
             .map(|entry| entry.expect("an entry").path());
         let mut files: Vec<_> = paths
             .map(|path| (path.clone(), fs::read(path).expect("a file")))

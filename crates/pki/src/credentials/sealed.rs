@@ -10,23 +10,23 @@ use crate::{KeyPairFile, SealError, Sealer, TrustError, files};
 /// The beginning of a plaintext file; encrypted data never begins like this.
 const PEM: &[u8] = b"-----BEGIN";
 
-/// The folder of a machine's credentials, and the sealer that encrypts the secrets in it.
+/// The directory of a machine's credentials, and the sealer that encrypts the secrets in it.
 ///
-/// Plaintext files written by [`Credentials::save`] are readable as well; [`SealedFolder::reseal`] encrypts them.
+/// Plaintext files written by [`Credentials::save`] are readable as well; [`SealedDirectory::reseal`] encrypts them.
 #[derive(Clone, Debug)]
-pub struct SealedFolder {
+pub struct SealedDirectory {
     path: PathBuf,
     sealer: Sealer,
 }
 
-impl SealedFolder {
-    /// The folder at this path, which need not exist yet.
+impl SealedDirectory {
+    /// The directory at this path, which need not exist yet.
     pub fn new(path: impl Into<PathBuf>, sealer: Sealer) -> Self {
         let path = path.into();
         Self { path, sealer }
     }
 
-    /// Path of the folder.
+    /// Path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -47,7 +47,7 @@ impl SealedFolder {
     /// As [`Credentials::key_to_join`]. A key that can no longer be decrypted is replaced.
     ///
     /// # Errors
-    /// If the folder cannot be created, or the files cannot be read or written.
+    /// If the directory cannot be created, or the files cannot be read or written.
     pub fn key_to_join(&self) -> Result<KeyPairFile, SealError> {
         if let Some(present) = openable(self.load())?.flatten() {
             return Ok(present.into_key());
@@ -55,18 +55,18 @@ impl SealedFolder {
         if let Some(pem) = openable(self.read(JOINING_FILE))?.flatten() {
             return Ok(KeyPairFile::from_pem(&pem)?);
         }
-        files::make_private_folder(&self.path)?;
+        files::make_private_directory(&self.path)?;
         let key = KeyPairFile::generate();
         self.write(JOINING_FILE, &key.pem())?;
         Ok(key)
     }
 
-    /// Saves credentials in the folder, which is created with mode 0700 if it is missing.
+    /// Saves credentials in the directory, which is created with mode 0700 if it is missing.
     ///
     /// # Errors
     /// If the files cannot be written. The previous credentials remain readable then.
     pub fn save(&self, credentials: &Credentials) -> Result<(), SealError> {
-        files::make_private_folder(&self.path)?;
+        files::make_private_directory(&self.path)?;
         // CAs first, as in `Credentials::save`.
         let bundle = credentials.bundle().to_pem();
         files::write_private(&self.path.join(BUNDLE_FILE), bundle.as_bytes())?;

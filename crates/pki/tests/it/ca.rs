@@ -63,44 +63,44 @@ fn a_ca_is_read_back_with_its_links_and_not_with_another_key() {
 
 #[test]
 fn credentials_survive_on_disk_readable_by_their_owner_alone() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().join("tls");
-    assert!(Credentials::load(&folder).unwrap().is_none());
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path().join("tls");
+    assert!(Credentials::load(&directory).unwrap().is_none());
     let ca = Ca::create(now());
     let saved = credentials(&ca, &node("a"));
-    saved.save(&folder).unwrap();
-    let read = Credentials::load(&folder).unwrap().unwrap();
+    saved.save(&directory).unwrap();
+    let read = Credentials::load(&directory).unwrap().unwrap();
     assert_eq!(read.identity(), &node("a"));
     assert_eq!(read.certificate(), saved.certificate());
     assert_eq!(read.bundle(), &ca.bundle());
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
-    assert_eq!(mode(&folder), 0o700);
-    assert_eq!(mode(&folder.join("identity.pem")), 0o600);
+    assert_eq!(mode(&directory), 0o700);
+    assert_eq!(mode(&directory.join("identity.pem")), 0o600);
 }
 
 #[test]
 fn a_machine_asks_with_one_key_however_often() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().join("tls");
-    let key = || Credentials::key_to_join(&folder).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path().join("tls");
+    let key = || Credentials::key_to_join(&directory).unwrap();
     let asked = || skep_pki::key_of_csr(&key().csr()).unwrap();
     let first = asked();
     assert_eq!(asked(), first);
-    assert!(Credentials::load(&folder).unwrap().is_none());
+    assert!(Credentials::load(&directory).unwrap().is_none());
 
     let ca = Ca::create(now());
     let validity = Validity::from(now(), DAY);
     let pem = ca.issue(&key().csr(), &node("a"), &[], validity).unwrap();
     Credentials::new(key(), &pem, ca.bundle())
         .unwrap()
-        .save(&folder)
+        .save(&directory)
         .unwrap();
     assert_eq!(
         asked(),
         first,
         "it has a certificate, and has noted nothing else yet"
     );
-    assert!(!folder.join("joining.pem").exists());
+    assert!(!directory.join("joining.pem").exists());
 }
 
 #[test]
@@ -113,8 +113,8 @@ fn a_certificate_for_another_key_is_refused() {
 
 #[test]
 fn a_key_file_keeps_its_key_and_is_private() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("key.pem");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("key.pem");
     let made = KeyPairFile::open(&path).unwrap().pem();
     assert_eq!(KeyPairFile::open(&path).unwrap().pem(), made);
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);

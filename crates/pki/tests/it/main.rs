@@ -4,6 +4,6 @@ mod ca;
 mod common;
 mod join;
 mod seal;
-mod sealed_folder;
+mod sealed_directory;
 mod tls;
 mod workload;

@@ -76,8 +76,8 @@ fn bytes_of_a_newer_version_are_told_apart_from_damage() {
 
 #[test]
 fn a_key_can_be_guarded_by_a_passphrase_and_set_free_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("seal.key");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("seal.key");
     let mut keys = open(&path);
     let sealed = keys.sealer().seal(b"", b"x");
     assert!(matches!(keys.set_passphrase(""), Err(SealError::Empty)));
@@ -100,8 +100,8 @@ fn a_key_can_be_guarded_by_a_passphrase_and_set_free_again() {
 
 #[test]
 fn a_new_key_seals_and_the_one_before_opens_until_it_is_forgotten() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("seal.key");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("seal.key");
     let mut keys = open(&path);
     let (first, sealed) = (keys.sealer().key_id(), keys.sealer().seal(b"", b"x"));
     keys.set_passphrase("straw").unwrap();
@@ -123,8 +123,8 @@ fn a_new_key_seals_and_the_one_before_opens_until_it_is_forgotten() {
 
 #[test]
 fn keys_that_were_added_meanwhile_are_not_forgotten() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("seal.key");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("seal.key");
     let mut keys = open(&path);
     keys.rotate().unwrap();
     open(&path).rotate().unwrap();
@@ -134,16 +134,16 @@ fn keys_that_were_added_meanwhile_are_not_forgotten() {
 
 #[test]
 fn keys_do_not_gather_without_end() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut keys = open(&folder.path().join("seal.key"));
+    let directory = tempfile::tempdir().unwrap();
+    let mut keys = open(&directory.path().join("seal.key"));
     let refused = (0..100).find_map(|_| keys.rotate().err()).unwrap();
     assert!(matches!(refused, SealError::TooManyKeys(_)), "{refused}");
 }
 
 #[test]
 fn a_damaged_key_file_is_an_error_and_is_not_replaced() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("seal.key");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("seal.key");
     for damaged in ["{", r#"{"keys":[]}"#, r#"{"keys":["AAAA"]}"#] {
         fs::write(&path, damaged).unwrap();
         assert!(KeyFile::open(&path).is_err());

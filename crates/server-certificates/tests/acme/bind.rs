@@ -30,7 +30,7 @@ _acme-challenge.odd CNAME \$\(id\).shop.test.
 pub(crate) struct Bind {
     pub(crate) port: u16,
     process: Process,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Bind {
@@ -70,8 +70,8 @@ impl Bind {
 
     async fn start(port: u16, options: &str, zones: &str) -> Self {
         // Debian's AppArmor profile lets it write here.
-        let folder = tempfile::tempdir_in("/var/cache/bind").expect("`./dev test` installs bind9");
-        let path = folder.path();
+        let directory = tempfile::tempdir_in("/var/cache/bind").expect("`./dev test` installs bind9");
+        let path = directory.path();
         let config = format!(
             "options {{ directory {path:?}; pid-file none; session-keyfile none; listen-on port {port} {{ 127.0.0.1; }};
              listen-on-v6 {{ none; }}; dnssec-validation no; notify no; {options} }}; controls {{ }}; {zones}"
@@ -92,7 +92,7 @@ impl Bind {
         let bind = Self {
             port,
             process,
-            _folder: folder,
+            _directory: directory,
         };
         eventually("named runs", || bind.process.log().contains(" running\n")).await;
         eventually("named has its zone", || {

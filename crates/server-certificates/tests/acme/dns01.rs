@@ -25,7 +25,7 @@ printf 'server 127.0.0.1 {port}\nzone shop.test\nupdate %s TXT "%s"\nsend\n' "$c
 }
 
 fn calls(world: &World) -> String {
-    fs::read_to_string(world.folder.path().join("calls")).unwrap_or_default()
+    fs::read_to_string(world.directory.path().join("calls")).unwrap_or_default()
 }
 
 #[tokio::test]
@@ -153,7 +153,7 @@ async fn a_hook_that_is_not_allowed_fails_or_hangs_says_so() {
         failures.push(world.order(&world.hook(script), BOTH).await);
     }
     let hook = world.hook("");
-    fs::remove_file(world.folder.path().join("hook")).unwrap();
+    fs::remove_file(world.directory.path().join("hook")).unwrap();
     failures.push(world.order(&hook, BOTH).await);
     expect![[r#"
         the hook is not allowed: start every server with --dns01-program /bin/true

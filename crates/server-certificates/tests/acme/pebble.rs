@@ -19,15 +19,15 @@ pub(crate) struct Pebble {
     pub(crate) server: Server,
     pub(crate) port: u16,
     _process: Process,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Pebble {
     /// It looks up names at `dns_port` of loopback.
     pub(crate) async fn start(port: u16, dns_port: u16, needs_binding: bool) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let file = |name: &str, text: &str| {
-            let path = folder.path().join(name);
+            let path = directory.path().join(name);
             fs::write(&path, text).unwrap();
             path
         };
@@ -54,7 +54,7 @@ impl Pebble {
             ("PEBBLE_WFE_NONCEREJECT", "0"),
             ("PEBBLE_AUTHZREUSE", "0"),
         ]);
-        let process = Process::start(&mut command, folder.path().join("log"));
+        let process = Process::start(&mut command, directory.path().join("log"));
         eventually("pebble has started", || process.log().contains("Listening on")).await;
         eventually("pebble listens", || {
             TcpStream::connect(("127.0.0.1", port)).is_ok()
@@ -69,7 +69,7 @@ impl Pebble {
             server,
             port,
             _process: process,
-            _folder: folder,
+            _directory: directory,
         }
     }
 }

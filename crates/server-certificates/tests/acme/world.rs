@@ -27,7 +27,7 @@ pub(crate) struct World {
     pub(crate) public: Bind,
     pub(crate) pebble: Pebble,
     pub(crate) account: Account,
-    pub(crate) folder: TempDir,
+    pub(crate) directory: TempDir,
     dns01: Arc<Dns01>,
 }
 
@@ -51,9 +51,9 @@ impl World {
         let (primary, public) = Bind::pair(notifies).await;
         let pebble = Pebble::start(free_port(), public.port, false).await;
         let key = account_key(PrivateKeyAlgorithm::ECDSA, 256);
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let mut settings = Settings {
-            programs: vec![folder.path().join("hook")],
+            programs: vec![directory.path().join("hook")],
             resolvers: vec![([127, 0, 0, 1], public.port).into()],
             authoritative_port: public.port,
             propagation_timeout: Duration::from_secs(30),
@@ -65,7 +65,7 @@ impl World {
             primary,
             public,
             pebble,
-            folder,
+            directory,
             dns01: Dns01::new(settings),
         }
     }
@@ -80,10 +80,10 @@ impl World {
 
     /// Writes a shell script as the allowed hook, and returns the field `hook`.
     pub(crate) fn hook(&self, script: &str) -> String {
-        let path = self.folder.path().join("hook");
+        let path = self.directory.path().join("hook");
         fs::write(
             &path,
-            format!("#!/bin/sh\ncd {:?}\n{script}\n", self.folder.path()),
+            format!("#!/bin/sh\ncd {:?}\n{script}\n", self.directory.path()),
         )
         .unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
@@ -101,7 +101,7 @@ impl World {
         let text = outcome.unwrap_or_else(|error| error.to_string());
         let text = text.replace(&format!("127.0.0.1:{}", self.primary.port), "PRIMARY");
         let text = text.replace(&format!("127.0.0.1:{}", self.public.port), "PUBLIC");
-        text.replace(self.folder.path().to_str().unwrap(), "")
+        text.replace(self.directory.path().to_str().unwrap(), "")
     }
 
     async fn try_order(&self, solvers: &str, names: &str) -> Result<String, acme::AcmeError> {

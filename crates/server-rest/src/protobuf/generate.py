@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Derives messages.txt from the API definitions of Kubernetes (Apache-2.0, The Kubernetes Authors).
 
-    generate.py FOLDER VERSION > messages.txt
+    generate.py DIRECTORY VERSION > messages.txt
 
-FOLDER holds the modules k8s.io/api, apimachinery, apiextensions-apiserver and kube-aggregator at VERSION. Numbers and
+DIRECTORY holds the modules k8s.io/api, apimachinery, apiextensions-apiserver and kube-aggregator at VERSION. Numbers and
 types come from their generated.proto; JSON names and pointers from the Go structs. table.rs describes the output.
 """
 
@@ -53,7 +53,7 @@ LEAVES = {name: name for name in ["string", "bytes", "bool", "int32", "int64", "
     "JSON": "json",
 }
 
-FOLDERS = {
+DIRECTORIES = {
     "meta": "apimachinery/pkg/apis",
     "apiextensions": "apiextensions-apiserver/pkg/apis",
     "apiregistration": "kube-aggregator/pkg/apis",
@@ -72,8 +72,8 @@ class GoField:
 def source(package: str, pattern: str) -> str:
     """The files of a package such as `apps.v1`, without comments."""
     group, version = package.split(".")
-    folder = Path(sys.argv[1], FOLDERS.get(group, "api"), group, version)
-    return re.sub(r"//.*", "", "".join(path.read_text() for path in sorted(folder.glob(pattern))))
+    directory = Path(sys.argv[1], DIRECTORIES.get(group, "api"), group, version)
+    return re.sub(r"//.*", "", "".join(path.read_text() for path in sorted(directory.glob(pattern))))
 
 
 def body(opening: str, text: str) -> str:

@@ -23,7 +23,7 @@ impl Transport for Offline {
     }
 }
 
-/// The values as `KEY=VALUE,…`, on a server that allows `allowed` as a folder and as a program.
+/// The values as `KEY=VALUE,…`, on a server that allows `allowed` as a directory and as a program.
 async fn fetch(allowed: &Path, source: &str, entries: &str) -> Result<String, SourceError> {
     let mut state = state();
     create(
@@ -48,19 +48,19 @@ async fn fetch(allowed: &Path, source: &str, entries: &str) -> Result<String, So
 }
 
 async fn from_file(content: impl AsRef<[u8]>, entries: &str) -> Result<String, SourceError> {
-    let folder = tempdir().unwrap();
-    fs::write(folder.path().join("db"), content).unwrap();
+    let directory = tempdir().unwrap();
+    fs::write(directory.path().join("db"), content).unwrap();
     fetch(
-        folder.path(),
-        &source(&format!("directory: {:?}", folder.path())),
+        directory.path(),
+        &source(&format!("directory: {:?}", directory.path())),
         entries,
     )
     .await
 }
 
 async fn from_script(script: &str, entries: &str) -> Result<String, SourceError> {
-    let folder = tempdir().unwrap();
-    let program = folder.path().join("get");
+    let directory = tempdir().unwrap();
+    let program = directory.path().join("get");
     fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     fetch(
@@ -112,8 +112,8 @@ async fn errors_name_the_entry_and_quote_no_content() {
 
 #[tokio::test]
 async fn a_source_reaches_only_what_was_allowed() {
-    let folder = tempdir().unwrap();
-    let (root, allowed) = (folder.path(), folder.path().join("allowed"));
+    let directory = tempdir().unwrap();
+    let (root, allowed) = (directory.path(), directory.path().join("allowed"));
     fs::create_dir(&allowed).unwrap();
     fs::write(root.join("db"), "A=1").unwrap();
     symlink("../db", allowed.join("db")).unwrap();
@@ -121,7 +121,7 @@ async fn a_source_reaches_only_what_was_allowed() {
     for (manifest, expected) in [
         (
             source(&format!("directory: {root:?}")),
-            "the folder is not allowed",
+            "the directory is not allowed",
         ),
         (
             source(&format!("directory: {allowed:?}")),

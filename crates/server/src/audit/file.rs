@@ -72,14 +72,14 @@ mod tests {
 
     #[test]
     fn rotation_keeps_whole_lines_and_the_newest_backups() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut file = RotatingFile::open(&folder.path().join("audit.log"), 5, 2).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let mut file = RotatingFile::open(&directory.path().join("audit.log"), 5, 2).unwrap();
         (1..=7).for_each(|number| file.append(&format!("{number}\n")).unwrap());
-        let read = |name| fs::read_to_string(folder.path().join(name)).unwrap();
+        let read = |name| fs::read_to_string(directory.path().join(name)).unwrap();
         assert_eq!(
             ["audit.log.2", "audit.log.1", "audit.log"].map(read),
             ["3\n4\n", "5\n6\n", "7\n"]
         );
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3);
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 3);
     }
 }

@@ -34,7 +34,7 @@ type Cached = Option<(Time, State)>;
 
 pub(crate) struct History {
     replica: Arc<Replica>,
-    folder: PathBuf,
+    directory: PathBuf,
     vault: Arc<dyn Vault>,
     retention: Option<Retention>,
     /// Opened on first use, and again after a failure.
@@ -43,8 +43,8 @@ pub(crate) struct History {
     reading: Arc<Mutex<Cached>>,
 }
 
-/// The journal's folder in a data folder.
-pub(crate) fn folder(data_dir: &Path) -> PathBuf {
+/// The journal's directory in a data directory.
+pub(crate) fn directory(data_dir: &Path) -> PathBuf {
     data_dir.join("history")
 }
 
@@ -89,7 +89,7 @@ impl History {
     pub(crate) fn new(replica: Arc<Replica>, config: &ServerConfig, vault: Arc<dyn Vault>) -> Self {
         Self {
             replica,
-            folder: folder(&config.data_dir),
+            directory: directory(&config.data_dir),
             vault,
             retention: config.history,
             journal: Mutex::default(),
@@ -101,7 +101,7 @@ impl History {
     pub(crate) async fn reseal(&self) -> io::Result<()> {
         let mut journal = self.journal.lock().await;
         *journal = None;
-        long(|| skep_observe_history::reseal(&self.folder, self.vault.clone()))
+        long(|| skep_observe_history::reseal(&self.directory, self.vault.clone()))
     }
 
     async fn catch_up(&self, retention: Retention) -> Result<Continuity, HistoryError> {
@@ -122,7 +122,7 @@ impl History {
         long(|| {
             let mut journal = match slot.take() {
                 Some(journal) => journal,
-                None => Journal::open(self.folder.clone(), self.vault.clone(), retention)?,
+                None => Journal::open(self.directory.clone(), self.vault.clone(), retention)?,
             };
             let result = work(&mut journal)?;
             *slot = Some(journal);

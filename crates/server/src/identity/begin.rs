@@ -3,8 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use skep_pki::{
-    Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, Newcomer, SealError, SealedFolder, Sealer,
-    Token, Validity, Wire,
+    Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, Newcomer, SealError, SealedDirectory,
+    Sealer, Token, Validity, Wire,
 };
 use tokio::time::Instant;
 
@@ -21,7 +21,12 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Creates the first server of a cluster, including the CA.
-pub(super) fn init(folder: &Path, sealer: &Sealer, name: &str, address: &str) -> Result<Record, ServerError> {
+pub(super) fn init(
+    directory: &Path,
+    sealer: &Sealer,
+    name: &str,
+    address: &str,
+) -> Result<Record, ServerError> {
     let record = Record {
         id: 1,
         name: name.to_owned(),
@@ -29,18 +34,18 @@ pub(super) fn init(folder: &Path, sealer: &Sealer, name: &str, address: &str) ->
         servers: Vec::new(),
         entered: true,
     };
-    certify(folder, sealer, &record)?;
-    record.save(folder)?;
+    certify(directory, sealer, &record)?;
+    record.save(directory)?;
     Ok(record)
 }
 
 /// Issues a server's certificate under a new CA, for use until the server has read the CA from its own state.
-pub(super) fn certify(folder: &Path, sealer: &Sealer, record: &Record) -> Result<(), ServerError> {
-    let ca = match load_new_ca(folder, sealer)? {
+pub(super) fn certify(directory: &Path, sealer: &Sealer, record: &Record) -> Result<(), ServerError> {
+    let ca = match load_new_ca(directory, sealer)? {
         Some(ca) => ca,
         None => {
             let ca = Ca::create(now());
-            save_new_ca(folder, sealer, &ca)?;
+            save_new_ca(directory, sealer, &ca)?;
             ca
         }
     };
@@ -58,7 +63,7 @@ pub(super) fn certify(folder: &Path, sealer: &Sealer, record: &Record) -> Result
     );
     let certificate = ca.issue(&key.csr(), &identity, &names, validity).map_err(trust)?;
     let credentials = Credentials::new(key, &certificate, ca.bundle()).map_err(trust)?;
-    credentials_in(folder, sealer.clone())
+    credentials_in(directory, sealer.clone())
         .save(&credentials)
         .map_err(trust)
 }
@@ -67,7 +72,7 @@ pub(super) fn certify(folder: &Path, sealer: &Sealer, record: &Record) -> Result
 /// over if the configuration names another way to begin, or its certificate is for another cluster.
 pub(super) fn waiting(
     record: Record,
-    credentials: &SealedFolder,
+    credentials: &SealedDirectory,
     config: &ClusterConfig,
 ) -> Result<Option<Record>, ServerError> {
     let fits = match &config.begin {
@@ -113,8 +118,8 @@ pub(super) fn waiting(
 /// Joins a cluster: requests a certificate from its servers.
 pub(super) async fn join(
     wire: &Wire,
-    folder: &Path,
-    credentials: &SealedFolder,
+    directory: &Path,
+    credentials: &SealedDirectory,
     newcomer: Newcomer<'_>,
     servers: &[String],
     token: &str,
@@ -145,18 +150,18 @@ pub(super) async fn join(
         servers: known,
         entered: false,
     };
-    record.save(folder)?;
+    record.save(directory)?;
     Ok(record)
 }
 
 /// The CA that `init` created, until it is stored in the cluster's state.
-pub(super) fn load_new_ca(folder: &Path, sealer: &Sealer) -> Result<Option<Ca>, ServerError> {
-    let path = folder.join(NEW_CA_FILE);
+pub(super) fn load_new_ca(directory: &Path, sealer: &Sealer) -> Result<Option<Ca>, ServerError> {
+    let path = directory.join(NEW_CA_FILE);
     match std::fs::read(&path) {
         Ok(sealed) => {
             let pem = match sealer.open(NEW_CA_FILE.as_bytes(), &sealed) {
                 Ok(pem) => pem,
-                // The data folder was lost together with its key before the cluster began: another CA is created.
+                // The data directory was lost together with its key before the cluster began: another CA is created.
                 Err(SealError::OtherKey(_)) => return Ok(None),
                 Err(error) => return Err(trust(error)),
             };
@@ -169,16 +174,16 @@ pub(super) fn load_new_ca(folder: &Path, sealer: &Sealer) -> Result<Option<Ca>, 
     }
 }
 
-fn save_new_ca(folder: &Path, sealer: &Sealer, ca: &Ca) -> Result<(), ServerError> {
+fn save_new_ca(directory: &Path, sealer: &Sealer, ca: &Ca) -> Result<(), ServerError> {
     let pem = ca.certificates_pem() + &ca.key_pem();
     let sealed = sealer.seal(NEW_CA_FILE.as_bytes(), pem.as_bytes());
-    write_private(&folder.join(NEW_CA_FILE), &sealed)
+    write_private(&directory.join(NEW_CA_FILE), &sealed)
 }
 
 /// Encrypts the file of a new CA with the newest key, if it exists.
-pub(super) fn reseal_new_ca(folder: &Path, sealer: &Sealer) -> Result<(), ServerError> {
-    match load_new_ca(folder, sealer)? {
-        Some(ca) => save_new_ca(folder, sealer, &ca),
+pub(super) fn reseal_new_ca(directory: &Path, sealer: &Sealer) -> Result<(), ServerError> {
+    match load_new_ca(directory, sealer)? {
+        Some(ca) => save_new_ca(directory, sealer, &ca),
         None => Ok(()),
     }
 }
@@ -215,9 +220,9 @@ mod tests {
 
     use super::*;
 
-    /// The home folder of server 2, called `b`, which has not entered the cluster of this CA yet.
-    fn home(ca: &Ca) -> (tempfile::TempDir, SealedFolder, Record) {
-        let folder = tempfile::tempdir().unwrap();
+    /// The home directory of server 2, called `b`, which has not entered the cluster of this CA yet.
+    fn home(ca: &Ca) -> (tempfile::TempDir, SealedDirectory, Record) {
+        let directory = tempfile::tempdir().unwrap();
         let (key, validity) = (
             KeyPairFile::generate(),
             Validity::from(now(), identity::MACHINE_LIFETIME),
@@ -228,7 +233,7 @@ mod tests {
         };
         let certificate = ca.issue(&key.csr(), &identity, &[], validity).unwrap();
         let credentials = Credentials::new(key, &certificate, ca.bundle()).unwrap();
-        let sealed = credentials_in(folder.path(), Sealer::new(&[7; 32]));
+        let sealed = credentials_in(directory.path(), Sealer::new(&[7; 32]));
         sealed.save(&credentials).unwrap();
         let record = Record {
             id: 2,
@@ -237,7 +242,7 @@ mod tests {
             servers: vec!["a:7443".to_owned()],
             entered: false,
         };
-        (folder, sealed, record)
+        (directory, sealed, record)
     }
 
     fn config(name: &str, begin: Begin) -> ClusterConfig {
@@ -262,7 +267,7 @@ mod tests {
     #[test]
     fn who_was_not_let_in_goes_on_where_that_leads_somewhere() {
         let (ca, other) = (Ca::create(now()), Ca::create(now()));
-        let (_folder, sealed, record) = home(&ca);
+        let (_directory, sealed, record) = home(&ca);
         let waiting = |name: &str, begin| {
             let kept = waiting(record.clone(), &sealed, &config(name, begin)).unwrap();
             kept.map(|record| record.servers)

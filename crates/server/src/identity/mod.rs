@@ -1,7 +1,7 @@
-//! A server's identity: its number, name, address and certificate, stored in the home folder.
+//! A server's identity: its number, name, address and certificate, stored in the home directory.
 
 mod begin;
-mod folder;
+mod directory;
 mod names;
 mod record;
 mod twin;
@@ -13,19 +13,19 @@ use std::{
     time::Duration,
 };
 
-use skep_pki::{Ca, Credentials, Newcomer, SealError, SealedFolder, Sealer, Tls, Wire};
+use skep_pki::{Ca, Credentials, Newcomer, SealError, SealedDirectory, Sealer, Tls, Wire};
 use skep_store::{Member, Start};
 use skep_sys::Locked;
 
 use self::record::Record;
-pub(crate) use self::{folder::check_data, names::server_names, twin::check_twin};
+pub(crate) use self::{directory::check_data, names::server_names, twin::check_twin};
 use crate::{Begin, ClusterConfig, ServerError, shared_settings::SharedSettings};
 
 /// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
 pub(crate) const MACHINE_LIFETIME: Duration = Duration::from_hours(90 * 24);
 
-/// The subfolder of key, certificate and CAs.
-const TLS_FOLDER: &str = "tls";
+/// The subdirectory of key, certificate and CAs.
+const TLS_DIRECTORY: &str = "tls";
 
 /// The CA of a new cluster, until it is stored in the cluster's state.
 const NEW_CA_FILE: &str = "new-ca.pem";
@@ -33,7 +33,7 @@ const NEW_CA_FILE: &str = "new-ca.pem";
 /// A server's identity in its cluster.
 #[derive(Debug)]
 pub(crate) struct ServerIdentity {
-    folder: PathBuf,
+    directory: PathBuf,
     data_dir: PathBuf,
     record: Record,
     /// The recorded address before this start.
@@ -41,13 +41,13 @@ pub(crate) struct ServerIdentity {
     /// A random number that tells this process from one that runs on a copy of its disk.
     instance: u64,
     /// Locked while they are written, so that none are encrypted with a key that is about to be removed.
-    credentials: Mutex<SealedFolder>,
+    credentials: Mutex<SealedDirectory>,
     sealer: Sealer,
     pub tls: Tls,
 }
 
 impl ServerIdentity {
-    /// Opens the home folder, or creates it. `bound` is the listening address, `data_dir` the store's folder.
+    /// Opens the home directory, or creates it. `bound` is the listening address, `data_dir` the store's directory.
     ///
     /// # Errors
     /// If it cannot be created, or contradicts the configuration.
@@ -59,10 +59,10 @@ impl ServerIdentity {
         sealer: Sealer,
         settings: &SharedSettings,
     ) -> Result<Self, ServerError> {
-        let folder = config.home.clone();
+        let directory = config.home.clone();
         let address = advertised(&config.advertise, bound)?;
-        let known = Record::load(&folder)?;
-        let sealed = credentials_in(&folder, sealer.clone());
+        let known = Record::load(&directory)?;
+        let sealed = credentials_in(&directory, sealer.clone());
         let known = match known {
             Some(record) if !record.entered && !skep_store::is_in_use(data_dir)? => {
                 begin::waiting(record, &sealed, config)?
@@ -82,10 +82,10 @@ impl ServerIdentity {
                         "this machine is a server of a cluster already: it goes on as that"
                     );
                 }
-                record.resume(&folder, &config.name, &address)?
+                record.resume(&directory, &config.name, &address)?
             }
-            (None, Begin::Resume) => return Err(nobody_yet(&folder)),
-            (None, Begin::Init) => begin::init(&folder, &sealer, &config.name, &address)?,
+            (None, Begin::Resume) => return Err(nobody_yet(&directory)),
+            (None, Begin::Init) => begin::init(&directory, &sealer, &config.name, &address)?,
             (None, Begin::Join { servers, token }) => {
                 let newcomer = Newcomer {
                     name: &config.name,
@@ -93,24 +93,24 @@ impl ServerIdentity {
                     settings: &settings.0,
                     node_name: config.new_node.as_deref().unwrap_or_default(),
                 };
-                begin::join(wire, &folder, &sealed, newcomer, servers, token).await?
+                begin::join(wire, &directory, &sealed, newcomer, servers, token).await?
             }
         };
-        reseal(&folder, &sealer)?;
+        reseal(&directory, &sealer)?;
         let credentials = match sealed.load() {
             Err(SealError::OtherKey(_)) => {
-                // The data folder was restored with a new key. A new certificate is issued by the CA in its state.
+                // The data directory was restored with a new key. A new certificate is issued by the CA in its state.
                 tracing::info!(
                     "the key that encrypted this server's certificate is gone: issuing another one"
                 );
-                begin::certify(&folder, &sealer, &record)?;
+                begin::certify(&directory, &sealer, &record)?;
                 sealed.load()
             }
             loaded => loaded,
         };
         let credentials = credentials.map_err(trust)?;
         let lost = || {
-            let tls = folder.join(TLS_FOLDER);
+            let tls = directory.join(TLS_DIRECTORY);
             ServerError::Config(format!(
                 "{} holds no certificate: restore it from a backup",
                 tls.display()
@@ -118,7 +118,7 @@ impl ServerIdentity {
         };
         let tls = Tls::new(credentials.ok_or_else(lost)?).map_err(trust)?;
         Ok(Self {
-            folder,
+            directory,
             data_dir: data_dir.to_owned(),
             record,
             former_address,
@@ -137,7 +137,7 @@ impl ServerIdentity {
         Member::new(*id, name, address)
     }
 
-    /// How the store initializes an empty folder.
+    /// How the store initializes an empty directory.
     pub(crate) fn start(&self) -> Start {
         if self.record.servers.is_empty() {
             Start::Init
@@ -160,7 +160,7 @@ impl ServerIdentity {
     /// # Errors
     /// If the file cannot be written.
     pub(crate) fn entered(&self) -> Result<(), ServerError> {
-        mark_entered(&self.folder)
+        mark_entered(&self.directory)
     }
 
     /// Replaces the certificate, now and for later starts.
@@ -168,8 +168,8 @@ impl ServerIdentity {
     /// # Errors
     /// If it cannot be used or written.
     pub(crate) fn replace_credentials(&self, credentials: Credentials) -> Result<(), ServerError> {
-        let folder = self.credentials.locked();
-        folder.save(&credentials).map_err(trust)?;
+        let directory = self.credentials.locked();
+        directory.save(&credentials).map_err(trust)?;
         self.tls.replace(credentials).map_err(trust)
     }
 
@@ -178,9 +178,9 @@ impl ServerIdentity {
     /// # Errors
     /// If it cannot be read or written: an older key may still be needed then.
     pub(crate) fn reseal(&self, sealer: Sealer) -> Result<(), ServerError> {
-        let mut folder = self.credentials.locked();
-        *folder = credentials_in(&self.folder, sealer);
-        folder.reseal().map_err(trust)
+        let mut directory = self.credentials.locked();
+        *directory = credentials_in(&self.directory, sealer);
+        directory.reseal().map_err(trust)
     }
 
     /// The CA of a new cluster, until it is stored in the cluster's state.
@@ -188,7 +188,7 @@ impl ServerIdentity {
     /// # Errors
     /// If its file cannot be read.
     pub(crate) fn new_ca(&self) -> Result<Option<Ca>, ServerError> {
-        begin::load_new_ca(&self.folder, &self.sealer)
+        begin::load_new_ca(&self.directory, &self.sealer)
     }
 
     /// Deletes the file of the new CA, once it is stored in the cluster's state.
@@ -196,30 +196,30 @@ impl ServerIdentity {
     /// # Errors
     /// If the file cannot be deleted.
     pub(crate) fn forget_new_ca(&self) -> Result<(), ServerError> {
-        let path = self.folder.join(NEW_CA_FILE);
+        let path = self.directory.join(NEW_CA_FILE);
         std::fs::remove_file(&path).map_err(|source| file(&path, source))
     }
 
-    /// The path to which the data folder will be moved when this server leaves.
+    /// The path to which the data directory will be moved when this server leaves.
     pub(crate) fn aside(&self) -> PathBuf {
-        folder::aside(&self.data_dir)
+        directory::aside(&self.data_dir)
     }
 
-    /// Removes the server's identity from this machine: sets the data folder aside and empties the home folder. Returns the
+    /// Removes the server's identity from this machine: sets the data directory aside and empties the home directory. Returns the
     /// new path of the data.
     ///
     /// # Errors
     /// If a file cannot be moved or deleted.
     pub(crate) fn leave(&self) -> Result<PathBuf, ServerError> {
-        let aside = folder::set_aside(&self.data_dir)?;
-        Record::remove(&self.folder)?;
-        let tls = self.folder.join(TLS_FOLDER);
+        let aside = directory::set_aside(&self.data_dir)?;
+        Record::remove(&self.directory)?;
+        let tls = self.directory.join(TLS_DIRECTORY);
         std::fs::remove_dir_all(&tls).map_err(|source| file(&tls, source))?;
         Ok(aside)
     }
 }
 
-/// Encrypts all secrets in a home folder with the newest key of `sealer`, after which no older one is needed there. Blocks.
+/// Encrypts all secrets in a home directory with the newest key of `sealer`, after which no older one is needed there. Blocks.
 ///
 /// # Errors
 /// If a file cannot be read, decrypted or written.
@@ -232,41 +232,41 @@ pub(crate) fn reseal(home: &Path, sealer: &Sealer) -> Result<(), ServerError> {
     }
 }
 
-fn credentials_in(home: &Path, sealer: Sealer) -> SealedFolder {
-    SealedFolder::new(home.join(TLS_FOLDER), sealer)
+fn credentials_in(home: &Path, sealer: Sealer) -> SealedDirectory {
+    SealedDirectory::new(home.join(TLS_DIRECTORY), sealer)
 }
 
-/// The server that this home folder belongs to.
+/// The server that this home directory belongs to.
 ///
 /// # Errors
 /// If it belongs to none, or cannot be read.
-pub(crate) fn member_of(folder: &Path) -> Result<Member, ServerError> {
-    let record = Record::load(folder)?.ok_or_else(|| {
+pub(crate) fn member_of(directory: &Path) -> Result<Member, ServerError> {
+    let record = Record::load(directory)?.ok_or_else(|| {
         ServerError::Config(format!(
-            "there is no server's data in {}: name the folder that the server was started with (--data-dir)",
-            folder.display()
+            "there is no server's data in {}: name the directory that the server was started with (--data-dir)",
+            directory.display()
         ))
     })?;
     Ok(Member::new(record.id, record.name, record.address))
 }
 
-/// The name of the server that a home folder belongs to.
-pub fn server_name_in(folder: &Path) -> Option<String> {
-    let record = Record::load(folder).ok()??;
+/// The name of the server that a home directory belongs to.
+pub fn server_name_in(directory: &Path) -> Option<String> {
+    let record = Record::load(directory).ok()??;
     record.entered.then_some(record.name)
 }
 
-/// Records that the server of this home folder is a member.
+/// Records that the server of this home directory is a member.
 ///
 /// # Errors
 /// If the file cannot be read or written.
-pub(crate) fn mark_entered(folder: &Path) -> Result<(), ServerError> {
-    let record = Record::load(folder)?.ok_or_else(|| nobody_yet(folder))?;
+pub(crate) fn mark_entered(directory: &Path) -> Result<(), ServerError> {
+    let record = Record::load(directory)?.ok_or_else(|| nobody_yet(directory))?;
     Record {
         entered: true,
         ..record
     }
-    .save(folder)
+    .save(directory)
 }
 
 /// Checks a server's name, which appears in lists, certificates and command lines.
@@ -293,15 +293,15 @@ fn advertised(advertise: &str, bound: SocketAddr) -> Result<String, ServerError>
     Ok(format!("{host}:{port}"))
 }
 
-fn nobody_yet(folder: &Path) -> ServerError {
+fn nobody_yet(directory: &Path) -> ServerError {
     ServerError::Config(format!(
         "{} is no server's yet: start one with --init for a new cluster, or with --join and --token for one that is there",
-        folder.display()
+        directory.display()
     ))
 }
 
 fn file(path: &Path, source: std::io::Error) -> ServerError {
-    ServerError::Folder {
+    ServerError::Directory {
         path: path.to_owned(),
         source,
     }

@@ -11,7 +11,7 @@ use skep_sys::file::{Durability, Mode, replace};
 use super::file;
 use crate::ServerError;
 
-/// A server's identity, as stored in its home folder.
+/// A server's identity, as stored in its home directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Record {
@@ -29,8 +29,8 @@ pub(super) struct Record {
 
 impl Record {
     /// `None` if this machine is not a server.
-    pub(super) fn load(folder: &Path) -> Result<Option<Self>, ServerError> {
-        let path = Self::path_in(folder);
+    pub(super) fn load(directory: &Path) -> Result<Option<Self>, ServerError> {
+        let path = Self::path_in(directory);
         let text = match fs::read(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -43,23 +43,23 @@ impl Record {
     }
 
     /// Writes the file atomically.
-    pub(super) fn save(&self, folder: &Path) -> Result<(), ServerError> {
+    pub(super) fn save(&self, directory: &Path) -> Result<(), ServerError> {
         let text = serde_json::to_vec_pretty(self).expect("a record is plain data");
-        write_private(&Self::path_in(folder), &text)
+        write_private(&Self::path_in(directory), &text)
     }
 
-    /// Path of the file in a home folder.
-    pub(super) fn path_in(folder: &Path) -> PathBuf {
-        folder.join("member.json")
+    /// Path of the file in a home directory.
+    pub(super) fn path_in(directory: &Path) -> PathBuf {
+        directory.join("member.json")
     }
 
-    pub(super) fn remove(folder: &Path) -> Result<(), ServerError> {
-        let path = Self::path_in(folder);
+    pub(super) fn remove(directory: &Path) -> Result<(), ServerError> {
+        let path = Self::path_in(directory);
         fs::remove_file(&path).map_err(|source| file(&path, source))
     }
 
     /// Updates the identity at a restart: the address may change, the name may not.
-    pub(super) fn resume(self, folder: &Path, name: &str, address: &str) -> Result<Self, ServerError> {
+    pub(super) fn resume(self, directory: &Path, name: &str, address: &str) -> Result<Self, ServerError> {
         if self.name != name {
             return Err(ServerError::Config(format!(
                 "this machine is server {} and called {}, not {name}: start it with --name {}, or let it leave \
@@ -79,7 +79,7 @@ impl Record {
             address: address.to_owned(),
             ..self
         };
-        moved.save(folder)?;
+        moved.save(directory)?;
         Ok(moved)
     }
 }
@@ -105,22 +105,22 @@ mod tests {
 
     #[test]
     fn a_machine_remembers_which_server_it_is() {
-        let folder = tempfile::tempdir().unwrap();
-        assert_eq!(Record::load(folder.path()).unwrap(), None);
-        record().save(folder.path()).unwrap();
-        assert_eq!(Record::load(folder.path()).unwrap(), Some(record()));
-        Record::remove(folder.path()).unwrap();
-        assert_eq!(Record::load(folder.path()).unwrap(), None);
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(Record::load(directory.path()).unwrap(), None);
+        record().save(directory.path()).unwrap();
+        assert_eq!(Record::load(directory.path()).unwrap(), Some(record()));
+        Record::remove(directory.path()).unwrap();
+        assert_eq!(Record::load(directory.path()).unwrap(), None);
     }
 
     #[test]
     fn a_server_may_move_and_keeps_its_name() {
-        let folder = tempfile::tempdir().unwrap();
-        let resume = |name, address| record().resume(folder.path(), name, address);
+        let directory = tempfile::tempdir().unwrap();
+        let resume = |name, address| record().resume(directory.path(), name, address);
         assert_eq!(resume("b", "b:7443").unwrap(), record());
         let moved = resume("b", "c:7443").unwrap();
         assert_eq!(moved.address, "c:7443");
-        assert_eq!(Record::load(folder.path()).unwrap(), Some(moved));
+        assert_eq!(Record::load(directory.path()).unwrap(), Some(moved));
         let error = resume("c", "b:7443").unwrap_err().to_string();
         assert!(error.contains("start it with --name b"), "{error}");
     }

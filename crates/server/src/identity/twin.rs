@@ -96,11 +96,11 @@ impl ServerIdentity {
     /// # Errors
     /// If the file cannot be read or written.
     pub(crate) fn remember_twin(&self, address: &str) -> Result<(), ServerError> {
-        let Some(mut record) = Record::load(&self.folder)? else {
+        let Some(mut record) = Record::load(&self.directory)? else {
             return Ok(());
         };
         address.clone_into(&mut record.address);
-        record.save(&self.folder)
+        record.save(&self.directory)
     }
 }
 

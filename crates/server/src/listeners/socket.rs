@@ -105,8 +105,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_stale_socket_is_replaced_and_a_live_one_is_not() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("skep.sock");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("skep.sock");
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         assert!(path.exists(), "a socket left behind");
         let live = Socket::bind(&path).await.unwrap();
@@ -118,8 +118,8 @@ mod tests {
 
     #[tokio::test]
     async fn an_ordinary_file_is_left_alone() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("notes");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("notes");
         fs::write(&path, "mine").unwrap();
         assert!(matches!(Socket::bind(&path).await, Err(SocketError::NoSocket)));
         assert_eq!(fs::read_to_string(&path).unwrap(), "mine");

@@ -242,7 +242,7 @@ fn monitor(
             authorizer: authorizer.clone(),
             streams: streams.clone(),
         }),
-        folder: config.data_dir.join("telemetry"),
+        directory: config.data_dir.join("telemetry"),
         exports: Default::default(),
     };
     Arc::new(Monitor {

@@ -75,7 +75,7 @@ type Parts = JoinSet<(&'static str, io::Result<()>)>;
 /// calls.
 ///
 /// # Errors
-/// If the configuration is invalid, the data folder cannot be used, an address is in use, the cluster refuses or has
+/// If the configuration is invalid, the data directory cannot be used, an address is in use, the cluster refuses or has
 /// removed the server, or a task fails.
 pub fn run(config: ServerConfig, ready: oneshot::Sender<Ready>, shutdown: CancellationToken) -> Running {
     Box::pin(serve(config, ready, shutdown))
@@ -92,7 +92,7 @@ async fn serve(
     if let Some(cluster) = &config.cluster {
         identity::check_data(&cluster.home, &config.data_dir)?;
     }
-    make_folders(&config)?;
+    make_directories(&config)?;
     clock::resume(&config.data_dir);
     let mut local = Local::open(&config).await?;
     let Some(mut keys) = seal::unlocked(&config, &mut local, &shutdown).await? else {
@@ -151,7 +151,7 @@ async fn serve(
     store.shutdown().await;
     if let (Err(ServerError::Left), Some(home)) = (&ended, &home) {
         let aside = home.leave()?;
-        tracing::info!(folder = %aside.display(), "this server's data was set aside");
+        tracing::info!(directory = %aside.display(), "this server's data was set aside");
     }
     ended
 }
@@ -187,25 +187,25 @@ fn settings(config: &ServerConfig) -> Result<Settings, ServerError> {
     Ok(settings)
 }
 
-fn make_folders(config: &ServerConfig) -> Result<(), ServerError> {
-    let folder = |path: PathBuf| {
-        std::fs::create_dir_all(&path).map_err(|source| ServerError::Folder {
+fn make_directories(config: &ServerConfig) -> Result<(), ServerError> {
+    let directory = |path: PathBuf| {
+        std::fs::create_dir_all(&path).map_err(|source| ServerError::Directory {
             path: path.clone(),
             source,
         })
     };
-    folder(config.data_dir.clone())?;
+    directory(config.data_dir.clone())?;
     if let Some(cluster) = &config.cluster {
-        folder(cluster.home.clone())?;
+        directory(cluster.home.clone())?;
     }
     match config.socket.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => folder(parent.to_owned()),
+        Some(parent) if !parent.as_os_str().is_empty() => directory(parent.to_owned()),
         _ => Ok(()),
     }
 }
 
 fn open_journal(config: &ServerConfig) -> Result<Arc<Journal>, ServerError> {
-    let journal = Journal::open(&config.data_dir).map_err(|source| ServerError::Folder {
+    let journal = Journal::open(&config.data_dir).map_err(|source| ServerError::Directory {
         path: config.data_dir.clone(),
         source,
     });
@@ -398,8 +398,8 @@ impl Server<'_> {
             monitor.telemetry.clone().run(metrics::scraper(monitor.clone())),
         ));
         parts.spawn(part("history", history::record(self.handles.history.clone())));
-        let (folder, wire) = (self.config.data_dir.clone(), self.config.wire.clone());
-        parts.spawn(part("clock", keep_time(membership.clone(), folder, wire)));
+        let (directory, wire) = (self.config.data_dir.clone(), self.config.wire.clone());
+        parts.spawn(part("clock", keep_time(membership.clone(), directory, wire)));
         if let Some(host) = self.config.host.clone() {
             parts.spawn(part("upgrade", upgrade::run(self.handles.upgrader.clone(), host)));
         }
@@ -457,8 +457,8 @@ async fn search(membership: Arc<Membership>, config: ServerConfig, listening: So
     membership.replica.shutdown.run_until_cancelled(search).await;
 }
 
-async fn keep_time(membership: Arc<Membership>, folder: PathBuf, wire: Wire) {
-    let both = async { tokio::join!(clock::keep_record(&folder), follow_clocks(&membership, &wire)) };
+async fn keep_time(membership: Arc<Membership>, directory: PathBuf, wire: Wire) {
+    let both = async { tokio::join!(clock::keep_record(&directory), follow_clocks(&membership, &wire)) };
     membership.replica.shutdown.run_until_cancelled(both).await;
 }
 

@@ -18,10 +18,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{ServerConfig, ServerError, history, listeners::Local};
 
-/// The file with the key, in the data folder.
+/// The file with the key, in the data directory.
 const KEY_FILE: &str = "seal.key";
 
-/// The path of the key file of the server with this data folder.
+/// The path of the key file of the server with this data directory.
 pub fn key_file(data_dir: &Path) -> PathBuf {
     data_dir.join(KEY_FILE)
 }
@@ -100,12 +100,12 @@ pub(crate) async fn unlocked(
     }
 }
 
-/// Encrypts the history with the current key, and deletes the older keys unless part of the data folder still needs them. Blocks.
+/// Encrypts the history with the current key, and deletes the older keys unless part of the data directory still needs them. Blocks.
 ///
 /// # Errors
 /// If the key file cannot be written.
 pub(crate) fn forget_old(keys: &mut Keys, data_dir: &Path, vault: &Arc<KeyVault>) -> Result<(), ServerError> {
-    if let Err(error) = skep_observe_history::reseal(&history::folder(data_dir), vault.clone()) {
+    if let Err(error) = skep_observe_history::reseal(&history::directory(data_dir), vault.clone()) {
         tracing::warn!(%error, "the history cannot be encrypted with the current key: older keys are kept");
         return Ok(());
     }

@@ -126,7 +126,7 @@ fn check_place(agents: &Agents, node: &Node) -> Result<(), Status> {
         .contest(name, &node.status.node_info.boot_id, patience);
     taken.map_err(|taken| match taken {
         Taken::Lives => Failure::BadRequest(format!(
-            "node {name} is connected from another machine, of which this one may be a copy: remove this agent's data folder and join \
+            "node {name} is connected from another machine, of which this one may be a copy: remove this agent's data directory and join \
              under another --node-name"
         )),
         Taken::Silent => Failure::Unavailable(format!(

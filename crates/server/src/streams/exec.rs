@@ -71,7 +71,7 @@ fn resolve(state: &State, first: ExecInput) -> Result<(Target, Purpose), Failure
             start.container.clone_from(&target.container);
             Ok((target, Purpose::Attach(start)))
         }
-        Some(Input::Copy(start)) if start.path.is_empty() => refused("path: name a file or folder"),
+        Some(Input::Copy(start)) if start.path.is_empty() => refused("path: name a file or directory"),
         Some(Input::Copy(mut start)) => {
             let target = target::running(state, &named(&start.namespace, &start.pod, &start.container))?;
             start.container.clone_from(&target.container);

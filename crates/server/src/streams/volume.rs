@@ -163,7 +163,7 @@ fn reader<'a>(
             .filter(|node| volume.is_reachable_from(node))
     };
     if (volume.spec.host_path.is_some() || volume.spec.local.is_some()) && nodes().count() > 1 {
-        return Err("each node has another folder at its path: give its volume a nodeAffinity for one");
+        return Err("each node has another directory at its path: give its volume a nodeAffinity for one");
     }
     nodes()
         .find(|node| node.serves_volumes())

@@ -16,7 +16,7 @@ use skep_api::{Kind, ObjectKey};
 use skep_controllers::Step;
 use skep_sys::Locked;
 
-/// In the server's folder. It has two lines: the running step at 0, and at [`SUSPECT_AT`] the number of crashes with their step.
+/// In the server's directory. It has two lines: the running step at 0, and at [`SUSPECT_AT`] the number of crashes with their step.
 const FILE: &str = "reconciling";
 const SUSPECT_AT: usize = 2048;
 
@@ -52,8 +52,8 @@ struct Inner {
 
 impl Journal {
     /// Opens the journal, and charges the step that the last process left in it with a crash.
-    pub(crate) fn open(folder: &Path) -> io::Result<Self> {
-        let path = folder.join(FILE);
+    pub(crate) fn open(directory: &Path) -> io::Result<Self> {
+        let path = directory.join(FILE);
         let before = fs::read(&path).unwrap_or_default();
         let mut suspect = line_at(&before, SUSPECT_AT).and_then(|line| {
             let (crashes, step) = line.split_once('\t')?;
@@ -250,8 +250,8 @@ mod tests {
 
     /// A process that reconciles these deployments, and dies during the last one unless it `finishes`. Returns the name that
     /// its start has found guilty.
-    fn process(folder: &Path, names: &[&str], finishes: bool) -> Option<String> {
-        let journal = Journal::open(folder).unwrap();
+    fn process(directory: &Path, names: &[&str], finishes: bool) -> Option<String> {
+        let journal = Journal::open(directory).unwrap();
         let culprit = journal.culprit();
         let pass = journal.begin_pass(true);
         for name in names {
@@ -270,24 +270,27 @@ mod tests {
 
     #[test]
     fn the_step_of_two_crashes_is_the_culprit_also_after_a_start_that_did_not_reach_it() {
-        let folder = tempfile::tempdir().unwrap();
-        assert_eq!(process(folder.path(), &["a-longer-name", "web"], false), None);
-        assert_eq!(process(folder.path(), &[], true), None);
-        assert_eq!(process(folder.path(), &["a-longer-name", "web"], false), None);
-        assert_eq!(process(folder.path(), &[], true).unwrap(), "Deployment shop/web");
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(process(directory.path(), &["a-longer-name", "web"], false), None);
+        assert_eq!(process(directory.path(), &[], true), None);
+        assert_eq!(process(directory.path(), &["a-longer-name", "web"], false), None);
+        assert_eq!(
+            process(directory.path(), &[], true).unwrap(),
+            "Deployment shop/web"
+        );
     }
 
     #[test]
     fn a_step_that_has_finished_since_its_last_crash_is_no_culprit() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         for _ in 0..4 {
-            assert_eq!(process(folder.path(), &["web", "db", "web"], false), None);
+            assert_eq!(process(directory.path(), &["web", "db", "web"], false), None);
         }
     }
 
     /// A process whose task runs one step; the controllers go on until it ends.
-    async fn process_with_task(folder: &Path, panics: bool) {
-        let journal = Arc::new(Journal::open(folder).unwrap());
+    async fn process_with_task(directory: &Path, panics: bool) {
+        let journal = Arc::new(Journal::open(directory).unwrap());
         let own = journal.clone();
         let task = tokio::spawn(async move {
             let uid = ObjectKey::cluster("uid");
@@ -302,20 +305,20 @@ mod tests {
 
     #[tokio::test]
     async fn a_task_that_panicked_twice_without_finishing_in_between_is_the_culprit() {
-        let folder = tempfile::tempdir().unwrap();
-        let culprit = || Journal::open(folder.path()).unwrap().culprit();
+        let directory = tempfile::tempdir().unwrap();
+        let culprit = || Journal::open(directory.path()).unwrap().culprit();
         for panics in [true, false, true] {
-            process_with_task(folder.path(), panics).await;
+            process_with_task(directory.path(), panics).await;
             assert_eq!(culprit(), None);
         }
-        process_with_task(folder.path(), true).await;
+        process_with_task(directory.path(), true).await;
         assert_eq!(culprit(), Some(Line::of_text("pod-autoscaler\t\t\tuid")));
     }
 
     #[test]
     fn an_abandoned_pass_writes_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        let journal = Journal::open(folder.path()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let journal = Journal::open(directory.path()).unwrap();
         let (abandoned, _) = (journal.begin_pass(true), journal.begin_pass(true));
         journal.begin_step(abandoned, Step::whole("late"));
         assert_eq!(journal.running(), (0, Line::default()));

@@ -45,7 +45,7 @@ pub(crate) struct Export {
     uid: String,
     spec: Mutex<Arc<TelemetryExportSpec>>,
     outlets: BTreeMap<Signal, Outlet>,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 /// The receiver for one signal.
@@ -53,11 +53,11 @@ pub(crate) struct Export {
 struct Link(Arc<Export>, Signal);
 
 impl Export {
-    pub(super) fn open(handles: Arc<Handles>, object: &TelemetryExport, folder: PathBuf) -> Self {
+    pub(super) fn open(handles: Arc<Handles>, object: &TelemetryExport, directory: PathBuf) -> Self {
         let outlet = |signal| {
             (
                 signal,
-                Outlet::open(folder.join(format!("{signal:?}").to_lowercase())),
+                Outlet::open(directory.join(format!("{signal:?}").to_lowercase())),
             )
         };
         Self {
@@ -68,7 +68,7 @@ impl Export {
             spec: Mutex::default(),
             outlets: Signal::ALL.map(outlet).into(),
             handles,
-            folder,
+            directory,
         }
     }
 
@@ -105,7 +105,7 @@ impl Export {
             self.send_audit()
         );
         if !self.handles.replica.shutdown.is_cancelled() {
-            tokio::fs::remove_dir_all(&self.folder).await.ok();
+            tokio::fs::remove_dir_all(&self.directory).await.ok();
         }
     }
 

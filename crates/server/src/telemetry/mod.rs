@@ -32,8 +32,8 @@ const DEBOUNCE: Duration = Duration::from_millis(500);
 /// The exports of this server.
 pub(crate) struct Telemetry {
     pub handles: Arc<Handles>,
-    /// Has a folder for each export, named by its uid.
-    pub folder: PathBuf,
+    /// Has a directory for each export, named by its uid.
+    pub directory: PathBuf,
     /// By uid.
     pub exports: Mutex<BTreeMap<String, Arc<Export>>>,
 }
@@ -63,7 +63,7 @@ impl Telemetry {
         let replica = &self.handles.replica;
         let (mut revisions, mut running) = (replica.revisions(), JoinSet::new());
         let follow = async {
-            let mut has_leftovers = self.folder.exists();
+            let mut has_leftovers = self.directory.exists();
             loop {
                 revisions.mark_unchanged();
                 for export in self.follow(&replica.view()) {
@@ -118,7 +118,11 @@ impl Telemetry {
         for object in state.list::<TelemetryExport>(None) {
             let uid = &object.metadata.uid;
             let export = deleted.remove(uid).unwrap_or_else(|| {
-                let export = Arc::new(Export::open(self.handles.clone(), object, self.folder.join(uid)));
+                let export = Arc::new(Export::open(
+                    self.handles.clone(),
+                    object,
+                    self.directory.join(uid),
+                ));
                 new.push(export.clone());
                 export
             });
@@ -131,7 +135,7 @@ impl Telemetry {
 
     /// Deletes the queues of exports that were deleted while this server was off.
     fn remove_leftovers(&self, state: &State) {
-        for entry in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
+        for entry in fs::read_dir(&self.directory).into_iter().flatten().flatten() {
             if state
                 .list::<TelemetryExport>(None)
                 .all(|export| *export.metadata.uid != *entry.file_name())

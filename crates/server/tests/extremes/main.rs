@@ -24,8 +24,8 @@ use watchdog::Watchdog;
 
 /// The documents of each story; a story's file name is its subject.
 fn stories() -> Vec<Vec<Value>> {
-    let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/extremes/stories")).unwrap();
-    let mut paths: Vec<_> = folder.map(|entry| entry.unwrap().path()).collect();
+    let directory = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/extremes/stories")).unwrap();
+    let mut paths: Vec<_> = directory.map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     let read = |path| yaml::documents(&fs::read_to_string(path).unwrap()).unwrap();
     paths.iter().map(read).collect()

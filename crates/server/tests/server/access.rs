@@ -26,7 +26,7 @@ async fn error_of(config: ServerConfig) -> ServerError {
 #[tokio::test]
 async fn a_second_server_on_the_same_socket_is_refused() {
     let server = Server::start().await;
-    let error = error_of(ServerConfig::new(server.folder.path())).await;
+    let error = error_of(ServerConfig::new(server.directory.path())).await;
     assert!(error.to_string().contains("already running"), "{error}");
     server
         .client()
@@ -37,12 +37,12 @@ async fn a_second_server_on_the_same_socket_is_refused() {
 
 #[tokio::test]
 async fn an_address_off_loopback_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let listen = Some("0.0.0.0:0".parse().unwrap());
     let error = error_of(ServerConfig {
         listen,
         token: "t".into(),
-        ..ServerConfig::new(folder.path())
+        ..ServerConfig::new(directory.path())
     })
     .await;
     assert!(error.to_string().contains("loopback"), "{error}");
@@ -50,10 +50,10 @@ async fn an_address_off_loopback_is_refused() {
 
 #[tokio::test]
 async fn a_range_of_pod_addresses_that_is_none_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let error = error_of(ServerConfig {
         pod_cidr: "ten".into(),
-        ..ServerConfig::new(folder.path())
+        ..ServerConfig::new(directory.path())
     })
     .await;
     assert!(error.to_string().contains("`ten`"), "{error}");
@@ -61,10 +61,10 @@ async fn a_range_of_pod_addresses_that_is_none_is_refused() {
 
 #[tokio::test]
 async fn a_range_of_pod_addresses_without_room_for_a_node_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let error = error_of(ServerConfig {
         pod_cidr: "10.0.0.0/30".into(),
-        ..ServerConfig::new(folder.path())
+        ..ServerConfig::new(directory.path())
     })
     .await;
     assert!(
@@ -152,9 +152,9 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
         .create_doc(config_map("kept", "value"))
         .await
         .unwrap();
-    let folder = server.stop().await;
-    assert!(!folder.path().join("skep.sock").exists());
-    let server = Server::start_in(folder, |_| {}).await;
+    let directory = server.stop().await;
+    assert!(!directory.path().join("skep.sock").exists());
+    let server = Server::start_in(directory, |_| {}).await;
     assert_eq!(server.ready.cluster_id, cluster);
     assert_eq!(
         server.client().doc("configmap", "kept").await.unwrap()["data"]["key"],

@@ -30,9 +30,9 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let home = folder.path().join("home");
-        let server = Server::start_in(folder, |config| {
+        let directory = tempfile::tempdir().unwrap();
+        let home = directory.path().join("home");
+        let server = Server::start_in(directory, |config| {
             config.data_dir = config.data_dir.join("state");
             config.cluster = Some(ClusterConfig {
                 home,

@@ -1,4 +1,4 @@
-//! Test fixture: a server in a temporary folder, and a client.
+//! Test fixture: a server in a temporary directory, and a client.
 
 use std::{future::Future, path::PathBuf, time::Duration};
 
@@ -20,9 +20,9 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) type Client = ClusterClient<Channel>;
 
-/// A server in this process with a temporary folder.
+/// A server in this process with a temporary directory.
 pub(crate) struct Server {
-    pub folder: TempDir,
+    pub directory: TempDir,
     pub ready: Ready,
     pub channel: Channel,
     shutdown: CancellationToken,
@@ -34,9 +34,9 @@ impl Server {
         Self::start_in(tempfile::tempdir().unwrap(), |_| {}).await
     }
 
-    pub(crate) async fn start_in(folder: TempDir, change: impl FnOnce(&mut ServerConfig)) -> Self {
+    pub(crate) async fn start_in(directory: TempDir, change: impl FnOnce(&mut ServerConfig)) -> Self {
         abort_if_a_task_panics();
-        let mut config = ServerConfig::new(folder.path());
+        let mut config = ServerConfig::new(directory.path());
         change(&mut config);
         let (send, ready) = oneshot::channel();
         let shutdown = CancellationToken::new();
@@ -46,7 +46,7 @@ impl Server {
         };
         let channel = connect(ready.socket.clone()).await;
         Self {
-            folder,
+            directory,
             ready,
             channel,
             shutdown,
@@ -58,11 +58,11 @@ impl Server {
         ClusterClient::new(self.channel.clone()).max_decoding_message_size(usize::MAX)
     }
 
-    /// Stops the server and returns its folder.
+    /// Stops the server and returns its directory.
     pub(crate) async fn stop(self) -> TempDir {
         self.shutdown.cancel();
         within(self.task).await.unwrap().unwrap();
-        self.folder
+        self.directory
     }
 }
 

@@ -26,13 +26,13 @@ async fn after_two_crashes(server: Server, step: &str) -> Server {
 }
 
 async fn after_a_crash(server: Server, step: &str) -> Server {
-    let folder = server.stop().await;
-    let (path, step) = (folder.path().join("reconciling"), step.as_bytes());
+    let directory = server.stop().await;
+    let (path, step) = (directory.path().join("reconciling"), step.as_bytes());
     let mut journal = fs::read(&path).unwrap();
     journal[..step.len()].copy_from_slice(step);
     fs::write(path, journal).unwrap();
     // With controllers, the step would finish and clear the suspicion.
-    Server::start_in(folder, |config| config.controllers = false).await
+    Server::start_in(directory, |config| config.controllers = false).await
 }
 
 fn is_observed(deployment: &Value) -> bool {

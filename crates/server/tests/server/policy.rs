@@ -90,8 +90,8 @@ async fn a_cluster_comes_with_tiers_and_what_is_deleted_of_them_stays_away() {
         )
         .await
         .unwrap();
-    let folder = server.stop().await;
-    let server = Server::start_in(folder, |_| {}).await;
+    let directory = server.stop().await;
+    let server = Server::start_in(directory, |_| {}).await;
     let client = server.client();
     assert_eq!(
         names(client.docs("tier", "").await),

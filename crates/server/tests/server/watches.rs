@@ -198,7 +198,7 @@ async fn a_watch_ends_with_the_server() {
     let server = Server::start().await;
     let mut events = begin(&server, WatchRequest::default()).await;
     let stopped = server.stop();
-    let (end, folder) = tokio::join!(within(events.message()), stopped);
+    let (end, directory) = tokio::join!(within(events.message()), stopped);
     assert_eq!(end.unwrap_err().code(), Code::Unavailable);
-    drop(folder);
+    drop(directory);
 }

@@ -30,7 +30,7 @@ fn a_released_format_makes_the_same_of_a_log_as_ever() {
         let path =
             PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("tests/it/released/{format}.jsonl"));
         if env::var("RECORD_FORMAT").is_ok_and(|number| number == format.to_string()) {
-            fs::write(&path, record(format)).expect("the folder takes files");
+            fs::write(&path, record(format)).expect("the directory takes files");
         }
         let mut state = at_format(format);
         for (number, line) in fs::read_to_string(&path).expect("a log").lines().enumerate() {

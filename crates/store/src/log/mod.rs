@@ -31,7 +31,7 @@ use crate::{
     OpenError,
     blocking::in_place,
     config::DiskDelay,
-    folder::Folder,
+    directory::Directory,
     pace::{Delay, Pace},
     raft::{LogEntry, LogId, Types, Vote},
     vault::{Seal, VaultError},
@@ -95,12 +95,12 @@ impl Callback for Done {
     }
 }
 
-/// Opens the log of a store's folder. If another store still has it open, it counts as locked, not as damaged.
-pub(crate) fn open_log(folder: &Folder, seal: &Seal) -> Result<Log, OpenError> {
-    let path = folder.log_dir();
+/// Opens the log of a store's directory. If another store still has it open, it counts as locked, not as damaged.
+pub(crate) fn open_log(directory: &Directory, seal: &Seal) -> Result<Log, OpenError> {
+    let path = directory.log_dir();
     Log::open(&path, seal.clone()).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => OpenError::Locked {
-            dir: folder.dir.clone(),
+            dir: directory.dir.clone(),
         },
         _ => unreadable(path, &error),
     })
@@ -118,7 +118,7 @@ pub(crate) fn unreadable(path: PathBuf, error: &io::Error) -> OpenError {
 }
 
 impl Log {
-    /// Opens the log in an existing folder. A torn end is truncated: it was never acknowledged.
+    /// Opens the log in an existing directory. A torn end is truncated: it was never acknowledged.
     pub(crate) fn open(dir: &Path, seal: Seal) -> io::Result<Self> {
         let mut config = raft_log::Config::new(dir.display());
         config.wal.read_buffer_size = Some(READ_BUFFER_BYTES);

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     Member, MemberStatus, MembershipError, ProposeError, ReadError,
-    folder::Origin,
+    directory::Origin,
     identity::StoreIdentity,
     raft::{Types, Vote},
 };
@@ -99,7 +99,7 @@ pub(crate) struct Envelope {
     pub(crate) origin: Option<Origin>,
     /// The number of the intended recipient: another server may have taken over its address.
     pub(crate) to: u64,
-    /// Random id of the sender's folder: a server that lost its folder has also lost its log and vote.
+    /// Random id of the sender's directory: a server that lost its directory has also lost its log and vote.
     pub(crate) mark: u64,
 }
 

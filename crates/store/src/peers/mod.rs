@@ -35,7 +35,7 @@ pub(crate) struct Peers {
     /// Present addresses that the log lacks, by the server's number and its address in the log.
     moved: RwLock<BTreeMap<u64, (String, String)>>,
     pub(crate) pace: Arc<Pace>,
-    /// The ids of the folders from which the servers answered.
+    /// The ids of the directories from which the servers answered.
     marks: Mutex<BTreeMap<u64, u64>>,
 }
 
@@ -187,7 +187,7 @@ impl Peers {
         }
     }
 
-    /// A server that returns with an empty folder has lost the entries that it acknowledged and the votes that it cast. It
+    /// A server that returns with an empty directory has lost the entries that it acknowledged and the votes that it cast. It
     /// must not take part under its old number.
     fn check_mark(&self, id: u64, mark: u64) -> Result<(), AskError> {
         let mut marks = self.marks.locked();
@@ -195,7 +195,7 @@ impl Peers {
             return Ok(());
         }
         let why = format!(
-            "server {id} has lost its folder: remove it, and let it join under a new number with an empty folder"
+            "server {id} has lost its directory: remove it, and let it join under a new number with an empty directory"
         );
         tracing::error!(id, "{why}");
         Err(AskError::Lost(why))

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     blocking::blocking,
-    folder::Origin,
+    directory::Origin,
     leadership::describe,
     raft::{Raft, Types},
     store::Inner,
@@ -128,7 +128,7 @@ impl Inner {
         match self.identity.origin() {
             Some(ours) if *ours == theirs => Ok(()),
             Some(ours) if ours.cluster_id == theirs.cluster_id => Err(format!(
-                "the cluster was recovered without one of us: empty the folder of the server that was left behind, {} or {from}, and join again",
+                "the cluster was recovered without one of us: empty the directory of the server that was left behind, {} or {from}, and join again",
                 self.config.member.id
             )),
             Some(ours) => Err(format!(

@@ -15,7 +15,7 @@ use super::{
     sealed::{SealedReader, SealedWriter},
     throttle::{ThrottledWriter, WriteLimits},
 };
-use crate::{folder, vault::Seal};
+use crate::{directory, vault::Seal};
 
 /// The longest record; a greater length is damage that the checksums missed.
 const RECORD_BYTES_MAX: usize = 256 * 1024 * 1024;
@@ -56,7 +56,7 @@ pub(crate) fn write(
     care: &WriteLimits,
 ) -> io::Result<u64> {
     let mut bytes = 0;
-    folder::write_file(path, |file| {
+    directory::write_file(path, |file| {
         let out = ThrottledWriter::new(file, path.parent().unwrap_or(Path::new(".")), care);
         bytes = encode(out, head, state, seal)?;
         Ok(())

@@ -28,7 +28,7 @@ use tokio::sync::watch;
 
 use crate::{
     OpenError, SnapshotError,
-    folder::io_at,
+    directory::io_at,
     raft::{LogId, SnapshotMeta},
     vault::{Seal, VaultError},
 };
@@ -54,20 +54,20 @@ pub(crate) struct Attempt {
     pub(crate) result: Option<Result<SnapshotInfo, SnapshotError>>,
 }
 
-/// The folder of snapshots.
+/// The directory of snapshots.
 #[derive(Debug)]
 pub(crate) struct Snapshots {
     dir: PathBuf,
     seal: Seal,
     care: Arc<WriteLimits>,
     newest: Mutex<Option<(SnapshotMeta, SnapshotInfo)>>,
-    /// Held while the folder changes.
+    /// Held while the directory changes.
     busy: Mutex<()>,
     attempts: watch::Sender<Attempt>,
 }
 
 impl Snapshots {
-    /// Opens the folder and reads its newest snapshot.
+    /// Opens the directory and reads its newest snapshot.
     pub(crate) fn open(
         dir: PathBuf,
         seal: Seal,
@@ -167,7 +167,7 @@ impl Snapshots {
         &self.care
     }
 
-    /// Aborts running writes, and blocks until the folder no longer changes.
+    /// Aborts running writes, and blocks until the directory no longer changes.
     pub(crate) fn settle(&self) {
         self.care.close();
         drop(self.lock());

@@ -51,7 +51,7 @@ pub(super) struct ThrottledWriter<'a> {
 }
 
 impl<'a> ThrottledWriter<'a> {
-    /// `dir` is the folder of the file.
+    /// `dir` is the directory of the file.
     pub(super) fn new(file: &'a mut File, dir: &'a Path, care: &'a WriteLimits) -> Self {
         Self {
             file,

@@ -4,11 +4,11 @@ use skep_state::{Change, Refusal};
 use skep_store::{Member, OpenError, ProposeError, Store, StoreConfig, inspect};
 use skep_test_kit::{config_map, namespace};
 
-use super::{accepted, entry, folder, has, key, open, write};
+use super::{accepted, directory, entry, has, key, open, write};
 
 #[tokio::test]
-async fn an_empty_folder_becomes_a_cluster_that_this_server_leads() {
-    let dir = folder();
+async fn an_empty_directory_becomes_a_cluster_that_this_server_leads() {
+    let dir = directory();
     let store = Store::open(StoreConfig::new(dir.path())).await.unwrap();
     assert_eq!(store.leader().map(|leader| leader.id), Some(1));
     assert!(*store.leadership().borrow());
@@ -19,7 +19,7 @@ async fn an_empty_folder_becomes_a_cluster_that_this_server_leads() {
 
 #[tokio::test]
 async fn what_was_proposed_is_there_after_a_restart_with_the_same_revision_and_cluster_id() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     accepted(
         &store,
@@ -37,7 +37,7 @@ async fn what_was_proposed_is_there_after_a_restart_with_the_same_revision_and_c
 
 #[tokio::test]
 async fn a_request_is_not_carried_out_twice_even_across_a_restart() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let mut request = entry([Change::create(config_map("a"))]);
     request.request_id = "r1".to_owned();
@@ -50,7 +50,7 @@ async fn a_request_is_not_carried_out_twice_even_across_a_restart() {
 
 #[tokio::test]
 async fn a_refused_change_does_not_stop_its_neighbours() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let changes = [
         Change::create(config_map("a").namespace("nowhere")),
@@ -63,7 +63,7 @@ async fn a_refused_change_does_not_stop_its_neighbours() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn proposals_of_many_at_once_are_all_carried_out() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let writers: Vec<_> = (0..200)
         .map(|number| {
@@ -79,7 +79,7 @@ async fn proposals_of_many_at_once_are_all_carried_out() {
 
 #[tokio::test]
 async fn what_is_proposed_at_the_same_time_shares_an_entry_and_is_accepted_or_refused_on_its_own() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let written = (0..200).map(|number| {
         let namespace = if number % 2 == 0 { "default" } else { "nowhere" };
@@ -96,7 +96,7 @@ async fn what_is_proposed_at_the_same_time_shares_an_entry_and_is_accepted_or_re
 
 #[tokio::test]
 async fn a_watch_tells_what_happens_after_its_revision_once_and_in_order() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let mut watch = store.watch(store.state().revision()).unwrap();
     for number in 0..5 {
@@ -117,7 +117,7 @@ async fn a_watch_tells_what_happens_after_its_revision_once_and_in_order() {
 
 #[tokio::test]
 async fn a_watch_from_before_the_history_is_told_to_list_again() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     write(&store, "a", 10).await.unwrap();
     store.snapshot().await.unwrap();
@@ -129,7 +129,7 @@ async fn a_watch_from_before_the_history_is_told_to_list_again() {
 
 #[tokio::test]
 async fn an_entry_that_is_too_large_is_refused_before_it_is_written() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig {
         entry_bytes_max: 10_000,
         ..StoreConfig::new(dir.path())
@@ -145,8 +145,8 @@ async fn an_entry_that_is_too_large_is_refused_before_it_is_written() {
 }
 
 #[tokio::test]
-async fn a_folder_is_open_once_at_a_time() {
-    let dir = folder();
+async fn a_directory_is_open_once_at_a_time() {
+    let dir = directory();
     let first = Store::open(StoreConfig::new(dir.path())).await.unwrap();
     let error = Store::open(StoreConfig::new(dir.path())).await.unwrap_err();
     assert!(matches!(error, OpenError::Locked { .. }), "{error}");
@@ -155,8 +155,8 @@ async fn a_folder_is_open_once_at_a_time() {
 }
 
 #[tokio::test]
-async fn a_folder_belongs_to_one_server() {
-    let dir = folder();
+async fn a_directory_belongs_to_one_server() {
+    let dir = directory();
     Store::open(StoreConfig::new(dir.path()))
         .await
         .unwrap()
@@ -173,7 +173,7 @@ async fn a_folder_belongs_to_one_server() {
 
 #[tokio::test]
 async fn a_store_that_is_shut_down_says_so() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let other = store.clone();
     store.shutdown().await;

@@ -5,7 +5,7 @@ use std::{fs, path::Path, time::Duration};
 use skep_store::StoreConfig;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{folder, has, open, write};
+use super::{directory, has, open, write};
 
 fn snapshots(dir: &Path) -> usize {
     fs::read_dir(dir.join("snapshots")).unwrap().count()
@@ -28,7 +28,7 @@ async fn snapshots_reach(dir: &Path, wanted: usize) {
 
 #[tokio::test]
 async fn a_snapshot_and_the_log_after_it_make_the_state_again() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     write(&store, "before", 10).await.unwrap();
     let info = store.snapshot().await.unwrap();
@@ -44,7 +44,7 @@ async fn a_snapshot_and_the_log_after_it_make_the_state_again() {
 
 #[tokio::test]
 async fn an_object_larger_than_a_frame_survives_a_snapshot() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     write(&store, "large", 2 * 1024 * 1024).await.unwrap();
     store.snapshot().await.unwrap();
@@ -55,7 +55,7 @@ async fn an_object_larger_than_a_frame_survives_a_snapshot() {
 
 #[tokio::test]
 async fn log_and_snapshots_stay_bounded_however_much_is_written() {
-    let dir = folder();
+    let dir = directory();
     let config = StoreConfig {
         snapshot_bytes: 1024 * 1024,
         ..StoreConfig::new(dir.path())
@@ -82,7 +82,7 @@ async fn log_and_snapshots_stay_bounded_however_much_is_written() {
 
 #[tokio::test]
 async fn a_burst_of_writes_gets_its_next_snapshot_once_it_is_over() {
-    let dir = folder();
+    let dir = directory();
     let config = StoreConfig {
         snapshot_bytes: 1024 * 1024,
         ..StoreConfig::new(dir.path())
@@ -103,7 +103,7 @@ async fn a_burst_of_writes_gets_its_next_snapshot_once_it_is_over() {
 
 #[tokio::test]
 async fn a_snapshot_of_what_is_already_covered_is_no_error() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let first = store.snapshot().await.unwrap();
     assert_eq!(store.snapshot().await.unwrap(), first);
@@ -113,7 +113,7 @@ async fn a_snapshot_of_what_is_already_covered_is_no_error() {
 
 #[tokio::test]
 async fn a_store_that_starts_again_and_again_takes_its_snapshots_all_the_same() {
-    let dir = folder();
+    let dir = directory();
     let config = StoreConfig {
         snapshot_bytes: 100_000,
         ..StoreConfig::new(dir.path())

@@ -10,7 +10,7 @@ use std::{
 
 use skep_store::StoreConfig;
 
-use super::{folder, has, open};
+use super::{directory, has, open};
 
 /// The example `writer`, which is built with these tests.
 fn writer(dir: &Path, prefix: &str) -> Child {
@@ -37,7 +37,7 @@ fn kill_after(mut child: Child, count: usize) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_while_writing_it_keeps_every_acknowledged_write() {
-    let dir = folder();
+    let dir = directory();
     let mut acknowledged = BTreeSet::new();
     let mut revision = 0;
     // Some of these fall between snapshots, some into one: the writer takes a snapshot about every hundred entries.
@@ -71,9 +71,9 @@ async fn killed_while_writing_it_keeps_every_acknowledged_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn killed_while_it_opens_an_empty_folder_it_opens_the_next_time() {
+async fn killed_while_it_opens_an_empty_directory_it_opens_the_next_time() {
     for moment in 0..12 {
-        let dir = folder();
+        let dir = directory();
         let mut child = writer(dir.path(), "w");
         tokio::time::sleep(Duration::from_millis(moment * 3)).await;
         child.kill().unwrap();

@@ -11,11 +11,11 @@ use skep_store::{OpenError, Store, StoreConfig, recover};
 use skep_sys::file::{Durability, rename};
 use tempfile::TempDir;
 
-use super::{folder, has, open, write};
+use super::{directory, has, open, write};
 
-/// A folder with two snapshots of `m0`..`m9` and `n0`..`n9`, and `o0`..`o9` only in the log.
-async fn used_folder() -> TempDir {
-    let dir = folder();
+/// A directory with two snapshots of `m0`..`m9` and `n0`..`n9`, and `o0`..`o9` only in the log.
+async fn used_directory() -> TempDir {
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     for prefix in ["m", "n", "o"] {
         for number in 0..10 {
@@ -63,7 +63,7 @@ fn flip(path: &Path, at: u64) {
 
 #[tokio::test]
 async fn a_torn_end_of_the_log_is_cut_off() {
-    let dir = used_folder().await;
+    let dir = used_directory().await;
     let path = last_log_file(dir.path());
     // The beginning of a record, as after a crash during a write.
     let whole = fs::read(&path).unwrap();
@@ -76,7 +76,7 @@ async fn a_torn_end_of_the_log_is_cut_off() {
 
 #[tokio::test]
 async fn zeros_at_the_end_of_the_log_are_cut_off() {
-    let dir = used_folder().await;
+    let dir = used_directory().await;
     OpenOptions::new()
         .append(true)
         .open(last_log_file(dir.path()))
@@ -88,7 +88,7 @@ async fn zeros_at_the_end_of_the_log_are_cut_off() {
 
 #[tokio::test]
 async fn damage_anywhere_in_the_log_is_named_and_never_cut_off() {
-    let dir = used_folder().await;
+    let dir = used_directory().await;
     let path = last_log_file(dir.path());
     let len = fs::metadata(&path).unwrap().len();
     for part in 1..20 {
@@ -102,7 +102,7 @@ async fn damage_anywhere_in_the_log_is_named_and_never_cut_off() {
             "byte {at} of {len}: {error}"
         );
         assert!(
-            error.to_string().contains("restore the folder from a backup"),
+            error.to_string().contains("restore the directory from a backup"),
             "{error}"
         );
         assert_eq!(
@@ -117,7 +117,7 @@ async fn damage_anywhere_in_the_log_is_named_and_never_cut_off() {
 
 #[tokio::test]
 async fn a_damaged_snapshot_is_named_and_without_it_the_one_before_serves() {
-    let dir = used_folder().await;
+    let dir = used_directory().await;
     let snapshots = files(dir.path().join("snapshots"), "snapshot");
     let newest = snapshots.last().unwrap();
     flip(newest, fs::metadata(newest).unwrap().len() / 2);
@@ -140,7 +140,7 @@ async fn a_damaged_snapshot_is_named_and_without_it_the_one_before_serves() {
 
 #[tokio::test]
 async fn a_snapshot_whose_end_is_missing_is_named() {
-    let dir = used_folder().await;
+    let dir = used_directory().await;
     let newest = files(dir.path().join("snapshots"), "snapshot").pop().unwrap();
     let len = fs::metadata(&newest).unwrap().len();
     OpenOptions::new()
@@ -155,7 +155,7 @@ async fn a_snapshot_whose_end_is_missing_is_named() {
 
 #[tokio::test]
 async fn an_unfinished_snapshot_is_of_no_account() {
-    let dir = used_folder().await;
+    let dir = used_directory().await;
     let newest = files(dir.path().join("snapshots"), "snapshot").pop().unwrap();
     fs::write(
         newest.with_file_name("00000000000000009999-0000000001.tmp"),
@@ -167,7 +167,7 @@ async fn an_unfinished_snapshot_is_of_no_account() {
 
 #[tokio::test]
 async fn missing_snapshots_are_noticed() {
-    let dir = folder();
+    let dir = directory();
     let config = StoreConfig {
         snapshot_entries: 20,
         ..StoreConfig::new(dir.path())
@@ -197,8 +197,8 @@ async fn missing_snapshots_are_noticed() {
 }
 
 #[tokio::test]
-async fn a_folder_without_its_identity_is_not_taken_for_an_empty_one() {
-    let dir = used_folder().await;
+async fn a_directory_without_its_identity_is_not_taken_for_an_empty_one() {
+    let dir = used_directory().await;
     let identity = dir.path().join("identity.json");
     rename(&identity, dir.path().join("set-aside"), Durability::Cached).unwrap();
     let error = Store::open(StoreConfig::new(dir.path())).await.unwrap_err();
@@ -209,7 +209,7 @@ async fn a_folder_without_its_identity_is_not_taken_for_an_empty_one() {
 
 #[tokio::test]
 async fn an_emptied_log_is_noticed_and_its_loss_taken_only_knowingly() {
-    let dir = used_folder().await;
+    let dir = used_directory().await;
     let (log, config) = (dir.path().join("log"), StoreConfig::new(dir.path()));
     let emptied = |error: OpenError| {
         assert!(matches!(error, OpenError::Emptied { .. }), "{error}");
@@ -231,7 +231,7 @@ async fn an_emptied_log_is_noticed_and_its_loss_taken_only_knowingly() {
 
 #[tokio::test]
 async fn a_young_store_without_its_log_is_not_begun_anew() {
-    let dir = folder();
+    let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     write(&store, "m", 500).await.unwrap();
     store.shutdown().await;

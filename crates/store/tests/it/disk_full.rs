@@ -6,7 +6,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use skep_store::{ProposeError, SnapshotError, Store, StoreConfig};
 use tempfile::TempDir;
 
-use super::{folder, has, open, write};
+use super::{directory, has, open, write};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -15,7 +15,7 @@ struct SmallDisk(TempDir);
 
 impl SmallDisk {
     fn new(mib: u64) -> Self {
-        let dir = folder();
+        let dir = directory();
         let options = format!("size={mib}m");
         mount(
             Some("tmpfs"),

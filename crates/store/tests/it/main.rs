@@ -16,7 +16,7 @@ use skep_store::{ProposeError, Store, StoreConfig};
 use skep_test_kit::{config_map, namespace, noise, start};
 use tempfile::TempDir;
 
-fn folder() -> TempDir {
+fn directory() -> TempDir {
     tempfile::tempdir().unwrap()
 }
 

@@ -1,4 +1,4 @@
-//! Encrypted folders: no plaintext, no undetected changes, and key rotation.
+//! Encrypted directories: no plaintext, no undetected changes, and key rotation.
 
 use std::{
     fs::{self, OpenOptions},
@@ -21,7 +21,7 @@ use skep_store::{
 use skep_sys::file::{Durability, rename};
 use tempfile::TempDir;
 
-use super::{accepted, folder, has, open, write};
+use super::{accepted, directory, has, open, write};
 
 /// None of its four-letter sequences occurs earlier, so compression leaves it unchanged.
 const WORD: &str = "Kumquat-93:Xylophone";
@@ -89,9 +89,9 @@ fn secret(name: &str) -> Object {
     serde_json::from_value(document).unwrap()
 }
 
-/// A folder with secrets in its log, snapshots and backups.
-async fn used_folder(configure: impl Fn(StoreConfig) -> StoreConfig) -> TempDir {
-    let dir = folder();
+/// A directory with secrets in its log, snapshots and backups.
+async fn used_directory(configure: impl Fn(StoreConfig) -> StoreConfig) -> TempDir {
+    let dir = directory();
     let config = StoreConfig {
         backups: Some(BackupConfig {
             interval: Duration::from_millis(20),
@@ -153,23 +153,23 @@ async fn refusal(config: StoreConfig) -> OpenError {
 }
 
 #[tokio::test]
-async fn nothing_of_a_secret_can_be_read_in_the_folder() {
-    let clear = used_folder(|config| config).await;
+async fn nothing_of_a_secret_can_be_read_in_the_directory() {
+    let clear = used_directory(|config| config).await;
     for part in ["log", "snapshots", "backups"] {
         assert!(
             !telling(&clear.path().join(part)).is_empty(),
             "what is looked for is in the clear {part}"
         );
     }
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     assert_eq!(telling(dir.path()), Vec::<PathBuf>::new());
     assert!(files_in(dir.path()).len() >= 5);
     assert_complete(sealed(dir.path(), &[1])).await;
 }
 
 #[tokio::test]
-async fn without_the_key_a_sealed_folder_is_not_opened() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+async fn without_the_key_a_sealed_directory_is_not_opened() {
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     for config in [StoreConfig::new(dir.path()), sealed(dir.path(), &[2])] {
         let error = refusal(config).await;
         assert!(matches!(error, OpenError::Sealed { .. }), "{error}");
@@ -178,8 +178,8 @@ async fn without_the_key_a_sealed_folder_is_not_opened() {
 }
 
 #[tokio::test]
-async fn a_folder_in_the_clear_is_sealed_as_it_is_opened() {
-    let dir = used_folder(|config| config).await;
+async fn a_directory_in_the_clear_is_sealed_as_it_is_opened() {
+    let dir = used_directory(|config| config).await;
     let before = files_in(dir.path()).len();
     assert_complete(sealed(dir.path(), &[1])).await;
     assert_eq!(telling(dir.path()), Vec::<PathBuf>::new());
@@ -193,7 +193,7 @@ async fn a_folder_in_the_clear_is_sealed_as_it_is_opened() {
 
 #[tokio::test]
 async fn a_changed_key_seals_everything_anew() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     assert_complete(sealed(dir.path(), &[2, 1])).await;
     assert_complete(sealed(dir.path(), &[2])).await;
     for path in files_in(&dir.path().join("backups")) {
@@ -209,7 +209,7 @@ async fn a_changed_key_seals_everything_anew() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_changes_while_the_store_runs() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let vault = Arc::new(Changing(RwLock::new(ring(&[1]))));
     let config = StoreConfig::new(dir.path()).vault(vault.clone());
     let store = open(config).await;
@@ -249,7 +249,7 @@ async fn a_key_changes_while_the_store_runs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_changes_in_a_store_that_nobody_writes_to() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let vault = Arc::new(Changing(RwLock::new(ring(&[1]))));
     let store = open(StoreConfig::new(dir.path()).vault(vault.clone())).await;
     for key in 2..5 {
@@ -262,14 +262,14 @@ async fn a_key_changes_in_a_store_that_nobody_writes_to() {
 
 #[tokio::test]
 async fn a_change_of_keys_that_was_interrupted_is_finished() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let path = |name: &str| dir.path().join(name);
     // The new log was incomplete.
     fs::create_dir_all(path("log.reseal/new")).unwrap();
     fs::write(path("log.reseal/new/half"), "x").unwrap();
     assert_complete(sealed(dir.path(), &[1])).await;
     assert!(!path("log.reseal").exists());
-    // The old log had been moved away, but the new one was not in place yet; with the current and the former folder names.
+    // The old log had been moved away, but the new one was not in place yet; with the current and the former directory names.
     for (key, new, old) in [(2, "log.reseal/new", "log.reseal/old"), (3, "log.new", "log.old")] {
         fs::create_dir_all(path(old)).unwrap();
         rename(path("log"), path(new), Durability::Cached).unwrap();
@@ -281,7 +281,7 @@ async fn a_change_of_keys_that_was_interrupted_is_finished() {
 
 #[tokio::test]
 async fn a_copy_of_the_log_that_somebody_made_stays() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     for name in ["log.old", "log.new"] {
         fs::create_dir(dir.path().join(name)).unwrap();
         fs::write(dir.path().join(name).join("copy"), "x").unwrap();
@@ -292,7 +292,7 @@ async fn a_copy_of_the_log_that_somebody_made_stays() {
     }
 }
 
-/// Makes a folder read-only until dropped. Needs root.
+/// Makes a directory read-only until dropped. Needs root.
 struct ReadOnly(PathBuf);
 
 impl ReadOnly {
@@ -313,7 +313,7 @@ impl Drop for ReadOnly {
 
 #[tokio::test]
 async fn an_earlier_key_is_needed_until_every_backup_is_sealed_anew() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let needs_old_key = || !is_sealed_with(dir.path(), &ring(&[2]).label()).unwrap();
     let backups = ReadOnly::new(dir.path().join("backups"));
     assert_complete(sealed(dir.path(), &[2, 1])).await;
@@ -328,7 +328,7 @@ async fn an_earlier_key_is_needed_until_every_backup_is_sealed_anew() {
 
 #[tokio::test]
 async fn a_torn_end_of_a_sealed_log_is_cut_off_and_damage_is_named() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let log = files_in(&dir.path().join("log"));
     let path = log
         .iter()
@@ -340,7 +340,7 @@ async fn a_torn_end_of_a_sealed_log_is_cut_off_and_damage_is_named() {
     file.write_all(&whole[..20]).unwrap();
     assert_complete(sealed(dir.path(), &[1])).await;
 
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let log = files_in(&dir.path().join("log"));
     let path = log
         .iter()
@@ -364,8 +364,8 @@ async fn a_torn_end_of_a_sealed_log_is_cut_off_and_damage_is_named() {
 
 #[tokio::test]
 async fn what_is_not_sealed_does_not_pass_for_what_is() {
-    let clear = used_folder(|config| config).await;
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+    let clear = used_directory(|config| config).await;
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let name = |dir: &TempDir| files_in(&dir.path().join("snapshots")).pop().unwrap();
     fs::copy(name(&clear), name(&dir)).unwrap();
     let error = refusal(sealed(dir.path(), &[1])).await;
@@ -373,8 +373,8 @@ async fn what_is_not_sealed_does_not_pass_for_what_is() {
 }
 
 #[tokio::test]
-async fn a_sealed_folder_is_recovered_and_its_backup_is_restored_with_another_key() {
-    let dir = used_folder(|config| config.vault(ring(&[1]))).await;
+async fn a_sealed_directory_is_recovered_and_its_backup_is_restored_with_another_key() {
+    let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     assert!(recover(&StoreConfig::new(dir.path())).is_err());
     recover(&sealed(dir.path(), &[1])).unwrap();
     assert_complete(sealed(dir.path(), &[1])).await;
@@ -382,7 +382,7 @@ async fn a_sealed_folder_is_recovered_and_its_backup_is_restored_with_another_ke
 
     let backup = files_in(&dir.path().join("backups")).pop().unwrap();
     assert_eq!(label_of(&backup).unwrap(), Some(ring(&[1]).label()));
-    let (new, member) = (folder(), Member::new(5, "", ""));
+    let (new, member) = (directory(), Member::new(5, "", ""));
     let config = sealed(new.path(), &[7]).member(member);
     assert!(matches!(
         restore(&backup, None, &config, Successor::SameCluster),

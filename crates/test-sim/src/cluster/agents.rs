@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{net::Alive, trace::note};
 
-/// How long an agent runs without its data folder.
+/// How long an agent runs without its data directory.
 const WITHOUT_DATA: Duration = Duration::from_secs(20);
 
 /// The nodes by name.
@@ -43,7 +43,7 @@ struct Machine {
     engine: Arc<Engine>,
     network: Arc<Memory>,
     running: Option<Running>,
-    /// The previous run of the agent, which holds the folder until it has ended.
+    /// The previous run of the agent, which holds the directory until it has ended.
     last: Option<JoinHandle<Result<(), AgentError>>>,
 }
 
@@ -91,7 +91,7 @@ impl Agents {
         true
     }
 
-    /// Changes a machine's host name, once its data folder has the node's name.
+    /// Changes a machine's host name, once its data directory has the node's name.
     pub(super) fn rename(&mut self, node: &str) {
         if skep_agent::remembered_node_name(&self.root.join(node), &[]).is_none() {
             return;
@@ -126,11 +126,11 @@ impl Agents {
         });
     }
 
-    /// Starts a stopped agent with an empty data folder, as if its disk was not mounted, and stops it after a while. Its
+    /// Starts a stopped agent with an empty data directory, as if its disk was not mounted, and stops it after a while. Its
     /// token is used up, so it cannot join and must not touch running containers.
     pub(super) async fn run_without_data(&mut self, node: &str) {
-        let folder = self.root.join(format!("{node}.empty"));
-        let config = self.config(node, &folder);
+        let directory = self.root.join(format!("{node}.empty"));
+        let config = self.config(node, &directory);
         let machine = self.machines.get_mut(node).unwrap();
         if let Some(last) = machine.last.take() {
             last.await.ok();
@@ -153,7 +153,7 @@ impl Agents {
         if matches!(runs.await, Ok(Err(_))) {
             note!("agent {node} has given up");
         }
-        fs::remove_dir_all(folder).ok();
+        fs::remove_dir_all(directory).ok();
     }
 
     /// Kills an agent, whose containers keep running; or cuts the machine's power, which stops them.

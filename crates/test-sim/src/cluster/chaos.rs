@@ -131,7 +131,7 @@ impl Chaos {
         "start server"
     }
 
-    /// Starts a server or agent whose data folder is missing, completely or in part; at its next start the data is back.
+    /// Starts a server or agent whose data directory is missing, completely or in part; at its next start the data is back.
     async fn start_without_data(&mut self, cluster: &mut Cluster) -> &'static str {
         let part = random::choose(&["server", "server/log"]).unwrap_or("server");
         if let Some(name) = self.servers_down.last() {

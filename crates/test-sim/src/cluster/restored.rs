@@ -24,7 +24,7 @@ pub(super) async fn start_over(cluster: &mut Cluster, root: &Path) {
         cluster.servers.lose(name);
     }
     let (first, others) = servers.split_first().unwrap();
-    let home = cluster.servers.folder(first);
+    let home = cluster.servers.directory(first);
     let data_dir = home.join("server");
     fs::create_dir_all(&data_dir).unwrap();
     let keys = KeyFile::open(&skep_server::key_file(&data_dir)).unwrap();

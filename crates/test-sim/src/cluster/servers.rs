@@ -31,7 +31,7 @@ struct Server {
     begin: Begin,
     /// How often its address has changed.
     moves: u8,
-    /// How often it has crashed: each new run begins with a copy of the folder.
+    /// How often it has crashed: each new run begins with a copy of the directory.
     life: u32,
     running: Option<Running>,
 }
@@ -80,11 +80,11 @@ impl Servers {
     /// Starts a stopped server; the receiver signals when it is ready.
     pub(super) fn start(&mut self, name: &str) -> oneshot::Receiver<Ready> {
         note!("server {name} starts");
-        let folder = self.folder(name);
+        let directory = self.directory(name);
         let server = self.servers.get_mut(name).unwrap();
         let wire = Wire::through(self.wires.begin(name));
         let place = address(server.number, server.moves);
-        let config = config(name, &server.begin, &place, &folder, wire);
+        let config = config(name, &server.begin, &place, &directory, wire);
         let shutdown = CancellationToken::new();
         let (ready, is_ready) = oneshot::channel();
         let ended = tokio::spawn(watched(
@@ -107,17 +107,17 @@ impl Servers {
         }
     }
 
-    /// Starts a server without a part of its folder, as if a disk was not mounted or files were deleted.
+    /// Starts a server without a part of its directory, as if a disk was not mounted or files were deleted.
     ///
     /// # Panics
     /// If it becomes ready: it would have lost acknowledged writes.
     pub(super) async fn start_without(&mut self, name: &str, part: &str) {
         note!("server {name} starts without its {part}");
-        let folder = self.folder(name);
-        let (lost, aside) = (folder.join(part), folder.join("elsewhere"));
+        let directory = self.directory(name);
+        let (lost, aside) = (directory.join(part), directory.join("elsewhere"));
         file::rename(&lost, &aside, Durability::Cached).unwrap();
         let server = &self.servers[name];
-        self.refuse(name, name, &address(server.number, server.moves), &folder)
+        self.refuse(name, name, &address(server.number, server.moves), &directory)
             .await;
         fs::remove_dir_all(&lost).ok();
         file::rename(aside, lost, Durability::Cached).unwrap();
@@ -128,23 +128,23 @@ impl Servers {
     /// # Panics
     /// If the copy becomes ready: it would replace the server.
     pub(super) async fn start_copy(&mut self, name: &str) {
-        let (host, folder) = (format!("copy-of-{name}"), self.root.join("copy"));
+        let (host, directory) = (format!("copy-of-{name}"), self.root.join("copy"));
         note!("a copy of server {name} starts");
-        copy(&self.folder(name), &folder);
+        copy(&self.directory(name), &directory);
         let elsewhere = format!("10.9.9.{}:7443", self.servers[name].number);
-        self.refuse(name, &host, &elsewhere, &folder).await;
-        fs::remove_dir_all(folder).unwrap();
+        self.refuse(name, &host, &elsewhere, &directory).await;
+        fs::remove_dir_all(directory).unwrap();
     }
 
     /// Runs a server that must not become ready, until it ends.
-    async fn refuse(&self, name: &str, host: &str, address: &str, folder: &Path) {
+    async fn refuse(&self, name: &str, host: &str, address: &str, directory: &Path) {
         let wire = Wire::through(self.wires.begin(host));
-        let config = config(name, &self.servers[name].begin, address, folder, wire);
+        let config = config(name, &self.servers[name].begin, address, directory, wire);
         let (ready, _) = oneshot::channel();
         let runs = skep_server::run(config, ready, CancellationToken::new());
         match timeout(READY_WITHIN, runs).await {
             Ok(Err(error)) => {
-                // The folder has another name in each run.
+                // The directory has another name in each run.
                 let told = error.to_string().replace(&self.root.display().to_string(), "…");
                 note!("it does not start: {told}");
             }
@@ -155,7 +155,7 @@ impl Servers {
 
     /// Stops a server abruptly: its process is killed, or its machine loses power.
     pub(super) fn crash(&mut self, name: &str, silently: bool) {
-        let old = self.folder(name);
+        let old = self.directory(name);
         let server = self.servers.get_mut(name).unwrap();
         let Some(Running { ended, shutdown }) = server.running.take() else {
             return;
@@ -166,8 +166,8 @@ impl Servers {
         );
         self.wires.end(name, silently);
         server.life += 1;
-        copy(&old, &self.folder(name));
-        // Its remaining tasks cannot reach anybody, and its folder is no longer used.
+        copy(&old, &self.directory(name));
+        // Its remaining tasks cannot reach anybody, and its directory is no longer used.
         shutdown.cancel();
         tokio::spawn(async move {
             ended.await.ok();
@@ -178,7 +178,7 @@ impl Servers {
     /// Stops a server for good, together with its disk.
     pub(super) fn lose(&mut self, name: &str) {
         self.crash(name, true);
-        fs::remove_dir_all(self.folder(name)).unwrap();
+        fs::remove_dir_all(self.directory(name)).unwrap();
     }
 
     /// Sets how a server starts after it has lost its disk.
@@ -217,11 +217,11 @@ impl Servers {
 
     /// Path of the server's Unix socket.
     pub(super) fn socket(&self, name: &str) -> String {
-        self.folder(name).join("skep.sock").display().to_string()
+        self.directory(name).join("skep.sock").display().to_string()
     }
 
-    /// The server's data folder.
-    pub(super) fn folder(&self, name: &str) -> PathBuf {
+    /// The server's data directory.
+    pub(super) fn directory(&self, name: &str) -> PathBuf {
         self.root.join(format!("{name}.{}", self.servers[name].life))
     }
 }
@@ -240,9 +240,9 @@ async fn watched(
     ended
 }
 
-fn config(name: &str, begin: &Begin, address: &str, folder: &Path, wire: Wire) -> ServerConfig {
+fn config(name: &str, begin: &Begin, address: &str, directory: &Path, wire: Wire) -> ServerConfig {
     let cluster = ClusterConfig {
-        home: folder.to_owned(),
+        home: directory.to_owned(),
         begin: begin.clone(),
         name: name.to_owned(),
         listen: address.parse().unwrap(),
@@ -251,9 +251,9 @@ fn config(name: &str, begin: &Begin, address: &str, folder: &Path, wire: Wire) -
         new_node: None,
     };
     ServerConfig {
-        socket: folder.join("skep.sock"),
+        socket: directory.join("skep.sock"),
         cluster: Some(cluster),
         wire,
-        ..ServerConfig::new(folder.join("server"))
+        ..ServerConfig::new(directory.join("server"))
     }
 }

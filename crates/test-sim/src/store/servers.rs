@@ -42,7 +42,7 @@ pub(super) struct Running {
 
 struct Server {
     member: Member,
-    /// How often it has crashed: each new run begins with a copy of the folder.
+    /// How often it has crashed: each new run begins with a copy of the directory.
     life: u32,
     running: Option<Running>,
 }
@@ -76,7 +76,7 @@ impl Servers {
         servers
     }
 
-    /// Adds a server with an empty folder.
+    /// Adds a server with an empty directory.
     pub(super) fn add(&mut self, member: &Member) {
         let server = Server {
             member: member.clone(),
@@ -90,7 +90,7 @@ impl Servers {
     pub(super) async fn run(&mut self, id: u64) {
         let server = &self.servers[&id];
         let alive = Alive::default();
-        let config = StoreConfig::new(self.folder(id))
+        let config = StoreConfig::new(self.directory(id))
             .member(server.member.clone())
             .transport(self.net.wire(id, alive.clone()));
         let config = if id == 1 { config } else { config.join() };
@@ -105,7 +105,7 @@ impl Servers {
 
     /// Stops a server abruptly, like a power cut.
     pub(super) fn crash(&mut self, id: u64) {
-        let old = self.folder(id);
+        let old = self.directory(id);
         let server = self.servers.get_mut(&id).unwrap();
         let Some(Running { store, alive }) = server.running.take() else {
             return;
@@ -114,8 +114,8 @@ impl Servers {
         alive.end();
         self.net.hang_up(&server.member.address);
         server.life += 1;
-        copy(&old, &self.folder(id));
-        // Its remaining tasks cannot reach anybody, and its folder is no longer used.
+        copy(&old, &self.directory(id));
+        // Its remaining tasks cannot reach anybody, and its directory is no longer used.
         tokio::spawn(async move {
             store.shutdown().await;
             fs::remove_dir_all(old).ok();
@@ -214,7 +214,7 @@ impl Servers {
         .await;
     }
 
-    fn folder(&self, id: u64) -> PathBuf {
+    fn directory(&self, id: u64) -> PathBuf {
         self.root.join(format!("server-{id}.{}", self.servers[&id].life))
     }
 }

@@ -136,7 +136,7 @@ fn of_path(inventory: &Inventory<'_>, own: &NodePath, used: &PathUse, spec: &Bac
         Decision::LeaveOut("name it in spec.hostPaths to save it")
     } else if !is_asked && !used.is_own {
         Decision::LeaveOut("the stack only reads it; name it in spec.hostPaths to save it")
-    } else if spec.has_folder() && is_within(&spec.repository, &own.path) {
+    } else if spec.has_directory() && is_within(&spec.repository, &own.path) {
         Decision::Fail("it contains the repository: move that, or name the path in spec.excludePaths")
     } else if homes().any(awaits_data) {
         UNFINISHED

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_api::{
     Kind, Object, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim, Pod, PodSpec, Resource,
     host_paths::is_within,
-    stack::{FOLDER, HOME_VOLUME, STAYS_WITH},
+    stack::{DIRECTORY, HOME_VOLUME, STAYS_WITH},
 };
 
 pub use self::coverage::{Coverage, is_of_docker_driver};
@@ -44,7 +44,7 @@ pub struct Claim<'a> {
 pub struct PathUse {
     /// The homes of the services that stay with it; none for a plain `hostPath`.
     pub homes: BTreeSet<ObjectKey>,
-    /// True if a container may write to it, or it is in the folder of a stack's project.
+    /// True if a container may write to it, or it is in the directory of a stack's project.
     pub is_own: bool,
 }
 
@@ -223,7 +223,7 @@ impl<'a> Inventory<'a> {
         let Some(node) = node else { return };
         let project = namespace
             .annotations
-            .get(FOLDER)
+            .get(DIRECTORY)
             .and_then(|text| text.split_once(':'));
         let mut sources = BTreeSet::new();
         for found in spec.data_paths() {
@@ -233,7 +233,7 @@ impl<'a> Inventory<'a> {
                     .any(|end| list.contains(&format!(", {}{end}, ", found.path)))
             });
             let is_own =
-                found.is_written || project.is_some_and(|(_, folder)| is_within(&found.path, folder));
+                found.is_written || project.is_some_and(|(_, directory)| is_within(&found.path, directory));
             let path = NodePath {
                 node: node.to_owned(),
                 path: found.path,

@@ -265,14 +265,17 @@ mod tests {
 
     #[tokio::test]
     async fn a_check_tells_a_foreign_lock_from_damage() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let password = |key: &str| (key == PASSWORD).then(|| "secret".to_owned());
         // It is never opened, and so does not wait for locks.
-        let repository = Repository::new(folder.path().to_str().unwrap(), password).unwrap();
+        let repository = Repository::new(directory.path().to_str().unwrap(), password).unwrap();
         repository.run(&["init"]).await.unwrap();
         let check = async {
             let is_whole = |lock: io::Result<fs::DirEntry>| lock.unwrap().file_name().len() == 64;
-            while !fs::read_dir(folder.path().join("locks")).unwrap().any(is_whole) {
+            while !fs::read_dir(directory.path().join("locks"))
+                .unwrap()
+                .any(is_whole)
+            {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
             let error = repository.check(None).await.unwrap_err();
@@ -282,8 +285,8 @@ mod tests {
         repository.save(&[], stream::once(check)).await.unwrap();
         repository.check(None).await.unwrap();
 
-        fs::remove_dir_all(folder.path().join("index")).unwrap();
-        fs::create_dir(folder.path().join("index")).unwrap();
+        fs::remove_dir_all(directory.path().join("index")).unwrap();
+        fs::create_dir(directory.path().join("index")).unwrap();
         assert!(repository.check(None).await.unwrap_err().may_be_damage());
     }
 }

@@ -66,12 +66,12 @@ impl Desk {
         assert_eq!(self.ok(MAPS).trim(), maps);
     }
 
-    pub(super) fn chart(&self, folder: &str, version: &str, templates: &str) {
+    pub(super) fn chart(&self, directory: &str, version: &str, templates: &str) {
         self.write(
-            &format!("{folder}/Chart.yaml"),
+            &format!("{directory}/Chart.yaml"),
             format!("{{apiVersion: v2, name: store, version: {version}}}"),
         );
-        self.write(&format!("{folder}/templates/all.yaml"), templates);
+        self.write(&format!("{directory}/templates/all.yaml"), templates);
     }
 }
 

@@ -122,7 +122,7 @@ fn a_bundle_states_the_release_of_its_programs() {
 }
 
 #[test]
-fn another_config_trusts_the_home_folders_key_and_warns_when_it_gets_its_own() {
+fn another_config_trusts_the_home_directories_key_and_warns_when_it_gets_its_own() {
     let desk = Desk::new();
     desk.write(
         "app.yaml",

@@ -8,7 +8,7 @@ mod channels;
 mod charts;
 mod create;
 mod definition;
-mod engine_folder;
+mod engine_directory;
 mod install;
 mod kills;
 mod later_releases;
@@ -32,9 +32,9 @@ use tempfile::TempDir;
 
 const WITHIN: Duration = Duration::from_secs(240);
 
-/// A folder in which shell commands run, with `skep` and Helm on `PATH`, and the signing key beside the config.
+/// A directory in which shell commands run, with `skep` and Helm on `PATH`, and the signing key beside the config.
 struct Desk {
-    folder: TempDir,
+    directory: TempDir,
     config: PathBuf,
 }
 
@@ -46,7 +46,7 @@ impl Desk {
 
     fn with_config(config: &Path) -> Self {
         let desk = Self {
-            folder: tempfile::tempdir().unwrap(),
+            directory: tempfile::tempdir().unwrap(),
             config: config.to_owned(),
         };
         fs::create_dir(desk.path("bin")).unwrap();
@@ -62,7 +62,7 @@ impl Desk {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn write(&self, name: &str, content: impl AsRef<[u8]>) {
@@ -76,8 +76,8 @@ impl Desk {
         command.args(["-ec", &format!("exec 2>&1; PATH=$PWD/bin:$PATH; {script}")]);
         command
             .env("SKEP_CONFIG", &self.config)
-            .env("HOME", self.folder.path());
-        command.current_dir(&self.folder).stdin(Stdio::null());
+            .env("HOME", self.directory.path());
+        command.current_dir(&self.directory).stdin(Stdio::null());
         command
     }
 

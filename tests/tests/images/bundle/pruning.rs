@@ -102,7 +102,7 @@ fn bundles_and_fleets_honour_marks_and_prune_only_when_healthy() {
 }
 
 #[test]
-fn a_file_in_a_subfolder_is_not_taken_for_dropped() {
+fn a_file_in_a_subdirectory_is_not_taken_for_dropped() {
     let (_cluster, desk) = site();
     desk.write("deploy/a.yaml", map("a", "1"));
     desk.write("deploy/b.yaml", map("b", "1"));

@@ -1,4 +1,4 @@
-//! `-k` against `kubectl kustomize`, on the folders in `tests/kustomize`.
+//! `-k` against `kubectl kustomize`, on the directories in `tests/kustomize`.
 
 use serde_json::Value;
 use skep_api::yaml;
@@ -30,9 +30,9 @@ fn kustomizations_give_the_same_objects_as_with_kubectl() {
     );
     let kubectl = Tool::new("kubectl", &cluster.config());
     for name in ["base", "production", "staging", "both", "quirks"] {
-        let folder = in_repository("tests/kustomize").join(name).display().to_string();
-        let theirs = documents(&kubectl.ok(&["kustomize", &folder]));
-        let ours = documents(&cluster.ok(&["create", "-k", &folder, "--dry-run=client", "-o", "json"]));
+        let directory = in_repository("tests/kustomize").join(name).display().to_string();
+        let theirs = documents(&kubectl.ok(&["kustomize", &directory]));
+        let ours = documents(&cluster.ok(&["create", "-k", &directory, "--dry-run=client", "-o", "json"]));
         assert_eq!(ours.len(), theirs.len(), "{name}");
         for (ours, theirs) in ours.iter().zip(&theirs) {
             assert_eq!(ours.to_string(), theirs.to_string(), "{name}");

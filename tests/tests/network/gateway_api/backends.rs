@@ -35,16 +35,16 @@ pub(super) struct Backends {
     _nginx: Background,
     _silent: TcpListener,
     address: String,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Backends {
     pub(super) fn start(lan: &Lan) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        write_certificates(folder.path());
-        fs::write(folder.path().join("nginx.conf"), nginx_config()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        write_certificates(directory.path());
+        fs::write(directory.path().join("nginx.conf"), nginx_config()).unwrap();
         let mut nginx = lan.command(Path::new("/usr/sbin/nginx"));
-        nginx.arg("-p").arg(folder.path()).args(["-c", "nginx.conf"]);
+        nginx.arg("-p").arg(directory.path()).args(["-c", "nginx.conf"]);
         let (silent, echo) = inside(lan, || {
             (
                 TcpListener::bind(("0.0.0.0", SILENT)).unwrap(),
@@ -61,13 +61,13 @@ impl Backends {
             _nginx: Background(nginx.spawn().unwrap()),
             _silent: silent,
             address: lan.address(),
-            folder,
+            directory,
         }
     }
 
     /// `ca.crt`, `server.crt`, `client.crt` with their keys, and `access.log`.
     pub(super) fn file(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// The Services, Secrets and ConfigMaps that a story names.
@@ -145,7 +145,7 @@ fn nginx_config() -> String {
     )
 }
 
-fn write_certificates(folder: &Path) {
+fn write_certificates(directory: &Path) {
     let named = |name: &str| {
         let mut params = CertificateParams::new(Vec::from_iter(NAMES.split(' ').map(str::to_owned))).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -154,11 +154,11 @@ fn write_certificates(folder: &Path) {
     let mut params = named("ca");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-    fs::write(folder.join("ca.crt"), authority.pem()).unwrap();
+    fs::write(directory.join("ca.crt"), authority.pem()).unwrap();
     for name in ["server", "client"] {
         let key = KeyPair::generate().unwrap();
         let certificate = named(name).signed_by(&key, &authority).unwrap();
-        fs::write(folder.join(format!("{name}.crt")), certificate.pem()).unwrap();
-        fs::write(folder.join(format!("{name}.key")), key.serialize_pem()).unwrap();
+        fs::write(directory.join(format!("{name}.crt")), certificate.pem()).unwrap();
+        fs::write(directory.join(format!("{name}.key")), key.serialize_pem()).unwrap();
     }
 }

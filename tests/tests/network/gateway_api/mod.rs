@@ -50,7 +50,7 @@ fn requests_go_where_routes_say() {
     );
     answers("http://other.test/version", &[" 404 ", "No route"]);
     answers("http://other.test:9000/version", &["\r\n\r\nv1"]);
-    fs::write(&authority, cluster.ok(&words("ca services"))).expect("the folder takes files");
+    fs::write(&authority, cluster.ok(&words("ca services"))).expect("the directory takes files");
     answers(
         &format!("--cacert {} https://shop.test/version", authority.display()),
         &["HTTP/2 200", "\r\n\r\nv1"],

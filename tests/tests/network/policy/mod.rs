@@ -158,10 +158,10 @@ fn pods_connect_to_the_names_that_a_policy_lists() {
     };
     let added = at_switch(&["ip", "addr", "add", "192.168.99.253/24", "dev", "switch"]).status();
     assert!(added.expect("iproute2 is installed").success());
-    let pages = tempfile::tempdir().expect("a folder");
+    let pages = tempfile::tempdir().expect("a directory");
     fs::write(pages.path().join("index.html"), "outside").expect("a page");
-    let folder = pages.path().display().to_string();
-    let web = at_switch(&["busybox", "httpd", "-f", "-p", "8000", "-h", &folder]).spawn();
+    let directory = pages.path().display().to_string();
+    let web = at_switch(&["busybox", "httpd", "-f", "-p", "8000", "-h", &directory]).spawn();
     let web = Background(web.expect("busybox is installed"));
     // Names below example.com are at the first address, all others at the second.
     dns::serve(&lan, |name| {

@@ -42,9 +42,9 @@ fn used() -> (ControlPlane, usize) {
     (cluster, 40)
 }
 
-fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).map(Iterator::collect::<Result<Vec<_>, _>>);
-    let entries = entries.expect("a folder").expect("its entries");
+fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).map(Iterator::collect::<Result<Vec<_>, _>>);
+    let entries = entries.expect("a directory").expect("its entries");
     let paths = entries.into_iter().map(|entry| entry.path());
     let mut paths: Vec<_> = paths
         .filter(|path| path.extension().is_some_and(|have| have == extension))
@@ -126,14 +126,14 @@ fn recovers_or_refuses(cluster: &mut ControlPlane, expected: usize, words: &[&st
     wipe_and_rejoin(cluster, expected);
 }
 
-/// Empties the folder, and lets the server join with a new number; the old one is removed.
+/// Empties the directory, and lets the server join with a new number; the old one is removed.
 fn wipe_and_rejoin(cluster: &mut ControlPlane, expected: usize) {
     let id = |cluster: &ControlPlane| {
         let line = cluster.member("s2");
         line.split_whitespace().nth(1).map(str::to_owned)
     };
     let before = id(cluster);
-    fs::remove_dir_all(cluster.servers[VICTIM].data_dir()).expect("its folder");
+    fs::remove_dir_all(cluster.servers[VICTIM].data_dir()).expect("its directory");
     let (token, known) = (cluster.token("server"), cluster.addresses[0].clone());
     cluster.start_server_with(VICTIM, &Loopback, &["--join", &known, "--token", &token]);
     eventually("the wiped server has a new number", SOON, || {

@@ -10,8 +10,11 @@ use super::{SOON, Site};
 
 #[test]
 fn the_log_has_users_results_and_documents_but_no_secrets() {
-    let folder = tempfile::tempdir().unwrap();
-    let (log, policy) = (folder.path().join("audit.log"), folder.path().join("policy.yaml"));
+    let directory = tempfile::tempdir().unwrap();
+    let (log, policy) = (
+        directory.path().join("audit.log"),
+        directory.path().join("policy.yaml"),
+    );
     fs::write(
         &policy,
         "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: RequestResponse}]}",

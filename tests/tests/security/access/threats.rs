@@ -140,7 +140,7 @@ async fn answering_methods(config: &Path, address: &str) -> String {
 #[test]
 fn a_servers_disk_opens_by_itself_unless_it_has_a_passphrase() {
     let mut site = shop();
-    let (folder, passphrase) = (site.0.servers[0].data_dir(), site.0.path("passphrase"));
+    let (directory, passphrase) = (site.0.servers[0].data_dir(), site.0.path("passphrase"));
     site.0.servers[0].kill();
     let found = Command::new("grep")
         .args([
@@ -152,22 +152,22 @@ fn a_servers_disk_opens_by_itself_unless_it_has_a_passphrase() {
             "-e",
             "PRIVATE KEY",
         ])
-        .arg(&folder)
+        .arg(&directory)
         .output()
         .unwrap();
     assert_eq!(found.status.code(), Some(1), "{found:?}");
 
     // The local socket needs no credentials.
-    let read = format!("--server unix://{}/skep.sock {READ_SECRET}", folder.display());
+    let read = format!("--server unix://{}/skep.sock {READ_SECRET}", directory.display());
     site.0.start_server(0, &Loopback);
-    eventually("the folder alone gives the Secret", SOON, || {
+    eventually("the directory alone gives the Secret", SOON, || {
         (site.0.skep(&words(&read)).stdout == STANDARD.encode(SECRET)).then_some(())
     });
 
     let server = |action: &str| {
         format!(
             "server {action} --data-dir {} --passphrase-file {}",
-            folder.display(),
+            directory.display(),
             passphrase.display()
         )
     };

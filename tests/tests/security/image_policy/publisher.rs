@@ -20,7 +20,7 @@ pub(crate) struct Publisher {
     /// `None` once it is switched off.
     pub registry: Option<Registry>,
     pub runtime: Runtime,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 pub(crate) struct Image {
@@ -42,7 +42,7 @@ impl Publisher {
         Self {
             registry: Some(registry),
             runtime: Runtime::new().unwrap(),
-            folder: tempfile::tempdir().unwrap(),
+            directory: tempfile::tempdir().unwrap(),
         }
     }
 
@@ -51,7 +51,7 @@ impl Publisher {
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// Pushes `shop/web:TAG` for two platforms. It prints `text`, and is unlike the images of other tests.
@@ -117,8 +117,8 @@ impl Publisher {
     pub(crate) fn run(&self, program: &str, line: &str) {
         let output = Command::new(program)
             .args(words(line))
-            .current_dir(&self.folder)
-            .env("HOME", self.folder.path())
+            .current_dir(&self.directory)
+            .env("HOME", self.directory.path())
             .env("COSIGN_PASSWORD", "")
             .output()
             .expect("`./dev test` installs the program");

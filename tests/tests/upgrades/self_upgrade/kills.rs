@@ -25,7 +25,7 @@ impl Story {
         daemons[0].data_dir()
     }
 
-    /// Starts the daemon again as a service manager would, once the killed one has released its folder.
+    /// Starts the daemon again as a service manager would, once the killed one has released its directory.
     fn crash(&mut self, daemon: &str) {
         let is_server = daemon == "server";
         let lock = self
@@ -37,7 +37,7 @@ impl Story {
             &mut self.0.agents
         };
         daemons[0].kill();
-        as_soon_as("the folder is free", SOON, || {
+        as_soon_as("the directory is free", SOON, || {
             fs::File::open(&lock).expect("a lock file").try_lock().ok()
         });
         if is_server {
@@ -65,7 +65,7 @@ impl Story {
         for daemon in daemons {
             self.crash(daemon);
         }
-        fs::write(self.0.path(&format!("open{argument}")), "").expect("a writable folder");
+        fs::write(self.0.path(&format!("open{argument}")), "").expect("a writable directory");
     }
 
     fn ok_once_back(&self, args: &[&str]) -> String {

@@ -82,8 +82,8 @@ fn a_restored_backup_does_not_start_the_upgrade_again() {
     restart(&mut cluster, |cluster| {
         let aside = cluster.path("aside");
         fs::create_dir(&aside).unwrap();
-        for folder in ["server", "programs"] {
-            file::rename(data.join(folder), aside.join(folder), Durability::Cached).unwrap();
+        for directory in ["server", "programs"] {
+            file::rename(data.join(directory), aside.join(directory), Durability::Cached).unwrap();
         }
         cluster.ok(&[
             "snapshot",

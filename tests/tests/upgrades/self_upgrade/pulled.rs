@@ -11,11 +11,11 @@ use super::{
 
 const ADD: &str = "app add skep --folder ~/stick --key ~/bundle.pub --upgrade-skep --cluster-admin";
 
-/// Runs a command line in which `~` is the cluster's folder, whose `stick` exists.
+/// Runs a command line in which `~` is the cluster's directory, whose `stick` exists.
 fn shell(cluster: &Cluster) -> impl Fn(&str) -> Outcome {
-    fs::create_dir(cluster.path("stick")).expect("a writable folder");
-    let folder = cluster.path("").display().to_string();
-    move |line| cluster.skep(&words(&line.replace('~', &folder)))
+    fs::create_dir(cluster.path("stick")).expect("a writable directory");
+    let directory = cluster.path("").display().to_string();
+    move |line| cluster.skep(&words(&line.replace('~', &directory)))
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub(crate) fn bundle(config: &Path, name: &str, prelude: &str) -> String {
             skep.display()
         ),
     )
-    .expect("a writable folder");
+    .expect("a writable directory");
     let bundle = format!("{}.bundle", script.display());
     let program = format!("{}={}", Platform::host().architecture, script.display());
     let mut create = Command::new(skep);
@@ -32,7 +32,7 @@ pub(crate) fn bundle(config: &Path, name: &str, prelude: &str) -> String {
     bundle
 }
 
-/// The release that runs as the daemon of this folder, by the process table; `None` if only the installed program does.
+/// The release that runs as the daemon of this directory, by the process table; `None` if only the installed program does.
 pub(crate) fn running(data_dir: &Path) -> Option<String> {
     let ending = format!("\0--data-dir\0{}\0", data_dir.display());
     fs::read_dir("/proc")
@@ -48,7 +48,7 @@ pub(crate) fn running(data_dir: &Path) -> Option<String> {
         })
 }
 
-/// The backups that the server of this folder took before upgrades.
+/// The backups that the server of this directory took before upgrades.
 pub(crate) fn backups(data_dir: &Path) -> Vec<String> {
     let entries = fs::read_dir(data_dir.join("server/backups"))
         .expect("a backup was taken")

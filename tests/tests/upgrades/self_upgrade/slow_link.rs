@@ -14,13 +14,13 @@ use super::{
 const PADDING_BYTES: usize = 4 << 20;
 const PACKED_BYTES: u64 = 3 << 20;
 
-/// Of the program, wherever in the agent's folder it is collected.
-fn received_bytes(folder: &Path) -> u64 {
+/// Of the program, wherever in the agent's directory it is collected.
+fn received_bytes(directory: &Path) -> u64 {
     let size = |entry: fs::DirEntry| match entry.metadata() {
         Ok(file) if file.is_file() => file.len(),
         _ => received_bytes(&entry.path()),
     };
-    fs::read_dir(folder)
+    fs::read_dir(directory)
         .into_iter()
         .flatten()
         .flatten()
@@ -42,9 +42,9 @@ fn a_paused_upgrade_downloads_across_a_cut_and_restarts_when_it_is_resumed() {
 
     office.limit_uplink("2mbit");
     let far = cluster.add_agent(&harbour, &harbour.engine.host(), &["--zone", "harbour"]);
-    let folder = cluster.agents[far].data_dir();
+    let directory = cluster.agents[far].data_dir();
     as_soon_as("most of the program has arrived", SOON, || {
-        (received_bytes(&folder) > PACKED_BYTES * 2 / 3).then_some(())
+        (received_bytes(&directory) > PACKED_BYTES * 2 / 3).then_some(())
     });
     harbour.cut();
     cluster.agents[far].kill();
@@ -56,11 +56,11 @@ fn a_paused_upgrade_downloads_across_a_cut_and_restarts_when_it_is_resumed() {
     });
     let rest = harbour.traffic() - before;
     assert!(rest < PACKED_BYTES * 3 / 4, "{rest} bytes");
-    assert_eq!(running(&folder), None);
+    assert_eq!(running(&directory), None);
 
     cluster.ok(&["upgrade", "resume"]);
     cluster.watch("upgrade/skep", "the upgrade is complete", SOON, |upgrade| {
         (upgrade["status"]["phase"] == "Complete").then_some(())
     });
-    assert_eq!(running(&folder).as_deref(), Some("next"));
+    assert_eq!(running(&directory).as_deref(), Some("next"));
 }

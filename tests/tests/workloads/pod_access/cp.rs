@@ -11,7 +11,7 @@ fn local(cluster: &Cluster, name: &str) -> String {
 }
 
 #[test]
-fn a_folder_goes_into_a_volume_as_the_containers_user_and_comes_back_the_same() {
+fn a_directory_goes_into_a_volume_as_the_containers_user_and_comes_back_the_same() {
     let cluster = Cluster::start();
     let fields = "workingDir: /data, securityContext: {runAsUser: 1000, readOnlyRootFilesystem: true}, volumeMounts: [{name: data, mountPath: /data}]";
     apply(
@@ -77,7 +77,7 @@ fn symlinks_in_a_path_are_resolved_within_the_container() {
     cluster.ok(&["cp", "box:/db/word", &word]);
     assert_eq!(fs::read_to_string(&word).unwrap(), "honey");
 
-    // The node and the container each have a folder of this path.
+    // The node and the container each have a directory of this path.
     fs::create_dir(&twin).unwrap();
     shell(
         &cluster,

@@ -7,7 +7,7 @@ use skep_tests::{
 
 use super::{SOON, apply, shell, wait_for};
 
-const FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// A pod with `/kubectl` (a version that needs no loader), and a token for another audience in `/vault`.
 fn client(name: &str, spec: &str) -> String {
@@ -48,7 +48,7 @@ fn a_pod_reaches_a_server_on_loopback_with_the_rights_of_its_account() {
     );
     let by_name = |token: &str| {
         let flags = format!(
-            "--server https://kubernetes.default.svc --certificate-authority {FOLDER}/ca.crt --token $(cat {token})"
+            "--server https://kubernetes.default.svc --certificate-authority {DIRECTORY}/ca.crt --token $(cat {token})"
         );
         cluster.skep(&[
             "exec",
@@ -59,7 +59,11 @@ fn a_pod_reaches_a_server_on_loopback_with_the_rights_of_its_account() {
             &format!("/kubectl {flags} get --raw /api"),
         ])
     };
-    assert!(by_name(&format!("{FOLDER}/token")).stdout.contains("APIVersions"));
+    assert!(
+        by_name(&format!("{DIRECTORY}/token"))
+            .stdout
+            .contains("APIVersions")
+    );
     assert_refused(&by_name("/vault/token"), "You must be logged in");
 
     // As Prometheus finds a kubelet.
@@ -67,7 +71,7 @@ fn a_pod_reaches_a_server_on_loopback_with_the_rights_of_its_account() {
     let address = status["addresses"][0]["address"].as_str().unwrap_or_default();
     let port = &status["daemonEndpoints"]["kubeletEndpoint"]["Port"];
     let scrape = format!(
-        "/kubectl -s https://{address}:{port} --insecure-skip-tls-verify --token $(cat {FOLDER}/token) get --raw /metrics/cadvisor"
+        "/kubectl -s https://{address}:{port} --insecure-skip-tls-verify --token $(cat {DIRECTORY}/token) get --raw /metrics/cadvisor"
     );
     let scrape = || cluster.skep(&["exec", "client", "--", "sh", "-c", &scrape]);
     assert_refused(&scrape(), "nodes/metrics");
@@ -88,7 +92,7 @@ fn a_pod_reaches_a_server_on_loopback_with_the_rights_of_its_account() {
     assert!(own.contains("apiserver_request_total") && !own.contains("machine_cpu_cores"));
 
     let (ca, containers) = (
-        shell(&cluster, "client", &format!("cat {FOLDER}/ca.crt")),
+        shell(&cluster, "client", &format!("cat {DIRECTORY}/ca.crt")),
         cluster.running_containers(),
     );
     cluster.ok(&words(
@@ -137,6 +141,9 @@ fn a_pod_that_opts_out_or_occupies_the_path_starts_without_a_token() {
     );
     for pod in ["private", "occupied"] {
         wait_for(&cluster, pod, "Ready");
-        assert_refused(&cluster.skep(&["exec", pod, "--", "ls", FOLDER]), "No such file");
+        assert_refused(
+            &cluster.skep(&["exec", pod, "--", "ls", DIRECTORY]),
+            "No such file",
+        );
     }
 }

@@ -51,15 +51,15 @@ services:
 
 impl Project<'_> {
     fn create(self) -> Self {
-        let folder = self.cluster.path(self.name);
-        fs::create_dir(&folder).unwrap();
+        let directory = self.cluster.path(self.name);
+        fs::create_dir(&directory).unwrap();
         fs::write(
-            folder.join("compose.yaml"),
+            directory.join("compose.yaml"),
             FILE.replace("WEB", WEB_V1).replace("PORT", self.port()),
         )
         .unwrap();
-        fs::write(folder.join("key"), "private").unwrap();
-        fs::set_permissions(folder.join("key"), fs::Permissions::from_mode(0o600)).unwrap();
+        fs::write(directory.join("key"), "private").unwrap();
+        fs::set_permissions(directory.join("key"), fs::Permissions::from_mode(0o600)).unwrap();
         self
     }
 

@@ -1,4 +1,4 @@
-//! A project's folder, and the same commands for it with Docker Compose and with skep.
+//! A project's directory, and the same commands for it with Docker Compose and with skep.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ const COMPOSE: &str = concat!(
     "/../target/compose/bin/docker-compose"
 );
 
-/// A folder with the project, and the program that runs it.
+/// A directory with the project, and the program that runs it.
 #[derive(Clone, Copy)]
 pub(super) struct Project<'a> {
     pub(super) cluster: &'a Cluster,
@@ -23,7 +23,7 @@ pub(super) struct Project<'a> {
 }
 
 impl Project<'_> {
-    /// The program, on the node's machine and in the folder.
+    /// The program, on the node's machine and in the directory.
     fn command(self) -> Command {
         let (engine, skep) = (&self.cluster.engine, self.cluster.command(&[]));
         let mut command = engine.command(if self.is_skeps {

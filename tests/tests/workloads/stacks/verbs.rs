@@ -24,7 +24,7 @@ services:
 
 const RECIPE: &str = "FROM WEB\nARG VERSION\nENV VERSION=$VERSION\n";
 
-/// A project's folder, and a cluster on the engine that builds for it.
+/// A project's directory, and a cluster on the engine that builds for it.
 struct Project(Cluster);
 
 impl Project {
@@ -34,7 +34,7 @@ impl Project {
         fs::write(path, text.replace("WEB", WEB_V1)).unwrap();
     }
 
-    /// Runs `skep stack` in the folder; `$` separates the last argument, which may have spaces.
+    /// Runs `skep stack` in the directory; `$` separates the last argument, which may have spaces.
     fn try_stack(&self, line: &str) -> Outcome {
         let (line, last) = line
             .split_once(" $ ")

@@ -1,4 +1,4 @@
-//! Scheduled backups with Debian's restic: to a folder and to MinIO, restored into the same cluster and into a new one.
+//! Scheduled backups with Debian's restic: to a directory and to MinIO, restored into the same cluster and into a new one.
 
 use std::{
     env, fs,
@@ -14,7 +14,7 @@ use skep_tests::{
 };
 use tempfile::TempDir;
 
-use super::{SOON, folder_of, sh, shows};
+use super::{SOON, directory_of, sh, shows};
 
 const SHOP: &str = r#"
 {apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {word: sesame}}
@@ -66,15 +66,15 @@ fn last_success(cluster: &Cluster) -> Value {
 
 /// The claim's files in a backup, extracted as the manual says.
 fn without_skep(repository: &Path, backup: &str) -> TempDir {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     let script = manual("sh")
         .replace("shop.", "default.")
         .replace("20261230-030000.123", backup);
     restic(
         repository,
-        &format!("set -e +o pipefail; cd {}; {script}", folder.path().display()),
+        &format!("set -e +o pipefail; cd {}; {script}", directory.path().display()),
     );
-    folder
+    directory
 }
 
 fn start_shop(cluster: &Cluster, mebibytes: u32) {
@@ -88,7 +88,7 @@ fn start_shop(cluster: &Cluster, mebibytes: u32) {
 
 /// Names, types, owners, modes, links, times and checksums of a claim's files, apart from the one that the pod's commands write.
 fn content(cluster: &Cluster) -> String {
-    content_of(&folder_of(cluster, "data-db-0"))
+    content_of(&directory_of(cluster, "data-db-0"))
 }
 
 fn content_of(volume: &Path) -> String {
@@ -136,19 +136,19 @@ fn states(table: &str) -> Vec<&str> {
 }
 
 #[test]
-fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
+fn a_site_is_saved_to_a_directory_and_restored_in_a_new_cluster() {
     let cluster = Cluster::start();
-    let (folder, now) = (cluster.path("repository"), words("backup now nightly"));
+    let (directory, now) = (cluster.path("repository"), words("backup now nightly"));
     start_shop(&cluster, 8);
     cluster.ok(&words("create configmap owner"));
     let uid = cluster.object("configmap/owner")["metadata"]["uid"].take();
     cluster.apply(&format!(
         "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: owned, ownerReferences: [{{apiVersion: v1, kind: ConfigMap, name: owner, uid: {uid}}}]}}}}"
     ));
-    schedule(&cluster, folder.to_str().unwrap());
+    schedule(&cluster, directory.to_str().unwrap());
     assert_fails(&cluster.skep(&now), "create it, or mount its disk");
     assert_contains(&cluster.ok(&["status"]), "nightly has NO good one yet");
-    fs::create_dir(&folder).unwrap();
+    fs::create_dir(&directory).unwrap();
     cluster.ok(&words(
         "patch backupschedule nightly --type=merge -p {\"spec\":{\"suspend\":false}}",
     ));
@@ -161,9 +161,9 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
     }
     let (saved, last) = (content(&cluster), last_success(&cluster));
     assert!(last["bytes"].as_i64() < Some(1 << 20), "{last}");
-    let by_hand = without_skep(&folder, last["backup"].as_str().unwrap());
+    let by_hand = without_skep(&directory, last["backup"].as_str().unwrap());
     assert_eq!(content_of(by_hand.path()), saved);
-    assert_eq!(restic(&folder, "restic list --quiet --no-lock locks"), "");
+    assert_eq!(restic(&directory, "restic list --quiet --no-lock locks"), "");
     assert_eq!(fs::read(by_hand.path().join("data/dump")).unwrap(), b"dumped\n");
 
     sh(&cluster, "db-0", "echo >/data/refuse");
@@ -192,7 +192,7 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
         "restore",
         "-A",
         "--repository",
-        folder.to_str().unwrap(),
+        directory.to_str().unwrap(),
         "--passphrase-file",
     ];
     let password = new.path("password");
@@ -304,12 +304,15 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
 #[test]
 fn no_pod_is_paused_for_a_full_repository_and_a_new_volume_gets_a_new_base() {
     let mut cluster = Cluster::start();
-    let (folder, full, now) = (
+    let (directory, full, now) = (
         cluster.path("repository"),
         cluster.path("full"),
         words("backup now nightly"),
     );
-    [&folder, &full].into_iter().try_for_each(fs::create_dir).unwrap();
+    [&directory, &full]
+        .into_iter()
+        .try_for_each(fs::create_dir)
+        .unwrap();
     cluster.kill();
     let script = format!(
         "#!/bin/sh\ncase \" $* \" in *' backup '*) [ ! -e {} ] || {{ echo no space left >&2; exit 1; }} ;; esac\nexec /usr/bin/restic \"$@\"\n",
@@ -318,7 +321,7 @@ fn no_pod_is_paused_for_a_full_repository_and_a_new_volume_gets_a_new_base() {
     start_with_restic(&mut cluster, &script);
     cluster.wait_for_node();
     start_shop(&cluster, 4);
-    schedule(&cluster, folder.to_str().unwrap());
+    schedule(&cluster, directory.to_str().unwrap());
     assert_fails(&cluster.skep(&now), "no space left");
     assert!(!cluster.ok(&["events"]).contains("Paused"));
 
@@ -332,24 +335,24 @@ fn no_pod_is_paused_for_a_full_repository_and_a_new_volume_gets_a_new_base() {
     cluster.ok(&words("volume move data-db-0 --class=local --size=2Gi"));
     assert_eq!(sh(&cluster, "db-0", "true").code, 0);
     assert!(reads_all());
-    let by_hand = without_skep(&folder, last_success(&cluster)["backup"].as_str().unwrap());
+    let by_hand = without_skep(&directory, last_success(&cluster)["backup"].as_str().unwrap());
     assert_eq!(content_of(by_hand.path()), content(&cluster));
 }
 
 #[test]
 fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_saved() {
     let cluster = Cluster::start();
-    let folder = cluster.path("repository");
+    let directory = cluster.path("repository");
     let now = words("backup now nightly");
-    fs::create_dir(&folder).unwrap();
+    fs::create_dir(&directory).unwrap();
     start_shop(&cluster, 4);
-    schedule(&cluster, folder.to_str().unwrap());
+    schedule(&cluster, directory.to_str().unwrap());
     set_full_every_days(&cluster, "null");
     cluster.ok(&now);
-    let pack = restic(&folder, "ls -S $RESTIC_REPOSITORY/data/*/* | sed -n 1p");
+    let pack = restic(&directory, "ls -S $RESTIC_REPOSITORY/data/*/* | sed -n 1p");
     let pack = pack.trim();
     restic(
-        &folder,
+        &directory,
         &format!("dd if=/dev/zero of={pack} bs=4k seek=100 count=1 conv=notrunc"),
     );
     assert_fails(&cluster.skep(&now), "restic check failed");
@@ -361,10 +364,10 @@ fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_save
     assert_eq!(states(&listed), ["suspect", "partial", "partial"]);
     assert_contains(&cluster.ok(&["status"]), "its repository is damaged");
 
-    restic(&folder, &format!("rm {pack}; restic rebuild-index"));
-    let complaints = restic(&folder, "! restic check 2>&1");
+    restic(&directory, &format!("rm {pack}; restic rebuild-index"));
+    let complaints = restic(&directory, "! restic check 2>&1");
     for tree in complaints.split("error for tree ").skip(1) {
-        restic(&folder, &manual("bash").replace("62c8b173", &tree[..8]));
+        restic(&directory, &manual("bash").replace("62c8b173", &tree[..8]));
     }
     cluster.ok(&words("delete pvc/data-db-0 --wait=false"));
     cluster.ok(&now);
@@ -375,7 +378,7 @@ fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_save
     assert_eq!(sh(&cluster, "db-0", "true").code, 0);
     assert_eq!(content(&cluster), saved);
 
-    fs::remove_dir_all(folder_of(&cluster, "data-db-0")).unwrap();
+    fs::remove_dir_all(directory_of(&cluster, "data-db-0")).unwrap();
     assert_fails(&cluster.skep(&now), "the data is missing");
     assert_contains(&cluster.ok(&restore), "1 claims filled");
     assert_eq!(content(&cluster), saved);
@@ -385,10 +388,13 @@ fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_save
 #[test]
 fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
     let mut cluster = Cluster::start();
-    let (folder, bin) = (cluster.path("repository"), cluster.path("bin"));
-    [&folder, &bin].into_iter().try_for_each(fs::create_dir).unwrap();
+    let (directory, bin) = (cluster.path("repository"), cluster.path("bin"));
+    [&directory, &bin]
+        .into_iter()
+        .try_for_each(fs::create_dir)
+        .unwrap();
     start_shop(&cluster, 4);
-    schedule(&cluster, folder.to_str().unwrap());
+    schedule(&cluster, directory.to_str().unwrap());
     set_full_every_days(&cluster, "null");
     cluster.ok(&words("backup now nightly"));
     set_full_every_days(&cluster, "7");
@@ -418,7 +424,7 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
                 .or(fs::remove_file(bin.join("killed")).ok().map(|()| false))
         });
         let listed = restic(
-            &folder,
+            &directory,
             &format!(
                 "env --ignore-signal=CHLD {} backup ls --repository $RESTIC_REPOSITORY",
                 skep_binary().display()
@@ -433,7 +439,7 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
         assert!(!good.is_empty(), "step {step}: {listed}");
         for name in good {
             assert_eq!(
-                content_of(without_skep(&folder, name).path()),
+                content_of(without_skep(&directory, name).path()),
                 saved,
                 "step {step}"
             );
@@ -445,7 +451,7 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
     }
     assert_eq!(
         restic(
-            &folder,
+            &directory,
             "restic check --quiet --read-data; restic list --quiet snapshots"
         )
         .lines()

@@ -11,7 +11,7 @@ use super::{SOON, sh, shows, user};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_csi_driver");
 
-/// A cluster with a kubelet's folder of its own. Docker 28 runs privileged containers also where it lacks a capability itself.
+/// A cluster with a kubelet's directory of its own. Docker 28 runs privileged containers also where it lacks a capability itself.
 struct Driven(Cluster);
 
 impl Driven {
@@ -30,7 +30,7 @@ impl Driven {
         let driven = Self::start();
         assert!(
             !driven.0.path("kubelet").exists(),
-            "the folder is created for a driver"
+            "the directory is created for a driver"
         );
         let manifest =
             include_str!("../../../csi/driver.yaml").replace("podInfoOnMount: true", "attachRequired: false");
@@ -111,7 +111,7 @@ fn a_driver_gets_the_calls_of_a_kubelet() {
 }
 
 #[test]
-fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_folder() {
+fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_directory() {
     let driven = Driven::with_claim();
     let cluster = &driven.0;
     driven.set_fault("NodeStageVolume", "3");

@@ -58,7 +58,7 @@ fn volume_of(cluster: &Cluster, claim: &str) -> String {
         .to_owned()
 }
 
-fn folder_of(cluster: &Cluster, claim: &str) -> PathBuf {
+fn directory_of(cluster: &Cluster, claim: &str) -> PathBuf {
     cluster.path("data/agent/volumes").join(volume_of(cluster, claim))
 }
 
@@ -105,15 +105,15 @@ fn data_outlives_pods_and_is_copied_by_snapshots_and_backups() {
         "monday\ntuesday\n"
     );
 
-    let folder = folder_of(&cluster, "copy");
+    let directory = directory_of(&cluster, "copy");
     cluster.ok(&["delete", "pvc", "copy", "--wait=false"]);
     shows(&cluster, &["describe", "pvc", "copy"], "once pod reader is gone");
-    assert!(folder.exists());
+    assert!(directory.exists());
     cluster.ok(&["delete", "pod/reader", "vs/monday", "pvc/from-monday", "sts/db"]);
     eventually("only the set's volume is left", SOON, || {
         (cluster.ok(&["get", "pv", "-o", "name"]).lines().count() == 1).then_some(())
     });
-    assert_eq!(fs::read_dir(folder.parent().unwrap()).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(directory.parent().unwrap()).unwrap().count(), 1);
 }
 
 #[test]
@@ -201,11 +201,11 @@ fn missing_data_stops_a_pod_and_neither_force_nor_reset_erases_any() {
     cluster.apply(&[claim("data", "local", ""), user("writer", &["data"])].join("\n---\n"));
     sh(&cluster, "writer", "echo kept >/data/word");
     cluster.ok(&["delete", "pod", "writer"]);
-    let (folder, aside) = (folder_of(&cluster, "data"), cluster.path("aside"));
-    file::rename(&folder, &aside, Durability::Cached).unwrap();
+    let (directory, aside) = (directory_of(&cluster, "data"), cluster.path("aside"));
+    file::rename(&directory, &aside, Durability::Cached).unwrap();
     cluster.apply(&user("writer", &["data"]));
     shows(&cluster, &["describe", "pod", "writer"], "the data is missing");
-    file::rename(&aside, &folder, Durability::Cached).unwrap();
+    file::rename(&aside, &directory, Durability::Cached).unwrap();
     assert_eq!(sh(&cluster, "writer", "cat /data/word").stdout, "kept\n");
 
     cluster.ok(&["delete", "pvc", "data", "--wait=false"]);
@@ -219,7 +219,7 @@ fn missing_data_stops_a_pod_and_neither_force_nor_reset_erases_any() {
     shows(&cluster, &["volume", "ls"], "the data is kept");
     cluster.ok(&["delete", "pv", "--all"]);
     cluster.kill();
-    let interrupted = folder.with_file_name(".pvc-1.backup");
+    let interrupted = directory.with_file_name(".pvc-1.backup");
     fs::create_dir_all(interrupted.join("copy")).unwrap();
     cluster.up();
     shows(
@@ -240,5 +240,5 @@ fn missing_data_stops_a_pod_and_neither_force_nor_reset_erases_any() {
         cluster.path("data").to_str().unwrap(),
     ]);
     assert!(reset.contains("Stays: the data of persistent volumes"), "{reset}");
-    assert_eq!(fs::read_to_string(folder.join("data/word")).unwrap(), "kept\n");
+    assert_eq!(fs::read_to_string(directory.join("data/word")).unwrap(), "kept\n");
 }

@@ -80,7 +80,7 @@ pub(crate) async fn collect(
         let Some(info) = info.filter(|_| away.is_none()) else {
             continue;
         };
-        let to_free = match (&asked, disk(info.image_folder())) {
+        let to_free = match (&asked, disk(info.image_directory())) {
             (Some(_), _) => u64::MAX,
             (None, Some(disk)) => bytes_to_free(&disk, &collector.handles.config.image_gc),
             (None, None) => continue,

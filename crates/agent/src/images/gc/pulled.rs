@@ -19,7 +19,7 @@ use crate::runtime::{EngineInfo, ImageInfo};
 /// By engine and image id: the names under which the image was pulled.
 type Record = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 
-/// Identifies an engine by its id, or else by its data folder.
+/// Identifies an engine by its id, or else by its data directory.
 pub(crate) fn key_of(engine: &EngineInfo) -> String {
     if engine.id.is_empty() {
         engine.root.display().to_string()

@@ -22,9 +22,9 @@ use self::facts::Changes;
 pub(crate) use self::supervisor::{Handles, supervise};
 use crate::config::{AgentConfig, IngressConfig};
 
-/// The Unix socket by which a proxy takes over from the one before, in an agent's folder.
-pub(crate) fn socket(folder: &Path) -> PathBuf {
-    folder.join("ingress.sock")
+/// The Unix socket by which a proxy takes over from the one before, in an agent's directory.
+pub(crate) fn socket(directory: &Path) -> PathBuf {
+    directory.join("ingress.sock")
 }
 
 /// What the agent's tasks say of Ingresses, and what is said of the proxy.

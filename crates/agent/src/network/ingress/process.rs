@@ -36,19 +36,19 @@ pub(super) enum ProxyEvent {
 }
 
 impl Proxy {
-    /// Starts one, which takes over from another that serves for the agent of this folder.
-    pub(super) fn start(config: &IngressConfig, ipv6: bool, folder: &Path) -> io::Result<Self> {
+    /// Starts one, which takes over from another that serves for the agent of this directory.
+    pub(super) fn start(config: &IngressConfig, ipv6: bool, directory: &Path) -> io::Result<Self> {
         // `skep reset` finds it by this path.
-        let folder = folder.canonicalize()?;
+        let directory = directory.canonicalize()?;
         let mut process = Command::new(&config.program)
             .arg0("skep")
             .args(["ingress", "--http", &config.http.to_string()])
             .args(["--https", &config.https.to_string()])
             .args(ipv6.then_some("--ipv6"))
             .arg("--socket")
-            .arg(socket(&folder))
+            .arg(socket(&directory))
             .arg("--access-log")
-            .arg(folder.join("ingress.access.log"))
+            .arg(directory.join("ingress.access.log"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             // Ctrl-C reaches the whole group of the agent.

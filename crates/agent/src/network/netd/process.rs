@@ -36,10 +36,10 @@ impl Running {
     /// Starts `program`, or else a task of this process, and returns the queue of its orders too.
     pub(super) fn start(
         program: Option<&Path>,
-        folder: &Path,
+        directory: &Path,
     ) -> io::Result<(Self, mpsc::UnboundedSender<Vec<u8>>)> {
         // `skep reset` finds it by this path.
-        let folder = folder.canonicalize()?;
+        let directory = directory.canonicalize()?;
         let (ours, theirs) = StdStream::pair()?;
         ours.set_nonblocking(true)?;
         theirs.set_nonblocking(true)?;
@@ -52,9 +52,9 @@ impl Running {
         };
         running.tasks.spawn(write(output, queue));
         match program {
-            Some(program) => running.spawn(program, &folder, theirs)?,
+            Some(program) => running.spawn(program, &directory, theirs)?,
             None => {
-                let served = skep_net_daemon::run(folder, UnixStream::from_std(theirs)?);
+                let served = skep_net_daemon::run(directory, UnixStream::from_std(theirs)?);
                 running
                     .tasks
                     .spawn(async { format!("has ended: {:?}", served.await) });
@@ -63,11 +63,11 @@ impl Running {
         Ok((running, orders))
     }
 
-    fn spawn(&mut self, program: &Path, folder: &Path, socket: StdStream) -> io::Result<()> {
+    fn spawn(&mut self, program: &Path, directory: &Path, socket: StdStream) -> io::Result<()> {
         let mut child = Command::new(program)
             .arg0("skep")
             .args(["netd", "--socket"])
-            .arg(skep_net_daemon::socket(folder))
+            .arg(skep_net_daemon::socket(directory))
             .stdin(OwnedFd::from(socket))
             // With the agent's own, whoever reads them would wait for their end as long as pods run.
             .stdout(Stdio::null())

@@ -1,5 +1,5 @@
-//! The node's identity in the data folder: its name, and the cluster and engine of its pods. Host names, addresses and
-//! command lines may change; the data folder decides.
+//! The node's identity in the data directory: its name, and the cluster and engine of its pods. Host names, addresses and
+//! command lines may change; the data directory decides.
 
 mod record;
 
@@ -23,7 +23,7 @@ use crate::{
     spec::node_labels,
 };
 
-/// The node's identity in the data folder.
+/// The node's identity in the data directory.
 #[derive(Debug)]
 pub(crate) struct NodeIdentity {
     name: String,
@@ -42,13 +42,13 @@ pub(crate) struct NodeIdentity {
 struct State {
     /// True once a server has confirmed the cluster.
     has_joined: bool,
-    /// Folders of unassigned pods that are kept because foreign containers use them.
-    kept_folders: BTreeSet<String>,
+    /// Directories of unassigned pods that are kept because foreign containers use them.
+    kept_directories: BTreeSet<String>,
 }
 
-/// The node name of a data folder; `None` for an unused folder.
+/// The node name of a data directory; `None` for an unused directory.
 ///
-/// Folders of versions without this file have the name in their certificate or checkpoint; see [`crate::config::AgentConfig::checkpoint_check`].
+/// Directories of versions without this file have the name in their certificate or checkpoint; see [`crate::config::AgentConfig::checkpoint_check`].
 pub fn remembered_node_name(data_dir: &Path, checkpoint_check: &[String]) -> Option<String> {
     // An unreadable record is reported when the agent starts.
     let recorded = read(&path(data_dir)).ok().flatten();
@@ -81,7 +81,7 @@ fn checkpointed_name(data_dir: &Path, check: &[String]) -> Option<String> {
 }
 
 impl NodeIdentity {
-    /// Opens the folder's record, or creates one from the owner of the checkpoint.
+    /// Opens the directory's record, or creates one from the owner of the checkpoint.
     ///
     /// # Errors
     /// If the file cannot be read.
@@ -145,7 +145,7 @@ impl NodeIdentity {
         format!("{}/{}", self.cluster(), self.name)
     }
 
-    /// Binds the node to the recorded cluster: the data folder contains pods of it.
+    /// Binds the node to the recorded cluster: the data directory contains pods of it.
     pub(crate) fn stay_in_cluster(&self) {
         let id = self.recorded_cluster();
         if !id.is_empty() && self.cluster.set(id).is_ok() {
@@ -195,7 +195,7 @@ impl NodeIdentity {
         node_labels(self.cluster(), &self.name)
     }
 
-    /// The cluster of the folder's pods; empty before the first contact with a server.
+    /// The cluster of the directory's pods; empty before the first contact with a server.
     pub(crate) fn recorded_cluster(&self) -> String {
         self.lock().cluster_id.clone()
     }
@@ -211,9 +211,9 @@ impl NodeIdentity {
         &self.statuses_before
     }
 
-    /// Records that a pod's folder is kept because a foreign container uses it; true if that is new.
-    pub(crate) fn keep_folder(&self, uid: &str) -> bool {
-        self.state().kept_folders.insert(uid.to_owned())
+    /// Records that a pod's directory is kept because a foreign container uses it; true if that is new.
+    pub(crate) fn keep_directory(&self, uid: &str) -> bool {
+        self.state().kept_directories.insert(uid.to_owned())
     }
 
     /// Former names of the node under which the engine may still have containers.
@@ -226,7 +226,7 @@ impl NodeIdentity {
         self.change(|record| record.former_names.retain(|former| former != name));
     }
 
-    /// Checks that this is the engine of the folder's pods. A new engine is accepted if there are no pods, or if `accepted`
+    /// Checks that this is the engine of the directory's pods. A new engine is accepted if there are no pods, or if `accepted`
     /// names it.
     ///
     /// # Errors
@@ -262,7 +262,7 @@ impl NodeIdentity {
         }
     }
 
-    /// Records the engine of the folder's pods.
+    /// Records the engine of the directory's pods.
     pub(crate) fn take_engine(&self, info: &EngineInfo) {
         self.change(|record| record.engine = EngineId::of(info));
     }
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn the_folder_knows_the_names_that_its_node_had() {
+    fn the_directory_knows_the_names_that_its_node_had() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(remembered_node_name(dir.path(), &[]), None);
         identity(&dir, "a").join("c");
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_without_a_record_is_its_checkpoints_owners() {
+    fn a_directory_without_a_record_is_its_checkpoints_owners() {
         let dir = tempfile::tempdir().unwrap();
         let owner = Owner {
             cluster_id: "c".to_owned(),

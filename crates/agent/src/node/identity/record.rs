@@ -33,7 +33,7 @@ pub(super) struct Record {
     pub(super) unknown: serde_json::Map<String, serde_json::Value>,
 }
 
-/// Identifies an engine. Engines on one machine may share their id, but not their folder.
+/// Identifies an engine. Engines on one machine may share their id, but not their directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct EngineId {
     pub(super) id: String,
@@ -61,7 +61,7 @@ impl EngineId {
 }
 
 impl fmt::Display for EngineId {
-    /// The folder, and the beginning of the id.
+    /// The directory, and the beginning of the id.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let id: String = self.id.chars().take(14).collect();
         write!(f, "{id}, in {}", self.root.display())

@@ -126,8 +126,8 @@ async fn with_name_files(
     kind: ContainerKind,
 ) -> Result<ContainerSpec, String> {
     let (pod, address) = (Arc::clone(&job.desired.pod), job.address);
-    let folder = job.executor.volumes.name_files(&pod.metadata.uid);
-    let folder = folder.map_err(|error| error.to_string())?;
+    let directory = job.executor.volumes.name_files(&pod.metadata.uid);
+    let directory = directory.map_err(|error| error.to_string())?;
     let is_holder = kind == ContainerKind::Holder;
     let is_owner = is_holder || (job.holder.is_none() && kind != ContainerKind::Ephemeral);
     let skips_setup = !is_holder && spec.network == NetworkMode::None;
@@ -146,15 +146,18 @@ async fn with_name_files(
                     spec::hosts_file_of_node(&pod, &std::fs::read_to_string("/etc/hosts").unwrap_or_default())
                 }
             } + &node_aliases;
-            if let Err(error) =
-                name_files::provide(&mut spec, &folder, &hosts, dns.as_ref().filter(|_| skips_setup))
-            {
-                tracing::warn!(%error, folder = %folder.display(), "cannot write a pod's files in /etc; the engine does");
+            if let Err(error) = name_files::provide(
+                &mut spec,
+                &directory,
+                &hosts,
+                dns.as_ref().filter(|_| skips_setup),
+            ) {
+                tracing::warn!(%error, directory = %directory.display(), "cannot write a pod's files in /etc; the engine does");
                 return spec;
             }
         }
         if !is_holder {
-            name_files::mount(&mut spec, &folder);
+            name_files::mount(&mut spec, &directory);
         }
         spec
     };

@@ -23,10 +23,10 @@ pub(super) async fn check(job: &Job) -> Result<(), Problem> {
         return Ok(());
     }
     let message = format!(
-        "the folder of pod {uid} stays: containers that are not this node's use it ({}); it goes once they have ended",
+        "the directory of pod {uid} stays: containers that are not this node's use it ({}); it goes once they have ended",
         in_use.join(", ")
     );
-    if job.executor.identity.keep_folder(uid) {
+    if job.executor.identity.keep_directory(uid) {
         tracing::warn!("{message}");
         job.executor.events.node(true, "PodFolderInUse", message.clone());
     }

@@ -7,7 +7,7 @@ use skep_api::Pod;
 use super::Executor;
 use crate::{blocking::blocking, pods::lifecycle::Run, volumes::log_links::Log};
 
-/// Links the log of a run into the node's folder for log shippers.
+/// Links the log of a run into the node's directory for log shippers.
 pub(super) async fn link(executor: &Executor, pod: &Arc<Pod>, container: &str, run: &Run) {
     let (Some(root), Some(file)) = (
         executor.config.log_dir.clone(),

@@ -20,26 +20,26 @@ const RESOLV_CONF: &str = "resolv.conf";
 /// spec is unchanged and the engine writes the files.
 pub(super) fn provide(
     spec: &mut ContainerSpec,
-    folder: &Path,
+    directory: &Path,
     hosts: &str,
     dns: Option<&ResolvConf>,
 ) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    write(&folder.join(HOSTS), hosts)?;
+    fs::create_dir_all(directory)?;
+    write(&directory.join(HOSTS), hosts)?;
     if let Some(dns) = dns {
-        write(&folder.join(HOSTNAME), &format!("{}\n", spec.hostname))?;
+        write(&directory.join(HOSTNAME), &format!("{}\n", spec.hostname))?;
         if !is_mounted(spec, RESOLV_CONF) {
-            write(&folder.join(RESOLV_CONF), &dns.to_string())?;
+            write(&directory.join(RESOLV_CONF), &dns.to_string())?;
         }
         spec.network_disabled = true;
     }
     Ok(())
 }
 
-/// Mounts the files that the folder has, except where the container has a mount of its own.
-pub(super) fn mount(spec: &mut ContainerSpec, folder: &Path) {
+/// Mounts the files that the directory has, except where the container has a mount of its own.
+pub(super) fn mount(spec: &mut ContainerSpec, directory: &Path) {
     for name in [HOSTS, HOSTNAME, RESOLV_CONF] {
-        let source = folder.join(name);
+        let source = directory.join(name);
         if !is_mounted(spec, name) && source.exists() {
             spec.mounts.push(Mount {
                 source,
@@ -62,7 +62,7 @@ fn is_mounted(spec: &ContainerSpec, name: &str) -> bool {
 fn write(path: &Path, text: &str) -> io::Result<()> {
     let mut draft = Draft::beside(path, Mode::Exact(0o644))?;
     draft.write_all(text.as_bytes())?;
-    // The content only: syncing the folder as well would slow down every start.
+    // The content only: syncing the directory as well would slow down every start.
     draft.file().sync_all()?;
     draft.commit(path, Durability::Cached)
 }
@@ -77,8 +77,8 @@ mod tests {
 
     #[test]
     fn each_run_gets_fresh_files() {
-        let folder = tempfile::tempdir().unwrap();
-        let (path, dns) = (folder.path(), ResolvConf::parse("nameserver 10.96.0.10"));
+        let directory = tempfile::tempdir().unwrap();
+        let (path, dns) = (directory.path(), ResolvConf::parse("nameserver 10.96.0.10"));
         fs::write(path.join(HOSTS), "changed by the previous run").unwrap();
         let mut spec = ContainerSpec {
             read_only_root: true,
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_containers_own_mount_wins_in_that_container() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let (mut spec, mut joining) = (ContainerSpec::default(), ContainerSpec::default());
         spec.mounts.push(Mount {
             source: "/own".into(),
@@ -108,13 +108,13 @@ mod tests {
             read_only: true,
             propagation: "rprivate",
         });
-        provide(&mut spec, folder.path(), "", Some(&ResolvConf::default())).unwrap();
-        mount(&mut spec, folder.path());
+        provide(&mut spec, directory.path(), "", Some(&ResolvConf::default())).unwrap();
+        mount(&mut spec, directory.path());
         assert_eq!(
             targets(&spec),
             ["/etc//hosts", "/etc/hostname", "/etc/resolv.conf"]
         );
-        mount(&mut joining, folder.path());
+        mount(&mut joining, directory.path());
         assert_eq!(
             targets(&joining),
             ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"]
@@ -123,10 +123,10 @@ mod tests {
 
     #[test]
     fn a_failed_write_leaves_the_network_to_the_engine() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("resolv.conf.new")).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        fs::create_dir(directory.path().join("resolv.conf.new")).unwrap();
         let mut spec = ContainerSpec::default();
-        provide(&mut spec, folder.path(), "", Some(&ResolvConf::default())).unwrap_err();
+        provide(&mut spec, directory.path(), "", Some(&ResolvConf::default())).unwrap_err();
         assert_eq!(spec, ContainerSpec::default());
     }
 }

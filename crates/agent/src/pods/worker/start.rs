@@ -102,7 +102,7 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
     }
 }
 
-/// A container never starts on the empty folder below a mount that has gone.
+/// A container never starts on the empty directory below a mount that has gone.
 async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Seen>, Problem)> {
     storage::hold(&job.executor.storage, &job.desired.pod)
         .await

@@ -28,7 +28,7 @@ pub(super) async fn ensure(client: &Client, pod_uid: &str, spec: CgroupSpec) -> 
     let (limits, name) = (Limits::of(spec, is_curved), name(pod_uid));
     let made = match client.info().await.map_err(error::from)?.cgroup_driver {
         Some(Driver::SYSTEMD) => make_slice(&name, &limits).await,
-        Some(Driver::CGROUPFS) => make_folders(Path::new(CGROUPS), &name, &limits),
+        Some(Driver::CGROUPFS) => make_directories(Path::new(CGROUPS), &name, &limits),
         _ => Err(io::Error::other("the engine runs without cgroups")),
     };
     made.map_err(|failure| {
@@ -38,7 +38,7 @@ pub(super) async fn ensure(client: &Client, pod_uid: &str, spec: CgroupSpec) -> 
 
 pub(super) async fn remove(pod_uid: &str) -> Result<(), RuntimeError> {
     let name = name(pod_uid);
-    let removed = remove_slice(&name).await.and_then(|()| remove_folders(&name));
+    let removed = remove_slice(&name).await.and_then(|()| remove_directories(&name));
     removed.map_err(|failure| RuntimeError::Engine(format!("cannot remove the cgroup {name}: {failure}")))
 }
 
@@ -141,7 +141,7 @@ async fn systemctl(verb: &[&str], arguments: &[String]) -> io::Result<()> {
     }
 }
 
-fn make_folders(root: &Path, name: &str, limits: &Limits) -> io::Result<String> {
+fn make_directories(root: &Path, name: &str, limits: &Limits) -> io::Result<String> {
     if is_v2(root) {
         make_v2(root, name, limits)?;
     } else {
@@ -151,57 +151,57 @@ fn make_folders(root: &Path, name: &str, limits: &Limits) -> io::Result<String> 
 }
 
 fn make_v1(root: &Path, name: &str, limits: &Limits) -> io::Result<()> {
-    let cpu = make_folder(&root.join("cpu"), name)?;
+    let cpu = make_directory(&root.join("cpu"), name)?;
     set(&cpu, "cpu.shares", limits.shares)?;
     set(&cpu, "cpu.cfs_period_us", CPU_PERIOD)?;
     set(&cpu, "cpu.cfs_quota_us", limits.quota.unwrap_or(-1))?;
     let Some(bytes) = limits.memory_bytes else {
         return Ok(());
     };
-    let memory = make_folder(&root.join("memory"), name)?;
+    let memory = make_directory(&root.join("memory"), name)?;
     set(&memory, "memory.use_hierarchy", 1)?;
     set(&memory, "memory.limit_in_bytes", bytes)?;
     unless_missing(set(&memory, "memory.memsw.limit_in_bytes", bytes))
 }
 
 fn make_v2(root: &Path, name: &str, limits: &Limits) -> io::Result<()> {
-    let folder = make_folder(root, name)?;
+    let directory = make_directory(root, name)?;
     for parent in [root, &root.join("docker")] {
         set(parent, "cgroup.subtree_control", "+cpu +memory")?;
     }
-    set(&folder, "cpu.weight", limits.weight)?;
+    set(&directory, "cpu.weight", limits.weight)?;
     if let Some(quota) = limits.quota {
-        set(&folder, "cpu.max", format!("{quota} {CPU_PERIOD}"))?;
+        set(&directory, "cpu.max", format!("{quota} {CPU_PERIOD}"))?;
     }
     let Some(bytes) = limits.memory_bytes else {
         return Ok(());
     };
-    set(&folder, "memory.max", bytes)?;
-    unless_missing(set(&folder, "memory.swap.max", 0))
+    set(&directory, "memory.max", bytes)?;
+    unless_missing(set(&directory, "memory.swap.max", 0))
 }
 
-fn make_folder(hierarchy: &Path, name: &str) -> io::Result<PathBuf> {
-    let folder = hierarchy.join("docker").join(name);
-    fs::create_dir_all(&folder).map(|()| folder)
+fn make_directory(hierarchy: &Path, name: &str) -> io::Result<PathBuf> {
+    let directory = hierarchy.join("docker").join(name);
+    fs::create_dir_all(&directory).map(|()| directory)
 }
 
-/// With cgroup v1, the engine has created the folder in every hierarchy.
-fn remove_folders(name: &str) -> io::Result<()> {
+/// With cgroup v1, the engine has created the directory in every hierarchy.
+fn remove_directories(name: &str) -> io::Result<()> {
     let hierarchies = fs::read_dir(CGROUPS)
         .into_iter()
         .flatten()
         .flatten()
         .map(|entry| entry.path());
-    let folders = hierarchies
+    let directories = hierarchies
         .chain([CGROUPS.into()])
         .map(|hierarchy| hierarchy.join("docker").join(name));
-    folders
-        .filter(|folder| folder.is_dir())
+    directories
+        .filter(|directory| directory.is_dir())
         .try_for_each(fs::remove_dir)
 }
 
-fn set(folder: &Path, file: &str, value: impl std::fmt::Display) -> io::Result<()> {
-    let (path, text) = (folder.join(file), format!("{value}"));
+fn set(directory: &Path, file: &str, value: impl std::fmt::Display) -> io::Result<()> {
+    let (path, text) = (directory.join(file), format!("{value}"));
     let opened = fs::File::options().write(true).open(&path);
     let written = opened.and_then(|mut file| io::Write::write_all(&mut file, text.as_bytes()));
     written.map_err(|failure| io::Error::new(failure.kind(), format!("{}: {failure}", path.display())))

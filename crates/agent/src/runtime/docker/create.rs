@@ -212,7 +212,7 @@ fn mount(mount: &Mount, recursive_read_only: bool) -> EngineMount {
     let propagation = match mount.propagation {
         "rshared" => Some(MountBindOptionsPropagationEnum::RSHARED),
         "rslave" => Some(MountBindOptionsPropagationEnum::RSLAVE),
-        // The engine's default is `rprivate`, but `rslave` for a path in or above its data folder, where it refuses the former.
+        // The engine's default is `rprivate`, but `rslave` for a path in or above its data directory, where it refuses the former.
         _ => None,
     };
     EngineMount {

@@ -8,7 +8,7 @@ use crate::runtime::RuntimeError;
 
 pub(super) const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
-/// The socket of the machine's own containerd. One that the engine starts keeps its data in the engine's folder.
+/// The socket of the machine's own containerd. One that the engine starts keeps its data in the engine's directory.
 const CONTAINERD_SOCKET: &str = "/run/containerd/containerd.sock";
 const CONTAINERD_ROOT: &str = "/var/lib/containerd";
 
@@ -25,7 +25,7 @@ pub(super) fn check(version: &SystemVersion) -> Result<(), RuntimeError> {
     }
 }
 
-/// The folder of images and writable layers, if the engine leaves them to the machine's containerd, as new installations of
+/// The directory of images and writable layers, if the engine leaves them to the machine's containerd, as new installations of
 /// Docker 29 do. `config` reads [`CONTAINERD_CONFIG`].
 pub(super) fn image_root(info: &SystemInfo, config: impl FnOnce() -> Option<String>) -> Option<PathBuf> {
     let mut status = info.driver_status.iter().flatten().flatten();

@@ -52,7 +52,7 @@ pub struct Docker {
     holder_image: Mutex<()>,
     /// Ids of the containers that were paused through this adapter.
     paused: std::sync::Mutex<BTreeSet<String>>,
-    /// The engine's data folder, as it last said.
+    /// The engine's data directory, as it last said.
     root: std::sync::Mutex<Option<PathBuf>>,
 }
 
@@ -103,7 +103,7 @@ impl Runtime for Docker {
             id: info.id.unwrap_or_default(),
             version,
             root,
-            image_root: image_root.filter(|folder| folder.is_dir()),
+            image_root: image_root.filter(|directory| directory.is_dir()),
             has_selinux,
             has_recursive_read_only: (api.major_version, api.minor_version) >= RECURSIVE_READ_ONLY_SINCE,
             runtimes,

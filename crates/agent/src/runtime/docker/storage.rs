@@ -86,13 +86,13 @@ impl EngineStorage for Docker {
         )
     }
 
-    /// The engine fills an empty volume when it creates a container. So the folder becomes the anonymous volume of a container
+    /// The engine fills an empty volume when it creates a container. So the directory becomes the anonymous volume of a container
     /// that is never started.
-    async fn copy_from_image(&self, image: &str, path: &str, folder: &Path) -> Result<(), RuntimeError> {
+    async fn copy_from_image(&self, image: &str, path: &str, directory: &Path) -> Result<(), RuntimeError> {
         let options = [
             ("type", "none"),
             ("o", "bind"),
-            ("device", &folder.to_string_lossy()),
+            ("device", &directory.to_string_lossy()),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
         let driver = MountVolumeOptionsDriverConfig {
@@ -110,16 +110,16 @@ impl EngineStorage for Docker {
         lifecycle::remove(self.client().await?, &id).await
     }
 
-    async fn unpack_image(&self, image: &str, folder: &Path) -> Result<(), RuntimeError> {
-        let (client, folder) = (self.client().await?, folder.to_owned());
+    async fn unpack_image(&self, image: &str, directory: &Path) -> Result<(), RuntimeError> {
+        let (client, directory) = (self.client().await?, directory.to_owned());
         let id = self.create_idle(image, Vec::new()).await?;
         let export = client.export_container(&id).map_err(io::Error::other).boxed();
         let export = SyncIoBridge::new(StreamReader::new(export));
-        // It writes nothing outside the folder, makes no devices, and drops setuid bits.
+        // It writes nothing outside the directory, makes no devices, and drops setuid bits.
         let unpacked = spawn_blocking(move || {
             let mut archive = tar::Archive::new(export);
             archive.set_preserve_ownerships(true);
-            archive.unpack(folder)
+            archive.unpack(directory)
         });
         let unpacked = joined(unpacked.await).unwrap_or_else(|| Err(io::ErrorKind::Interrupted.into()));
         lifecycle::remove(client, &id).await?;

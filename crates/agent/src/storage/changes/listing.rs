@@ -1,4 +1,4 @@
-//! The files that a base has whole. All calls that take a folder block.
+//! The files that a base has whole. All calls that take a directory block.
 
 use std::{fs::File, io, path::Path};
 
@@ -13,7 +13,7 @@ use crate::storage::{Result, error::At};
 /// Further files always count as changed.
 const FILES_MAX: usize = skep_proto::LISTING_BYTES_MAX / size_of::<u64>();
 
-/// The fingerprints of files and folders, sorted. Stored in backups as 8 bytes each, little-endian.
+/// The fingerprints of files and directories, sorted. Stored in backups as 8 bytes each, little-endian.
 #[derive(Debug, Default)]
 pub(crate) struct Listing(Vec<u64>);
 
@@ -43,7 +43,7 @@ impl Listing {
         walked.at("list", data).map(|()| stayed)
     }
 
-    /// Compares the folder with its base, while its pods are paused.
+    /// Compares the directory with its base, while its pods are paused.
     pub(in crate::storage) fn unchanged(&self, data: &Path) -> Result<Unchanged> {
         let mut unchanged = Unchanged::default();
         let walked = Entry::root(data).and_then(|root| self.compare(&root, &mut unchanged));
@@ -74,7 +74,7 @@ impl Listing {
         entry.for_each_child(|child| self.add_all(&child))
     }
 
-    /// A folder may have been moved away and back, so that tar has missed its files. That changes both the folder and its parent.
+    /// A directory may have been moved away and back, so that tar has missed its files. That changes both the directory and its parent.
     fn add_stayed(&mut self, before: &Self, entry: &Entry) -> io::Result<()> {
         let is_same = before.has(entry);
         self.0.extend(entry.fingerprint.filter(|_| is_same));

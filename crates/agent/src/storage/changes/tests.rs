@@ -18,7 +18,7 @@ use crate::storage::{
     tests::packed,
 };
 
-/// A folder `data` to be saved, beside which its copy is restored.
+/// A directory `data` to be saved, beside which its copy is restored.
 struct Volume {
     dir: TempDir,
     data: PathBuf,
@@ -104,7 +104,7 @@ async fn only_changed_files_are_sent_again() {
 }
 
 #[tokio::test]
-async fn a_folder_that_tar_has_missed_is_not_taken_from_the_base() {
+async fn a_directory_that_tar_has_missed_is_not_taken_from_the_base() {
     let volume = Volume::with("mkdir a b; echo 1 >a/file; echo 1 >b/file");
     let base = volume.base(["mv a away", "mv away a"]).await;
     assert_eq!(volume.check(&base).await, "./b ");
@@ -133,14 +133,14 @@ async fn a_sparse_file_that_shrinks_under_tar_hides_no_later_file() {
 }
 
 #[tokio::test]
-async fn a_new_file_costs_its_folder_nothing_else() {
+async fn a_new_file_costs_its_directory_nothing_else() {
     let volume = Volume::with("mkdir a; echo 1 >a/file");
     let base = volume.base(["echo 1 >a/new", ""]).await;
     assert_eq!(volume.check(&base).await, "./a/file ");
 }
 
 #[tokio::test]
-async fn deep_folders_sparse_files_and_pipes_come_back() {
+async fn deep_directories_sparse_files_and_pipes_come_back() {
     let deep = "d/".repeat(100);
     let volume = Volume::with(&format!(
         "mkdir -p {deep}; echo 1 >{deep}file; truncate -s 64M holes; mkfifo pipe"

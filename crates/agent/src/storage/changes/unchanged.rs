@@ -22,7 +22,7 @@ use crate::{
 /// Paths that do not fit count as changed.
 const LINES_BYTES_MAX: usize = 128 << 20;
 
-/// The files and whole folders that are the same in the base.
+/// The files and whole directories that are the same in the base.
 #[derive(Debug, Default)]
 pub(in crate::storage) struct Unchanged {
     /// A path on each.
@@ -31,22 +31,22 @@ pub(in crate::storage) struct Unchanged {
     pub(in crate::storage) other_bytes: u64,
 }
 
-/// Changes a base that is unpacked in a folder which nobody else uses. The volume never holds both versions of a file, and tar unpacks
-/// into an empty folder, where no symlink can lead it out.
+/// Changes a base that is unpacked in a directory which nobody else uses. The volume never holds both versions of a file, and tar unpacks
+/// into an empty directory, where no symlink can lead it out.
 pub(in crate::storage) async fn apply(
     data: &Path,
     changes: impl Stream<Item = Result<Vec<u8>>>,
 ) -> Result<()> {
     let mut changes = pin!(changes);
     let (unchanged, first) = Unchanged::read(&mut changes).await?;
-    let (folder, aside) = (data.to_owned(), data.with_file_name("unchanged"));
-    let (unchanged, folder, aside) = blocking(move || {
-        unchanged.set_aside(&folder, &aside)?;
-        Ok::<_, StorageError>((unchanged, folder, aside))
+    let (directory, aside) = (data.to_owned(), data.with_file_name("unchanged"));
+    let (unchanged, directory, aside) = blocking(move || {
+        unchanged.set_aside(&directory, &aside)?;
+        Ok::<_, StorageError>((unchanged, directory, aside))
     })
     .await?;
     archive::unpack(data, stream::iter([Ok(first)]).chain(changes)).await?;
-    blocking(move || unchanged.put_back(&folder, &aside)).await
+    blocking(move || unchanged.put_back(&directory, &aside)).await
 }
 
 impl Unchanged {
@@ -115,7 +115,7 @@ impl Unchanged {
     }
 }
 
-/// Changes an entry of a folder below `root`, which keeps its time.
+/// Changes an entry of a directory below `root`, which keeps its time.
 fn in_parent(root: &File, path: &Path, change: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     let (parent, name) = path
         .parent()

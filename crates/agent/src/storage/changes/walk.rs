@@ -1,4 +1,4 @@
-//! Reads the folders of a volume in the order of their names, with a fingerprint of each entry. No symlink is followed. All calls block.
+//! Reads the directories of a volume in the order of their names, with a fingerprint of each entry. No symlink is followed. All calls block.
 
 use std::{
     ffi::OsStr,
@@ -16,11 +16,11 @@ use sha2::{Digest, Sha256};
 
 use crate::volumes::walk::{BLOCK_BYTES, at, list, open_below, there};
 
-/// Deeper folders and longer paths always count as changed.
+/// Deeper directories and longer paths always count as changed.
 const DEPTH_MAX: usize = 64;
 const PATH_BYTES_MAX: usize = 2048;
 
-/// A file or folder.
+/// A file or directory.
 pub(super) struct Entry {
     /// As tar names it: `./photos/cat.jpg`.
     pub(super) path: Vec<u8>,
@@ -28,49 +28,49 @@ pub(super) struct Entry {
     pub(super) fingerprint: Option<u64>,
     /// On disk.
     pub(super) bytes: u64,
-    folder: Option<OwnedFd>,
+    directory: Option<OwnedFd>,
     device: u64,
     depth: usize,
 }
 
 impl Entry {
     pub(super) fn root(data: &Path) -> io::Result<Self> {
-        let folder = File::open(data)?;
-        let meta = folder.metadata()?;
+        let directory = File::open(data)?;
+        let meta = directory.metadata()?;
         Ok(Self {
             path: b".".to_vec(),
             fingerprint: fingerprint(b".", &meta),
             bytes: 0,
-            folder: Some(folder.into()),
+            directory: Some(directory.into()),
             device: meta.dev(),
             depth: 0,
         })
     }
 
-    /// Visits the entries of a folder. One that has gone meanwhile is left out.
+    /// Visits the entries of a directory. One that has gone meanwhile is left out.
     pub(super) fn for_each_child(&self, mut visit: impl FnMut(Self) -> io::Result<()>) -> io::Result<()> {
-        let Some(folder) = &self.folder else {
+        let Some(directory) = &self.directory else {
             return Ok(());
         };
-        let names = there(list(folder))?.into_iter().flatten();
+        let names = there(list(directory))?.into_iter().flatten();
         let mut names = names
             .map(|entry| Ok(entry?.file_name()))
             .collect::<io::Result<Vec<_>>>()?;
         names.sort_unstable();
         for name in names {
-            if let Some(meta) = there(fs::symlink_metadata(at(folder, &name)))? {
-                visit(self.child(folder, &name, &meta)?)?;
+            if let Some(meta) = there(fs::symlink_metadata(at(directory, &name)))? {
+                visit(self.child(directory, &name, &meta)?)?;
             }
         }
         Ok(())
     }
 
-    fn child(&self, folder: &OwnedFd, name: &OsStr, meta: &Metadata) -> io::Result<Self> {
+    fn child(&self, directory: &OwnedFd, name: &OsStr, meta: &Metadata) -> io::Result<Self> {
         let mut child = Self {
             path: [&self.path[..], name.as_bytes()].join(&b'/'),
             fingerprint: None,
             bytes: meta.blocks() * BLOCK_BYTES,
-            folder: None,
+            directory: None,
             device: self.device,
             depth: self.depth + 1,
         };
@@ -80,8 +80,8 @@ impl Entry {
             return Ok(child);
         }
         if meta.is_dir() {
-            match open_below(folder, Path::new(name)) {
-                Ok(opened) => child.folder = Some(opened),
+            match open_below(directory, Path::new(name)) {
+                Ok(opened) => child.directory = Some(opened),
                 // Gone, replaced by something else, or a mount point.
                 Err(Errno::ENOENT | Errno::ENOTDIR | Errno::ELOOP | Errno::EXDEV) => return Ok(child),
                 Err(error) => return Err(error.into()),

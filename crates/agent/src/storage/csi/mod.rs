@@ -1,9 +1,9 @@
-//! The kubelet's part for CSI drivers: registers them, and has them stage and publish volumes below the kubelet's folder.
+//! The kubelet's part for CSI drivers: registers them, and has them stage and publish volumes below the kubelet's directory.
 //!
 //! A [`Publication`] is on disk before a driver is called, and is removed only once the driver has undone everything. Until a
-//! pod mounts the kubelet's folder, as that of a driver does, the folder is not touched and no task wakes.
+//! pod mounts the kubelet's directory, as that of a driver does, the directory is not touched and no task wakes.
 
-mod folder;
+mod directory;
 mod publish;
 mod registry;
 mod release;
@@ -23,7 +23,7 @@ use skep_volume_csi::{CallError, Socket};
 use tokio::sync::{SetOnce, watch};
 
 pub(crate) use self::release::{release_pod, unmount_all};
-pub(super) use self::{folder::prepare, publish::publish, upkeep::usage, wanted::Wanted};
+pub(super) use self::{directory::prepare, publish::publish, upkeep::usage, wanted::Wanted};
 use super::{
     Result, Storage, StorageError,
     users::{self, Use},

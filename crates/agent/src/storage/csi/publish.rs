@@ -12,7 +12,7 @@ use skep_volume_csi::{
     messages::{Abilities, Map, Publish, Stage, ability},
 };
 
-use super::{Progress, Publication, Wanted, folder, save, upkeep, wanted::secrets};
+use super::{Progress, Publication, Wanted, directory, save, upkeep, wanted::secrets};
 use crate::{
     blocking::blocking,
     storage::{Result, Storage, StorageError, users::Use},
@@ -57,7 +57,7 @@ pub(in crate::storage) async fn publish(
         wanted.clone(),
         storage.config.node_name.clone(),
     );
-    blocking(move || folder::create_for(&planned, &described, &node)).await?;
+    blocking(move || directory::create_for(&planned, &described, &node)).await?;
     if let Some(path) = publication.staging.clone() {
         let request = calls.stage_request(&publication, context.clone())?;
         let is_staged = storage.csi.state.locked().staged.contains(&path);
@@ -85,7 +85,7 @@ pub(in crate::storage) async fn publish(
         )
         .await?;
     let (placed, is_inline) = (publication.clone(), wanted.bound.is_none());
-    blocking(move || folder::check_published(&placed, is_inline)).await?;
+    blocking(move || directory::check_published(&placed, is_inline)).await?;
     if upkeep::awaits_expansion(wanted) {
         // The failure is in the claim's status, and keeps no pod from its data.
         drop(upkeep::expand(&calls, &publication).await);
@@ -173,7 +173,7 @@ impl<'a> Calls<'a> {
         };
         Err(StorageError::NotNow(format!(
             "volume {} is not attached: {why}",
-            self.wanted.folder_name()
+            self.wanted.directory_name()
         )))
     }
 
@@ -217,7 +217,7 @@ impl<'a> Calls<'a> {
         let root = self.storage.config.kubelet_dir.as_deref();
         let root =
             root.ok_or_else(|| StorageError::NotNow("this agent runs with --kubelet-dir none".to_owned()))?;
-        let (staging, target) = folder::paths(root, self.wanted);
+        let (staging, target) = directory::paths(root, self.wanted);
         Ok(Publication {
             driver: self.wanted.source.driver.clone(),
             handle: self.wanted.source.volume_handle.clone(),

@@ -17,7 +17,7 @@ use skep_volume_csi::{
 };
 use tokio::{task::JoinSet, time::sleep};
 
-use super::{Plugin, folder::REGISTRY};
+use super::{Plugin, directory::REGISTRY};
 use crate::{blocking::blocking, storage::Storage};
 
 const SCAN_EVERY: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ struct Registered<'a>(&'a Storage, &'a Path);
 
 /// Runs for ever.
 pub(super) async fn watch(storage: &Arc<Storage>) {
-    let folder = storage
+    let directory = storage
         .config
         .kubelet_dir
         .as_ref()
@@ -39,8 +39,8 @@ pub(super) async fn watch(storage: &Arc<Storage>) {
     // Dropping a set aborts its task.
     let mut tasks = BTreeMap::<Found, JoinSet<()>>::new();
     loop {
-        let folder = folder.clone();
-        let found = blocking(move || folder.as_deref().map(sockets).unwrap_or_default()).await;
+        let directory = directory.clone();
+        let found = blocking(move || directory.as_deref().map(sockets).unwrap_or_default()).await;
         for (_, mut gone) in Vec::from_iter(tasks.extract_if(.., |socket, _| !found.contains(socket))) {
             gone.shutdown().await;
         }
@@ -53,10 +53,10 @@ pub(super) async fn watch(storage: &Arc<Storage>) {
     }
 }
 
-/// As the kubelet, also in folders below, and without hidden files.
-fn sockets(folder: &Path) -> BTreeSet<Found> {
+/// As the kubelet, also in directories below, and without hidden files.
+fn sockets(directory: &Path) -> BTreeSet<Found> {
     let mut found = BTreeSet::new();
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         match entry.metadata() {
             _ if entry.file_name().as_encoded_bytes().starts_with(b".") => {}
             Ok(meta) if meta.is_dir() => found.extend(sockets(&entry.path())),

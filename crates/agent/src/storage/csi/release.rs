@@ -6,7 +6,7 @@ use nix::mount::{MntFlags, umount2};
 use skep_sys::Locked;
 use skep_volume_csi::{CallError, messages::Undo};
 
-use super::{Progress, Publication, Slot, folder};
+use super::{Progress, Publication, Slot, directory};
 use crate::{
     blocking::blocking,
     storage::{
@@ -52,7 +52,7 @@ pub(crate) fn unmount_all(data_dir: &Path) {
     for publication in records.filter_map(|(_, record)| record.csi) {
         for path in [&publication.target].into_iter().chain(&publication.staging) {
             let _ = umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW);
-            drop(folder::remove(path, &publication.driver));
+            drop(directory::remove(path, &publication.driver));
         }
     }
 }
@@ -127,5 +127,5 @@ fn undone(publication: &Publication, answer: std::result::Result<(), CallError>)
 
 async fn remove(publication: &Publication, path: &Path) -> Result<()> {
     let (driver, path) = (publication.driver.clone(), path.to_owned());
-    blocking(move || folder::remove(&path, &driver)).await
+    blocking(move || directory::remove(&path, &driver)).await
 }

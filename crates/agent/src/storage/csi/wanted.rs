@@ -62,7 +62,7 @@ impl Wanted {
         (self.pod.metadata.uid.clone(), self.name.clone())
     }
 
-    pub(super) fn folder_name(&self) -> &str {
+    pub(super) fn directory_name(&self) -> &str {
         self.volume().map_or(&self.name, |volume| &volume.metadata.name)
     }
 

@@ -15,7 +15,7 @@ use crate::{
     storage::{
         Result, Storage, StorageError,
         backup::{backup_lock, end_base},
-        folder::Folder,
+        directory::Directory,
         id, size_bytes,
         strays::Label,
         users,
@@ -30,7 +30,7 @@ const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Target {
     pub(super) storage: Arc<Storage>,
     pub(super) volume: Arc<PersistentVolume>,
-    pub(super) folder: Folder,
+    pub(super) directory: Directory,
     /// The connection that the record calls for.
     pub(super) connection: Option<Connection>,
 }
@@ -75,8 +75,8 @@ impl Target {
     }
 
     pub(super) async fn enlarge(&self) -> Result<()> {
-        let (folder, bytes) = (self.folder.clone(), size_bytes(&self.volume));
-        blocking(move || files::enlarge(&folder.place()?.path, bytes)).await
+        let (directory, bytes) = (self.directory.clone(), size_bytes(&self.volume));
+        blocking(move || files::enlarge(&directory.place()?.path, bytes)).await
     }
 
     /// True if a pod that has not ended has the volume, or may have.
@@ -119,14 +119,14 @@ impl Target {
     }
 
     fn create(&self) -> Result<()> {
-        self.folder.create_blank(size_bytes(&self.volume))?;
-        let place = self.folder.place()?;
+        self.directory.create_blank(size_bytes(&self.volume))?;
+        let place = self.directory.place()?;
         Label::of(&self.volume).map_or(Ok(()), |label| label.write(&place.path))
     }
 
     fn up(&self) -> Result<()> {
         drbd::load(&self.storage.data_dir)?;
-        drbd::up(Slot::take(&self.folder)?, &self.folder.place()?.path)
+        drbd::up(Slot::take(&self.directory)?, &self.directory.place()?.path)
     }
 
     fn erase(&self) -> Result<()> {
@@ -137,6 +137,6 @@ impl Target {
                 "it is erased once it is no longer being read".to_owned(),
             ));
         }
-        self.folder.erase()
+        self.directory.erase()
     }
 }

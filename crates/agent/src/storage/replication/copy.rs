@@ -16,7 +16,7 @@ use tokio::{sync::watch, time::Instant};
 use super::{Handles, actions::Target, local::Local, slot::Connection, status::Statuses};
 use crate::{
     blocking::blocking,
-    storage::{Result, folder::Folder, size_bytes},
+    storage::{Result, directory::Directory, size_bytes},
 };
 
 /// How long a secondary lets a primary that it has lost claim the volume first. If only the link has failed, the pod then stays.
@@ -36,7 +36,7 @@ pub(super) struct LocalCopy {
     handles: Arc<Handles>,
     /// As last received; kept when the volume is no longer sent.
     volume: Arc<PersistentVolume>,
-    folder: Folder,
+    directory: Directory,
     replica: Replica,
     /// The size that the files are known to have room for.
     bytes: u64,
@@ -61,7 +61,7 @@ impl LocalCopy {
         let storage = &handles.storage;
         Self {
             volume: Arc::clone(volume),
-            folder: Folder {
+            directory: Directory {
                 data_dir: storage.data_dir.clone(),
                 source: volume.spec.csi.clone().unwrap_or_default(),
                 mount_options: Vec::new(),
@@ -90,9 +90,9 @@ impl LocalCopy {
             let volume = find(&assigned.borrow_and_update());
             self.volume = volume.clone().unwrap_or(self.volume);
             let record = volume.as_ref().and_then(|volume| volume.replication());
-            let folder = self.folder.clone();
+            let directory = self.directory.clone();
             let polled = statuses.borrow_and_update().clone();
-            let (next, port) = match blocking(move || Local::read(&folder)).await {
+            let (next, port) = match blocking(move || Local::read(&directory)).await {
                 Ok(local) => {
                     let port = local.slot.map(|slot| slot.0);
                     (self.pass(record, local).await, port)
@@ -123,7 +123,7 @@ impl LocalCopy {
         let target = Target {
             storage: Arc::clone(&self.handles.storage),
             volume: Arc::clone(&self.volume),
-            folder: self.folder.clone(),
+            directory: self.directory.clone(),
             connection,
         };
         if own.is_none() && local.status.is_none() {

@@ -42,7 +42,7 @@ pub(super) async fn kill_users(storage: &Storage, id: &str) -> Result<()> {
     .await
 }
 
-/// Unmounts the device from the folders of pods. Blocks while the device is frozen.
+/// Unmounts the device from the directories of pods. Blocks while the device is frozen.
 pub(super) fn unmount(data_dir: &Path, slot: Slot) -> Result<()> {
     Ok(tmpfs::unmount_device(data_dir, &format!("{MAJOR}:{slot}"))?)
 }

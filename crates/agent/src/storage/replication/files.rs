@@ -11,8 +11,8 @@ use skep_volume_replication::Stored;
 
 use crate::storage::{
     Result,
+    directory::IMAGE,
     error::At,
-    folder::IMAGE,
     loop_file,
     program::{command, run},
 };
@@ -41,7 +41,7 @@ pub(super) struct Loops {
 /// A loop device; once this is dropped, it lasts for as long as DRBD has it open.
 pub(super) struct Loop(pub(super) String);
 
-/// Makes the image in a new folder a copy.
+/// Makes the image in a new directory a copy.
 pub(in crate::storage) fn add_metadata(place: &Path, bytes: u64, content: Content) -> Result<()> {
     let (metadata, epoch) = (place.join(METADATA), place.join(EPOCH));
     loop_file::reserve(&metadata, metadata_bytes(bytes))?;

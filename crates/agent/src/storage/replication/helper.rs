@@ -39,7 +39,7 @@ pub(super) fn install(data_dir: &Path) -> Result<()> {
     }
     let current = current()?;
     if !current.ends_with(NAME) {
-        slot::create_folder()?;
+        slot::create_directory()?;
         fs::write(previous(), current.as_os_str().as_bytes()).at("write", &previous())?;
     }
     set(script.as_os_str().as_bytes())
@@ -58,7 +58,7 @@ fn script(data_dir: &Path) -> PathBuf {
 }
 
 fn previous() -> PathBuf {
-    Path::new(slot::FOLDER).join("previous-helper")
+    Path::new(slot::DIRECTORY).join("previous-helper")
 }
 
 fn current() -> Result<PathBuf> {

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     blocking::blocking,
-    storage::{Result, folder::Folder},
+    storage::{Result, directory::Directory},
 };
 
 /// A copy's files and device at one moment.
@@ -31,12 +31,12 @@ pub(super) struct Local {
 
 impl Local {
     /// Blocks.
-    pub(super) fn read(folder: &Folder) -> Result<Self> {
+    pub(super) fn read(directory: &Directory) -> Result<Self> {
         let mut local = Self::default();
-        if let Ok(place) = folder.place() {
+        if let Ok(place) = directory.place() {
             (local.stored, local.place) = (files::load(&place.path), place.path.clone());
         }
-        if let Some(slot) = Slot::find(folder) {
+        if let Some(slot) = Slot::find(directory) {
             (local.slot, local.status) = (Some(slot), slot.status()?);
             (local.connection, local.secret) = (slot.connection(), slot.secret()?);
         }

@@ -22,7 +22,7 @@ pub(super) use self::files::{Content, add_metadata};
 use self::{copy::LocalCopy, slot::Slot, status::Statuses};
 use super::{
     Result, Storage, StorageError,
-    folder::Folder,
+    directory::Directory,
     loop_file,
     program::{command, run},
     size_bytes,
@@ -79,8 +79,8 @@ pub(crate) async fn supervise(handles: Arc<Handles>) {
 }
 
 /// The path of the volume's device, if it can be mounted now; blocks.
-pub(super) fn device(folder: &Folder) -> Result<String> {
-    let slot = Slot::find(folder);
+pub(super) fn device(directory: &Directory) -> Result<String> {
+    let slot = Slot::find(directory);
     let found = slot
         .map(Slot::status)
         .transpose()?
@@ -101,17 +101,17 @@ pub(super) fn device(folder: &Folder) -> Result<String> {
 }
 
 /// Expands the device and its file system; false until both nodes have made room, and are in step. Blocks.
-pub(super) fn grow(folder: &Folder, volume: &PersistentVolume) -> Result<bool> {
+pub(super) fn grow(directory: &Directory, volume: &PersistentVolume) -> Result<bool> {
     let has_room = volume.replication().is_some_and(|record| {
         record.is_redundant()
             && record
                 .active()
                 .all(|copy| copy.observed.bytes >= volume.size().units())
     });
-    let Some(slot) = Slot::find(folder).filter(|_| has_room) else {
+    let Some(slot) = Slot::find(directory).filter(|_| has_room) else {
         return Ok(false);
     };
-    let mounted = folder.open()?;
+    let mounted = directory.open()?;
     let is_grown =
         || drbd::device_bytes(slot).map(|bytes| bytes >= loop_file::image_bytes(size_bytes(volume)));
     let fsfreeze = |option| run(command("fsfreeze").arg(option).arg(&mounted.path));

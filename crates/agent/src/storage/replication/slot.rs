@@ -13,14 +13,14 @@ use serde::{Deserialize, Serialize};
 use skep_sys::file::{Durability, Mode, replace};
 
 use super::status::{self, Status};
-use crate::storage::{Result, StorageError, error::At, folder::Folder};
+use crate::storage::{Result, StorageError, directory::Directory, error::At};
 
 /// The helper's script has this path too.
-pub(super) const FOLDER: &str = "/run/skep-drbd";
+pub(super) const DIRECTORY: &str = "/run/skep-drbd";
 
 const PORTS: Range<u16> = 17_000..17_500;
 
-/// The symlink `FOLDER/NUMBER`, whose target names agent and volume, and the files `NUMBER.*`.
+/// The symlink `DIRECTORY/NUMBER`, whose target names agent and volume, and the files `NUMBER.*`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot(pub(super) u16);
 
@@ -33,8 +33,8 @@ pub(super) struct Connection {
 }
 
 impl Slot {
-    pub(super) fn find(folder: &Folder) -> Option<Self> {
-        let wanted = owner(folder);
+    pub(super) fn find(directory: &Directory) -> Option<Self> {
+        let wanted = owner(directory);
         all().find(|(_, owner)| *owner == wanted).map(|(slot, _)| slot)
     }
 
@@ -46,17 +46,17 @@ impl Slot {
     }
 
     /// The volume's slot, or else the first that no volume, device or program has.
-    pub(super) fn take(folder: &Folder) -> Result<Self> {
-        if let Some(slot) = Self::find(folder) {
+    pub(super) fn take(directory: &Directory) -> Result<Self> {
+        if let Some(slot) = Self::find(directory) {
             return Ok(slot);
         }
-        create_folder()?;
+        create_directory()?;
         let devices = status::read()?;
         for slot in PORTS.filter(|port| !devices.contains_key(port)).map(Self) {
             if TcpListener::bind((Ipv4Addr::UNSPECIFIED, slot.0)).is_err() {
                 continue;
             }
-            match symlink(owner(folder), slot.path("")) {
+            match symlink(owner(directory), slot.path("")) {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 made => return made.map(|()| slot).at("create", &slot.path("")),
             }
@@ -127,7 +127,7 @@ impl Slot {
     }
 
     fn path(self, part: &str) -> PathBuf {
-        Path::new(FOLDER).join(self.to_string()).with_extension(part)
+        Path::new(DIRECTORY).join(self.to_string()).with_extension(part)
     }
 }
 
@@ -137,21 +137,24 @@ impl fmt::Display for Slot {
     }
 }
 
-pub(super) fn create_folder() -> Result<()> {
-    let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(FOLDER);
-    made.at("create", Path::new(FOLDER))
+pub(super) fn create_directory() -> Result<()> {
+    let made = fs::DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(DIRECTORY);
+    made.at("create", Path::new(DIRECTORY))
 }
 
 fn all() -> impl Iterator<Item = (Slot, PathBuf)> {
-    let entries = fs::read_dir(FOLDER).into_iter().flatten().flatten();
+    let entries = fs::read_dir(DIRECTORY).into_iter().flatten().flatten();
     entries.filter_map(|entry| {
         let port = entry.file_name().to_str()?.parse().ok()?;
         Some((Slot(port), fs::read_link(entry.path()).ok()?))
     })
 }
 
-fn owner(folder: &Folder) -> PathBuf {
-    resolved(&folder.data_dir).join(&folder.source.volume_handle)
+fn owner(directory: &Directory) -> PathBuf {
+    resolved(&directory.data_dir).join(&directory.source.volume_handle)
 }
 
 pub(super) fn resolved(data_dir: &Path) -> PathBuf {

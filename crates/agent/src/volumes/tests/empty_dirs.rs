@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Node, group, mode, text};
 
 #[test]
-fn a_folder_on_disk_is_for_everyone_and_keeps_what_is_in_it() {
+fn a_directory_on_disk_is_for_everyone_and_keeps_what_is_in_it() {
     let node = Node::with(json!({ "emptyDir": {} }));
     let path = node.path();
     assert_eq!(mode(&path), 0o777);
@@ -18,7 +18,7 @@ fn a_folder_on_disk_is_for_everyone_and_keeps_what_is_in_it() {
 }
 
 #[test]
-fn what_containers_did_to_their_folder_stays() {
+fn what_containers_did_to_their_directory_stays() {
     use std::os::unix::fs::PermissionsExt;
     let node = Node::with(json!({ "emptyDir": {} }));
     let path = node.path();
@@ -28,7 +28,7 @@ fn what_containers_did_to_their_folder_stays() {
 }
 
 #[test]
-fn the_pods_group_owns_its_folder_and_what_is_made_in_it() {
+fn the_pods_group_owns_its_directory_and_what_is_made_in_it() {
     let node = Node::with_spec(
         json!({ "emptyDir": {} }),
         json!({ "securityContext": { "fsGroup": 4321 } }),
@@ -42,7 +42,7 @@ fn the_pods_group_owns_its_folder_and_what_is_made_in_it() {
 }
 
 #[test]
-fn a_folder_in_memory_holds_as_much_as_it_may() {
+fn a_directory_in_memory_holds_as_much_as_it_may() {
     let node = Node::with(json!({ "emptyDir": { "medium": "Memory", "sizeLimit": "64Ki" } }));
     let path = node.path();
     assert_eq!(
@@ -59,10 +59,10 @@ fn a_folder_in_memory_holds_as_much_as_it_may() {
 }
 
 #[test]
-fn a_folder_on_disk_that_holds_too_much_is_reported() {
+fn a_directory_on_disk_that_holds_too_much_is_reported() {
     let node = Node::with(json!({ "emptyDir": { "sizeLimit": "64Ki" } }));
     let path = node.path();
-    fs::create_dir(path.join("deep")).expect("a folder");
+    fs::create_dir(path.join("deep")).expect("a directory");
     fs::write(path.join("deep/a"), vec![1; 32 << 10]).expect("a file");
     assert_eq!(node.volumes.exceeded(&node.pod), Ok(None));
     fs::write(path.join("deep/b"), vec![1; 40 << 10]).expect("a file");

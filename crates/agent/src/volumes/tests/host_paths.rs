@@ -20,13 +20,13 @@ fn check(path: &Path, r#type: &str) -> Result<(), String> {
 
 #[test]
 fn each_type_takes_what_it_is_and_refuses_all_else() {
-    let place = tempfile::tempdir().expect("a folder");
+    let place = tempfile::tempdir().expect("a directory");
     let (dir, file, socket) = (
         place.path().join("dir"),
         place.path().join("file"),
         place.path().join("socket"),
     );
-    fs::create_dir(&dir).expect("a folder");
+    fs::create_dir(&dir).expect("a directory");
     fs::write(&file, "").expect("a file");
     let _listener = UnixListener::bind(&socket).expect("a socket");
     let device = Path::new("/dev/null");
@@ -63,7 +63,7 @@ fn each_type_takes_what_it_is_and_refuses_all_else() {
 
 #[test]
 fn what_may_be_made_is_made_and_the_rest_is_missed() {
-    let place = tempfile::tempdir().expect("a folder");
+    let place = tempfile::tempdir().expect("a directory");
     let at = |name: &str| place.path().join(name);
     check(&at("a/b"), "DirectoryOrCreate").expect("it is made");
     check(&at("c"), "FileOrCreate").expect("it is made");
@@ -74,7 +74,7 @@ fn what_may_be_made_is_made_and_the_rest_is_missed() {
     }
     assert!(
         check(&at("no/file"), "FileOrCreate").is_err(),
-        "its folder is missing"
+        "its directory is missing"
     );
     assert!(!at("missing").exists() && !at("no").exists());
 }

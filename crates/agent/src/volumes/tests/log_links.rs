@@ -7,8 +7,8 @@ use serde_json::json;
 use super::{Node, UID};
 use crate::volumes::log_links::Log;
 
-fn names(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).unwrap();
+fn names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).unwrap();
     entries
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect()
@@ -53,7 +53,7 @@ fn a_link_is_not_made_before_its_target() {
     let node = Node::with(json!({ "emptyDir": {} }));
     let root = node.data.path().join("log");
     fs::create_dir_all(root.join("containers")).unwrap();
-    fs::write(root.join("pods"), "no folder").unwrap();
+    fs::write(root.join("pods"), "no directory").unwrap();
     let log = Log {
         container: "main".to_owned(),
         attempt: 0,

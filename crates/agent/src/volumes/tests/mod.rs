@@ -31,7 +31,7 @@ use crate::{
 
 pub(super) const UID: &str = "0f3b8c1e-0000-4000-8000-000000000001";
 
-/// A data folder with a pod.
+/// A data directory with a pod.
 pub(super) struct Node {
     pub(super) data: TempDir,
     pub(super) volumes: Volumes,
@@ -75,7 +75,7 @@ impl Node {
         }
         let metadata = json!({ "name": "web", "namespace": "shop", "uid": UID, "labels": { "app": "web" } });
         let pod = serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).expect("a pod");
-        let data = tempfile::tempdir().expect("a folder");
+        let data = tempfile::tempdir().expect("a directory");
         Self {
             volumes: Volumes::new(data.path()),
             data,
@@ -139,10 +139,10 @@ pub(super) fn group(path: &Path) -> u32 {
     fs::metadata(path).expect("it is there").gid()
 }
 
-/// The visible names in a folder.
+/// The visible names in a directory.
 pub(super) fn names(path: &Path) -> Vec<String> {
     let entries = fs::read_dir(path)
-        .expect("a folder")
+        .expect("a directory")
         .map(|entry| entry.expect("an entry").file_name());
     let mut names: Vec<String> = entries.filter_map(|name| name.into_string().ok()).collect();
     names.retain(|name| !name.starts_with(".."));

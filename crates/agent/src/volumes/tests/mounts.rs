@@ -68,7 +68,7 @@ fn a_part_of_a_volume_is_made_where_it_is_missing() {
     assert_eq!(
         text(&path.join("a/b/note")),
         "hello",
-        "it is the volume's own folder"
+        "it is the volume's own directory"
     );
     let again = node.mounts().expect("mounts").remove(0);
     assert_eq!(
@@ -107,7 +107,7 @@ fn a_missing_part_of_a_config_map_is_named() {
 
 #[test]
 fn a_symlink_does_not_lead_out_of_its_volume() {
-    let outside = tempfile::tempdir().expect("a folder");
+    let outside = tempfile::tempdir().expect("a directory");
     fs::write(outside.path().join("secret"), "s3cret").expect("a file");
     for (link, sub_path) in [
         (outside.path().to_owned(), "way/secret"),
@@ -117,9 +117,9 @@ fn a_symlink_does_not_lead_out_of_its_volume() {
         let path = node.path();
         symlink(&link, path.join("way")).expect("a container's trap");
         match node.mounts() {
-            // The link may point to a folder that can be created in the volume; it is empty.
+            // The link may point to a directory that can be created in the volume; it is empty.
             Ok(mounts) => assert_eq!(
-                fs::read_dir(&mounts[0].source).expect("a folder").count(),
+                fs::read_dir(&mounts[0].source).expect("a directory").count(),
                 0,
                 "{}",
                 link.display()
@@ -130,7 +130,7 @@ fn a_symlink_does_not_lead_out_of_its_volume() {
             ),
         }
         assert_eq!(
-            fs::read_dir(outside.path()).expect("a folder").count(),
+            fs::read_dir(outside.path()).expect("a directory").count(),
             1,
             "nothing was made outside"
         );
@@ -141,7 +141,7 @@ fn a_symlink_does_not_lead_out_of_its_volume() {
 fn a_symlink_within_a_volume_leads_where_it_says() {
     let node = empty_dir(json!({ "subPath": "current/note" }));
     let path = node.path();
-    fs::create_dir(path.join("v1")).expect("a folder");
+    fs::create_dir(path.join("v1")).expect("a directory");
     fs::write(path.join("v1/note"), "hello").expect("a file");
     symlink("/v1", path.join("current")).expect("a link, absolute as the container sees it");
     assert_eq!(text(&node.mounts().expect("mounts")[0].source), "hello");
@@ -156,7 +156,7 @@ fn a_part_may_not_climb() {
 
 #[test]
 fn a_part_of_a_host_path_survives_the_pod() {
-    let host = tempfile::tempdir().expect("a folder");
+    let host = tempfile::tempdir().expect("a directory");
     let node = mounting(
         json!({ "hostPath": { "path": host.path() } }),
         json!({ "subPath": "a" }),
@@ -173,7 +173,7 @@ struct Disk(tempfile::TempDir);
 
 impl Disk {
     fn new() -> Self {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         mount_memory(dir.path());
         let flags = MsFlags::MS_SHARED;
         mount(None::<&str>, dir.path(), None::<&str>, flags, None::<&str>).expect("it is shared");
@@ -204,7 +204,7 @@ fn what_the_node_mounts_below_a_part_that_goes_both_ways_stays_mounted() {
     node.path();
     let seen = node.mounts().expect("mounts").remove(0).source.join("usb");
     let usb = disk.0.path().join("media/usb");
-    fs::create_dir(&usb).expect("a folder");
+    fs::create_dir(&usb).expect("a directory");
     mount_memory(&usb);
     fs::write(usb.join("note"), "kept").expect("it can be written");
     assert_eq!(text(&seen.join("note")), "kept", "the container sees it");

@@ -39,10 +39,10 @@ fn bytes_are_files_too() {
 }
 
 #[test]
-fn a_change_shows_at_one_stroke_through_the_folder_that_is_there() {
+fn a_change_shows_at_one_stroke_through_the_directory_that_is_there() {
     let mut node = settings();
     let path = node.path();
-    // A container has the folder itself open.
+    // A container has the directory itself open.
     let before = fs::read_link(path.join("..data")).expect("a link");
     node.config_map("settings", json!({ "color": "green", "shape": "round" }));
     assert!(node.refresh(), "something changed");
@@ -157,7 +157,7 @@ fn fields_of_the_pod_are_files_and_follow_it() {
 }
 
 #[test]
-fn several_sources_share_a_folder() {
+fn several_sources_share_a_directory() {
     let mut node = Node::with(json!({ "projected": { "defaultMode": 0o440, "sources": [
         { "configMap": { "name": "settings", "items": [{ "key": "color", "path": "config/color" }] } },
         { "secret": { "name": "access" } },

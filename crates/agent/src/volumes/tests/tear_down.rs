@@ -1,4 +1,4 @@
-//! Removing a pod's folder.
+//! Removing a pod's directory.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
@@ -20,16 +20,16 @@ fn all_mounts_and_files_go_and_going_again_succeeds() {
     node.volumes.tear_down(UID).expect("it goes");
     node.volumes.tear_down(UID).expect("it is gone");
     assert!(tmpfs::mounts_below(&pods).expect("a table").is_empty());
-    assert_eq!(fs::read_dir(&pods).expect("a folder").count(), 0);
+    assert_eq!(fs::read_dir(&pods).expect("a directory").count(), 0);
 }
 
 #[test]
 fn a_mount_within_an_empty_dir_is_unmounted_not_emptied() {
     let node = Node::with(json!({ "emptyDir": {} }));
     let inner = node.path().join("inner");
-    let other = tempfile::tempdir().expect("a folder");
+    let other = tempfile::tempdir().expect("a directory");
     fs::write(other.path().join("note"), "kept").expect("a file");
-    fs::create_dir(&inner).expect("a folder");
+    fs::create_dir(&inner).expect("a directory");
     let flags = nix::mount::MsFlags::MS_BIND;
     nix::mount::mount(Some(other.path()), &inner, None::<&str>, flags, None::<&str>)
         .expect("a container's mount");
@@ -38,11 +38,11 @@ fn a_mount_within_an_empty_dir_is_unmounted_not_emptied() {
 }
 
 #[test]
-fn only_root_may_enter_the_folder_of_pods_also_in_a_data_folder_that_is_open() {
+fn only_root_may_enter_the_directory_of_pods_also_in_a_data_directory_that_is_open() {
     let node = Node::with(json!({ "emptyDir": {} }));
     let pods = node.data.path().join("pods");
     for mode in [0o755, 0o777] {
-        fs::create_dir_all(&pods).expect("a folder");
+        fs::create_dir_all(&pods).expect("a directory");
         fs::set_permissions(&pods, fs::Permissions::from_mode(mode)).expect("it is ours");
         node.path();
         assert_eq!(super::mode(&pods), 0o700);
@@ -52,7 +52,7 @@ fn only_root_may_enter_the_folder_of_pods_also_in_a_data_folder_that_is_open() {
 #[test]
 fn a_symlink_is_removed_not_followed() {
     let node = Node::with(json!({ "emptyDir": {} }));
-    let other = tempfile::tempdir().expect("a folder");
+    let other = tempfile::tempdir().expect("a directory");
     fs::write(other.path().join("note"), "kept").expect("a file");
     std::os::unix::fs::symlink(other.path(), node.path().join("link")).expect("a link");
     node.volumes.tear_down(UID).expect("it goes");

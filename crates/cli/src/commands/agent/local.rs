@@ -36,8 +36,8 @@ pub(super) struct LogsArgs {
     /// Prefix each line with its time
     #[arg(long)]
     timestamps: bool,
-    /// Data folder of the agent
-    #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
+    /// Data directory of the agent
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
 }
 

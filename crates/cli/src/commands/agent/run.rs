@@ -16,11 +16,11 @@ use crate::up::{checks, data_dir, logging, naming::name_node, notify, parts::Par
 pub(super) async fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     logging::start(&args.log_level)?;
     args.node.check()?;
-    let folder = data_dir(&args.data_dir)?;
-    let host = Some(crate::daemon::launch(&folder).await?);
+    let directory = data_dir(&args.data_dir)?;
+    let host = Some(crate::daemon::launch(&directory).await?);
     let config = AgentConfig {
         host,
-        ..config(args, &folder)?
+        ..config(args, &directory)?
     };
     checks::warn_of_missing_rights(&args.docker_host);
     tracing::info!(node = config.node_name, "skep agent starts");
@@ -30,8 +30,8 @@ pub(super) async fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn config(args: &RunArgs, folder: &Path) -> anyhow::Result<AgentConfig> {
-    let files = TlsFiles::in_data_dir(folder);
+fn config(args: &RunArgs, directory: &Path) -> anyhow::Result<AgentConfig> {
+    let files = TlsFiles::in_data_dir(directory);
     if !files.has_joined() && (args.join.is_empty() || args.token.is_none()) {
         bail!(
             "this machine has not joined a cluster yet: run `skep token create --role agent` on a server, \
@@ -39,7 +39,7 @@ fn config(args: &RunArgs, folder: &Path) -> anyhow::Result<AgentConfig> {
         );
     }
     let mut config = AgentConfig {
-        data_dir: folder.to_owned(),
+        data_dir: directory.to_owned(),
         server: ServerAddress::Tls {
             addresses: args.join.clone(),
             files,

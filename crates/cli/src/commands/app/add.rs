@@ -42,8 +42,8 @@ pub(super) struct AddArgs {
     /// This cluster's name in the channel; with --folder, on a stick of `skep fleet stick`
     #[arg(long, value_name = "NAME", conflicts_with_all = ["git", "oci", "bundle"])]
     site: Option<String>,
-    /// A folder of the server with bundles, such as a mounted stick
-    #[arg(long, value_name = "FOLDER", group = "source")]
+    /// A directory of the server with bundles, such as a mounted stick
+    #[arg(long, visible_alias = "directory", value_name = "DIR", group = "source")]
     folder: Option<String>,
     /// The branch to follow [default: the repository's]
     #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
@@ -54,7 +54,7 @@ pub(super) struct AddArgs {
     /// Follow the highest tag in a range, such as 1.x
     #[arg(long, value_name = "RANGE", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
     versions: Option<String>,
-    /// The chart, kustomization, Compose project or manifests within the source; in a folder or channel, a pattern for the bundles' names
+    /// The chart, kustomization, Compose project or manifests within the source; in a directory or channel, a pattern for the bundles' names
     #[arg(long, value_name = "PATH")]
     path: Option<String>,
     /// A public key, of which one must have signed; can be repeated
@@ -78,7 +78,7 @@ pub(super) struct AddArgs {
     /// The server that fetches [default: the leader]
     #[arg(long, value_name = "NAME")]
     on_server: Option<String>,
-    /// How often the source is looked at [default: 3m; 10s for a folder]
+    /// How often the source is looked at [default: 3m; 10s for a directory]
     #[arg(long, value_name = "DURATION")]
     interval: Option<String>,
     /// Switch releases only from the times of this schedule on, such as "0 2 * * *"

@@ -38,7 +38,7 @@ enum Action {
     History(show::NameArgs),
     /// Show how the objects differ from a release; exit code 1 if they do, 2 after an error
     Diff(show::DiffArgs),
-    /// Have the cluster pull an application from a repository, a registry, a URL, a channel or a folder
+    /// Have the cluster pull an application from a repository, a registry, a URL, a channel or a directory
     Add(Box<add::AddArgs>),
     /// Pull the source now; without a source, apply the last release again
     Sync(change::SyncArgs),

@@ -62,7 +62,7 @@ struct Source {
     /// The BackupSchedule that has made them
     #[arg(required_unless_present = "repository", conflicts_with = "repository")]
     schedule: Option<String>,
-    /// Without a schedule: a folder, or a location with s3:, sftp: or rest:. The environment has the credentials, under the keys of a schedule's Secret
+    /// Without a schedule: a directory, or a location with s3:, sftp: or rest:. The environment has the credentials, under the keys of a schedule's Secret
     #[arg(long, value_name = "PLACE")]
     repository: Option<String>,
     /// The certificates that the repository's HTTPS server is checked against
@@ -100,8 +100,8 @@ impl Source {
                 )
                 .await?;
                 ensure!(
-                    !spec.has_folder() || Path::new(&spec.repository).is_dir(),
-                    "this machine has no folder {}: run the command on the server that makes the backups",
+                    !spec.has_directory() || Path::new(&spec.repository).is_dir(),
+                    "this machine has no directory {}: run the command on the server that makes the backups",
                     spec.repository
                 );
                 Repository::new(&spec.repository, |key| secret.text(key))?

@@ -111,9 +111,9 @@ fn generate(private: &Path) -> anyhow::Result<()> {
          `openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256` makes one",
         public.display()
     );
-    let folder = private.parent().context("the config has no folder")?;
-    fs::create_dir_all(folder)?;
-    let mut file = NamedTempFile::new_in(folder)?;
+    let directory = private.parent().context("the config has no directory")?;
+    fs::create_dir_all(directory)?;
+    let mut file = NamedTempFile::new_in(directory)?;
     file.write_all(key.private_pem().as_bytes())?;
     file.persist_noclobber(private)?.sync_all()?;
     fs::write(&public, key.public_pem())?;

@@ -14,8 +14,8 @@ use crate::output;
 pub(super) struct SbomArgs {
     /// The bundle's file
     bundle: PathBuf,
-    /// Write it to this folder, with the SBOMs of the images that it refers to
-    #[arg(long, value_name = "FOLDER")]
+    /// Write it to this directory, with the SBOMs of the images that it refers to
+    #[arg(long, value_name = "DIR")]
     extract: Option<PathBuf>,
 }
 
@@ -25,11 +25,11 @@ pub(super) fn run(args: &SbomArgs) -> anyhow::Result<()> {
         bundle.file_size(SBOM).is_some(),
         "the bundle is from a skep before 0.12, and has no SBOM: create it again"
     );
-    let Some(folder) = &args.extract else {
+    let Some(directory) = &args.extract else {
         return output::write_data(&String::from_utf8(bundle.file(SBOM)?)?);
     };
     let extract = |name: &str| {
-        let (path, content) = (folder.join(name), bundle.file(name)?);
+        let (path, content) = (directory.join(name), bundle.file(name)?);
         let written = fs::create_dir_all(path.with_file_name("")).and_then(|()| fs::write(&path, content));
         written.with_context(|| format!("cannot write {}", path.display()))?;
         output::write(&format!("{}\n", path.display()))

@@ -35,7 +35,7 @@ pub(super) fn run(args: KubectlArgs, ctx: &Context) -> anyhow::Result<()> {
     let path = args
         .kubeconfig
         .or_else(default_path)
-        .context("there is no home folder: name the file with --kubeconfig")?;
+        .context("there is no home directory: name the file with --kubeconfig")?;
     let mut merged = Config::load(&path)?.unwrap_or_default();
     let name = merged.name_for(base, |there, of| {
         is_same_cluster(there, &cluster) && is_same_user(&cluster, of, &user)

@@ -1,4 +1,4 @@
-//! `skep cp`: copies files and folders to and from containers.
+//! `skep cp`: copies files and directories to and from containers.
 
 pub(super) mod transfer;
 
@@ -23,7 +23,7 @@ Examples:
   skep cp shop/db-0:/var/backups ./backups -c main
   skep cp public/. web-0:/www
 
-A source is copied into a destination that is an existing folder; FOLDER/. copies only the contents.
+A source is copied into a destination that is an existing directory; DIRECTORY/. copies only the contents.
 The image needs no tar and no shell.")]
 pub(crate) struct CpArgs {
     /// A local path, POD:PATH or NAMESPACE/POD:PATH
@@ -125,7 +125,7 @@ impl<'a> Remote<'a> {
     }
 }
 
-/// The name of a copy within an existing folder; empty if only the contents are meant.
+/// The name of a copy within an existing directory; empty if only the contents are meant.
 fn name_of(source: &str) -> String {
     let last = source.trim_end_matches('/').rsplit('/').next();
     last.filter(|name| !matches!(*name, "." | ".."))

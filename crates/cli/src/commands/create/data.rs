@@ -17,7 +17,7 @@ pub(crate) struct DataArgs {
     /// Literal, KEY=TEXT; can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     pub(super) from_literal: Vec<String>,
-    /// File, as KEY=FILE or under its own name, or a folder of files; can be repeated
+    /// File, as KEY=FILE or under its own name, or a directory of files; can be repeated
     #[arg(long, value_name = "[KEY=]FILE")]
     pub(super) from_file: Vec<String>,
     /// Environment variable, which must not be empty, as KEY=VARIABLE or under its own name; can be repeated
@@ -103,9 +103,9 @@ fn add_file(data: &mut BTreeMap<String, Vec<u8>>, source: &str) -> anyhow::Resul
         return add(data, &file_name(path), read(path)?);
     }
     let entries = fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    for entry in entries.with_context(|| format!("cannot read the folder {source}"))? {
+    for entry in entries.with_context(|| format!("cannot read the directory {source}"))? {
         let path = entry.path();
-        // Subfolders and files with invalid names are skipped, as in kubectl.
+        // Subdirectories and files with invalid names are skipped, as in kubectl.
         if path.is_file() && names::config_key(&file_name(&path)).is_none() {
             add(data, &file_name(&path), read(&path)?)?;
         }
@@ -169,11 +169,11 @@ mod tests {
 
     #[test]
     fn texts_and_bytes_go_to_fields_of_their_own() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("logo.bin"), [0xff, 0x00]).unwrap();
-        fs::write(folder.path().join("a.conf"), "x=1\n").unwrap();
-        fs::write(folder.path().join("not a key"), "").unwrap();
-        let path = folder.path().display().to_string();
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("logo.bin"), [0xff, 0x00]).unwrap();
+        fs::write(directory.path().join("a.conf"), "x=1\n").unwrap();
+        fs::write(directory.path().join("not a key"), "").unwrap();
+        let path = directory.path().display().to_string();
         let document = args(
             &["mode=on=off", "empty="],
             &[path.clone(), format!("b={path}/a.conf")],

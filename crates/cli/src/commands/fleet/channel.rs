@@ -1,4 +1,4 @@
-//! `skep fleet enroll`, `publish`, `serve` and `stick`: the commands for a channel's folder. None needs a cluster.
+//! `skep fleet enroll`, `publish`, `serve` and `stick`: the commands for a channel's directory. None needs a cluster.
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -15,7 +15,7 @@ use crate::{commands::bundle::TrustArgs, output, up::token};
 
 #[derive(Args, Debug)]
 pub(super) struct EnrollArgs {
-    /// The channel's folder; it is created if it is missing
+    /// The channel's directory; it is created if it is missing
     channel: PathBuf,
     /// The site's name
     site: String,
@@ -26,7 +26,7 @@ pub(super) struct EnrollArgs {
 
 #[derive(Args, Debug)]
 pub(super) struct PublishArgs {
-    /// The channel's folder; it is created if it is missing
+    /// The channel's directory; it is created if it is missing
     channel: PathBuf,
     /// The bundle; the channel's last one again only changes the waves and gates
     bundle: PathBuf,
@@ -47,7 +47,7 @@ pub(super) struct PublishArgs {
 
 #[derive(Args, Debug)]
 pub(super) struct ServeArgs {
-    /// The channels' folders; the name of each is the path of its URL
+    /// The channels' directories; the name of each is the path of its URL
     #[arg(required = true, value_name = "CHANNEL")]
     channels: Vec<PathBuf>,
     /// The address to listen on
@@ -71,10 +71,10 @@ pub(super) struct ServeArgs {
 
 #[derive(Args, Debug)]
 pub(super) struct StickArgs {
-    /// The channel's folder
+    /// The channel's directory
     channel: PathBuf,
-    /// A folder on the stick
-    folder: PathBuf,
+    /// A directory on the stick
+    directory: PathBuf,
     /// The sites that the stick travels to; without any, only the reports are taken
     #[arg(value_name = "SITE")]
     sites: Vec<String>,
@@ -123,9 +123,9 @@ pub(super) async fn publish(args: PublishArgs, ctx: &Context) -> anyhow::Result<
             channel.name()
         ));
     }
-    let (revision, folder) = (pull::short(&bundle.revision()), args.channel.display());
+    let (revision, directory) = (pull::short(&bundle.revision()), args.channel.display());
     output::write(&format!(
-        "{revision} is published: `skep fleet status --channel {folder}` shows its progress\n"
+        "{revision} is published: `skep fleet status --channel {directory}` shows its progress\n"
     ))
 }
 
@@ -133,7 +133,7 @@ pub(super) async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
     let channels = args
         .channels
         .iter()
-        .map(|folder| Channel::open(folder))
+        .map(|directory| Channel::open(directory))
         .collect::<anyhow::Result<Vec<_>>>()?;
     let names = Vec::from_iter(channels.iter().map(Channel::name));
     for (index, name) in names.iter().enumerate() {
@@ -142,11 +142,11 @@ pub(super) async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
             .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
         ensure!(
             is_plain,
-            "the folder {name:?} names a URL's path: use only letters, digits, `-`, `_` and `.`"
+            "the directory {name:?} names a URL's path: use only letters, digits, `-`, `_` and `.`"
         );
         ensure!(
             !names[..index].contains(name),
-            "two channels are called {name}: rename one folder"
+            "two channels are called {name}: rename one directory"
         );
     }
     let tls = match args.tls_cert.as_ref().zip(args.tls_key.as_ref()) {
@@ -175,6 +175,6 @@ pub(super) async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
 
 pub(super) async fn stick(args: &StickArgs, ctx: &Context) -> anyhow::Result<()> {
     Channel::open(&args.channel)?
-        .exchange(ctx, &args.folder, &args.sites)
+        .exchange(ctx, &args.directory, &args.sites)
         .await
 }

@@ -76,7 +76,7 @@ impl ReleaseArgs {
                     skep_api::hash::word(skep_api::hash::fnv(&[names.as_bytes()]), 6)
                 );
             }
-            // Each checkout may have another parent folder.
+            // Each checkout may have another parent directory.
             let whole = path.canonicalize().ok().filter(|_| path.file_name().is_none());
             let parts = whole
                 .as_deref()

@@ -12,8 +12,8 @@ use crate::{
 };
 
 /// Prints the status. True if there are sites, and each has passed the gate with the last release.
-pub(super) fn show(folder: &Path, format: Option<&str>) -> anyhow::Result<bool> {
-    let (plan, sites) = Channel::open(folder)?.read()?;
+pub(super) fn show(directory: &Path, format: Option<&str>) -> anyhow::Result<bool> {
+    let (plan, sites) = Channel::open(directory)?.read()?;
     let progress = plan.progress(&sites);
     let rows = sites.iter().map(|(name, site)| json!({ "name": name, "step": plan.step(site), "received": site.received, "isShared": site.is_shared, "report": site.report }));
     let document = json!({ "release": plan.latest(), "stable": plan.stable, "progress": progress, "sites": Vec::from_iter(rows) });

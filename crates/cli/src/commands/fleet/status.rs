@@ -24,7 +24,7 @@ pub(super) struct StatusArgs {
     #[command(flatten)]
     members: MemberArgs,
     /// Show the sites of this channel by their last reports, instead of asking the clusters
-    #[arg(long, value_name = "FOLDER", conflicts_with = "selector")]
+    #[arg(long, value_name = "DIR", conflicts_with = "selector")]
     channel: Option<std::path::PathBuf>,
     /// Output format
     #[arg(short, long, value_name = "FORMAT", value_parser = ["json", "yaml"])]
@@ -62,8 +62,8 @@ struct ClusterHealth {
 }
 
 pub(super) async fn run(args: &StatusArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    if let Some(folder) = &args.channel {
-        return Ok(u8::from(!super::reports::show(folder, args.output.as_deref())?).into());
+    if let Some(directory) = &args.channel {
+        return Ok(u8::from(!super::reports::show(directory, args.output.as_deref())?).into());
     }
     let members = args.members.select(ctx)?;
     let rows = args

@@ -37,7 +37,7 @@ pub(super) struct Push {
 
 #[derive(Args, Debug)]
 pub(super) struct Load {
-    /// Output of `docker save` or an OCI layout: a folder or a tar file, also with gzip or zstd; - for standard input
+    /// Output of `docker save` or an OCI layout: a directory or a tar file, also with gzip or zstd; - for standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]

@@ -45,7 +45,7 @@ impl Role {
             .with_extension("token")
     }
 
-    /// The roles that use the same data folder.
+    /// The roles that use the same data directory.
     pub(super) fn rivals(self) -> &'static [Self] {
         match self {
             Self::Up => &[Self::Server, Self::Agent],

@@ -7,8 +7,8 @@ use skep_client::config::Config;
 /// The config without these contexts, and their names; `None` if there are none. Contexts of `skep server` are kept, as
 /// they may work with other servers of the cluster.
 pub(super) fn without(config: &Config, data_dir: &Path) -> Option<(Vec<String>, Config)> {
-    let folders = [data_dir.to_owned(), data_dir.canonicalize().unwrap_or_default()];
-    let sockets = folders.map(|folder| folder.join("skep.sock"));
+    let directories = [data_dir.to_owned(), data_dir.canonicalize().unwrap_or_default()];
+    let sockets = directories.map(|directory| directory.join("skep.sock"));
     let clusters = config.clusters.iter().filter(|named| {
         sockets
             .iter()

@@ -102,7 +102,7 @@ pub(super) async fn run(args: LockArgs) -> anyhow::Result<ExitCode> {
 async fn present(path: &Path, passphrase_file: Option<&Path>) -> anyhow::Result<(Keys, Option<String>)> {
     let missing = || {
         format!(
-            "there is no key in {}: start the server first, or name the folder that it was started with (--data-dir)",
+            "there is no key in {}: start the server first, or name the directory that it was started with (--data-dir)",
             path.display()
         )
     };

@@ -24,7 +24,7 @@ pub(super) struct RecoverArgs {
 }
 
 const WARNING: &str = "\
-This makes the server in this folder the only one of its cluster, with the state that it has.
+This makes the server in this directory the only one of its cluster, with the state that it has.
 Writes that only the lost servers had are gone. If one of them still runs, or is started again,
 there are two clusters that each believe they are the right one, and containers run twice.
 
@@ -34,15 +34,15 @@ Make sure that every other server is off for good, choose the server with the mo
 /// Makes this machine's stopped server the only voter.
 ///
 /// # Errors
-/// If it is not confirmed, the server is running, or its folder cannot be used.
+/// If it is not confirmed, the server is running, or its directory cannot be used.
 pub(super) async fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     if !args.the_others_are_lost {
         bail!("{WARNING}");
     }
-    let folder = args.here.data_dir.clone();
-    skep_server::check_home(&folder, &folder.join("server"))?;
-    let mut keys = passphrase::keys_of(&folder.join("server"), &args.passphrase).await?;
-    let recover = move || skep_server::recover(&folder, &folder.join("server"), &mut keys);
+    let directory = args.here.data_dir.clone();
+    skep_server::check_home(&directory, &directory.join("server"))?;
+    let mut keys = passphrase::keys_of(&directory.join("server"), &args.passphrase).await?;
+    let recover = move || skep_server::recover(&directory, &directory.join("server"), &mut keys);
     let recovered = tokio::task::spawn_blocking(recover).await??;
     output::write(&if recovered.name.is_empty() {
         format!(
@@ -75,9 +75,9 @@ mod tests {
 
     #[test]
     fn the_next_steps_are_those_of_the_machines_daemon() {
-        let folder = tempfile::tempdir().unwrap();
-        assert!(next_steps(folder.path()).contains("`skep server`"));
-        std::fs::write(folder.path().join("machine.json"), "{}").unwrap();
-        assert!(next_steps(folder.path()).contains("`skep up`"));
+        let directory = tempfile::tempdir().unwrap();
+        assert!(next_steps(directory.path()).contains("`skep server`"));
+        std::fs::write(directory.path().join("machine.json"), "{}").unwrap();
+        assert!(next_steps(directory.path()).contains("`skep up`"));
     }
 }

@@ -20,11 +20,11 @@ pub(crate) const PORT: u16 = 7443;
 /// If it does not start, or fails.
 pub(super) async fn run(args: &RunArgs, config_path: &Path) -> anyhow::Result<ExitCode> {
     logging::start(&args.log_level)?;
-    let folder = data_dir(&args.data_dir)?;
-    let host = Some(crate::daemon::launch(&folder).await?);
+    let directory = data_dir(&args.data_dir)?;
+    let host = Some(crate::daemon::launch(&directory).await?);
     let config = ServerConfig {
         host,
-        ..config(args, &folder)
+        ..config(args, &directory)
     };
     let (name, init) = (server_name(args), args.init);
     if init {
@@ -56,13 +56,13 @@ pub(crate) fn has_left(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref::<ServerError>(), Some(ServerError::Left))
 }
 
-fn config(args: &RunArgs, folder: &Path) -> ServerConfig {
+fn config(args: &RunArgs, directory: &Path) -> ServerConfig {
     let mut config = ServerConfig {
-        data_dir: folder.join("server"),
-        socket: folder.join("skep.sock"),
+        data_dir: directory.join("server"),
+        socket: directory.join("skep.sock"),
         is_witness: args.witness,
         hints: args.join.clone(),
-        cluster: Some(cluster(args, folder.to_owned())),
+        cluster: Some(cluster(args, directory.to_owned())),
         ..ServerConfig::new("")
     };
     args.network.apply(&mut config);

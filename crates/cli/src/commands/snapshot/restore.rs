@@ -30,8 +30,8 @@ pub(super) struct RestoreArgs {
     /// The certificates that the repository's HTTPS server is checked against
     #[arg(long, value_name = "FILE", conflicts_with = "file")]
     cacert: Option<PathBuf>,
-    /// Data folder of the new server
-    #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
+    /// Data directory of the new server
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
     /// Create another cluster, which nodes have to join, even if no server of the old one answers
     #[arg(long)]
@@ -51,10 +51,10 @@ enum Beside {
     Elsewhere,
 }
 
-/// Restores a file to an empty folder.
+/// Restores a file to an empty directory.
 ///
 /// # Errors
-/// If the file cannot be decrypted or is damaged, or the folder is in use.
+/// If the file cannot be decrypted or is damaged, or the directory is in use.
 pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
     let Some(place) = &args.repository else {
         return from_file(args.file.clone().unwrap_or_default(), &args).await;
@@ -78,17 +78,17 @@ pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
 
 async fn from_file(file: PathBuf, args: &RestoreArgs) -> anyhow::Result<()> {
     let home = args.data_dir.clone();
-    let folder = home.join("server");
+    let directory = home.join("server");
     let opener = opening(&file, &args.opens).await?;
     let (saved, living) = skep_server::survey(&file, &opener).await?;
-    let keys = passphrase::keys_of(&folder, &PassphraseArgs::default()).await?;
+    let keys = passphrase::keys_of(&directory, &PassphraseArgs::default()).await?;
     let beside = beside(args.new_cluster, living, &saved, home.join("agent").exists());
     let successor = match beside {
         None => Successor::SameCluster,
         Some(_) => Successor::NewCluster,
     };
     let text = told(&saved, beside.as_ref(), &home);
-    let restore = move || skep_server::restore(&file, &opener, (&home, &folder), &keys, successor);
+    let restore = move || skep_server::restore(&file, &opener, (&home, &directory), &keys, successor);
     tokio::task::spawn_blocking(restore).await??;
     output::write(&text)
 }
@@ -114,7 +114,7 @@ fn told(kept: &Kept, beside: Option<&Beside>, data_dir: &Path) -> String {
             let old = match &list(&kept.servers)[..] {
                 "" => String::new(),
                 servers => format!(
-                    "\nIts servers of before ({servers}) must not run again: empty their data folders, and let them join."
+                    "\nIts servers of before ({servers}) must not run again: empty their data directories, and let them join."
                 ),
             };
             format!(
@@ -127,7 +127,7 @@ fn told(kept: &Kept, beside: Option<&Beside>, data_dir: &Path) -> String {
         }
         Some(Beside::Lives(living)) => format!(
             "It is another cluster, as the old one still runs ({}) and keeps its agents. To replace that one, stop its \
-             servers and restore into an empty folder.",
+             servers and restore into an empty directory.",
             list(living)
         ),
         Some(Beside::Elsewhere) => format!(

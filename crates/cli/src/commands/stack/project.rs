@@ -51,7 +51,7 @@ pub(crate) struct Loaded {
     directory: Directory,
 }
 
-/// The start of relative paths, and for files that are not trusted the canonical folder that they have to be in.
+/// The start of relative paths, and for files that are not trusted the canonical directory that they have to be in.
 struct Directory(PathBuf, Option<PathBuf>);
 
 /// The files of a project, read once: standard input cannot be read again.
@@ -112,7 +112,7 @@ impl ProjectArgs {
     }
 }
 
-/// Loads a project of which no file may be outside `root`, without the variables of the environment. `path` is a file, or the folder of
+/// Loads a project of which no file may be outside `root`, without the variables of the environment. `path` is a file, or the directory of
 /// the default ones.
 ///
 /// # Errors
@@ -123,8 +123,8 @@ pub(crate) fn load_confined(
     name: &str,
     site_variables: &str,
 ) -> anyhow::Result<Loaded> {
-    let (folder, files) = match path.parent().filter(|_| path.is_file()) {
-        Some(folder) => (folder, vec![path.to_owned()]),
+    let (dir, files) = match path.parent().filter(|_| path.is_file()) {
+        Some(dir) => (dir, vec![path.to_owned()]),
         None => (
             path,
             Vec::from_iter(
@@ -136,13 +136,13 @@ pub(crate) fn load_confined(
     };
     let input = Input {
         name: Some(name.to_owned()),
-        directory: Path::new("/").join(folder).to_string_lossy().into_owned(),
+        directory: Path::new("/").join(dir).to_string_lossy().into_owned(),
         sources: sources(&files)?,
         env_files: Vec::new(),
         variables: Variables::new(),
         profiles: Vec::new(),
     };
-    let directory = Directory(Path::new(".").join(folder), Some(root.canonicalize()?));
+    let directory = Directory(Path::new(".").join(dir), Some(root.canonicalize()?));
     Unloaded { input, directory }.load(site_variables)
 }
 

@@ -27,7 +27,7 @@ pub(crate) enum Setting {
     NameServers,
     /// Host names and addresses that the Ingress proxy connects to; `*.example.com` stands for all below it.
     Backends,
-    /// The URLs, artifacts and folders that servers pull; one that ends in `/` stands for all below it.
+    /// The URLs, artifacts and directories that servers pull; one that ends in `/` stands for all below it.
     Sources,
 }
 

@@ -1,7 +1,7 @@
-//! A channel: a folder with releases, from which sites pull in waves, and with the sites' reports.
+//! A channel: a directory with releases, from which sites pull in waves, and with the sites' reports.
 //!
 //! `channel.json` is the [`Plan`], `sites/NAME.json` a [`Site`], and `releases/ID.bundle` a release. Every change takes a lock on the
-//! folder, so commands can run while it is served. The channel signs nothing: sites trust the bundles' signatures alone.
+//! directory, so commands can run while it is served. The channel signs nothing: sites trust the bundles' signatures alone.
 
 mod gate;
 mod serve;
@@ -36,7 +36,7 @@ const SITES_MAX: usize = 2000;
 /// The maximum size of a report.
 const REPORT_BYTES_MAX: usize = 64 << 10;
 
-/// The folder of a channel.
+/// The directory of a channel.
 #[derive(Clone, Debug)]
 pub struct Channel(PathBuf);
 
@@ -44,40 +44,40 @@ impl Channel {
     /// Opens a channel.
     ///
     /// # Errors
-    /// If the folder is none.
-    pub fn open(folder: &Path) -> anyhow::Result<Self> {
+    /// If the directory is none.
+    pub fn open(directory: &Path) -> anyhow::Result<Self> {
         ensure!(
-            folder.join(PLAN).is_file(),
+            directory.join(PLAN).is_file(),
             "{} is no channel: `skep fleet enroll` and `skep fleet publish` create one",
-            folder.display()
+            directory.display()
         );
-        Ok(Self(folder.canonicalize()?))
+        Ok(Self(directory.canonicalize()?))
     }
 
-    /// Opens a channel; a folder that is missing or empty becomes one.
+    /// Opens a channel; a directory that is missing or empty becomes one.
     ///
     /// # Errors
-    /// If the folder has other files.
-    pub fn create(folder: &Path) -> anyhow::Result<Self> {
-        let shown = folder.display();
-        fs::create_dir_all(folder).with_context(|| format!("cannot create {shown}"))?;
-        let channel = Self(folder.canonicalize()?);
+    /// If the directory has other files.
+    pub fn create(directory: &Path) -> anyhow::Result<Self> {
+        let shown = directory.display();
+        fs::create_dir_all(directory).with_context(|| format!("cannot create {shown}"))?;
+        let channel = Self(directory.canonicalize()?);
         let _lock = channel.lock()?;
-        if !folder.join(PLAN).exists() {
-            let mut names = fs::read_dir(folder)?.flatten().map(|entry| entry.file_name());
+        if !directory.join(PLAN).exists() {
+            let mut names = fs::read_dir(directory)?.flatten().map(|entry| entry.file_name());
             ensure!(
                 names.all(|name| name == "lost+found"),
-                "{shown} has other files, and is no channel: name a new folder"
+                "{shown} has other files, and is no channel: name a new directory"
             );
-            write(&folder.join(PLAN), &Plan::default())?;
+            write(&directory.join(PLAN), &Plan::default())?;
         }
         for name in ["sites", "releases"] {
-            fs::create_dir_all(folder.join(name))?;
+            fs::create_dir_all(directory.join(name))?;
         }
         Ok(channel)
     }
 
-    /// The name of its folder, which is its path in URLs.
+    /// The name of its directory, which is its path in URLs.
     pub fn name(&self) -> String {
         self.0
             .file_name()
@@ -254,12 +254,12 @@ impl Channel {
     }
 
     fn lock(&self) -> io::Result<File> {
-        let folder = File::open(&self.0)?;
-        folder.lock().map(|()| folder)
+        let directory = File::open(&self.0)?;
+        directory.lock().map(|()| directory)
     }
 }
 
-/// The file of `NAME@ID` or of an id, within a channel's folder and below its URL.
+/// The file of `NAME@ID` or of an id, within a channel's directory and below its URL.
 pub(crate) fn release_path(revision: &str) -> String {
     format!(
         "releases/{}.bundle",

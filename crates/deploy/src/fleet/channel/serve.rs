@@ -58,7 +58,7 @@ async fn answer(channels: &[Channel], request: Request<Incoming>) -> Result<Resp
     let channel = channels.iter().find(|channel| channel.name() == name);
     let channel = channel.ok_or((
         StatusCode::NOT_FOUND,
-        "the URL must end with the name of a channel's folder".to_owned(),
+        "the URL must end with the name of a channel's directory".to_owned(),
     ))?;
     let (site, token) = login(&request).unwrap_or_default();
     if !channel.knows(&site, &token) {

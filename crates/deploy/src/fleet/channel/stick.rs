@@ -16,25 +16,25 @@ use skep_sys::file::{self, Durability, Mode};
 use super::{Channel, REPORT_BYTES_MAX, now, parse_report};
 
 /// The file with a site's revision.
-pub(crate) fn offer_file(folder: &Path, site: &str) -> PathBuf {
-    folder.join(format!("{site}.offer"))
+pub(crate) fn offer_file(directory: &Path, site: &str) -> PathBuf {
+    directory.join(format!("{site}.offer"))
 }
 
 /// The file with a site's report.
-pub(crate) fn report_file(folder: &Path, site: &str) -> PathBuf {
-    folder.join(format!("{site}.report"))
+pub(crate) fn report_file(directory: &Path, site: &str) -> PathBuf {
+    directory.join(format!("{site}.report"))
 }
 
 impl Channel {
-    /// Takes all reports from a stick's folder, and writes the releases of `sites` to it. These get their places in the waves now.
+    /// Takes all reports from a stick's directory, and writes the releases of `sites` to it. These get their places in the waves now.
     ///
     /// # Errors
     /// If a site is unknown, or the stick cannot be written.
-    pub async fn exchange(&self, ctx: &Context, folder: &Path, sites: &[String]) -> anyhow::Result<()> {
+    pub async fn exchange(&self, ctx: &Context, directory: &Path, sites: &[String]) -> anyhow::Result<()> {
         ensure!(
-            folder.is_dir(),
-            "there is no folder {}: mount the stick, and create it",
-            folder.display()
+            directory.is_dir(),
+            "there is no directory {}: mount the stick, and create it",
+            directory.display()
         );
         let (_, known) = self.read()?;
         for site in sites {
@@ -43,14 +43,17 @@ impl Channel {
                 "the channel has no site {site}: `skep fleet enroll` adds it"
             );
         }
-        for site in known.keys().filter(|site| report_file(folder, site).is_file()) {
-            match self.collect(folder, site) {
+        for site in known.keys().filter(|site| report_file(directory, site).is_file()) {
+            match self.collect(directory, site) {
                 Ok(()) => ctx.print(&format!("{site}: report taken\n"))?,
-                Err(error) => ctx.warn(format_args!("{}: {error:#}", report_file(folder, site).display())),
+                Err(error) => ctx.warn(format_args!(
+                    "{}: {error:#}",
+                    report_file(directory, site).display()
+                )),
             }
         }
         let (mut written, on_stick) = (BTreeSet::new(), |revision: &str| {
-            folder.join(format!("{}.bundle", file_stem(revision)))
+            directory.join(format!("{}.bundle", file_stem(revision)))
         });
         for site in sites {
             let revision = self.visit(site, None)?;
@@ -74,7 +77,7 @@ impl Channel {
                 }
             }
             file::replace(
-                &offer_file(folder, site),
+                &offer_file(directory, site),
                 &revision,
                 Mode::Umask,
                 Durability::Synced,
@@ -96,8 +99,8 @@ impl Channel {
     }
 
     /// Nobody waits at the site for a second report, so a healthy one passes the gate at once.
-    fn collect(&self, folder: &Path, site: &str) -> anyhow::Result<()> {
-        let (path, mut json) = (report_file(folder, site), Vec::new());
+    fn collect(&self, directory: &Path, site: &str) -> anyhow::Result<()> {
+        let (path, mut json) = (report_file(directory, site), Vec::new());
         File::open(&path)?
             .take(REPORT_BYTES_MAX as u64 + 1)
             .read_to_end(&mut json)?;

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::{
     Application, NodeSelector, ObjectKey, PersistentVolume, StorageClass, StorageDriver,
-    stack::{FOLDER, STACK},
+    stack::{DIRECTORY, STACK},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
 use skep_client::{Context, errors, live};
@@ -109,9 +109,10 @@ pub(super) async fn to_cluster(
         let kind = object.kind().to_owned();
         let document = &mut object.document;
         if kind == "Namespace"
-            && let Some((node, path)) = text(&document["metadata"]["annotations"][FOLDER]).split_once(':')
+            && let Some((node, path)) = text(&document["metadata"]["annotations"][DIRECTORY]).split_once(':')
         {
-            document["metadata"]["annotations"][FOLDER] = format!("{}:{path}", nodes.successor(node)).into();
+            document["metadata"]["annotations"][DIRECTORY] =
+                format!("{}:{path}", nodes.successor(node)).into();
         } else if kind == "PersistentVolume"
             && let Some(step) = steps.get(&claim(&document["spec"]["claimRef"]))
             && matches!(step.role, Role::HandMade(false))

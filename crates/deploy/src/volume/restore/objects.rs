@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use skep_api::{ObjectKey, stack::FOLDER};
+use skep_api::{ObjectKey, stack::DIRECTORY};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{self, write_options},
@@ -203,13 +203,13 @@ impl<'a> Creator<'a> {
             )
             .await?;
         }
-        let folder = |namespace: &Value| namespace["metadata"]["annotations"][FOLDER].clone();
-        if folder(live) == folder(object.saved) && folder(live) != folder(wanted) {
+        let directory = |namespace: &Value| namespace["metadata"]["annotations"][DIRECTORY].clone();
+        if directory(live) == directory(object.saved) && directory(live) != directory(wanted) {
             live::merge(
                 ctx,
                 &id,
                 "",
-                json!({"metadata": {"annotations": {FOLDER: folder(wanted)}}}),
+                json!({"metadata": {"annotations": {DIRECTORY: directory(wanted)}}}),
             )
             .await?;
         }

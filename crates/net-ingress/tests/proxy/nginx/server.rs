@@ -53,7 +53,7 @@ pub(super) struct Nginx {
     /// For HTTP/1 and HTTP/2: without TLS, each needs a port of its own.
     addresses: [SocketAddr; 2],
     _process: Child,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Nginx {
@@ -62,14 +62,14 @@ impl Nginx {
         let own = Ipv4Addr::from_bits(0x7f80_0000 | std::process::id());
         let listeners = [(); 2].map(|()| TcpListener::bind((own, 0)).unwrap());
         let addresses = listeners.map(|listener| listener.local_addr().unwrap());
-        let folder = TempDir::new().unwrap();
-        let config = folder.path().join("nginx.conf");
+        let directory = TempDir::new().unwrap();
+        let config = directory.path().join("nginx.conf");
         fs::write(&config, configuration(routes, services, addresses)).unwrap();
-        fs::write(folder.path().join("users"), USERS).unwrap();
+        fs::write(directory.path().join("users"), USERS).unwrap();
         let mut command = Command::new("/usr/sbin/nginx");
         command
             .args(["-e", "stderr", "-p"])
-            .arg(folder.path())
+            .arg(directory.path())
             .arg("-c")
             .arg(&config);
         let mut process = command
@@ -84,7 +84,7 @@ impl Nginx {
         Self {
             addresses,
             _process: process,
-            _folder: folder,
+            _directory: directory,
         }
     }
 

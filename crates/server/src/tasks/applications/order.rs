@@ -56,7 +56,7 @@ pub(super) fn of(replica: &Replica, app: &Application, source: &ApplicationSourc
     } else {
         "folder"
     };
-    let folder = scratch.join(format!("skep-{kind}-{}", meta.uid));
+    let directory = scratch.join(format!("skep-{kind}-{}", meta.uid));
     Ok(Order {
         namespace: meta.namespace.clone(),
         name: meta.name.clone(),
@@ -64,7 +64,7 @@ pub(super) fn of(replica: &Replica, app: &Application, source: &ApplicationSourc
         credentials,
         values: texts("valuesSecretName", &source.values_secret_name)?,
         report: (!source.site.is_empty()).then(|| report(state, replica.store.cluster_id(), app)),
-        folder,
+        directory,
         work: None,
     })
 }

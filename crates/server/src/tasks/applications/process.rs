@@ -22,7 +22,7 @@ use crate::{authorize, replica::Replica};
 /// Takes connections that the API serves with TLS.
 pub(crate) type Connections = mpsc::Sender<(Stream, SocketAddr)>;
 
-/// This very program, also after an upgrade has replaced its file, and where only root may enter its folder.
+/// This very program, also after an upgrade has replaced its file, and where only root may enter its directory.
 const PROGRAM: &str = "/proc/self/exe";
 
 /// The user and group `nobody`.
@@ -95,7 +95,7 @@ pub(super) async fn work(
     }
 }
 
-/// Runs the process to its end. Only that for a folder, which an administrator has named, keeps the user of a server that is root.
+/// Runs the process to its end. Only that for a directory, which an administrator has named, keeps the user of a server that is root.
 /// Returns its outcome and its warnings.
 pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Option<String>), String> {
     let mut command = Command::new(PROGRAM);
@@ -110,7 +110,7 @@ pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Opti
             .filter_map(|name| Some((name, env::var_os(name)?))),
     );
     command
-        .env("HOME", order.folder.join("home"))
+        .env("HOME", order.directory.join("home"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());

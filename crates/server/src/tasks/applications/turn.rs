@@ -45,7 +45,7 @@ pub(super) struct Memory {
     fetched: Option<(String, String)>,
     unapplied: Option<Unapplied>,
     retry: Option<Backoff>,
-    folder: Option<PathBuf>,
+    directory: Option<PathBuf>,
 }
 
 /// A revision that is fetched, and that the last attempts could not apply.
@@ -70,8 +70,8 @@ impl Memory {
     /// Deletes the files of a revision that waits, or of a process that was ended.
     pub(super) async fn discard(&mut self) {
         self.fetched = None;
-        if let Some(folder) = self.folder.take() {
-            tokio::fs::remove_dir_all(folder).await.ok();
+        if let Some(directory) = self.directory.take() {
+            tokio::fs::remove_dir_all(directory).await.ok();
         }
     }
 }
@@ -142,7 +142,7 @@ impl Turn<'_> {
         {
             (report.revision, report.rejection) = (unapplied.revision.clone(), unapplied.cause.clone());
         }
-        self.memory.folder = Some(order.folder.clone());
+        self.memory.directory = Some(order.directory.clone());
         let offered = self.offered(&order, is_forced).await;
         // A revision that the source has withdrawn, as a halted channel does, no longer waits for the window.
         let is_withdrawn = |(fetched, _): &mut (String, String)| match &offered {
@@ -242,9 +242,12 @@ impl Turn<'_> {
             .await;
         self.memory.looked_at = Some(look.ended);
         let ApplicationSource {
-            folder, site, path, ..
+            folder: directory,
+            site,
+            path,
+            ..
         } = self.source;
-        let fault = if folder.is_empty() {
+        let fault = if directory.is_empty() {
             "Unreachable"
         } else {
             "Failed"
@@ -254,9 +257,9 @@ impl Turn<'_> {
                 "Absent",
                 format!("{} has no release for the site {site}", self.source.location().1),
             )),
-            offer if offer.is_empty() && !folder.is_empty() => Err((
+            offer if offer.is_empty() && !directory.is_empty() => Err((
                 "Absent",
-                format!("{folder} has no bundle {path}").trim_end().to_owned(),
+                format!("{directory} has no bundle {path}").trim_end().to_owned(),
             )),
             offer => self.source.revision(&offer).map_err(|why| ("Failed", why)),
         }

@@ -154,7 +154,7 @@ impl Saver<'_> {
                 VolumeContent::Missing | VolumeContent::Special => {
                     tally
                         .left_out
-                        .push(format!("{source}: there is no such folder or file"));
+                        .push(format!("{source}: there is no such directory or file"));
                     return Ok(None);
                 }
             }

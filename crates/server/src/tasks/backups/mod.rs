@@ -73,8 +73,8 @@ impl Backups {
                 "spec.server: there is no server {}, see `skep member list`",
                 spec.server
             )),
-            Some(own) if own.is_empty() && spec.has_folder() && members.len() > 1 => Err(format!(
-                "spec.server: name the server that has the folder, one of {}",
+            Some(own) if own.is_empty() && spec.has_directory() && members.len() > 1 => Err(format!(
+                "spec.server: name the server that has the directory, one of {}",
                 members.join(", ")
             )),
             _ => Ok(()),

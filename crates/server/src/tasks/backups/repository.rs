@@ -24,9 +24,9 @@ pub(super) fn of(replica: &Replica, schedule: &BackupSchedule) -> Result<(Reposi
     let secret = secret.filter(has_password).ok_or_else(|| {
         format!("spec.secretName: {SYSTEM_NAMESPACE} has no Secret {name} with the key {PASSWORD}")
     })?;
-    if spec.has_folder() && !Path::new(&spec.repository).is_dir() {
+    if spec.has_directory() && !Path::new(&spec.repository).is_dir() {
         return Err(format!(
-            "spec.repository: the server of the backups has no folder {}: create it, or mount its disk",
+            "spec.repository: the server of the backups has no directory {}: create it, or mount its disk",
             spec.repository
         ));
     }

@@ -94,8 +94,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn a_step_that_hangs_is_reported_and_then_abandoned() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut watchdog = Watchdog::new(Arc::new(Journal::open(folder.path()).unwrap()));
+        let directory = tempfile::tempdir().unwrap();
+        let mut watchdog = Watchdog::new(Arc::new(Journal::open(directory.path()).unwrap()));
         Arc::get_mut(&mut watchdog).unwrap().tick = Duration::from_millis(1);
         let (observer, (_release, released)) = (watchdog.clone(), mpsc::channel::<()>());
         let work = move || {

@@ -14,7 +14,7 @@ use skep_store::{BackupConfig, Member, OpenError, Store, StoreConfig, Successor,
 use super::{
     has,
     net::Net,
-    servers::{Servers, fast_folder, member},
+    servers::{Servers, fast_directory, member},
     until, write,
 };
 
@@ -26,7 +26,7 @@ async fn three_with(names: &[&str], net: Net) -> Servers {
     servers
 }
 
-/// The configuration of a single server in this folder.
+/// The configuration of a single server in this directory.
 fn of(dir: &Path, member: Member) -> StoreConfig {
     StoreConfig::new(dir).member(member)
 }
@@ -34,8 +34,8 @@ fn of(dir: &Path, member: Member) -> StoreConfig {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_exported_becomes_a_new_cluster_that_others_can_join() {
     let old = three_with(&["a", "b"], Net::new(1)).await;
-    let folder = fast_folder();
-    let path = folder.path().join("state.snapshot");
+    let directory = fast_directory();
+    let path = directory.path().join("state.snapshot");
     let follower = old.store(old.follower().await);
     let bytes = follower.export(File::create(&path).unwrap()).await.unwrap();
 
@@ -62,8 +62,8 @@ async fn what_was_exported_becomes_a_new_cluster_that_others_can_join() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_cluster_keeps_its_id_and_never_mixes_with_the_old_one() {
     let mut servers = three_with(&["a"], Net::new(6)).await;
-    let folder = fast_folder();
-    let path = folder.path().join("state.snapshot");
+    let directory = fast_directory();
+    let path = directory.path().join("state.snapshot");
     let file = File::create(&path).unwrap();
     servers.store(1).export(file).await.unwrap();
     let cluster_id = servers.store(1).cluster_id().to_owned();
@@ -99,10 +99,10 @@ async fn a_restored_cluster_keeps_its_id_and_never_mixes_with_the_old_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_file_is_told_from_a_good_one_and_a_used_folder_from_an_empty_one() {
+async fn a_damaged_file_is_told_from_a_good_one_and_a_used_directory_from_an_empty_one() {
     let servers = three_with(&["a"], Net::new(3)).await;
-    let folder = fast_folder();
-    let path = folder.path().join("state.snapshot");
+    let directory = fast_directory();
+    let path = directory.path().join("state.snapshot");
     servers
         .store(1)
         .export(File::create(&path).unwrap())
@@ -128,7 +128,7 @@ async fn a_damaged_file_is_told_from_a_good_one_and_a_used_folder_from_an_empty_
     let error = restore(
         &path,
         None,
-        &of(&folder.path().join("new"), member(1)),
+        &of(&directory.path().join("new"), member(1)),
         Successor::SameCluster,
     )
     .unwrap_err();
@@ -145,13 +145,13 @@ async fn one_survivor_becomes_a_cluster_and_the_lost_servers_are_not_let_back_in
     }
     let dir = servers.dir(survivor).to_owned();
     let me = member(survivor);
-    until("the folder is free", async || {
+    until("the directory is free", async || {
         !matches!(recover(&of(&dir, me.clone())), Err(OpenError::Locked { .. }))
     })
     .await;
     assert!(
         recover(&of(&dir, Member::new(9, "", ""))).is_err(),
-        "it is another's folder"
+        "it is another's directory"
     );
     // Idempotent: the first attempt may have been interrupted.
     recover(&of(&dir, me.clone())).unwrap();
@@ -175,11 +175,11 @@ async fn one_survivor_becomes_a_cluster_and_the_lost_servers_are_not_let_back_in
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_server_has_nothing_to_recover_from_an_empty_folder() {
-    let folder = fast_folder();
-    assert!(recover(&of(folder.path(), member(1))).is_err());
+async fn a_single_server_has_nothing_to_recover_from_an_empty_directory() {
+    let directory = fast_directory();
+    assert!(recover(&of(directory.path(), member(1))).is_err());
     assert_eq!(
-        std::fs::read_dir(folder.path()).unwrap().count(),
+        std::fs::read_dir(directory.path()).unwrap().count(),
         0,
         "and leaves it alone"
     );
@@ -187,18 +187,18 @@ async fn a_single_server_has_nothing_to_recover_from_an_empty_folder() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_are_taken_by_themselves_and_the_oldest_go() {
-    let folder = fast_folder();
+    let directory = fast_directory();
     let store = Store::open(StoreConfig {
         backups: Some(BackupConfig {
             interval: Duration::from_millis(20),
             keep: 3,
         }),
-        ..StoreConfig::new(folder.path())
+        ..StoreConfig::new(directory.path())
     })
     .await
     .unwrap();
     let backups = || {
-        let dir = std::fs::read_dir(folder.path().join("backups"));
+        let dir = std::fs::read_dir(directory.path().join("backups"));
         let mut paths: Vec<_> = dir
             .into_iter()
             .flatten()
@@ -234,8 +234,8 @@ async fn backups_are_taken_by_themselves_and_the_oldest_go() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_are_kept_though_those_before_are_dated_later() {
-    let folder = fast_folder();
-    let dir = folder.path().join("backups");
+    let directory = fast_directory();
+    let dir = directory.path().join("backups");
     std::fs::create_dir(&dir).unwrap();
     let ahead = |revision| dir.join(format!("20990101T000000Z-{revision}.snapshot"));
     for revision in 1..=3 {
@@ -247,7 +247,7 @@ async fn backups_are_kept_though_those_before_are_dated_later() {
     };
     let store = Store::open(StoreConfig {
         backups: Some(backups),
-        ..StoreConfig::new(folder.path())
+        ..StoreConfig::new(directory.path())
     })
     .await
     .unwrap();

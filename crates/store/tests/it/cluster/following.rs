@@ -135,7 +135,7 @@ impl Vault for Own {
     }
 }
 
-/// True if a file below this folder contains these bytes.
+/// True if a file below this directory contains these bytes.
 fn tells(dir: &Path, word: &[u8]) -> bool {
     fs::read_dir(dir).unwrap().any(|entry| {
         let path = entry.unwrap().path();

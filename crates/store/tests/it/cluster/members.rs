@@ -13,7 +13,7 @@ use skep_store::{Member, MembershipError, Role, StoreConfig};
 use super::{
     TIMEOUT, has,
     net::Net,
-    servers::{Servers, fast_folder, member},
+    servers::{Servers, fast_directory, member},
     until, write,
 };
 
@@ -235,7 +235,7 @@ async fn a_server_that_has_moved_is_found_again() {
 async fn a_server_of_another_cluster_is_refused() {
     let net = Net::new(9);
     let servers = Servers::start(1, net.clone()).await;
-    let dir = fast_folder();
+    let dir = fast_directory();
     let stranger = StoreConfig::new(dir.path())
         .member(member(2))
         .transport(net.wire(2));
@@ -255,7 +255,7 @@ async fn a_server_of_another_cluster_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_lost_its_folder_does_not_pass_for_the_one_it_was() {
+async fn a_server_that_lost_its_directory_does_not_pass_for_the_one_it_was() {
     let mut servers = Servers::start(3, Net::new(10)).await;
     write(&servers.store(1), "a", 10).await.unwrap();
     servers.settle().await;
@@ -309,7 +309,7 @@ async fn a_copy_of_a_server_takes_no_place_while_the_other_lives() {
     let mut servers = Servers::start(3, Net::new(13)).await;
     let original = servers.follower().await;
     servers.stop(original).await;
-    let dir = fast_folder();
+    let dir = fast_directory();
     copy(servers.dir(original), dir.path());
     servers.run(original).await;
     until("it follows again", async || {

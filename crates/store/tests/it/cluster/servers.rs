@@ -72,10 +72,10 @@ impl Servers {
         }
     }
 
-    /// Adds a server with an empty folder.
+    /// Adds a server with an empty directory.
     pub(crate) fn add(&mut self, member: &Member) {
         let server = Server {
-            dir: fast_folder(),
+            dir: fast_directory(),
             member: member.clone(),
             running: None,
         };
@@ -213,7 +213,7 @@ impl Servers {
     }
 }
 
-/// A crashed server unlocks its folder when its last task has ended.
+/// A crashed server unlocks its directory when its last task has ended.
 async fn open_when_free(config: StoreConfig) -> Store {
     loop {
         match Store::open(config.clone()).await {
@@ -224,7 +224,7 @@ async fn open_when_free(config: StoreConfig) -> Store {
     }
 }
 
-/// A folder in memory if possible: these tests are not about disks.
-pub(crate) fn fast_folder() -> TempDir {
+/// A directory in memory if possible: these tests are not about disks.
+pub(crate) fn fast_directory() -> TempDir {
     TempDir::new_in("/dev/shm").unwrap_or_else(|_| tempfile::tempdir().unwrap())
 }

@@ -8,13 +8,13 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// The mounted folders of all containers.
+/// The mounted directories of all containers.
 #[derive(Clone, Default)]
 pub(in crate::cluster) struct Volumes(Arc<Mutex<Shared>>);
 
 #[derive(Default)]
 struct Shared {
-    /// By container id: the folders that a container mounts when it starts.
+    /// By container id: the directories that a container mounts when it starts.
     made: BTreeMap<String, Vec<PathBuf>>,
     running: BTreeMap<String, Vec<Volume>>,
 }
@@ -26,7 +26,7 @@ struct Volume {
 }
 
 impl Volume {
-    /// `None` for anything but a folder: files may be replaced, and a container keeps the one it has.
+    /// `None` for anything but a directory: files may be replaced, and a container keeps the one it has.
     fn at(path: &Path) -> Option<Self> {
         let found = fs::metadata(path).ok().filter(fs::Metadata::is_dir)?;
         Some(Self {
@@ -90,20 +90,20 @@ mod tests {
 
     /// A running container with the volume `data` and a file.
     fn running() -> (Volumes, TempDir, PathBuf) {
-        let folder = tempfile::tempdir().unwrap();
-        let (data, file) = (folder.path().join("data"), folder.path().join("hosts"));
+        let directory = tempfile::tempdir().unwrap();
+        let (data, file) = (directory.path().join("data"), directory.path().join("hosts"));
         fs::create_dir(&data).unwrap();
         fs::write(&file, "").unwrap();
         let volumes = Volumes::default();
         volumes.made("c1", vec![data.clone(), file]);
         volumes.starts("c1");
-        (volumes, folder, data)
+        (volumes, directory, data)
     }
 
     #[test]
     fn what_no_container_sees_any_more_may_go() {
-        let (volumes, folder, data) = running();
-        fs::remove_file(folder.path().join("hosts")).unwrap();
+        let (volumes, directory, data) = running();
+        fs::remove_file(directory.path().join("hosts")).unwrap();
         volumes.look();
         volumes.ended("c1");
         fs::remove_dir(data).unwrap();
@@ -113,7 +113,7 @@ mod tests {
     #[test]
     #[should_panic(expected = "c1 runs, and")]
     fn a_volume_that_goes_too_early_is_noticed() {
-        let (volumes, _folder, data) = running();
+        let (volumes, _directory, data) = running();
         fs::remove_dir(data).unwrap();
         volumes.ended("c1");
     }
@@ -121,8 +121,8 @@ mod tests {
     #[test]
     #[should_panic(expected = "c1 runs, and")]
     fn an_empty_volume_in_place_of_the_old_one_is_noticed() {
-        let (volumes, folder, data) = running();
-        file::rename(&data, folder.path().join("aside"), Durability::Cached).unwrap();
+        let (volumes, directory, data) = running();
+        file::rename(&data, directory.path().join("aside"), Durability::Cached).unwrap();
         fs::create_dir(data).unwrap();
         volumes.look();
     }
@@ -130,7 +130,7 @@ mod tests {
     #[test]
     #[should_panic(expected = "starts without")]
     fn a_container_without_its_volume_is_noticed() {
-        let (volumes, _folder, data) = running();
+        let (volumes, _directory, data) = running();
         volumes.ended("c1");
         fs::remove_dir(data).unwrap();
         volumes.starts("c1");

@@ -29,7 +29,7 @@ struct Site {
     _programs: TempDir,
 }
 
-/// This machine, with a folder for programs and temporary files.
+/// This machine, with a directory for programs and temporary files.
 struct SearchPath(String);
 
 impl Host for SearchPath {
@@ -69,7 +69,7 @@ impl Site {
     }
 
     fn git_host(&self) -> GitHost {
-        let host = GitHost::start(self.desk.folder.path());
+        let host = GitHost::start(self.desk.directory.path());
         self.desk.ok(GitHost::SECRETS);
         host
     }
@@ -470,7 +470,7 @@ fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
     stick("shop-1.bundle");
     site.gets_maps("a=1 b=1");
     stick("shop-3.bundle");
-    site.reports("shop", "nothing is installed while that file is in the folder");
+    site.reports("shop", "nothing is installed while that file is in the directory");
     stick("bank-9.bundle:shop-4.bundle shop-2.bundle:SHOP-2.BUNDLE shop-1.bundle");
     site.gets_maps("a=2");
     stick("shop-1.bundle");

@@ -10,8 +10,11 @@ use crate::access::{SOON, Site};
 
 #[test]
 fn a_changed_file_rolls_the_pods_and_every_reader_is_audited() {
-    let folder = tempfile::tempdir().unwrap();
-    let (path, log) = (folder.path().to_str().unwrap(), folder.path().join("audit.log"));
+    let directory = tempfile::tempdir().unwrap();
+    let (path, log) = (
+        directory.path().to_str().unwrap(),
+        directory.path().join("audit.log"),
+    );
     let cluster = Cluster::start_listening(&[
         "--secret-directory",
         path,
@@ -23,7 +26,7 @@ fn a_changed_file_rolls_the_pods_and_every_reader_is_audited() {
     let container = format!("{{name: main, image: '{SLEEPER}', envFrom: [{{secretRef: {{name: db}}}}]}}");
     let rolling = "{name: app, annotations: {skep.io/roll-on-config-change: 'true'}}";
     for password in ["first", "second"] {
-        fs::write(folder.path().join("db.env"), format!("PASSWORD={password}\n")).unwrap();
+        fs::write(directory.path().join("db.env"), format!("PASSWORD={password}\n")).unwrap();
         cluster.ok(&words(
             "wait externalsecret/db --for=condition=Ready --timeout=60s",
         ));

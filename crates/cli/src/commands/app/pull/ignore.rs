@@ -19,14 +19,14 @@ const OPTIONS: MatchOptions = MatchOptions {
 
 pub(super) struct Ignored<'a> {
     root: &'a Path,
-    /// Those that have been read, by their folder.
+    /// Those that have been read, by their directory.
     rules: BTreeMap<PathBuf, Vec<Rule>>,
 }
 
 struct Rule {
     pattern: Pattern,
     is_exception: bool,
-    needs_folder: bool,
+    needs_directory: bool,
 }
 
 impl<'a> Ignored<'a> {
@@ -37,18 +37,18 @@ impl<'a> Ignored<'a> {
         }
     }
 
-    /// For a path from the root, in a folder that is not ignored. The last matching line of the nearest file decides.
+    /// For a path from the root, in a directory that is not ignored. The last matching line of the nearest file decides.
     pub(super) fn contains(&mut self, path: &Path) -> anyhow::Result<bool> {
         let path = PathBuf::from_iter(path.components().filter(|part| *part != Component::CurDir));
-        let is_folder = self.root.join(&path).is_dir();
-        for folder in path.ancestors().skip(1) {
-            let rules = match self.rules.entry(folder.to_owned()) {
+        let is_directory = self.root.join(&path).is_dir();
+        for directory in path.ancestors().skip(1) {
+            let rules = match self.rules.entry(directory.to_owned()) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => new.insert(read_rules(&self.root.join(folder))?),
+                Entry::Vacant(new) => new.insert(read_rules(&self.root.join(directory))?),
             };
-            let relative = path.strip_prefix(folder)?;
+            let relative = path.strip_prefix(directory)?;
             let matches = |rule: &&Rule| {
-                (is_folder || !rule.needs_folder) && rule.pattern.matches_path_with(relative, OPTIONS)
+                (is_directory || !rule.needs_directory) && rule.pattern.matches_path_with(relative, OPTIONS)
             };
             if let Some(rule) = rules.iter().rfind(matches) {
                 return Ok(!rule.is_exception);
@@ -58,11 +58,11 @@ impl<'a> Ignored<'a> {
     }
 }
 
-fn read_rules(folder: &Path) -> anyhow::Result<Vec<Rule>> {
+fn read_rules(directory: &Path) -> anyhow::Result<Vec<Rule>> {
     let mut rules = Vec::new();
     for file in FILES
         .iter()
-        .map(|name| folder.join(name))
+        .map(|name| directory.join(name))
         .filter(|file| file.is_file())
     {
         for (line, number) in read_text(&file)?.lines().zip(1..) {
@@ -89,7 +89,7 @@ impl Rule {
         Ok(Self {
             pattern: Pattern::new(&Vec::from_iter(parts.map(to_glob)).join("/"))?,
             is_exception: line.starts_with('!'),
-            needs_folder: line.ends_with('/'),
+            needs_directory: line.ends_with('/'),
         })
     }
 }

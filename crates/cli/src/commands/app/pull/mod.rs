@@ -68,16 +68,16 @@ pub(super) async fn run() -> anyhow::Result<()> {
     let order: Order = serde_json::from_str(&line)
         .context("this command is for servers: `skep app sync` has a source pulled")?;
     limit(&order)?;
-    source::prepare_folder(&order)?;
+    source::prepare_directory(&order)?;
     let outcome = match &order.work {
         None => source::offer(&order).await.map(Outcome::Offered),
         Some((work, access)) => redacted_work(&order, work, access).await,
     };
-    fs::remove_file(order.folder.join("config")).ok();
-    fs::remove_dir_all(order.folder.join("home")).ok();
+    fs::remove_file(order.directory.join("config")).ok();
+    fs::remove_dir_all(order.directory.join("home")).ok();
     // Only if they are empty: a revision may wait there.
-    fs::remove_dir(order.folder.join("tree")).ok();
-    fs::remove_dir(&order.folder).ok();
+    fs::remove_dir(order.directory.join("tree")).ok();
+    fs::remove_dir(&order.directory).ok();
     output::write_data(&serde_json::to_string(&outcome?)?)
 }
 
@@ -273,7 +273,7 @@ fn connect(order: &Order, access: &Access, reporter: Arc<Quiet>) -> anyhow::Resu
         "contexts": [{ "name": "pull", "context": { "cluster": "pull", "user": "pull", "namespace": order.namespace } }],
         "current-context": "pull",
     });
-    let path = order.folder.join("config");
+    let path = order.directory.join("config");
     skep_sys::file::replace(
         &path,
         config.to_string(),

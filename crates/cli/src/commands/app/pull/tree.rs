@@ -215,8 +215,8 @@ fn path_of(source: &ApplicationSource) -> PathBuf {
     PathBuf::from(if source.path.is_empty() { "." } else { &source.path })
 }
 
-fn has(folder: &Path, names: &[&str]) -> bool {
-    names.iter().any(|name| folder.join(name).is_file())
+fn has(directory: &Path, names: &[&str]) -> bool {
+    names.iter().any(|name| directory.join(name).is_file())
 }
 
 /// The objects of a kustomization or of manifests; `None` for a chart or a Compose project.
@@ -247,7 +247,7 @@ fn is_compose_file(path: &Path) -> bool {
             .is_some_and(|name| name.to_string_lossy().contains("compose"))
 }
 
-/// With subfolders, except ignored and hidden ones such as `.github`. Extensions count in any case: the objects of a skipped file are pruned.
+/// With subdirectories, except ignored and hidden ones such as `.github`. Extensions count in any case: the objects of a skipped file are pruned.
 fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
     let (mut pending, mut files) = (vec![path.to_owned()], Vec::new());
     let mut ignored = Ignored::new(Path::new("."));
@@ -266,11 +266,11 @@ fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
             if ignored.contains(&entry.path())? {
                 continue;
             }
-            // A link to a folder could form a cycle, and leaving it out would drop its objects.
+            // A link to a directory could form a cycle, and leaving it out would drop its objects.
             let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
             ensure!(
                 is_hidden || !entry.file_type()?.is_symlink() || !entry.path().is_dir(),
-                "{} is a link to a folder: name that folder in a kustomization",
+                "{} is a link to a directory: name that directory in a kustomization",
                 entry.path().display()
             );
             pending.extend((!is_hidden).then(|| entry.path()));
@@ -289,7 +289,7 @@ fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
         let is_object = |document: &Value| document["kind"].is_string() && document["apiVersion"].is_string();
         ensure!(
             documents.iter().all(is_object),
-            "{file} is no manifest: move it, or name the folder of the manifests in spec.source.path"
+            "{file} is no manifest: move it, or name the directory of the manifests in spec.source.path"
         );
         for document in documents {
             let text = |pointer| document.pointer(pointer).and_then(Value::as_str);

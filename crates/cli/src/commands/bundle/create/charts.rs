@@ -17,7 +17,7 @@ use skep_deploy::chart::{
 
 #[derive(Args, Debug)]
 pub(super) struct ChartsArgs {
-    /// A Helm chart's folder or .tgz, or REPOSITORY-URL/NAME:VERSION, also with oci://; can be repeated [default release: the chart's name]
+    /// A Helm chart's directory or .tgz, or REPOSITORY-URL/NAME:VERSION, also with oci://; can be repeated [default release: the chart's name]
     #[arg(long, value_name = "[[NAMESPACE/]RELEASE=]PATH")]
     pub(super) chart: Vec<String>,
     /// A chart's values file; can be repeated
@@ -96,19 +96,19 @@ async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> any
     let namespace = namespace
         .map(str::to_owned)
         .or_else(|| ctx.options().namespace.clone());
-    let (place, folder) = (place.unwrap_or(argument), tempfile::tempdir()?);
+    let (place, directory) = (place.unwrap_or(argument), tempfile::tempdir()?);
     // An absolute path, which Helm cannot mistake for a flag or a repository.
     let path = match is_remote(place) {
-        true => pull(place, helm, insecure, folder.path()).await?,
+        true => pull(place, helm, insecure, directory.path()).await?,
         false => fs::canonicalize(place).ok().context(
-            "there is no such folder or file: a repository's chart is written https://HOST/PATH/NAME:VERSION",
+            "there is no such directory or file: a repository's chart is written https://HOST/PATH/NAME:VERSION",
         )?,
     };
     Packaged::read(helm, &path, release.or(name), namespace).await
 }
 
 /// With the logins that Helm has. Returns the package's path.
-async fn pull(url: &str, helm: &Helm, insecure: bool, folder: &Path) -> anyhow::Result<PathBuf> {
+async fn pull(url: &str, helm: &Helm, insecure: bool, directory: &Path) -> anyhow::Result<PathBuf> {
     let (repository, last) = url
         .rsplit_once('/')
         .filter(|(start, _)| start.contains("://"))
@@ -121,7 +121,7 @@ async fn pull(url: &str, helm: &Helm, insecure: bool, folder: &Path) -> anyhow::
     command
         .arg("pull")
         .arg("--destination")
-        .arg(folder)
+        .arg(directory)
         .arg(format!("--version={version}"));
     if url.starts_with("oci://") {
         command
@@ -134,7 +134,7 @@ async fn pull(url: &str, helm: &Helm, insecure: bool, folder: &Path) -> anyhow::
     }
     eprintln!("Fetching the chart {last}");
     capture(&mut command).await?;
-    Ok(fs::read_dir(folder)?
+    Ok(fs::read_dir(directory)?
         .next()
         .context("Helm wrote no package")??
         .path())

@@ -1,4 +1,4 @@
-//! A bundle's definition file: the flags of `skep bundle create` as YAML, with paths that start at the file's folder.
+//! A bundle's definition file: the flags of `skep bundle create` as YAML, with paths that start at the file's directory.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use super::{CreateArgs, charts, part_size};
 struct Definition {
     fields: Map<String, Value>,
     known: Vec<&'static str>,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 #[derive(Deserialize)]
@@ -39,7 +39,7 @@ pub(super) fn merge(path: &Path, args: &mut CreateArgs) -> anyhow::Result<()> {
     let mut definition = Definition {
         fields,
         known: Vec::new(),
-        folder: std::path::absolute(path)?.with_file_name(""),
+        directory: std::path::absolute(path)?.with_file_name(""),
     };
     definition.merge_into(args).context(shown.clone())?;
     match definition.fields.keys().next() {
@@ -96,13 +96,13 @@ impl Definition {
         );
         let place = match charts::is_remote(&chart.chart) {
             true => chart.chart.clone(),
-            false => self.folder.join(&chart.chart).display().to_string(),
+            false => self.directory.join(&chart.chart).display().to_string(),
         };
         args.chart.insert(0, format!("{namespace}{release}={place}"));
         let values = chart
             .values
             .iter()
-            .map(|file| format!("{release}:{}", self.folder.join(file).display()));
+            .map(|file| format!("{release}:{}", self.directory.join(file).display()));
         args.values.splice(..0, values);
         args.set
             .splice(..0, chart.set.iter().map(|value| format!("{release}:{value}")));
@@ -120,14 +120,14 @@ impl Definition {
     fn path(&mut self, field: &'static str) -> anyhow::Result<Option<PathBuf>> {
         Ok(self
             .take::<Option<PathBuf>>(field)?
-            .map(|path| self.folder.join(path)))
+            .map(|path| self.directory.join(path)))
     }
 
     fn paths(&mut self, field: &'static str) -> anyhow::Result<Vec<PathBuf>> {
         Ok(self
             .take::<Vec<PathBuf>>(field)?
             .iter()
-            .map(|path| self.folder.join(path))
+            .map(|path| self.directory.join(path))
             .collect())
     }
 
@@ -146,14 +146,14 @@ impl Definition {
 
     /// Each is `[ARCH=]FILE`.
     fn tools(&mut self, field: &'static str, tool: Tool) -> anyhow::Result<Vec<ToolFile>> {
-        let folder = self.folder.clone();
+        let directory = self.directory.clone();
         self.parsed(field, |text| {
             let (architecture, file) = text.split_at(
                 text.find('=')
                     .filter(|at| !text[..*at].contains('/'))
                     .map_or(0, |at| at + 1),
             );
-            tool.parse(&format!("{architecture}{}", folder.join(file).display()))
+            tool.parse(&format!("{architecture}{}", directory.join(file).display()))
         })
     }
 }

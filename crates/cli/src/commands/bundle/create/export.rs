@@ -1,4 +1,4 @@
-//! Takes images from the engine: from its folder where that can be read, and else by exports in parallel batches, as the engine uses
+//! Takes images from the engine: from its directory where that can be read, and else by exports in parallel batches, as the engine uses
 //! one core for each request.
 
 use std::{cmp::Reverse, collections::BTreeMap, num::NonZero, thread};
@@ -35,7 +35,7 @@ pub(super) async fn export(
                 let Err(error) = files.add(&name, &image).await else {
                     continue;
                 };
-                tracing::debug!(%name, %error, "cannot read an image in the engine's folder");
+                tracing::debug!(%name, %error, "cannot read an image in the engine's directory");
             }
             others.push((name, image));
         }

@@ -150,11 +150,11 @@ fn part_size(text: &str) -> Result<u64, &'static str> {
 impl CreateArgs {
     fn check_output(&self, path: &Path) -> anyhow::Result<()> {
         let shown = path.display();
-        let folder = std::path::absolute(path)?.with_file_name("");
+        let directory = std::path::absolute(path)?.with_file_name("");
         ensure!(
-            folder.is_dir(),
-            "cannot write {shown}: there is no folder {}",
-            folder.display()
+            directory.is_dir(),
+            "cannot write {shown}: there is no directory {}",
+            directory.display()
         );
         ensure!(
             path.is_file() || !path.exists() && !shown.to_string().ends_with('/'),

@@ -65,8 +65,8 @@ pub(super) fn convert(files: &[PathBuf], project: &ProjectArgs, ctx: &Context) -
         );
     }
     ensure!(
-        !stack.mounts_folder,
-        "a service mounts a folder of the project, which the site does not have: put these files into the image, or use a volume"
+        !stack.mounts_directory,
+        "a service mounts a directory of the project, which the site does not have: put these files into the image, or use a volume"
     );
     eprintln!("Warning: whoever has the bundle can read the services' variables, also those from .env");
     Ok(stack.objects)

@@ -1,4 +1,4 @@
-//! `skep bundle create` reads layers in the engine's folder; `docker save` is the judge.
+//! `skep bundle create` reads layers in the engine's directory; `docker save` is the judge.
 
 use skep_tests::{Engine, WEB_V1};
 
@@ -22,7 +22,7 @@ tar -C first -cf linked.tar .; tar -C second -rf linked.tar ./linked/file; docke
 ";
 
 #[test]
-fn layers_from_the_folder_are_those_of_an_export_and_a_damaged_one_is_refused() {
+fn layers_from_the_directory_are_those_of_an_export_and_a_damaged_one_is_refused() {
     let (desk, engine) = (Desk::new(), Engine::own("folder", 63));
     let root = engine.root().unwrap().join("data/overlay2");
     let (root, host) = (root.display(), engine.host());
@@ -39,7 +39,7 @@ fn layers_from_the_folder_are_those_of_an_export_and_a_damaged_one_is_refused() 
     desk.ok(&on_engine(&format!(
         "docker save -o saved.tar odd:1 odd:2 {WEB_V1}; {create} --pull --archive saved.tar -o saved"
     )));
-    // An export would need the temporary folder.
+    // An export would need the temporary directory.
     desk.ok(&on_engine(&format!("TMPDIR=/nonexistent {create} -o direct")));
     assert_eq!(digests("direct"), digests("saved"));
 

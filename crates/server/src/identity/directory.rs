@@ -1,4 +1,4 @@
-//! The data folder of a server: required while the machine is a server, and set aside afterwards.
+//! The data directory of a server: required while the machine is a server, and set aside afterwards.
 
 use std::{
     fs, io,
@@ -33,7 +33,7 @@ pub(crate) fn check_data(home: &Path, data_dir: &Path) -> Result<(), ServerError
     })
 }
 
-/// The path to which the data folder is moved: `DATA_DIR.left`, with a number if that exists.
+/// The path to which the data directory is moved: `DATA_DIR.left`, with a number if that exists.
 pub(super) fn aside(data_dir: &Path) -> PathBuf {
     let named = |end: &str| {
         let mut path = data_dir.as_os_str().to_owned();
@@ -47,7 +47,7 @@ pub(super) fn aside(data_dir: &Path) -> PathBuf {
         .expect("numbers do not run out")
 }
 
-/// Moves the data folder out of the way; returns its new path.
+/// Moves the data directory out of the way; returns its new path.
 pub(super) fn set_aside(data_dir: &Path) -> Result<PathBuf, ServerError> {
     let aside = aside(data_dir);
     rename(data_dir, &aside, Durability::Cached).map_err(|source| file(data_dir, source))?;

@@ -4,12 +4,12 @@
 
 use std::{fs, path::PathBuf};
 
-use skep_pki::{Ca, Credentials, KeyFile, Keys, SealError, SealedFolder, key_of_csr};
+use skep_pki::{Ca, Credentials, KeyFile, Keys, SealError, SealedDirectory, key_of_csr};
 use tempfile::TempDir;
 
 use crate::common::{credentials, now, server};
 
-/// A folder for credentials, beside the file with their encryption keys.
+/// A directory for credentials, beside the file with their encryption keys.
 struct Disk(TempDir);
 
 impl Disk {
@@ -28,8 +28,8 @@ impl Disk {
         self.0.path().join("tls")
     }
 
-    fn folder(&self) -> SealedFolder {
-        SealedFolder::new(self.path(), self.keys().sealer())
+    fn directory(&self) -> SealedDirectory {
+        SealedDirectory::new(self.path(), self.keys().sealer())
     }
 
     /// True if any file contains a private key in plaintext.
@@ -48,34 +48,34 @@ fn a_key_that_lay_in_the_clear_is_sealed_and_opens_after_a_change_of_keys() {
     let saved = credentials(&ca, &server(2));
     saved.save(&disk.path()).unwrap();
     let same = |read: Option<Credentials>| assert_eq!(read.unwrap().certificate(), saved.certificate());
-    same(disk.folder().load().unwrap());
+    same(disk.directory().load().unwrap());
     assert!(disk.tells());
-    disk.folder().reseal().unwrap();
+    disk.directory().reseal().unwrap();
     assert!(!disk.tells());
-    same(disk.folder().load().unwrap());
+    same(disk.directory().load().unwrap());
 
     let mut keys = disk.keys();
     keys.rotate().unwrap();
-    disk.folder().reseal().unwrap();
+    disk.directory().reseal().unwrap();
     keys.forget_old().unwrap();
-    same(disk.folder().load().unwrap());
+    same(disk.directory().load().unwrap());
 }
 
 #[test]
 fn a_machine_asks_with_one_key_until_that_cannot_be_opened() {
     let disk = Disk::new();
-    let asked = |disk: &Disk| key_of_csr(&disk.folder().key_to_join().unwrap().csr()).unwrap();
+    let asked = |disk: &Disk| key_of_csr(&disk.directory().key_to_join().unwrap().csr()).unwrap();
     let first = asked(&disk);
     assert_eq!(asked(&disk), first);
     assert!(!disk.tells());
     let saved = credentials(&Ca::create(now()), &server(2));
-    disk.folder().save(&saved).unwrap();
+    disk.directory().save(&saved).unwrap();
     assert_eq!(
         asked(&disk),
         key_of_csr(&saved.key().csr()).unwrap(),
         "it has joined, and has noted nothing else yet"
     );
     fs::remove_file(disk.0.path().join("seal.key")).unwrap();
-    assert!(matches!(disk.folder().load(), Err(SealError::OtherKey(_))));
+    assert!(matches!(disk.directory().load(), Err(SealError::OtherKey(_))));
     assert_ne!(asked(&disk), key_of_csr(&saved.key().csr()).unwrap());
 }

@@ -1,4 +1,4 @@
-//! [`Folder`]: reads the files of one kustomization.
+//! [`Directory`]: reads the files of one kustomization.
 
 use std::{
     fs,
@@ -15,15 +15,15 @@ const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kusto
 /// The largest file that is read, in MiB.
 const FILE_MIB_MAX: u64 = 64;
 
-/// A folder with a kustomization file. Files outside it cannot be read, as with kustomize's default load restriction.
+/// A directory with a kustomization file. Files outside it cannot be read, as with kustomize's default load restriction.
 #[derive(Debug)]
-pub(crate) struct Folder {
+pub(crate) struct Directory {
     /// Canonical.
     pub(crate) root: PathBuf,
     pub(crate) file_name: &'static str,
 }
 
-impl Folder {
+impl Directory {
     pub(crate) fn open(path: &Path) -> Result<Self, BuildError> {
         let error = |problem: String| BuildError {
             file: path.to_owned(),
@@ -32,7 +32,7 @@ impl Folder {
         let root = canonical(path, &path.to_string_lossy()).map_err(error)?;
         if !root.is_dir() {
             return Err(error(
-                "is a file: name the folder that has the kustomization.yaml".to_owned(),
+                "is a file: name the directory that has the kustomization.yaml".to_owned(),
             ));
         }
         let found: Vec<_> = FILE_NAMES
@@ -42,7 +42,7 @@ impl Folder {
         match found[..] {
             [file_name] => Ok(Self { root, file_name }),
             [] => Err(error(
-                "has no kustomization.yaml; -f reads a folder of plain manifests".to_owned(),
+                "has no kustomization.yaml; -f reads a directory of plain manifests".to_owned(),
             )),
             _ => Err(error(format!("has {}: keep one of them", found.join(" and ")))),
         }
@@ -59,7 +59,7 @@ impl Folder {
         let path = canonical(&self.root.join(name), name).map_err(|problem| format!("`{name}` {problem}"))?;
         if !path.starts_with(&self.root) {
             return Err(format!(
-                "`{name}` lies outside the kustomization's folder: move it in, or name a folder with a kustomization of its own"
+                "`{name}` lies outside the kustomization's directory: move it in, or name a directory with a kustomization of its own"
             ));
         }
         if !fs::metadata(&path).is_ok_and(|file| file.is_file() && file.len() <= FILE_MIB_MAX << 20) {

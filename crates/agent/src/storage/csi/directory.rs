@@ -1,4 +1,4 @@
-//! The kubelet's folder, whose layout drivers rely on. All calls but [`prepare`] block.
+//! The kubelet's directory, whose layout drivers rely on. All calls but [`prepare`] block.
 
 use std::{
     fs, io,
@@ -27,7 +27,7 @@ const VOLUMES: &str = "plugins/kubernetes.io/csi";
 /// Beside a mount point; some drivers read it.
 const DESCRIPTION: &str = "vol_data.json";
 
-/// If the pod mounts the kubelet's folder or a part of it: creates it on a shared mount, and starts to register drivers.
+/// If the pod mounts the kubelet's directory or a part of it: creates it on a shared mount, and starts to register drivers.
 pub(in crate::storage) async fn prepare(storage: &Arc<Storage>, pod: &Pod) -> Result<()> {
     let mut paths = pod.spec.volumes.iter().flat_map(|volume| &volume.host_path);
     let root = storage.config.kubelet_dir.clone();
@@ -66,7 +66,11 @@ fn share(root: &Path) -> Result<()> {
 
 /// The staging path and the target path.
 pub(super) fn paths(root: &Path, wanted: &Wanted) -> (PathBuf, PathBuf) {
-    let (volumes, name, uid) = (root.join(VOLUMES), wanted.folder_name(), &wanted.pod.metadata.uid);
+    let (volumes, name, uid) = (
+        root.join(VOLUMES),
+        wanted.directory_name(),
+        &wanted.pod.metadata.uid,
+    );
     if wanted.is_block() {
         let devices = volumes.join("volumeDevices");
         return (
@@ -90,7 +94,7 @@ pub(super) fn create_for(publication: &Publication, wanted: &Wanted, node: &str)
     let description = json!({
         "driverName": publication.driver,
         "volumeHandle": publication.handle,
-        "specVolID": wanted.folder_name(),
+        "specVolID": wanted.directory_name(),
         "nodeName": node,
         "attachmentID": wanted.source.attachment(node).name,
         "volumeLifecycleMode": format!("{:?}", wanted.lifecycle()),
@@ -109,7 +113,7 @@ pub(super) fn create_for(publication: &Publication, wanted: &Wanted, node: &str)
     Ok(())
 }
 
-/// A pod must not take an empty folder on the node's disk for its volume. Only an inline volume may be a plain folder.
+/// A pod must not take an empty directory on the node's disk for its volume. Only an inline volume may be a plain directory.
 pub(super) fn check_published(publication: &Publication, is_inline: bool) -> Result<()> {
     let target = &publication.target;
     let is_there = match fs::metadata(target) {
@@ -122,14 +126,14 @@ pub(super) fn check_published(publication: &Publication, is_inline: bool) -> Res
     };
     is_there.then_some(()).ok_or_else(|| {
         StorageError::NotNow(format!(
-            "the CSI driver {} reports success, but {} has no volume: its pod has to mount a folder above that with mountPropagation: Bidirectional",
+            "the CSI driver {} reports success, but {} has no volume: its pod has to mount a directory above that with mountPropagation: Bidirectional",
             publication.driver,
             target.display()
         ))
     })
 }
 
-/// Removes a path that the driver has given up, and the empty folders above it. Nothing is removed that has content.
+/// Removes a path that the driver has given up, and the empty directories above it. Nothing is removed that has content.
 pub(super) fn remove(path: &Path, driver: &str) -> Result<()> {
     if let Ok(found) = fs::symlink_metadata(path) {
         if !found.is_symlink() && is_mount_point(path)? {
@@ -149,14 +153,14 @@ pub(super) fn remove(path: &Path, driver: &str) -> Result<()> {
         }
     }
     drop(fs::remove_file(path.with_file_name(DESCRIPTION)));
-    // Other volumes are about to be created in the folders that they share.
-    let is_own = |folder: &&Path| {
+    // Other volumes are about to be created in the directories that they share.
+    let is_own = |directory: &&Path| {
         !["pods", "staging", "publish", driver]
             .iter()
-            .any(|shared| folder.ends_with(shared))
+            .any(|shared| directory.ends_with(shared))
     };
-    for folder in path.ancestors().skip(1).take(4).take_while(is_own) {
-        drop(fs::remove_dir(folder));
+    for directory in path.ancestors().skip(1).take(4).take_while(is_own) {
+        drop(fs::remove_dir(directory));
     }
     Ok(())
 }

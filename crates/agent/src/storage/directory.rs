@@ -1,4 +1,4 @@
-//! Volumes of the local, replicated and NFS drivers: `ROOT/HANDLE/data`, or the folder `data` inside `ROOT/HANDLE/disk.img`. All calls block.
+//! Volumes of the local, replicated and NFS drivers: `ROOT/HANDLE/data`, or the directory `data` inside `ROOT/HANDLE/disk.img`. All calls block.
 
 use std::{
     fs::{self, File},
@@ -15,7 +15,7 @@ use super::{
     Result, StorageError,
     error::At,
     loop_file::{self, Layout},
-    mounts::{Opened, unique_folder},
+    mounts::{Opened, unique_directory},
     program, quota,
     replication::{self, Content},
 };
@@ -26,7 +26,7 @@ pub(super) const IMAGE: &str = "disk.img";
 
 /// The place of a volume, which need not exist.
 #[derive(Clone, Debug)]
-pub(super) struct Folder {
+pub(super) struct Directory {
     pub(super) data_dir: PathBuf,
     pub(super) source: CsiVolumeSource,
     pub(super) mount_options: Vec<String>,
@@ -40,13 +40,13 @@ pub(super) struct Draft {
     target: Opened,
 }
 
-/// A temporary folder; dropping it removes it.
+/// A temporary directory; dropping it removes it.
 #[derive(Debug)]
 pub(super) struct Scratch {
     pub(super) path: PathBuf,
 }
 
-impl Folder {
+impl Directory {
     pub(super) fn is_local(&self) -> bool {
         self.source.attribute("server").is_empty()
     }
@@ -135,7 +135,7 @@ impl Folder {
                 &self.mount_options,
             )?
         } else if path.is_empty() {
-            Opened::plain(self.data_dir.join(super::FOLDER))
+            Opened::plain(self.data_dir.join(super::DIRECTORY))
         } else {
             // It is not created: its disk may only be unmounted.
             fs::metadata(path).at("find the class's path", Path::new(path))?;
@@ -151,13 +151,13 @@ impl Folder {
             true => Ok(place),
             false if self.is_local() => Err(StorageError::Missing(content.display().to_string())),
             false => Err(StorageError::Missing(format!(
-                "folder {} in the export",
+                "directory {} in the export",
                 self.source.volume_handle
             ))),
         }
     }
 
-    /// The files are one level down, where pods do not see `lost+found`: databases refuse a folder that is not empty.
+    /// The files are one level down, where pods do not see `lost+found`: databases refuse a directory that is not empty.
     fn data_in(&self, place: Opened) -> Result<Opened> {
         if self.is_loop() {
             return Ok(
@@ -195,13 +195,13 @@ impl Draft {
 }
 
 impl Scratch {
-    /// Gives the folder its final name, durably.
+    /// Gives the directory its final name, durably.
     fn commit(&self, target: &Path) -> Result<()> {
         rename(&self.path, target, Durability::Cached).at("create", target)?;
         target
             .ancestors()
             .take(2)
-            .try_for_each(|folder| sync_dir(folder).at("flush", folder))
+            .try_for_each(|directory| sync_dir(directory).at("flush", directory))
     }
 
     /// Replaces the previous one of this purpose. The name is new: a program of a killed agent may still write to the old one.
@@ -219,7 +219,7 @@ impl Scratch {
     /// The parent is created, and goes with its last scratch directory.
     pub(super) fn within(parent: &Path) -> Result<Self> {
         Ok(Self {
-            path: unique_folder(parent)?,
+            path: unique_directory(parent)?,
         })
     }
 }
@@ -227,7 +227,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if let Err(error) = walk::remove(&self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "cannot remove a temporary folder");
+            tracing::warn!(path = %self.path.display(), %error, "cannot remove a temporary directory");
         }
         // Fails while another backup has its copy there.
         drop(self.path.parent().map(fs::remove_dir));
@@ -264,7 +264,7 @@ pub(super) fn used_bytes(data: &Path) -> Result<u64> {
     match walk::usage(data).at("measure", data)? {
         Usage::Bytes(bytes) => Ok(bytes),
         Usage::Hidden => Err(StorageError::NotNow(
-            "the volume has too many or too deep folders to be measured".to_owned(),
+            "the volume has too many or too deep directories to be measured".to_owned(),
         )),
     }
 }

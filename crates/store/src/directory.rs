@@ -1,4 +1,4 @@
-//! The store's folder: its lock and its identity.
+//! The store's directory: its lock and its identity.
 
 use std::{
     fs::{self, File, TryLockError},
@@ -13,15 +13,15 @@ use crate::{OpenError, Start, StoreConfig};
 
 const FORMAT: u32 = 1;
 
-/// The folder, locked for this process until dropped.
+/// The directory, locked for this process until dropped.
 #[derive(Debug)]
-pub(crate) struct Folder {
+pub(crate) struct Directory {
     pub(crate) dir: PathBuf,
     pub(crate) identity: Identity,
     _lock: File,
 }
 
-/// The server and cluster that the folder belongs to.
+/// The server and cluster that the directory belongs to.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Identity {
@@ -38,11 +38,11 @@ pub(crate) struct Identity {
     /// True for a server that is to join a cluster: it never creates one.
     #[serde(default)]
     pub(crate) joins: bool,
-    /// Random id of the folder, which tells it from a later folder of the same server; 0 if an old version created it.
+    /// Random id of the directory, which tells it from a later directory of the same server; 0 if an old version created it.
     #[serde(default)]
     pub(crate) mark: u64,
-    /// Label of the key that everything in the folder is encrypted with. Files under another key, or in plaintext, are left
-    /// over from an interrupted key change. `None` if the folder is not encrypted.
+    /// Label of the key that everything in the directory is encrypted with. Files under another key, or in plaintext, are left
+    /// over from an interrupted key change. `None` if the directory is not encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seal: Option<String>,
 }
@@ -134,30 +134,30 @@ impl Origin {
     }
 }
 
-/// True if everything that the store wrote to its folder is encrypted with the key of this label, so that earlier keys are
+/// True if everything that the store wrote to its directory is encrypted with the key of this label, so that earlier keys are
 /// no longer needed. Blocks.
 ///
 /// # Errors
-/// If the folder cannot be read, or does not belong to a store.
+/// If the directory cannot be read, or does not belong to a store.
 pub fn is_sealed_with(dir: &Path, label: &str) -> Result<bool, OpenError> {
     Ok(read_identity(dir)?.is_some_and(|identity| identity.seal.as_deref() == Some(label)))
 }
 
-/// True if the folder belongs to a server that is or was a member of a cluster, so that its data matters. Blocks.
+/// True if the directory belongs to a server that is or was a member of a cluster, so that its data matters. Blocks.
 ///
 /// # Errors
-/// If the folder cannot be read, or does not belong to a store.
+/// If the directory cannot be read, or does not belong to a store.
 pub fn is_in_use(dir: &Path) -> Result<bool, OpenError> {
     Ok(read_identity(dir)?.is_some_and(|identity| identity.ready))
 }
 
-/// True if the folder holds a log or snapshots, of whatever server.
+/// True if the directory holds a log or snapshots, of whatever server.
 pub fn holds_data(dir: &Path) -> bool {
     has_files(&log_dir(dir)) || has_files(&snapshot_dir(dir))
 }
 
-impl Folder {
-    /// Locks the folder; creates it if it does not exist.
+impl Directory {
+    /// Locks the directory; creates it if it does not exist.
     pub(crate) fn open(config: &StoreConfig) -> Result<Self, OpenError> {
         let lock = make_and_lock(&config.dir)?;
         let identity = match read_identity(&config.dir)? {
@@ -167,12 +167,12 @@ impl Folder {
         Self::new(&config.dir, identity, config.member.id, lock)
     }
 
-    /// Locks a folder that is in use.
+    /// Locks a directory that is in use.
     pub(crate) fn open_used(dir: &Path, server_id: u64) -> Result<Self, OpenError> {
         if !identity_path(dir).exists() {
             return Err(OpenError::Foreign {
                 path: dir.to_owned(),
-                why: "there is no store in it: name the data folder of a server".to_owned(),
+                why: "there is no store in it: name the data directory of a server".to_owned(),
             });
         }
         let lock = make_and_lock(dir)?;
@@ -180,19 +180,20 @@ impl Folder {
             Some(identity) if identity.ready => Self::new(dir, identity, server_id, lock),
             _ => Err(OpenError::Foreign {
                 path: identity_path(dir),
-                why: "the server has never been part of a cluster: there is nothing in its folder".to_owned(),
+                why: "the server has never been part of a cluster: there is nothing in its directory"
+                    .to_owned(),
             }),
         }
     }
 
-    /// Locks an empty folder, creating it if it does not exist, and creates the subfolders. [`Folder::set_identity`]
+    /// Locks an empty directory, creating it if it does not exist, and creates the subdirectories. [`Directory::set_identity`]
     /// completes it.
     pub(crate) fn create(dir: &Path, identity: Identity) -> Result<Self, OpenError> {
         let lock = make_and_lock(dir)?;
         if read_identity(dir)?.is_some() || has_files(&log_dir(dir)) || has_files(&snapshot_dir(dir)) {
             return Err(OpenError::Foreign {
                 path: dir.to_owned(),
-                why: "holds a store already: use an empty folder".to_owned(),
+                why: "holds a store already: use an empty directory".to_owned(),
             });
         }
         lay_out(dir)?;
@@ -203,7 +204,7 @@ impl Folder {
     fn new(dir: &Path, identity: Identity, server_id: u64, lock: File) -> Result<Self, OpenError> {
         if identity.server_id != server_id {
             let why = format!(
-                "the folder belongs to server {}, not to server {server_id}: use the folder of this server",
+                "the directory belongs to server {}, not to server {server_id}: use the directory of this server",
                 identity.server_id
             );
             return Err(OpenError::Foreign {
@@ -218,14 +219,14 @@ impl Folder {
         })
     }
 
-    /// Stores the folder's identity.
+    /// Stores the directory's identity.
     pub(crate) fn set_identity(&mut self, identity: Identity) -> Result<(), OpenError> {
         write_identity(&self.dir, &identity)?;
         self.identity = identity;
         Ok(())
     }
 
-    /// Records that the cluster exists: from now on the folder's data matters.
+    /// Records that the cluster exists: from now on the directory's data matters.
     pub(crate) fn set_ready(&mut self) -> Result<(), OpenError> {
         self.identity.ready = true;
         write_identity(&self.dir, &self.identity)
@@ -285,11 +286,12 @@ fn make_and_lock(dir: &Path) -> Result<File, OpenError> {
     }
 }
 
-/// Initializes a folder without data that matters.
+/// Initializes a directory without data that matters.
 fn begin(config: &StoreConfig) -> Result<Identity, OpenError> {
     let dir = &config.dir;
     if read_identity(dir)?.is_none() && holds_data(dir) {
-        let why = "is missing, yet the folder holds data: restore it from a backup, or use an empty folder";
+        let why =
+            "is missing, yet the directory holds data: restore it from a backup, or use an empty directory";
         return Err(OpenError::Foreign {
             path: identity_path(dir),
             why: why.to_owned(),
@@ -310,13 +312,13 @@ fn begin(config: &StoreConfig) -> Result<Identity, OpenError> {
     Ok(identity)
 }
 
-/// Creates the empty subfolders.
+/// Creates the empty subdirectories.
 fn lay_out(dir: &Path) -> Result<(), OpenError> {
-    for folder in [log_dir(dir), snapshot_dir(dir)] {
-        if folder.exists() {
-            fs::remove_dir_all(&folder).map_err(io_at(&folder))?;
+    for directory in [log_dir(dir), snapshot_dir(dir)] {
+        if directory.exists() {
+            fs::remove_dir_all(&directory).map_err(io_at(&directory))?;
         }
-        fs::create_dir(&folder).map_err(io_at(&folder))?;
+        fs::create_dir(&directory).map_err(io_at(&directory))?;
     }
     sync_dir(dir).map_err(io_at(dir))
 }
