@@ -18,10 +18,8 @@ const WITHIN: Duration = Duration::from_secs(1200);
 const APPS_PER_REPOSITORY: usize = 10;
 
 pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
-    let (plane, directory) = (
-        ControlPlane::on_loopback(1),
-        tempfile::tempdir().expect("a directory"),
-    );
+    let plane = ControlPlane::on_loopback(1);
+    let directory = tempfile::tempdir().expect("a directory");
     let host = GitHost::start(directory.path());
     let skep = format!(
         "skep() {{ SKEP_CONFIG={} {} \"$@\"; }}",
@@ -113,7 +111,8 @@ fn unchanged(report: &mut Report, count: usize, plane: &ControlPlane, host: &Git
             "jsonpath={.items[*].metadata.resourceVersion}",
         ])
     };
-    let (written, pid) = (versions(), plane.servers[0].pid());
+    let written = versions();
+    let pid = plane.servers[0].pid();
     let before = cpu_seconds_with_children(pid);
     wait(WATCHED);
     let percent = (cpu_seconds_with_children(pid) - before) / WATCHED.as_secs_f64() * 100.0;

@@ -30,7 +30,8 @@ spec: {schedule: '@daily', suspend: true, repository: DIRECTORY, secretName: bac
 /// Before each round, 1 % of the files are replaced.
 pub(crate) fn run(report: &mut Report, rounds: usize, files: usize) {
     let cluster = Cluster::start();
-    let (own, peer) = (cluster.path("skep-repository"), cluster.path("restic-repository"));
+    let own = cluster.path("skep-repository");
+    let peer = cluster.path("restic-repository");
     fs::create_dir(&own).expect("a writable directory");
     let objects = OBJECTS.replace("SIZE", &(files as u64 * FILE_BYTES * 2).to_string());
     cluster.apply(&objects.replace("DIRECTORY", &own.display().to_string()));

@@ -22,7 +22,8 @@ const AIM: f64 = 0.7;
 const AIM_WITH_GZIP: f64 = 1.0;
 
 pub(crate) fn run(report: &mut Report, rounds: usize) {
-    let (directory, registry) = (tempfile::tempdir().expect("a directory"), Registry::start());
+    let directory = tempfile::tempdir().expect("a directory");
+    let registry = Registry::start();
     let directory = directory.path();
     eprintln!("bundle: {IMAGES} images of {} MiB", LAYER_BYTES >> 20);
     let names = tokio::runtime::Runtime::new()
@@ -103,11 +104,10 @@ fn create_delta(directory: &Path, engine: &Engine, create: &str, image: &str, ro
 
 /// Pushes the images, writes `pods.yaml`, and returns the names.
 async fn publish(directory: &Path, registry: &Registry) -> Vec<String> {
-    let (store, code) = (
-        Store::new(directory.join("store")),
-        fs::read(skep_binary()).expect("skep is built"),
-    );
-    let (mut names, mut pods) = (Vec::new(), Vec::new());
+    let store = Store::new(directory.join("store"));
+    let code = fs::read(skep_binary()).expect("skep is built");
+    let mut names = Vec::new();
+    let mut pods = Vec::new();
     for number in 0..IMAGES {
         let payload: Vec<u8> = code
             .iter()

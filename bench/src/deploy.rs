@@ -171,7 +171,8 @@ fn up_and_down(cluster: &Cluster, replicas: usize, deploy: impl FnOnce(), delete
 /// two cores, which the contenders without an orchestrator do not pay.
 fn timed_until(engine: &Engine, event: &str, count: usize, work: impl FnOnce()) -> f64 {
     let now = SystemTime::UNIX_EPOCH.elapsed().expect("a clock after 1970");
-    let (since, until) = (now.as_secs_f64(), (now + LIMIT).as_secs());
+    let since = now.as_secs_f64();
+    let until = (now + LIMIT).as_secs();
     let events = format!("events --since {since:.6} --until {until} -f type=container -f event={event}");
     let mut watch = Command::new("docker")
         .args(words(&events))

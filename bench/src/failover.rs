@@ -51,7 +51,8 @@ pub(crate) fn run(report: &mut Report, rounds: Option<usize>) {
         let created = runtime.block_on(cluster.client(leader).create(OBJECT));
         created.expect("an object to write to");
     }
-    let (mut lost, mut handed) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
+    let mut lost = [Vec::new(), Vec::new()];
+    let mut handed = [Vec::new(), Vec::new()];
     for _ in 0..rounds {
         for (index, cluster) in clusters.iter_mut().enumerate() {
             handed[index].push(hand_over(cluster, &runtime));
@@ -125,14 +126,16 @@ struct Writes {
 impl Writes {
     fn begin(runtime: &Runtime, clients: Vec<Client>) -> Self {
         let acknowledged = std::sync::Arc::<Mutex<Vec<Instant>>>::default();
-        let (times, mut running) = (acknowledged.clone(), JoinSet::new());
+        let times = acknowledged.clone();
+        let mut running = JoinSet::new();
         let begin = async move {
             for client in &clients {
                 client.put(OBJECT, next_version()).await.expect("a first write");
             }
             let mut tasks = JoinSet::new();
             for client in clients.iter().cycle() {
-                let (client, times) = (client.clone(), times.clone());
+                let client = client.clone();
+                let times = times.clone();
                 tasks.spawn(async move {
                     let written = timeout(WRITE_LIMIT, client.put(OBJECT, next_version())).await;
                     if matches!(written, Ok(Ok(()))) {

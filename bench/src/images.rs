@@ -24,7 +24,8 @@ pub(crate) fn run(report: &mut Report, nodes: usize) {
     eprintln!("images: starting {} machines", nodes + 1);
     let lan = Lan::new();
     let machines: Vec<_> = (0..=nodes as u8).map(|index| lan.empty_machine(index)).collect();
-    let (source, targets) = (&machines[0], &machines[1..]);
+    let source = &machines[0];
+    let targets = &machines[1..];
     let registry = source.inside(|| Registry::start_on([0, 0, 0, 0]));
     let (_, port) = registry.address().rsplit_once(':').expect("a port");
     let remote = |image: &str| format!("{}:{port}/{image}", source.address());
@@ -33,7 +34,8 @@ pub(crate) fn run(report: &mut Report, nodes: usize) {
     cluster.add_agent(source, &source.engine.host(), &[]);
     cluster.ok(&["image", "settings", "--copies=1"]);
     for (image, tar) in ["app:1", "app:2"].into_iter().zip(versions()) {
-        let (file, local) = (cluster.path("layer.tar"), format!("127.0.0.1:{port}/{image}"));
+        let file = cluster.path("layer.tar");
+        let local = format!("127.0.0.1:{port}/{image}");
         fs::write(&file, tar).expect("room for the layer");
         source
             .engine

@@ -54,7 +54,9 @@ fn window(nodes: usize, pods: usize) -> (f64, f64) {
         .map(|name| (usage(&state, &name).encode_to_vec(), name))
         .collect();
     let pid = std::process::id();
-    let (before, start, mut window) = (resident_mib(pid), cpu_seconds(pid), Window::default());
+    let before = resident_mib(pid);
+    let start = cpu_seconds(pid);
+    let mut window = Window::default();
     for round in 0..ROUNDS {
         for (bytes, name) in &reports {
             let report = UsageReport::decode(&bytes[..]).expect("an encoded report");

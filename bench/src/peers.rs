@@ -75,7 +75,9 @@ pub(crate) fn run(report: &mut Report, rounds: usize, pods: usize) {
 /// The median time of `deploy`, and the memory before it and with the last round's pods.
 fn measure(engine: &Engine, rounds: usize, deploy: impl Fn(), delete: impl Fn()) -> Figures {
     wait(SETTLE);
-    let (idle, mut loaded, mut seconds) = (memory(engine), Memory::default(), Vec::new());
+    let idle = memory(engine);
+    let mut loaded = Memory::default();
+    let mut seconds = Vec::new();
     for left in (0..rounds).rev() {
         seconds.push(timed(&deploy));
         if left == 0 {
@@ -127,10 +129,8 @@ fn skep(rounds: usize, pods: usize) -> Figures {
 }
 
 fn kubernetes(rounds: usize, pods: usize) -> Figures {
-    let (mut engine, work) = (
-        Engine::own("peers", 31),
-        tempfile::tempdir().expect("a directory"),
-    );
+    let mut engine = Engine::own("peers", 31);
+    let work = tempfile::tempdir().expect("a directory");
     let file = |name: &str| work.path().join(name).display().to_string();
     engine.docker_lines(&["save", "--output", &file("image.tar"), SLEEPER]);
     // The kubelet has a containerd of its own.
@@ -150,10 +150,8 @@ fn kubernetes(rounds: usize, pods: usize) -> Figures {
 
 /// It is timed until its containers run: its deployment then watches them for ten seconds.
 fn nomad(rounds: usize, pods: usize) -> Figures {
-    let (engine, work) = (
-        Engine::own("peers", 31),
-        tempfile::tempdir().expect("a directory"),
-    );
+    let engine = Engine::own("peers", 31);
+    let work = tempfile::tempdir().expect("a directory");
     let job = work.path().join("job.hcl");
     let text = format!(
         "job \"bench\" {{

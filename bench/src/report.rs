@@ -105,7 +105,8 @@ impl Report {
             "bench", "row", "ours", "peer", "unit", "ratio", "aim"
         );
         for (row, wanted) in &self.rows {
-            let (ratio, met) = (row.ratio(), if row.met(*wanted) { "yes" } else { "no" });
+            let ratio = row.ratio();
+            let met = if row.met(*wanted) { "yes" } else { "no" };
             let sign = if *wanted == Aim::AtMost { "<=" } else { ">=" };
             let Row {
                 bench,

@@ -72,7 +72,8 @@ impl<'a> Site<'a> {
     fn start(runtime: &'a Runtime) -> Self {
         let server = Server::start(runtime);
         let _inside = runtime.enter();
-        let (config, addresses) = (server.plane.config(), &server.plane.addresses);
+        let config = server.plane.config();
+        let addresses = &server.plane.addresses;
         Self {
             runtime,
             rest: Rest::new(&config, &addresses[0]),
@@ -173,7 +174,8 @@ impl<'a> Site<'a> {
         self.runtime.block_on(self.create(protocol, 0));
         wait(SETTLE);
         let before = resident_mib(self.server.pid());
-        let (mut over_rest, mut over_grpc) = (Vec::new(), Vec::new());
+        let mut over_rest = Vec::new();
+        let mut over_grpc = Vec::new();
         self.runtime.block_on(async {
             for _ in 0..WATCHES {
                 match protocol {

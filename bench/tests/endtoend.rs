@@ -10,10 +10,8 @@ fn every_pod_of_the_benchmark_runs_and_is_told_of() {
         .args(["endtoend", "--nodes", "5", "--pods", "60", "--json"])
         .output()
         .expect("the benchmark is built");
-    let (rows, told) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let rows = String::from_utf8_lossy(&output.stdout);
+    let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{told}");
     let figures: Vec<Value> = rows
         .lines()
@@ -26,7 +24,8 @@ fn every_pod_of_the_benchmark_runs_and_is_told_of() {
             .unwrap_or_else(|| panic!("no {name} in {figures:?}"))
     };
     assert!(figure("running, against the aim") > 0.0);
-    let (bound, running) = (figure("created to bound, p99"), figure("created to running, p99"));
+    let bound = figure("created to bound, p99");
+    let running = figure("created to running, p99");
     assert!(
         bound <= running,
         "bound after {bound} s, running after {running} s"

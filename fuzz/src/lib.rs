@@ -156,10 +156,8 @@ pub fn annotations(bytes: &[u8]) {
     let path = text.lines().find(|line| !line.contains('=')).unwrap_or("/");
     let backend = json!({ "service": { "name": "web", "port": { "number": 80 } } });
     let route = json!({ "path": path, "pathType": "ImplementationSpecific", "backend": backend });
-    let (labels, containers) = (
-        json!({ "app": "web" }),
-        json!([{ "name": "main", "image": "web" }]),
-    );
+    let labels = json!({ "app": "web" });
+    let containers = json!([{ "name": "main", "image": "web" }]);
     let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": containers } });
     for (kind, spec) in [
         (

@@ -163,7 +163,8 @@ pub(crate) fn credentials(config: &Path) -> Credentials {
         let bytes = STANDARD.decode(field.as_str().expect("PEM in base64"));
         String::from_utf8(bytes.expect("base64")).expect("PEM")
     };
-    let (cluster, user) = (&config["clusters"][0]["cluster"], &config["users"][0]["user"]);
+    let cluster = &config["clusters"][0]["cluster"];
+    let user = &config["users"][0]["user"];
     let key = KeyPairFile::from_pem(&pem(&user["client-key-data"])).expect("a key");
     let bundle = Bundle::from_pem(&pem(&cluster["certificate-authority-data"])).expect("a bundle");
     Credentials::new(key, &pem(&user["client-certificate-data"]), bundle).expect("they fit")

@@ -346,7 +346,8 @@ pub(crate) fn reset(data_dir: &Path) {
 /// If `/proc` cannot be read.
 pub fn companions(dir: &Path, command: &str) -> Vec<u32> {
     let directory = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
-    let (command, directory) = (format!("\0{command}\0"), format!("{}/", directory.display()));
+    let command = format!("\0{command}\0");
+    let directory = format!("{}/", directory.display());
     let processes = fs::read_dir("/proc").expect("the kernel's table").flatten();
     let pids = processes.filter_map(|process| process.file_name().to_str()?.parse().ok());
     pids.filter(|pid| {

@@ -36,7 +36,9 @@ impl GitHost {
     /// # Panics
     /// If a program is missing.
     pub fn start(directory: &Path) -> Self {
-        let (root, web, ssh) = (directory.display(), free_port(), free_port());
+        let root = directory.display();
+        let web = free_port();
+        let ssh = free_port();
         let write = |name: &str, text: String| {
             fs::write(directory.join(name), text).expect("the directory is writable")
         };

@@ -49,7 +49,8 @@ impl Lan {
     pub fn empty_machine(&self, index: u8) -> Machine {
         let engine = Engine::empty(&format!("m{index}"), 40 + index);
         let namespace = engine.namespace().expect("an engine of our own").to_owned();
-        let (wire, address) = (format!("wire{index}"), format!("192.168.99.{}", index + 1));
+        let wire = format!("wire{index}");
+        let address = format!("192.168.99.{}", index + 1);
         self.ip(&[
             "link", "add", &wire, "type", "veth", "peer", "name", "eth0", "netns", &namespace,
         ]);

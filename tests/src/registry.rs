@@ -178,7 +178,8 @@ async fn put(store: &Store, name: &str, manifest: Manifest) -> Manifest {
 
 async fn image_for(store: &Store, platform: &Platform, payload: &[u8]) -> Manifest {
     let busybox = fs::read("/bin/busybox").expect("busybox-static is installed: run ./dev setup");
-    let (mut diff_ids, mut layers) = (Vec::new(), Vec::new());
+    let mut diff_ids = Vec::new();
+    let mut layers = Vec::new();
     for tar in [
         tar_of("bin/busybox", &busybox, &["sh", "cat", "head", "sleep", "true"]),
         tar_of("payload", payload, &[]),

@@ -104,7 +104,8 @@ fn postgres() -> Root {
         .map(|entry| entry.unwrap().path())
         .find(|home| home.join("bin/initdb").exists())
         .unwrap();
-    let (root, home) = (Root::new(), home.display());
+    let root = Root::new();
+    let home = home.display();
     for program in ["postgres", "initdb", "psql", "pg_isready"] {
         root.programs(&[&format!("{home}/bin/{program}")]);
     }

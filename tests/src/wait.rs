@@ -21,7 +21,8 @@ pub fn as_soon_as<T>(what: &str, limit: Duration, ask: impl FnMut() -> Option<T>
 
 #[expect(clippy::disallowed_methods, reason = "the pause between two polls")]
 fn poll<T>(what: &str, limit: Duration, pause_max: Duration, mut ask: impl FnMut() -> Option<T>) -> T {
-    let (start, mut pause) = (Instant::now(), PAUSE_MIN);
+    let start = Instant::now();
+    let mut pause = PAUSE_MIN;
     loop {
         if let Some(answer) = ask() {
             return answer;

@@ -45,7 +45,8 @@ fn anchors(page: &str) -> BTreeSet<String> {
         let title = heading.trim_start_matches('#').trim().to_lowercase();
         let mut slug = title.replace(' ', "-");
         slug.retain(|letter| letter.is_alphanumeric() || matches!(letter, '-' | '_'));
-        let (mut anchor, mut repeats) = (slug.clone(), 0);
+        let mut anchor = slug.clone();
+        let mut repeats = 0;
         while !anchors.insert(anchor) {
             repeats += 1;
             anchor = format!("{slug}-{repeats}");
@@ -73,7 +74,8 @@ fn root() -> PathBuf {
 
 #[test]
 fn every_relative_link_resolves() {
-    let (mut checked, mut broken) = (0, Vec::new());
+    let mut checked = 0;
+    let mut broken = Vec::new();
     for page in [pages_in(&root(), false), pages_in(&root().join("docs"), true)].concat() {
         let text = fs::read_to_string(&page).expect("a readable page");
         for target in targets(&text).filter(|target| !target.contains("://")) {

@@ -253,7 +253,8 @@ fn against_the_order(name: &str, levels: &[&str]) -> BTreeSet<String> {
         };
         exports.find(names_it).map(identifier)
     };
-    let (mut files, mut wrong) = (Vec::new(), BTreeSet::new());
+    let mut files = Vec::new();
+    let mut wrong = BTreeSet::new();
     sources(&directory, &mut files);
     for file in files {
         let path = file

@@ -93,13 +93,16 @@ struct Seen {
 fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Workload) -> Seen {
     let watch = Delays::watch(runtime, server.client(runtime));
     let own = std::process::id();
-    let (server_cpu, agents_cpu) = (cpu_seconds(server.pid()), cpu_seconds(own));
-    let (mut log, mut client) = (server.log(), server.client(runtime));
+    let server_cpu = cpu_seconds(server.pid());
+    let agents_cpu = cpu_seconds(own);
+    let mut log = server.log();
+    let mut client = server.client(runtime);
     let start = Instant::now();
     runtime.block_on(workload.apply(&client));
     let mut told = Instant::now();
     loop {
-        let (running, bytes) = (workload.running(runtime, &mut client), log.grown());
+        let running = workload.running(runtime, &mut client);
+        let bytes = log.grown();
         if running == workload.pods() {
             break;
         }

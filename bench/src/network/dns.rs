@@ -32,11 +32,13 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
     let site = Site::start();
     site.add_services(SERVICES);
     let (pod, _) = site.pod("client");
-    let (netd, directory) = (site.netd(), site.cluster.path(""));
+    let netd = site.netd();
+    let directory = site.cluster.path("");
     Core::Server.pin_process(netd);
     let [ours, dnsmasq, unbound] = inside(pod, || {
         Core::Client.pin_thread();
-        let (dnsmasq, unbound) = (dnsmasq(&directory), unbound(&directory));
+        let dnsmasq = dnsmasq(&directory);
+        let unbound = unbound(&directory);
         let servers = [
             (RESOLVER, netd),
             (DNSMASQ, dnsmasq.pid()),
@@ -84,7 +86,8 @@ fn measure(socket: &UdpSocket, server: u32) -> [f64; 2] {
         socket.send(&queries[service]).expect("the server listens");
         (cluster_ip(service), sent)
     };
-    let (before, start) = (cpu_seconds(server), Instant::now());
+    let before = cpu_seconds(server);
+    let start = Instant::now();
     let mut in_flight: Vec<_> = (0..WINDOW).map(&mut ask).collect();
     let mut micros = Vec::new();
     while start.elapsed() < ROUND {

@@ -68,7 +68,8 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
 
 fn compare(report: &mut Report, rounds: usize, directory: &Path, hosts: usize) {
     let made = rcgen::generate_simple_self_signed(["shop.test".to_owned()]).expect("a certificate");
-    let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let certificate = made.cert.pem();
+    let key = made.signing_key.serialize_pem();
     fs::write(directory.join("tls.pem"), format!("{certificate}{key}")).expect("the directory takes files");
     let page = format!("server {{ listen {BACKEND}; return 200 {}; }}", "x".repeat(1000));
     let _backend = nginx(directory, "backend", Core::Client, &page);

@@ -38,7 +38,8 @@ fn measure(mode: &str, rounds: usize) -> [f64; 3] {
     let site = Site::start();
     site.cluster
         .ok(&["label", "namespace/default", &format!("skep.io/mtls={mode}")]);
-    let ((client, _), (server, address)) = (site.pod("client"), site.pod("server"));
+    let (client, _) = site.pod("client");
+    let (server, address) = site.pod("server");
     let path = Path::open(client, (address, 8080).into(), server, 8080);
     let [figures] = warmed_up(rounds, &[path], |path| {
         let connection_micros = timed(|| handshake_micros(path)) * 1e6 / CONNECTIONS as f64;

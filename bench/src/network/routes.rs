@@ -78,7 +78,8 @@ pub(super) fn run(report: &mut Report, samples: usize) {
 }
 
 fn answer(address: &str, number: usize) -> Option<String> {
-    let (mut stream, mut text) = (TcpStream::connect(address).ok()?, String::new());
+    let mut stream = TcpStream::connect(address).ok()?;
+    let mut text = String::new();
     stream
         .write_all(format!("GET / HTTP/1.0\r\nhost: r{number}.test\r\n\r\n").as_bytes())
         .ok()?;

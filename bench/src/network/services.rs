@@ -37,7 +37,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
     let mut add = |row: String, figures, unit, aim| report.add(Row::new("services", row, figures, unit, aim));
     eprintln!("services: {count} Services with {ENDPOINTS} endpoints each");
-    let (large, small) = (Site::start(), Site::start());
+    let large = Site::start();
+    let small = Site::start();
     large.add_services(count);
     let among_many = large.through_service();
     wait(SETTLE);

@@ -130,7 +130,8 @@ impl Site {
 
     /// Points Service 0 at a pod, and waits until another pod reaches it: the kernel then has all earlier changes.
     pub(super) fn through_service(&self) -> Path {
-        let ((client, _), (server, address)) = (self.pod("client"), self.pod("server"));
+        let (client, _) = self.pod("client");
+        let (server, address) = self.pod("server");
         self.set_endpoints(0, [address]);
         Path::open(client, (cluster_ip(0), 80).into(), server, 8080)
     }

@@ -96,7 +96,8 @@ fn is_writing(directory: &PathBuf) -> bool {
 async fn write(client: Cluster, stop: Arc<AtomicBool>) -> Spans {
     let mut tasks = JoinSet::new();
     for writer in 0..WRITERS {
-        let (mut client, stop) = (client.clone(), stop.clone());
+        let mut client = client.clone();
+        let stop = stop.clone();
         tasks.spawn(async move {
             let mut spans = Spans::new();
             let object = convert::struct_from_value(value(writer, 0));

@@ -77,7 +77,8 @@ impl SimAgents {
             .map(|number| format!("{}-{number}", options.prefix))
             .collect();
         let joins = names.iter().enumerate().map(|(number, name)| {
-            let (servers, token) = (turned(servers, number), &token);
+            let servers = turned(servers, number);
+            let token = &token;
             async move { join(&servers, token, name).await.map(|tls| (number, tls)) }
         });
         let machines: Vec<(usize, Tls)> = stream::iter(joins)

@@ -109,7 +109,8 @@ impl Pods {
     }
 
     fn take(&mut self, pod: Assigned, at: Instant) {
-        let (uid, deleting) = (pod.uid.clone(), pod.deleting);
+        let uid = pod.uid.clone();
+        let deleting = pod.deleting;
         let held = match self.by_uid.entry(uid.clone()) {
             Entry::Occupied(known) => {
                 let held = known.into_mut();

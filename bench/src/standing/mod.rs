@@ -148,8 +148,10 @@ struct Standing {
 impl Standing {
     fn watch(runtime: &Runtime, servers: &Servers, time: Duration) -> Self {
         let pids = servers.pids();
-        let (revision, log_bytes) = (revision(runtime, servers), servers.log_bytes());
-        let (cpu, traffic) = (pids.map(cpu_seconds), Traffic::now(&pids, servers.ports()));
+        let revision = revision(runtime, servers);
+        let log_bytes = servers.log_bytes();
+        let cpu = pids.map(cpu_seconds);
+        let traffic = Traffic::now(&pids, servers.ports());
         let start = Instant::now();
         runtime.block_on(async { tokio::time::sleep(time).await });
         let seconds = start.elapsed().as_secs_f64();

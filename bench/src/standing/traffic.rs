@@ -99,7 +99,8 @@ fn sockets() -> Vec<Socket> {
 fn socket(line: &str) -> Option<Socket> {
     let words: Vec<&str> = line.split_whitespace().collect();
     // `ss` omits the state if only one was requested: two queues come first.
-    let (local, remote) = (words.get(2)?, words.get(3)?);
+    let local = words.get(2)?;
+    let remote = words.get(3)?;
     let figure = |name: &str| {
         let word = words.iter().find_map(|word| word.strip_prefix(name));
         word.and_then(|word| word.parse::<u64>().ok()).unwrap_or(0)

@@ -261,7 +261,8 @@ impl Document {
     }
 
     fn new() -> Self {
-        let (name, value) = (name(0), value(0));
+        let name = name(0);
+        let value = value(0);
         let object = json!({
             "apiVersion": "v1",
             "kind": "ConfigMap",
@@ -276,7 +277,8 @@ impl Document {
                 .position(|window| window == text.as_bytes());
             found.expect("the text is in the document")
         };
-        let (name_at, value_at) = (find(&name), find(&value));
+        let name_at = find(&name);
+        let value_at = find(&value);
         Self {
             bytes,
             name_at,
@@ -286,7 +288,8 @@ impl Document {
 
     fn encoded(&self, key: u32, version: u32) -> Bytes {
         let mut bytes = self.bytes.clone();
-        let (name, value) = (name(key), value(version));
+        let name = name(key);
+        let value = value(version);
         bytes[self.name_at..self.name_at + name.len()].copy_from_slice(name.as_bytes());
         bytes[self.value_at..self.value_at + value.len()].copy_from_slice(value.as_bytes());
         bytes.into()

@@ -55,12 +55,11 @@ impl Etcd {
         let all: Vec<String> = (0..SERVERS)
             .map(|other| format!("{}={}", name(other), url(&self.peers[other])))
             .collect();
-        let (client, peer) = (url(&self.addresses[member]), url(&self.peers[member]));
-        let (ca, certificate, key) = (
-            self.file("ca.pem"),
-            self.file("member.pem"),
-            self.file("member.key"),
-        );
+        let client = url(&self.addresses[member]);
+        let peer = url(&self.peers[member]);
+        let ca = self.file("ca.pem");
+        let certificate = self.file("member.pem");
+        let key = self.file("member.key");
         let log = fs::File::create(self.file(&format!("{}.log", name(member)))).expect("a log");
         let child = Command::new("etcd")
             .args(["--name", &name(member), "--initial-cluster", &all.join(",")])

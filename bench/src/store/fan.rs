@@ -28,7 +28,8 @@ pub(crate) async fn delays(cluster: &Cluster) -> Vec<f64> {
         opening.spawn(async move { client.watch(key).await.expect("a watch") });
     }
     while let Some(events) = opening.join_next().await {
-        let (mut events, heard) = (events.expect("a watch"), heard.clone());
+        let mut events = events.expect("a watch");
+        let heard = heard.clone();
         watchers
             .spawn(async move { while events.next().await.is_ok() && heard.send(Instant::now()).is_ok() {} });
     }

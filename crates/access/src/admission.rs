@@ -62,7 +62,8 @@ fn keep_account(live: &Pod, new: &mut Pod) {
     if live.spec == new.spec || live.spec.account_name() != new.spec.account_name() {
         return;
     }
-    let (live, new) = (&*live.spec, &mut *new.spec);
+    let live = &*live.spec;
+    let new = &mut *new.spec;
     new.service_account_name.clone_from(&live.service_account_name);
     new.service_account.clone_from(&live.service_account);
     if new
@@ -84,7 +85,8 @@ fn check_application(
     live: &Application,
     new: &Application,
 ) -> Result<(), String> {
-    let (own, kinds) = (&new.metadata.namespace, Vec::from_iter(state.kinds()));
+    let own = &new.metadata.namespace;
+    let kinds = Vec::from_iter(state.kinds());
     let may_get = |object: &ApplicationObject| {
         let request = match kinds.iter().find(|kind| object.is_of(**kind)) {
             Some(kind) => Attributes::object("get", *kind, &object.key()),

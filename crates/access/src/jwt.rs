@@ -105,7 +105,8 @@ impl<'a> Jwt<'a> {
     }
 
     fn is_signed_by(&self, key: &PublicKey) -> bool {
-        let (message, signature) = (self.signed.as_bytes(), &self.signature);
+        let message = self.signed.as_bytes();
+        let signature = &self.signature;
         match key {
             PublicKey::Ecdsa(point) => ecdsa(&self.algorithm).is_some_and(|algorithm| {
                 UnparsedPublicKey::new(algorithm, point)

@@ -63,7 +63,8 @@ pub struct Denied(String);
 /// If no role of the user allows it.
 pub fn authorize<'a>(state: &'a State, user: &'a User, request: &'a Attributes) -> Result<Grant<'a>, Denied> {
     find(state, user, request).ok_or_else(|| {
-        let (object, hint) = (forbidden(request), hint(state, user, request));
+        let object = forbidden(request);
+        let hint = hint(state, user, request);
         let omitted = if user.extra.contains_key(crate::oidc::GROUPS_OMITTED) {
             "; the identity provider has left the user's groups out of the token, as Entra ID does above 200: have it send \
              only the groups that are assigned to the application, or use its roles as the groups claim"

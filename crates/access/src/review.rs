@@ -59,10 +59,8 @@ pub fn access(state: &State, user: &User, request: &Attributes) -> Value {
 
 /// The `status` of a SelfSubjectRulesReview.
 pub fn rules(state: &State, user: &User, namespace: &str) -> Value {
-    let (mut resources, mut paths) = (
-        rbac::rules_of(state, user, namespace),
-        rbac::rules_of(state, user, ""),
-    );
+    let mut resources = rbac::rules_of(state, user, namespace);
+    let mut paths = rbac::rules_of(state, user, "");
     resources.retain(|rule| rule.non_resource_urls.is_empty());
     paths.retain(|rule| !rule.non_resource_urls.is_empty());
     json!({ "resourceRules": resources, "nonResourceRules": paths, "incomplete": false })

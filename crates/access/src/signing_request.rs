@@ -67,7 +67,8 @@ fn check_status(is_approval: bool, live: &Request, new: &Request) -> Result<(), 
     if !is_approval && decisions(live) != decisions(new) {
         return Err("status.conditions: Approved and Denied are set through the subresource approval");
     }
-    let (before, after) = (&live.status.certificate, &new.status.certificate);
+    let before = &live.status.certificate;
+    let after = &new.status.certificate;
     if before != after && (is_approval || !before.is_empty()) {
         return Err("status.certificate: is set once, through the subresource status");
     }

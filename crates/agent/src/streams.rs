@@ -147,7 +147,8 @@ fn choose<'a>(runs: &'a [Container], request: &LogsRequest) -> Result<&'a Contai
         runs.first()
     };
     wanted.ok_or_else(|| {
-        let (container, pod) = (&request.container, &request.pod);
+        let container = &request.container;
+        let pod = &request.pod;
         if request.previous && !runs.is_empty() {
             let message = format!("previous terminated container {container:?} in pod {pod:?} not found");
             return Refusal::new("NotFound", message);

@@ -109,7 +109,8 @@ impl Cidr {
         match self.place(other.address) {
             _ if other.covers(self) => 0..self.blocks(prefix),
             Some(first) if self.blocks(prefix) > 0 => {
-                let (last, host_bits) = (first + other.blocks(32) - 1, 32 - prefix);
+                let last = first + other.blocks(32) - 1;
+                let host_bits = 32 - prefix;
                 (first >> host_bits)..(last >> host_bits) + 1
             }
             _ => 0..0,

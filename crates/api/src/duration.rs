@@ -21,7 +21,8 @@ pub fn parse_with(text: &str, more: &[(&str, f64)]) -> Result<Duration, String> 
     if let Ok(secs) = text.parse::<u64>() {
         return Ok(Duration::from_secs(secs));
     }
-    let (mut rest, mut total) = (text, 0.0);
+    let mut rest = text;
+    let mut total = 0.0;
     if rest.is_empty() {
         return Err(wrong());
     }
@@ -52,7 +53,9 @@ pub fn parse_age(text: &str) -> Option<Duration> {
 /// Formats a duration in at most two units, as tables show it: `45s`, `2m30s`, `12m`, `3h5m`, `2d3h`, `400d`, `3y`.
 pub fn human(duration: Duration) -> String {
     let secs = duration.as_secs();
-    let (mins, hours, days) = (secs / 60, secs / 3600, secs / 86400);
+    let mins = secs / 60;
+    let hours = secs / 3600;
+    let days = secs / 86400;
     let two = |large: u64, unit: char, small: u64, small_unit: char| match small {
         0 => format!("{large}{unit}"),
         small => format!("{large}{unit}{small}{small_unit}"),

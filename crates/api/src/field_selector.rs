@@ -79,10 +79,8 @@ impl FieldSelector {
 impl fmt::Display for FieldSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, term) in self.terms.iter().enumerate() {
-            let (comma, operator) = (
-                if index == 0 { "" } else { "," },
-                if term.equal { "=" } else { "!=" },
-            );
+            let comma = if index == 0 { "" } else { "," };
+            let operator = if term.equal { "=" } else { "!=" };
             write!(f, "{comma}{}{operator}{}", term.path, term.value)?;
         }
         Ok(())

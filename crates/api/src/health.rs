@@ -69,13 +69,15 @@ fn is_ready(object: &Object) -> bool {
     match object {
         Object::Job(job) => job.end().is_some() || job.spec.is_suspended(),
         Object::Deployment(deployment) => {
-            let (status, wanted) = (&deployment.status, deployment.spec.replicas);
+            let status = &deployment.status;
+            let wanted = deployment.spec.replicas;
             status.observed_generation >= generation
                 && status.updated_replicas >= wanted.max(status.replicas)
                 && status.available_replicas >= wanted
         }
         Object::StatefulSet(set) => {
-            let (status, strategy) = (&set.status, &set.spec.update_strategy);
+            let status = &set.status;
+            let strategy = &set.spec.update_strategy;
             let held = strategy
                 .rolling_update
                 .as_ref()
@@ -86,7 +88,8 @@ fn is_ready(object: &Object) -> bool {
                     || status.updated_replicas >= set.spec.replicas.saturating_sub(held))
         }
         Object::DaemonSet(set) => {
-            let (status, wanted) = (&set.status, set.status.desired_number_scheduled);
+            let status = &set.status;
+            let wanted = set.status.desired_number_scheduled;
             status.observed_generation >= generation
                 && status.number_available >= wanted
                 && (set.spec.update_strategy.r#type == DaemonSetUpdateStrategyType::OnDelete

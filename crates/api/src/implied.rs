@@ -135,7 +135,8 @@ impl PodSpec {
 
     /// Drops the AppArmor profiles and SELinux options that change nothing; a container's may override the pod's.
     pub(crate) fn drop_default_confinement(&mut self) {
-        let (mut inherits_profile, mut inherits_label) = (false, false);
+        let mut inherits_profile = false;
+        let mut inherits_label = false;
         if let Some(pod) = &mut self.security_context {
             unset(&mut pod.app_armor_profile);
             unset(&mut pod.se_linux_options);

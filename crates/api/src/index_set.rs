@@ -129,7 +129,8 @@ impl FromStr for IndexSet {
         let mut set = Self::default();
         for part in text.split(',').filter(|_| !text.is_empty()) {
             let (first, last) = part.split_once('-').unwrap_or((part, part));
-            let (first, last) = (number(first)?, number(last)?);
+            let first = number(first)?;
+            let last = number(last)?;
             match set.ranges.last_mut() {
                 _ if last < first => return Err(ParseIndexSetError),
                 Some(before) if before.1 >= first => return Err(ParseIndexSetError),

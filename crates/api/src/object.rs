@@ -151,7 +151,8 @@ impl Object {
                 .filter(|text| !text.is_empty())
                 .ok_or(DecodeError::Missing(name))
         };
-        let (api_version, name) = (text("apiVersion")?, text("kind")?);
+        let api_version = text("apiVersion")?;
+        let name = text("kind")?;
         Kind::from_name(name)
             .filter(|kind| kind.api_version() == api_version)
             .ok_or_else(|| DecodeError::UnknownKind {

@@ -132,7 +132,8 @@ pub fn short(revision: &str) -> String {
 
 /// As in Helm and npm, a version without an operator stands for itself, and spaces may separate comparisons.
 pub(crate) fn version_range(text: &str) -> Result<VersionReq, semver::Error> {
-    let (mut comparisons, mut operator) = (Vec::new(), "");
+    let mut comparisons = Vec::new();
+    let mut operator = "";
     for word in text.split([' ', ',']).filter(|word| !word.is_empty()) {
         let version = word.trim_start_matches(['<', '>', '=', '~', '^']);
         if version.len() < word.len() {

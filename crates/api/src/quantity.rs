@@ -136,7 +136,8 @@ impl Quantity {
 
     /// As a plain decimal number, such as `0.34`.
     pub fn decimal(&self) -> String {
-        let (whole, rest) = (self.nanos / NANOS, (self.nanos % NANOS).abs());
+        let whole = self.nanos / NANOS;
+        let rest = (self.nanos % NANOS).abs();
         let sign = if self.nanos < 0 { "-" } else { "" };
         let text = format!("{sign}{}.{rest:09}", whole.abs());
         text.trim_end_matches('0').trim_end_matches('.').to_owned()

@@ -262,11 +262,13 @@ impl<'a> Scope<'a> {
 
     fn comprehension(&mut self, all: &'a ComprehensionExpr) -> Result<Val<'a>> {
         let range = self.eval(&all.iter_range)?;
-        let (pairs, initial) = (self.pairs(&range)?, self.eval(&all.accu_init)?);
+        let pairs = self.pairs(&range)?;
+        let initial = self.eval(&all.accu_init)?;
         // In `all` and `exists`, an item that decides the result outweighs the failures of others.
         let undecided = initial.as_bool().ok();
         self.with([(all.accu_var.as_str(), initial)], |scope| {
-            let (accumulator, mut failure) = (scope.variables.len() - 1, None);
+            let accumulator = scope.variables.len() - 1;
+            let mut failure = None;
             for (key, item) in pairs.iter() {
                 let item = if matches!(range, Val::List(..)) { item } else { key };
                 if !scope.eval(&all.loop_cond)?.as_bool()? {
@@ -297,7 +299,8 @@ impl<'a> Scope<'a> {
             (operators::LOGICAL_AND, [left, right]) => self.either(left, right, false),
             (operators::NOT_STRICTLY_FALSE, [operand]) => self.eval(operand),
             (name @ (operators::INDEX | operators::OPT_INDEX | operators::OPT_SELECT), [operand, key]) => {
-                let (operand, key) = (self.eval(operand)?, self.eval(key)?);
+                let operand = self.eval(operand)?;
+                let key = self.eval(key)?;
                 self.select(&operand, &key, name != operators::INDEX)
             }
             (operators::ADD, [left, right]) if matches!(&left.expr, Expr::Ident(name) if name == ACCUMULATOR) =>

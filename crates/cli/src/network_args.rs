@@ -60,7 +60,8 @@ impl NetworkArgs {
 
     /// With the other's values for the flags that are not given.
     pub(crate) fn or(&self, other: &Self) -> Self {
-        let (this, other) = (self.clone(), other.clone());
+        let this = self.clone();
+        let other = other.clone();
         Self {
             pod_cidr: this.pod_cidr.or(other.pod_cidr),
             service_cidr: this.service_cidr.or(other.service_cidr),

@@ -44,10 +44,8 @@ impl ResourceId {
     /// The object that a document describes; `None` if its kind is unknown.
     pub fn of_document(document: &Value) -> Option<Self> {
         let text = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
-        let (api_version, name) = (
-            document["apiVersion"].as_str().unwrap_or_default(),
-            document["kind"].as_str()?,
-        );
+        let api_version = document["apiVersion"].as_str().unwrap_or_default();
+        let name = document["kind"].as_str()?;
         let custom = Kind::provisional(api_version, name, !text("namespace").is_empty());
         let kind = custom.or_else(|| Kind::from_name(name))?;
         Some(Self::new(kind, text("namespace"), text("name")))

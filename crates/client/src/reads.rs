@@ -128,7 +128,8 @@ impl Listing {
     /// # Errors
     /// If the server cannot be reached or refuses a selector.
     pub async fn objects(&self, ctx: &Context) -> anyhow::Result<Vec<Value>> {
-        let (mut objects, mut next) = (Vec::new(), String::new());
+        let mut objects = Vec::new();
+        let mut next = String::new();
         loop {
             let page = self.object_page(ctx, next).await?;
             objects.extend(page.items.into_iter().map(value_from_struct));

@@ -164,7 +164,8 @@ impl Target {
         };
         connected.map_err(|error| {
             let cause = innermost(&error).to_string();
-            let (name, hint) = (self.name(), self.hint());
+            let name = self.name();
+            let hint = self.hint();
             if self.on_the_spot {
                 return anyhow!("nobody answers on {name} ({cause})");
             }
@@ -201,7 +202,8 @@ impl Any {
             Handshake::Certificate(tls) => tls.client_config(),
             Handshake::Anonymous(trusted) => anonymous_client_config(trusted),
         });
-        let (count, first) = (self.addresses.len(), self.last_good.load(Relaxed));
+        let count = self.addresses.len();
+        let first = self.last_good.load(Relaxed);
         let mut failures = Vec::new();
         for index in (first..first + count).map(|index| index % count.max(1)) {
             let address = &self.addresses[index];

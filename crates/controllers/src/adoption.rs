@@ -128,7 +128,8 @@ fn selects(owner: &Object) -> Option<(&'static [Kind], Cow<'_, LabelSelector>)> 
 
 /// True if the object's name is one that the owner gives.
 fn is_called_after(owner: &Object, object: &Object) -> bool {
-    let (set, name) = (&owner.meta().name, &object.meta().name);
+    let set = &owner.meta().name;
+    let name = &object.meta().name;
     match (owner.kind(), object.kind()) {
         (Kind::StatefulSet, Kind::Pod) => stateful_set::ordinal(set, name).is_some(),
         (_, Kind::ControllerRevision) => name.rsplit_once('-').is_some_and(|(begin, _)| begin == set),

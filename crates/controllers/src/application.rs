@@ -31,7 +31,8 @@ impl Controller for ApplicationController {
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
-        let (kind, key) = (event.kind, &*event.key);
+        let kind = event.kind;
+        let key = &*event.key;
         let mut woken = Vec::from_iter((kind == Kind::Application).then(|| key.clone()));
         let problems = [&event.before, &event.after].map(|object| problem(object.as_deref()));
         if problems[0] != problems[1] {

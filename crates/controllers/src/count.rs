@@ -36,7 +36,9 @@ pub(crate) fn at_a_glance(
 ) -> Option<Count> {
     let min_ready = Duration::from_secs(u64::try_from(min_ready_seconds).unwrap_or(0));
     let template = &set.spec.template.metadata.labels;
-    let (mut active, mut labelled, mut ready) = (0, 0, 0);
+    let mut active = 0;
+    let mut labelled = 0;
+    let mut ready = 0;
     for group in state.pods_managed_by(&set.metadata.uid) {
         if !counted(&group.labels) {
             continue;

@@ -174,7 +174,8 @@ pub(crate) fn told(done: &str, pods: &[&Pod]) -> String {
 /// # Errors
 /// Why it is refused, for people.
 pub(crate) fn write_claim(state: &State, claim: PersistentVolumeClaim) -> Result<Change, String> {
-    let (key, mut object) = (claim.key(), claim.into_object());
+    let key = claim.key();
+    let mut object = claim.into_object();
     let refused = |why: String| format!("claim {} is forbidden: {why}", key.name);
     admission::object(state, &mut object).map_err(|errors| {
         refused(

@@ -48,7 +48,8 @@ impl Controller for DisruptionController {
             return keys(state, &event.key.namespace, selected);
         }
         let size = |object: Option<&Object>| object.and_then(replicas);
-        let (before, after) = (size(event.before.as_deref()), size(event.after.as_deref()));
+        let before = size(event.before.as_deref());
+        let after = size(event.after.as_deref());
         if before == after {
             return Vec::new();
         }

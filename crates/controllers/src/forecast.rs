@@ -146,7 +146,8 @@ impl World {
             {
                 self.stamps += 1;
                 self.created_pods += usize::from(object.kind() == Kind::Pod);
-                let (stamp, meta) = (self.stamps, object.meta_mut());
+                let stamp = self.stamps;
+                let meta = object.meta_mut();
                 meta.uid = format!("planned-{stamp}");
                 if meta.name.is_empty() {
                     meta.name = format!("{}{stamp}", meta.generate_name);

@@ -27,7 +27,8 @@ impl Controller for GarbageCollector {
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
-        let (before, after) = (event.before.as_deref(), event.after.as_deref());
+        let before = event.before.as_deref();
+        let after = event.after.as_deref();
         let mut uids = Vec::new();
         match (before, after) {
             (Some(gone), None) => uids.push(&gone.meta().uid),
@@ -215,7 +216,8 @@ fn delete_dependents_first(state: &State, owner: &Object, result: &mut Reconcile
 
 /// The uids of the direct and indirect owners whose foreground deletion waits for the object.
 fn waiting_for<'a>(state: &'a State, object: &'a ObjectMeta) -> BTreeSet<&'a str> {
-    let (mut waiting, mut next) = (BTreeSet::new(), vec![object]);
+    let mut waiting = BTreeSet::new();
+    let mut next = vec![object];
     while let Some(dependent) = next.pop() {
         let blocked = dependent
             .owner_references

@@ -132,7 +132,8 @@ fn explain(ctx: &Context<'_>, namespace: &Namespace) -> Option<Change> {
     if ctx.state.format() < CONDITIONS_SINCE {
         return None;
     }
-    let (mut kinds, mut finalizers) = (BTreeMap::new(), BTreeMap::new());
+    let mut kinds = BTreeMap::new();
+    let mut finalizers = BTreeMap::new();
     for object in contents(ctx.state, &namespace.metadata.name) {
         *kinds.entry(object.kind()).or_insert(0_usize) += 1;
         for finalizer in &object.meta().finalizers {

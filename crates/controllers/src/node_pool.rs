@@ -212,7 +212,8 @@ fn same(one: &Taint, other: &Taint) -> bool {
 
 fn status(ctx: &Context<'_>, pool: &NodePool) -> NodePoolStatus {
     let name = pool.metadata.name.as_str();
-    let (mut nodes, mut ready_nodes) = (0, 0);
+    let mut nodes = 0;
+    let mut ready_nodes = 0;
     let mut nodes_by_zone: BTreeMap<String, i32> = BTreeMap::new();
     for node in ctx
         .state

@@ -106,7 +106,8 @@ impl PodReviews {
 
 /// Adds the admitted pods that are still wanted, and an event for a refusal; true if there were such pods.
 fn release(state: &State, results: Vec<ReviewedPod>, held: &mut Vec<Pod>, wanted: &mut Reconciled) -> bool {
-    let (count, mut refusal) = (held.len(), None);
+    let count = held.len();
+    let mut refusal = None;
     for ReviewedPod { proposed, admitted } in results {
         match (
             admitted,

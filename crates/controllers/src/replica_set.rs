@@ -43,7 +43,8 @@ impl Controller for ReplicaSetController {
             if !counts_differently(before, after) {
                 return Vec::new();
             }
-            let (old, new) = (before.map(Resource::meta), after.map(Resource::meta));
+            let old = before.map(Resource::meta);
+            let new = after.map(Resource::meta);
             let mut keys = owners_of_kind(self.0, old, new);
             keys.extend(sets_waiting(state, event, self.0));
             return keys;

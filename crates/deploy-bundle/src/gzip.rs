@@ -85,7 +85,8 @@ mod tests {
         let mut noise = vec![0; 5 << 20];
         SmallRng::seed_from_u64(1).fill_bytes(&mut noise);
         for input in [Vec::new(), vec![1], vec![0; 4 << 20], noise] {
-            let (mut packed, mut unpacked) = (Vec::new(), Vec::new());
+            let mut packed = Vec::new();
+            let mut unpacked = Vec::new();
             compress(&input[..], &mut packed).unwrap();
             GzDecoder::new(&packed[..]).read_to_end(&mut unpacked).unwrap();
             assert!(unpacked == input, "{} bytes", input.len());

@@ -59,7 +59,8 @@ pub(crate) fn scan(file: &Arc<Parts>) -> Result<BTreeMap<String, Member>, String
     for entry in archive.entries_with_seek().map_err(unreadable)?.raw(true) {
         let entry = entry.map_err(unreadable)?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        let (start, size) = (entry.raw_file_position(), entry.size());
+        let start = entry.raw_file_position();
+        let size = entry.size();
         if start.saturating_add(size) > length {
             return Err("it is cut short".to_owned());
         }

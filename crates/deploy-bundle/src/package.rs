@@ -27,10 +27,12 @@ impl ChartPackage {
     /// # Errors
     /// If it is no tar file in gzip, or is too large for Helm.
     pub fn read(package: &[u8]) -> io::Result<Self> {
-        let (mut files, mut has_remote_schema) = (BTreeMap::new(), false);
+        let mut files = BTreeMap::new();
+        let mut has_remote_schema = false;
         let mut archive = tar::Archive::new(GzDecoder::new(package).take(UNPACKED_BYTES_MAX));
         for entry in archive.entries()? {
-            let (mut entry, mut content) = (entry?, Vec::new());
+            let mut entry = entry?;
+            let mut content = Vec::new();
             entry.read_to_end(&mut content)?;
             let name = entry.path_bytes().into_owned();
             if name.ends_with(b".schema.json") {

@@ -97,7 +97,8 @@ impl Parts {
 
     pub(crate) fn stream(&self, position: u64, count: u64) -> ByteStream {
         let pieces = self.files.iter().filter_map(|(start, length, file)| {
-            let (from, to) = (position.max(*start), (position + count).min(start + length));
+            let from = position.max(*start);
+            let to = (position + count).min(start + length);
             (from < to).then(|| file_stream(Arc::clone(file), from - start, to - from))
         });
         stream::iter(Vec::from_iter(pieces)).flatten().boxed()

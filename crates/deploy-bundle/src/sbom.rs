@@ -42,7 +42,8 @@ pub(crate) fn document(contents: &Contents, plans: &[Plan], files: &BTreeMap<Str
 }
 
 fn image(image: &Image, plan: Option<&Plan>) -> Value {
-    let (name, digest) = (&image.name, image.digest);
+    let name = &image.name;
+    let digest = image.digest;
     let own = plan
         .iter()
         .flat_map(|plan| &plan.manifests)
@@ -51,10 +52,8 @@ fn image(image: &Image, plan: Option<&Plan>) -> Value {
         |layer| json!({ "type": "bom", "url": blob_name(layer.digest), "hashes": hashes(layer.digest) }),
     );
     let tag = String::from_iter(name.tag().map(|tag| format!("&tag={tag}")));
-    let (last, repository) = (
-        name.path().rsplit('/').next().unwrap_or_default(),
-        name.repository(),
-    );
+    let last = name.path().rsplit('/').next().unwrap_or_default();
+    let repository = name.repository();
     json!({
         "type": "container",
         "name": repository,

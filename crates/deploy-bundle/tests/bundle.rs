@@ -47,7 +47,9 @@ impl Workshop {
 
     /// Returns the name with the digest.
     async fn image(&self, name: &str, contents: &[&[u8]]) -> Reference {
-        let (store, name, mut layers) = (&self.origin, name.parse().unwrap(), Vec::new());
+        let store = &self.origin;
+        let name = name.parse().unwrap();
+        let mut layers = Vec::new();
         for content in contents {
             let kind = if content.starts_with(&[0x1f, 0x8b]) {
                 media_type::LAYER_GZIP
@@ -197,7 +199,8 @@ async fn layers_are_compressed_unless_a_pin_or_signature_needs_the_digest() {
 #[tokio::test]
 async fn delta_holds_the_changed_part_of_a_layer_and_resumes_anywhere() {
     let workshop = Workshop::new();
-    let (system, mut application) = (noise(1, 1 << 20), noise(2, 8 << 20));
+    let system = noise(1, 1 << 20);
+    let mut application = noise(2, 8 << 20);
     workshop.image("shop:1", &[&system, &application]).await;
     application.splice(3_000_000..3_300_000, noise(3, 400_000));
     let image = workshop.image("shop:2", &[&system, &application]).await;
@@ -230,7 +233,8 @@ async fn delta_holds_the_changed_part_of_a_layer_and_resumes_anywhere() {
 
 #[tokio::test]
 async fn gzip_layer_of_a_registry_is_patched_and_keeps_its_digest_over_a_failing_link() {
-    let (workshop, mut content) = (Workshop::new(), noise(1, 1 << 20));
+    let workshop = Workshop::new();
+    let mut content = noise(1, 1 << 20);
     workshop.image("shop:1", &[&gzipped(&content)]).await;
     content.splice(1000..2000, noise(2, 3000));
     let image = workshop.image("shop:2", &[&gzipped(&content)]).await;
@@ -265,7 +269,8 @@ async fn deltas_of_every_released_format_install_unless_their_base_is_damaged() 
         assert_eq!(format_of(&delta), format);
         workshop.install(&full).await.unwrap();
         let layer = &delta.plans().await.unwrap()[0].root.layers[0];
-        let (cluster, base) = (&workshop.cluster, delta.prerequisites(layer)[0]);
+        let cluster = &workshop.cluster;
+        let base = delta.prerequisites(layer)[0];
 
         workshop.install(&delta).await.unwrap();
         assert_eq!(cluster.size(layer.digest), Some(layer.size));
@@ -369,8 +374,10 @@ async fn staging_directory_is_neither_shared_nor_taken_over() {
 
 #[tokio::test]
 async fn progress_counts_the_layers_that_are_compressed() {
-    let (workshop, progress) = (Workshop::new(), Progress::default());
-    let (shared, own) = (vec![1; 300_000], vec![2; 500_000]);
+    let workshop = Workshop::new();
+    let progress = Progress::default();
+    let shared = vec![1; 300_000];
+    let own = vec![2; 500_000];
     let builder = Builder::new(&workshop.path("out"), String::new(), Release::own(), None).await;
     let mut builder = builder.unwrap();
     for (name, layers) in [("a:1", &[&shared[..]][..]), ("b:1", &[&shared[..], &own[..]])] {

@@ -87,7 +87,8 @@ impl Project {
     }
 
     fn build(&self, key: &str, service: &Node) -> Build {
-        let (image, build) = (self.image(key), &service["build"]);
+        let image = self.image(key);
+        let build = &service["build"];
         let plain = |image: &str| image.strip_suffix(":latest").unwrap_or(image).to_owned();
         let users = self.root["services"]
             .keys()
@@ -154,10 +155,8 @@ impl Project {
     }
 
     fn secret(&self, grant: &Node) -> String {
-        let (id, secret) = (
-            grant["target"].or(&grant["source"]).str(),
-            &self.root["secrets"][grant["source"].str()],
-        );
+        let id = grant["target"].or(&grant["source"]).str();
+        let secret = &self.root["secrets"][grant["source"].str()];
         match secret["environment"].text() {
             Some(variable) => format!("id={id},env={variable}"),
             None => format!("id={id},src={}", secret["file"].str()),
@@ -193,7 +192,8 @@ fn dockerfile(build: &Node) -> Option<String> {
     if build["dockerfile_inline"].is_set() {
         return Some("-".to_owned());
     }
-    let (file, context) = (build["dockerfile"].filled()?, build["context"].str());
+    let file = build["dockerfile"].filled()?;
+    let context = build["context"].str();
     Some(if context.starts_with(['.', '/']) {
         files::join(context, file)
     } else {

@@ -124,7 +124,8 @@ impl Report {
             self.truncated = true;
             return;
         }
-        let (at, message) = (at.clone(), message.chars().take(MESSAGE_CHARS_MAX).collect());
+        let at = at.clone();
+        let message = message.chars().take(MESSAGE_CHARS_MAX).collect();
         kept.insert(Diagnostic {
             severity,
             at,

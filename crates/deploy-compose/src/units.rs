@@ -35,7 +35,8 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 /// A duration as Compose prints it: `500ms`, `1m30s`, `1h0m0s`.
 pub(crate) fn duration_text(duration: Duration) -> String {
     let seconds = Duration::new(duration.as_secs() % 60, duration.subsec_nanos());
-    let (hours, minutes) = (duration.as_secs() / 3600, duration.as_secs() / 60 % 60);
+    let hours = duration.as_secs() / 3600;
+    let minutes = duration.as_secs() / 60 % 60;
     let exact = format!("{}.{:09}", seconds.as_secs(), seconds.subsec_nanos());
     let exact = exact.trim_end_matches('0').trim_end_matches('.');
     match (hours, minutes) {

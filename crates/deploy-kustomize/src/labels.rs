@@ -21,7 +21,8 @@ pub(crate) fn annotate(resource: &mut Resource, pairs: &Pairs) {
 }
 
 pub(crate) fn label(resource: &mut Resource, labels: &Labels) {
-    let (kind, pairs) = (resource.built_in(), &labels.pairs);
+    let kind = resource.built_in();
+    let pairs = &labels.pairs;
     let (group, version) = resource.group_version();
     let fits = |wanted: &str, own: &str| wanted.is_empty() || wanted == own;
     let matches = |field: &&FieldSpec| {

@@ -170,10 +170,8 @@ fn segments(path: &str) -> Vec<String> {
 fn children<'a>(value: &'a mut Value, segment: &str, purpose: Purpose) -> Vec<&'a mut Value> {
     let create = purpose == Purpose::Write { create: true };
     let bracketed = segment.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    let (filter, index) = (
-        bracketed.and_then(|inner| inner.split_once('=')),
-        segment.parse::<usize>().ok(),
-    );
+    let filter = bracketed.and_then(|inner| inner.split_once('='));
+    let index = segment.parse::<usize>().ok();
     if create && value.is_null() {
         *value = if filter.is_some() || index.is_some() {
             json!([])

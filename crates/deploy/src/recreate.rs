@@ -49,7 +49,8 @@ pub fn is_needed(error: &anyhow::Error) -> bool {
 
 /// Deletes the live object with its dependents, once the server has admitted the new one in a dry run.
 pub async fn make_way(ctx: &Context, document: &Document, options: WriteOptions) -> anyhow::Result<()> {
-    let (id, dry_run) = (&document.id, options.dry_run);
+    let id = &document.id;
+    let dry_run = options.dry_run;
     if !KINDS.contains(&id.kind) {
         bail!(
             "{id} is not recreated: a {} holds more than its manifest says; delete it yourself if you mean to",

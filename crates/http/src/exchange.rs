@@ -68,7 +68,8 @@ async fn read(
     body_bytes: usize,
 ) -> hyper::Result<Response<Bytes>> {
     let response = async {
-        let (mut response, mut body) = (response.await?, Vec::new());
+        let mut response = response.await?;
+        let mut body = Vec::new();
         while body.len() < body_bytes
             && let Some(frame) = response.frame().await
         {

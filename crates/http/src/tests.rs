@@ -55,7 +55,8 @@ async fn tls_server(name: &str) -> (SocketAddr, Trust) {
             .with_single_cert(vec![made.cert.der().clone()], key)
             .unwrap(),
     ));
-    let ((listener, address), plain) = (listen().await, echo_server().await);
+    let (listener, address) = listen().await;
+    let plain = echo_server().await;
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
             if let Ok(mut client) = tls.accept(client).await {
@@ -70,9 +71,11 @@ async fn tls_server(name: &str) -> (SocketAddr, Trust) {
 
 /// Tunnels one connection to `target`, whatever is asked for; reports the request's head.
 async fn proxy_to(target: SocketAddr) -> (SocketAddr, mpsc::Receiver<String>) {
-    let ((listener, address), (heads, seen)) = (listen().await, mpsc::channel(1));
+    let (listener, address) = listen().await;
+    let (heads, seen) = mpsc::channel(1);
     tokio::spawn(async move {
-        let (mut client, mut head) = (listener.accept().await.unwrap().0, String::new());
+        let mut client = listener.accept().await.unwrap().0;
+        let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
             head.push(client.read_u8().await.unwrap().into());
         }
@@ -92,7 +95,8 @@ fn get(url: &str) -> Request<Bytes> {
 #[tokio::test]
 async fn a_response_beyond_the_limit_is_an_error() {
     let address = echo_server().await;
-    let (url, expected) = (format!("http://{address}/a?b"), format!("{address} /a?b"));
+    let url = format!("http://{address}/a?b");
+    let expected = format!("{address} /a?b");
     let limited = |body_bytes_max| Options {
         body_bytes_max,
         ..Options::default()

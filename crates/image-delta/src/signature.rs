@@ -46,7 +46,9 @@ impl Signature {
 pub(crate) fn sign(file: &File) -> Result<(Vec<u8>, Vec<u64>)> {
     let average = file.metadata()?.len() / (CHUNKS_MAX as u64 / 4);
     let size_log = (average.max(1).ilog2() as u8).clamp(SIZE_LOG_MIN, SIZE_LOG_MAX);
-    let (mut signature, mut boundaries, mut end) = (vec![size_log], vec![0], 0);
+    let mut signature = vec![size_log];
+    let mut boundaries = vec![0];
+    let mut end = 0;
     for chunk in chunks(file, size_log)?.take(CHUNKS_MAX) {
         let chunk = chunk?;
         signature.extend(hash(&chunk));

@@ -67,7 +67,8 @@ fn members_of_all_levels_are_restored_bit_for_bit() {
     let content = [text(1, 200_000), vec![0xff; 70_000]].concat();
     let members = (0..=9).flat_map(|level| [gzipped(&content, level), gzipped(b"", level)]);
     let file: Vec<u8> = members.flatten().collect();
-    let (mut tokens, mut restored) = (Vec::new(), Vec::new());
+    let mut tokens = Vec::new();
+    let mut restored = Vec::new();
     let frames = gzip::split(&file[..], &mut tokens).unwrap();
     gzip::join(&frames, &tokens[..], &mut restored).unwrap();
     assert!(restored == file);

@@ -65,7 +65,8 @@ impl Checker<'_> {
     /// Checks an image as a pod names it. A tag is resolved at most once, and never in a registry that a policy refuses.
     /// Without a lookup, the check never waits, and missing evidence is a violation.
     pub async fn check(&self, image: &str, lookup: Option<Lookup<'_>>) -> Verdict {
-        let (mut verdict, mut remaining) = (Verdict::default(), Vec::new());
+        let mut verdict = Verdict::default();
+        let mut remaining = Vec::new();
         for policy in self
             .policies
             .iter()

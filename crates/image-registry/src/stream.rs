@@ -106,7 +106,8 @@ pub fn file_stream(file: Arc<File>, start: u64, length: u64) -> ByteStream {
 
 /// Checks a whole blob as it passes. The last chunk is withheld unless the digest matches.
 pub fn verified(content: ByteStream, blob: &Descriptor) -> ByteStream {
-    let (digest, size) = (blob.digest, blob.size);
+    let digest = blob.digest;
+    let size = blob.size;
     let step = move |(mut content, mut hasher, seen): (ByteStream, Hasher, u64)| async move {
         let chunk = content.try_next().await?;
         let bytes = chunk.as_deref().unwrap_or_default();

@@ -63,7 +63,8 @@ impl Link {
 
     /// Reads a range of the blob, or of its patch for a signature.
     pub(crate) fn read(&self, mut range: Range<u64>, patch: Option<Digest>, pace: &Pace) -> ByteStream {
-        let (link, pace) = (self.clone(), pace.clone());
+        let link = self.clone();
+        let pace = pace.clone();
         let patch = patch.as_ref().map(Digest::to_string).unwrap_or_default();
         let pieces = std::iter::from_fn(move || {
             let length = range.end.saturating_sub(range.start).min(pace.piece_bytes());

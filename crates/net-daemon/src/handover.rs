@@ -129,7 +129,8 @@ impl Succession {
     /// Listens in place of a predecessor. The socket hands out private keys, so it gets its name once only its owner can connect.
     pub(crate) fn listen(directory: &Path) -> io::Result<Self> {
         let name = format!("{SOCKET}.new");
-        let (draft, path) = (directory.join(&name), socket(directory));
+        let draft = directory.join(&name);
+        let path = socket(directory);
         drop(fs::remove_file(&draft));
         let listener = by_short_path(directory, &name, UnixListener::bind)?;
         fs::set_permissions(&draft, fs::Permissions::from_mode(0o600))?;
@@ -213,14 +214,16 @@ mod tests {
 
     /// The result of the predecessor, and the takeover, which is confirmed or not.
     async fn succeed(directory: &Path, sockets: &Sockets, confirms: bool) -> (io::Result<()>, Sockets) {
-        let (succession, groups) = (Succession::listen(directory).unwrap(), sockets.all());
+        let succession = Succession::listen(directory).unwrap();
+        let groups = sockets.all();
         let directory = directory.to_owned();
         let predecessor = async {
             let stream = succession.successor().await.unwrap();
             blocking(move || hand_over(stream, Legacy::default(), &groups)).await
         };
         let successor = blocking(move || {
-            let (taken, inherited) = (take_over(&directory).unwrap().unwrap(), Sockets::default());
+            let taken = take_over(&directory).unwrap().unwrap();
+            let inherited = Sockets::default();
             inherited.inherit(taken.sockets);
             if confirms {
                 taken.predecessor.confirm();
@@ -248,7 +251,8 @@ mod tests {
         let (handed, inherited) = succeed(&directory, &sockets, true).await;
         handed.unwrap();
         for number in 0..300_u16 {
-            let ([socket], mut queued) = (inherited.take(&number.to_string()).unwrap(), [0; 2]);
+            let [socket] = inherited.take(&number.to_string()).unwrap();
+            let mut queued = [0; 2];
             UdpSocket::from(socket).recv(&mut queued).unwrap();
             assert_eq!(queued, number.to_be_bytes());
         }

@@ -218,7 +218,8 @@ impl Cluster for Known {
         if !self.has_policies() || self.node.state().agent_lost.is_some() {
             return;
         }
-        let (number, (sender, allowed)) = (self.number.fetch_add(1, Ordering::Relaxed), oneshot::channel());
+        let number = self.number.fetch_add(1, Ordering::Relaxed);
+        let (sender, allowed) = oneshot::channel();
         self.waiting.locked().insert(number, sender);
         let resolved = Report::Resolved {
             number,

@@ -65,7 +65,8 @@ pub async fn run(directory: PathBuf, agent: UnixStream) -> io::Result<()> {
     let Some(config) = read::<Config>(&mut orders).await? else {
         return Ok(());
     };
-    let (mut tasks, flows_every) = (JoinSet::new(), config.flows_every);
+    let mut tasks = JoinSet::new();
+    let flows_every = config.flows_every;
     let services = Arc::new(Services::new(directory, config, output, &mut tasks));
     loop {
         match read(&mut orders).await? {

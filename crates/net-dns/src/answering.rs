@@ -84,7 +84,8 @@ impl Responder {
             reply::code(&query, code, out);
             return Step::Answered;
         }
-        let (name, wanted) = (query.name(), RecordType::from(query.record_type()));
+        let name = query.name();
+        let wanted = RecordType::from(query.record_type());
         if self.core.forwarder.has_come_back(&name) {
             reply::code(&query, Code::Refused, out);
             return Step::Answered;

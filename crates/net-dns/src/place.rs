@@ -67,7 +67,8 @@ impl Sockets {
             socket.bind(&address.into())?;
             Ok::<_, io::Error>(socket)
         };
-        let (udp, tcp) = (socket(Type::DGRAM)?, socket(Type::STREAM)?);
+        let udp = socket(Type::DGRAM)?;
+        let tcp = socket(Type::STREAM)?;
         tcp.listen(BACKLOG)?;
         Ok(Self {
             udp: udp.into(),

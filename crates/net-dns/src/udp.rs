@@ -42,7 +42,8 @@ fn answer_waiting(desk: &Arc<Responder>, socket: &Arc<UdpSocket>) -> Waiting {
             Step::Answered => drop(socket.try_send_to(&answer, from)),
             Step::Forward(forward) => {
                 // A pending query must not keep the network namespace of an ended pod alive.
-                let (desk, socket) = (desk.clone(), Arc::downgrade(socket));
+                let desk = desk.clone();
+                let socket = Arc::downgrade(socket);
                 tokio::spawn(async move {
                     let answer = desk.forward(forward).await;
                     if let Some(socket) = socket.upgrade() {

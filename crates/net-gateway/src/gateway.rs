@@ -121,7 +121,8 @@ impl<'a> Gateway<'a> {
 
     pub(crate) fn plan(&self, state: &State) -> Option<GatewayPlan> {
         self.check().ok()?;
-        let (service, meta) = (Self::service(state, self.object)?, &self.object.metadata);
+        let service = Self::service(state, self.object)?;
+        let meta = &self.object.metadata;
         let listeners = self.listeners(state).into_iter();
         Some(GatewayPlan {
             uid: meta.uid.clone(),

@@ -76,7 +76,8 @@ impl<'a> Listener<'a> {
     }
 
     pub(crate) fn into_plan(self, service: &Service) -> Option<ListenerPlan> {
-        let (protocol, spec) = (self.open_protocol()?, self.spec);
+        let protocol = self.open_protocol()?;
+        let spec = self.spec;
         let mut ports = service.spec.ports.iter();
         let port =
             ports.find(|port| port.port == i32::from(spec.port) && port.protocol == protocol.transport())?;
@@ -204,11 +205,13 @@ impl ListenerSpec {
     }
 
     fn conflict_with(&self, other: &Self) -> Option<Fault> {
-        let (own, theirs) = (self.protocol()?, other.protocol()?);
+        let own = self.protocol()?;
+        let theirs = other.protocol()?;
         if std::ptr::eq(self, other) || self.port != other.port || own.transport() != theirs.transport() {
             return None;
         }
-        let (name, port) = (&other.name, self.port);
+        let name = &other.name;
+        let port = self.port;
         if own != theirs && !(own.is_tls() && theirs.is_tls()) {
             let message = format!(
                 "listener {name} has port {port} with the protocol {}: give one of them another port",

@@ -98,7 +98,8 @@ impl Referrer<'_> {
             Fault::new(invalid, format!("`{key}` of Secret {secret} {why}: create it with `kubectl create secret tls`, or name an issuer"))
         })
         };
-        let (chain, key) = (entry("tls.crt", "CERTIFICATE")?, entry("tls.key", "PRIVATE KEY")?);
+        let chain = entry("tls.crt", "CERTIFICATE")?;
+        let key = entry("tls.key", "PRIVATE KEY")?;
         Ok(KeyPair { secret, chain, key })
     }
 

@@ -40,7 +40,8 @@ impl<'a> Route<'a> {
     /// `None` if the object is no route.
     pub fn of(state: &State, object: &'a CustomObject) -> Option<Self> {
         let kind = GatewayKind::of(object.kind).filter(|kind| kind.is_route())?;
-        let (head, namespace) = (spec::of::<RouteHead>(object).ok()?, &*object.metadata.namespace);
+        let head = spec::of::<RouteHead>(object).ok()?;
+        let namespace = &*object.metadata.namespace;
         let referrer = Referrer {
             state,
             kind,
@@ -136,16 +137,15 @@ impl Gateway<'_> {
     /// The number of accepted routes by the name of the listener. It reads no rules, as there may be thousands of routes: a route's
     /// status says if those are refused.
     pub fn attached_routes(&self, state: &State) -> BTreeMap<String, usize> {
-        let (mut counts, own) = (BTreeMap::new(), self.object.metadata.key());
+        let mut counts = BTreeMap::new();
+        let own = self.object.metadata.key();
         for kind in GatewayKind::ROUTES {
             for route in kind
                 .list(state, None)
                 .filter(|route| !rules::is_marked_unsupported(route))
             {
-                let (head, namespace) = (
-                    spec::of::<RouteHead>(route).unwrap_or_default(),
-                    &*route.metadata.namespace,
-                );
+                let head = spec::of::<RouteHead>(route).unwrap_or_default();
+                let namespace = &*route.metadata.namespace;
                 let parents = head
                     .parent_refs
                     .iter()

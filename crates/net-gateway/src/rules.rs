@@ -121,7 +121,8 @@ impl Resolver<'_> {
     }
 
     fn one_match(&mut self, spec: MatchSpec) -> Result<Match, String> {
-        let (mut path, mut method) = (PathMatch::Prefix(String::new()), None);
+        let mut path = PathMatch::Prefix(String::new());
+        let mut method = None;
         if let Some(ValueSpec { r#type, value, .. }) = spec.path {
             path = match r#type.as_deref().unwrap_or("PathPrefix") {
                 "PathPrefix" => PathMatch::Prefix(value.trim_end_matches('/').to_owned()),

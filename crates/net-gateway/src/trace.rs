@@ -74,7 +74,8 @@ pub fn trace(state: &State, question: Question<'_>) -> Vec<Trace> {
 
 impl Question<'_> {
     fn at(self, state: &State, gateway: &Gateway<'_>) -> Option<Trace> {
-        let (key, listeners) = (gateway.object.metadata.key(), self.listeners(gateway));
+        let key = gateway.object.metadata.key();
+        let listeners = self.listeners(gateway);
         if let Some(address) = self.address.map(|address| address.to_string()) {
             let own = gateway.object.field("status.addresses")?.as_array()?;
             own.iter()
@@ -168,7 +169,8 @@ impl Question<'_> {
         listener: &ListenerSpec,
         routes: &[Candidate],
     ) -> Vec<TracedRule> {
-        let (mut found, mut table) = (Vec::new(), Table::default());
+        let mut found = Vec::new();
+        let mut table = Table::default();
         for (name, plan) in routes
             .iter()
             .filter_map(|route| Some((&route.name, route.plan.as_ref().ok()?)))

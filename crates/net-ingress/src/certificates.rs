@@ -108,8 +108,10 @@ mod tests {
     #[test]
     fn what_is_no_certificate_is_named() {
         let made = |host: &str| rcgen::generate_simple_self_signed(vec![host.to_owned()]).unwrap();
-        let (a, b) = (made("a.com"), made("*.b.com"));
-        let (a_key, b_key) = (a.signing_key.serialize_pem(), b.signing_key.serialize_pem());
+        let a = made("a.com");
+        let b = made("*.b.com");
+        let a_key = a.signing_key.serialize_pem();
+        let b_key = b.signing_key.serialize_pem();
         let error = |secret: &Secret| read(secret).unwrap_err();
         assert_eq!(error(&Secret::default()), "it has no entry `tls.crt`");
         assert_eq!(

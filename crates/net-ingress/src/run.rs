@@ -169,7 +169,8 @@ impl RunningProxy {
             }),
             None => Listeners::default(),
         };
-        let (http, https) = (taken.http, taken.https);
+        let http = taken.http;
+        let https = taken.https;
         for (listener, wanted) in [(http, running.options.http), (https, running.options.https)] {
             if let Some(listener) =
                 listener.filter(|listener| wanted.port() == 0 || listener.address == wanted)

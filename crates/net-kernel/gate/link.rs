@@ -61,7 +61,9 @@ fn tells_ready(mut messages: &[u8]) -> bool {
 }
 
 fn is_ready(mut attributes: &[u8]) -> bool {
-    let (mut named, mut up, mut marked) = (false, false, false);
+    let mut named = false;
+    let mut up = false;
+    let mut marked = false;
     while let Some((attribute, rest)) = split(attributes, u16_at(attributes, 0).map(u32::from), 4) {
         let value = attribute.get(4..).unwrap_or_default();
         match u16_at(attribute, 2) {

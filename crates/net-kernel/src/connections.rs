@@ -50,7 +50,8 @@ impl Conntrack {
 
     /// Finds a TCP connection by its ends before NAT: one lookup in a hash table.
     pub fn translated(&self, client: SocketAddr, server: SocketAddr) -> Result<Translated, Error> {
-        let (family, source) = (links::family(client.ip()), if client.is_ipv4() { 1 } else { 3 });
+        let family = links::family(client.ip());
+        let source = if client.is_ipv4() { 1 } else { 3 };
         let question = || {
             Messages::one(GET, 0, &filter_header(family.into(), 0), |attributes| {
                 attributes.nest(ORIGINAL, |tuple| {

@@ -21,7 +21,9 @@ pub(crate) const FORWARD: &str = "FORWARD";
 /// Accepts packets from and to pods.
 pub(crate) fn accept(owner: &str, pods: Cidr) -> Result<(), Error> {
     for program in programs(IpFamily::of(pods.address))? {
-        let (mut verb, mut chain, mut rules) = ("-I", DOCKER_USER, program.rules(DOCKER_USER)?);
+        let mut verb = "-I";
+        let mut chain = DOCKER_USER;
+        let mut rules = program.rules(DOCKER_USER)?;
         if rules.is_empty() {
             (verb, chain, rules) = ("-A", FORWARD, program.rules(FORWARD)?);
             if !rules.lines().any(|line| line == "-P FORWARD DROP") {

@@ -209,7 +209,8 @@ impl Shared {
 
     /// Removes what is left of another prefix. The pods are cut off before their rules go.
     fn remove_stale_ipv6(&self, node: &Node) -> Result<(), Error> {
-        let (tag, wanted) = (&node.tag, node.network.ipv6);
+        let tag = &node.tag;
+        let wanted = node.network.ipv6;
         let has_rules = self.filter(IpFamily::IPv6, Filter::exists).unwrap_or(false);
         let needs_rules = node.network.has_ipv6_rules();
         if !(has_rules && !needs_rules || peers::has_other_ipv6(tag, wanted)?) {

@@ -27,7 +27,8 @@ pub(crate) fn all(except: Option<IpAddr>) -> io::Result<Ports> {
         for line in BufReader::new(file).lines().skip(1) {
             let line = line?;
             let mut fields = line.split_whitespace();
-            let (local, state) = (fields.nth(1), fields.nth(1));
+            let local = fields.nth(1);
+            let state = fields.nth(1);
             match (protocol, state) {
                 (TCP, Some(LISTEN)) | (UDP, Some(UNCONNECTED)) => {
                     ports.extend(

@@ -36,7 +36,8 @@ impl Sockets {
     pub async fn marked(&self, mark: u32) -> io::Result<TcpSocket> {
         let mut spare = self.spare.lock().await;
         if spare.is_empty() {
-            let (namespace, family) = (Arc::clone(&self.namespace), self.family);
+            let namespace = Arc::clone(&self.namespace);
+            let family = self.family;
             let open = move || {
                 (0..BATCH)
                     .map(|_| tcp_socket(family))

@@ -109,8 +109,9 @@ mod tests {
 
     /// Responses, their summed latency in milliseconds, and server errors.
     fn count<'a>(reads: impl IntoIterator<Item = (u64, Sender, &'a [u8])>) -> [u64; 3] {
-        let (mut exchanges, mut counters, start) =
-            (Exchanges::default(), FlowCounters::default(), Instant::now());
+        let mut exchanges = Exchanges::default();
+        let mut counters = FlowCounters::default();
+        let start = Instant::now();
         for (millis, sender, bytes) in reads {
             exchanges.observe(
                 sender,

@@ -28,7 +28,8 @@ pub(crate) async fn serve(
     stream: TcpStream,
     destination: SocketAddr,
 ) -> Result<(), Error> {
-    let (client, port) = (stream.peer_addr()?.ip(), destination.port());
+    let client = stream.peer_addr()?.ip();
+    let port = destination.port();
     let peer = workload.cluster.peer(client);
     let is_mtls = match opening(workload, &stream, &peer, port).await? {
         // `skep ping`, or a proxy that gave up.
@@ -72,7 +73,8 @@ async fn unless_refused<T>(
     port: u16,
     work: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    let (mut policy, mut work) = (workload.policy.subscribe(), Box::pin(work));
+    let mut policy = workload.policy.subscribe();
+    let mut work = Box::pin(work);
     while is_mtls || policy.borrow_and_update().accepts_plaintext(port) {
         tokio::select! {
             result = &mut work => return result,

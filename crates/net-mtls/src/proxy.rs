@@ -186,7 +186,8 @@ async fn accept(
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let (permit, workload) = (workload.node.admit(connections.len()), Arc::clone(&workload));
+        let permit = workload.node.admit(connections.len());
+        let workload = Arc::clone(&workload);
         connections.spawn(async move {
             match serve(&workload, direction, stream, permit).await {
                 Ok(()) => {}

@@ -50,7 +50,8 @@ pub(crate) async fn connect(socket: TcpSocket, destination: SocketAddr) -> io::R
 
 /// Runs until both directions have ended, or one end has reset its connection.
 pub(crate) async fn relay(mut client: Stream, mut server: Stream, meter: Option<Meter>) -> io::Result<()> {
-    let ((from_client, to_client), (from_server, to_server)) = (split(&mut client), split(&mut server));
+    let (from_client, to_client) = split(&mut client);
+    let (from_server, to_server) = split(&mut server);
     tokio::try_join!(
         copy(from_client, to_server, Sender::Client, meter.as_ref()),
         copy(from_server, to_client, Sender::Server, meter.as_ref()),

@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn a_large_cluster_is_probed_in_turns_and_a_suspect_in_every_round() {
-        let (mut liveness, dead) = (of_nodes(1000), Ipv4Addr::from_bits(950));
+        let mut liveness = of_nodes(1000);
+        let dead = Ipv4Addr::from_bits(950);
         for round in 0..24 {
             let targets = liveness.round();
             assert!(targets.len() <= ROUTINE_MAX + 1);

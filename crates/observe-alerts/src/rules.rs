@@ -146,7 +146,8 @@ impl Scan<'_> {
     }
 
     fn egress(&self, socket: &Socket) -> Option<Finding> {
-        let (remote, address) = (socket.remote, socket.remote.ip());
+        let remote = socket.remote;
+        let address = socket.remote.ip();
         if address.is_loopback()
             || self.cluster.iter().any(|block| block.contains(address))
             || self.declares(socket.local.port())

@@ -187,7 +187,8 @@ fn a_lasting_condition_is_reported_once_and_again_after_a_pause() {
 
 #[test]
 fn a_flood_hides_no_other_rule_or_container() {
-    let (mut limiter, now) = (Limiter::default(), Duration::ZERO);
+    let mut limiter = Limiter::default();
+    let now = Duration::ZERO;
     let messages = Vec::from_iter((1..1000).filter_map(|port| limiter.admit("a", &egress(port), now)));
     assert_eq!(messages.len(), 10);
     assert!(messages[9].contains("suppressed"));

@@ -113,7 +113,8 @@ pub(crate) fn batches<T>(
     bytes_of: impl Fn(&T) -> usize,
 ) -> impl Iterator<Item = Vec<T>> {
     std::iter::from_fn(move || {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while bytes < FRAME_BYTES
             && let Some(item) = items.next()
         {

@@ -26,7 +26,8 @@ pub fn names(end: &Option<FlowEnd>) -> [&str; 3] {
 /// A quantile of the latency, interpolated within its bucket as Prometheus does; `None` without responses.
 pub fn latency(counters: &FlowCounters, quantile: f64) -> Option<Duration> {
     let count = Some(counters.response_count()).filter(|count| *count > 0)?;
-    let (mut rank, mut lower) = (count as f64 * quantile, 0);
+    let mut rank = count as f64 * quantile;
+    let mut lower = 0;
     for (count, upper) in counters
         .responses
         .iter()

@@ -8,7 +8,8 @@ use crate::Received;
 
 /// The summary of a node's latest report; pods that it lacks are left out.
 pub fn summary<'a>(node: &str, received: &Received, pods: impl Iterator<Item = &'a Pod>) -> Value {
-    let (report, time) = (&*received.report, received.at.whole_secs());
+    let report = &*received.report;
+    let time = received.at.whole_secs();
     let pods = pods.filter_map(|pod| {
         let meta = &pod.metadata;
         let used = report.pods.iter().find(|used| used.uid == meta.uid)?;

@@ -23,7 +23,8 @@ pub fn node(window: &Window, node: &Node, now: Time) -> TopRow {
 
 /// The usage and requests of a pod and its containers.
 pub fn pod(window: &Window, pod: &Pod, now: Time) -> TopRow {
-    let (used, requests) = (window.pod_usage(pod, now), pod.requests());
+    let used = window.pod_usage(pod, now);
+    let requests = pod.requests();
     let is_shown =
         |row: &TopRow| row.usage.is_some() || pod.spec.lasting_containers().any(|one| one.name == row.name);
     let containers = pod

@@ -98,7 +98,8 @@ impl Window {
     /// `None` until every running container of the pod has a CPU rate.
     pub fn pod(&self, pod: &Pod, now: Time) -> Option<PodSample> {
         let (node, index) = self.find(pod, now)?;
-        let (usage, time) = (&node.latest.report.pods[index], node.latest.report.time_millis);
+        let usage = &node.latest.report.pods[index];
+        let time = node.latest.report.time_millis;
         let containers = usage
             .containers
             .iter()

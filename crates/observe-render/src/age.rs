@@ -23,7 +23,9 @@ mod tests {
     #[test]
     fn durations_read_like_kubectl_writes_them() {
         let shown = |seconds| duration::human(Duration::from_secs(seconds));
-        let (minute, hour, day) = (60, 3600, 86_400);
+        let minute = 60;
+        let hour = 3600;
+        let day = 86_400;
         assert_eq!(shown(0), "0s");
         assert_eq!(shown(119), "119s");
         assert_eq!(shown(2 * minute), "2m");

@@ -118,7 +118,9 @@ impl io::Write for Converter {
 impl Family {
     fn add(&mut self, sample: Sample<'_>, now: Time) {
         let time_nanos = nanos(sample.time_millis.unwrap_or(now.as_millis()));
-        let (value, attributes, histogram) = (Some(sample.value), sample.labels, &mut self.histogram);
+        let value = Some(sample.value);
+        let attributes = sample.labels;
+        let histogram = &mut self.histogram;
         let point = match sample.name.strip_prefix(&self.name) {
             Some("") => NumberPoint {
                 time_nanos,
@@ -177,7 +179,8 @@ impl<'a> Sample<'a> {
         let mut labels = Vec::new();
         while let Some(label) = rest.strip_prefix(['{', ',']) {
             let (key, quoted) = label.split_once("=\"")?;
-            let (mut characters, mut value) = (quoted.chars(), String::new());
+            let mut characters = quoted.chars();
+            let mut value = String::new();
             loop {
                 value.push(match characters.next()? {
                     '"' => break,

@@ -87,7 +87,8 @@ impl Outlet {
             while let [batch, others @ ..] = rest
                 && self.status.locked().queued_bytes == 0
             {
-                let (receiver, batch) = (receiver.clone(), batch.clone());
+                let receiver = receiver.clone();
+                let batch = batch.clone();
                 let request = tokio::spawn(async move { receiver.send(&batch).await });
                 let answer = in_flight.insert(request).await;
                 in_flight = None;
@@ -104,7 +105,8 @@ impl Outlet {
             () = sending => {}
         }
         for batch in rest {
-            let (batch, bytes_max) = (batch.clone(), receiver.queue_bytes_max());
+            let batch = batch.clone();
+            let bytes_max = receiver.queue_bytes_max();
             let request = in_flight.take();
             let push = move |spool: &mut Spool| -> io::Result<()> {
                 let number = spool.push(&batch, bytes_max)?;
@@ -212,7 +214,8 @@ impl Outlet {
     }
 
     async fn with_spool<T: Send + 'static>(&self, work: impl FnOnce(&mut Spool) -> T + Send + 'static) -> T {
-        let (spool, status) = (self.spool.clone(), self.status.clone());
+        let spool = self.spool.clone();
+        let status = self.status.clone();
         let worked = tokio::task::spawn_blocking(move || {
             let mut spool = spool.locked();
             let result = work(&mut spool);
@@ -271,10 +274,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn after_an_hour_without_a_link_nothing_is_missing_doubled_or_out_of_order() {
         let directory = tempfile::tempdir().unwrap();
-        let (outlet, link) = (
-            Outlet::open(directory.path().join("logs")),
-            Arc::new(Link::default()),
-        );
+        let outlet = Outlet::open(directory.path().join("logs"));
+        let link = Arc::new(Link::default());
         let lines = Vec::from_iter((0..400).map(|number| format!("{number}\n")));
         let story = async {
             for (number, line) in lines.iter().enumerate() {

@@ -77,7 +77,8 @@ impl Spool {
     ///
     /// A damaged file is dropped. One that cannot be read now, as for want of descriptors, is an error and stays.
     pub(crate) fn front(&mut self, merge_from: u64) -> io::Result<Option<(Batch, u64)>> {
-        let (mut request, mut last) = (Vec::new(), None);
+        let mut request = Vec::new();
+        let mut last = None;
         while let Some((&number, _)) = self.files.range(last.map_or(0, |last| last + 1)..).next() {
             let content = match fs::read(self.path(number)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,

@@ -79,7 +79,8 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
         .and_then(|seconds| seconds.parse().ok())
         .map(Duration::from_secs);
     let later = |why: String| Verdict::Later(why, pause.unwrap_or_default().min(PAUSE_MAX));
-    let (status, body) = (response.status(), response.body());
+    let status = response.status();
+    let body = response.body();
     let is_page = text("content-type").is_some_and(|media| media.starts_with("text/html"));
     if !status.is_success() {
         let detail = otlp::Rejection::decode(&body[..]).map(|status| status.message);

@@ -188,7 +188,8 @@ pub async fn renew(
         address: address.to_owned(),
     };
     let answer: RenewResponse = ask(wire, servers, &config, |mut client| {
-        let (rejoin, request) = (rejoin.clone(), request.clone());
+        let rejoin = rejoin.clone();
+        let request = request.clone();
         Box::pin(async move {
             match rejoin {
                 Some(rejoin) => client.rejoin(rejoin).await,
@@ -233,7 +234,8 @@ async fn ask<T>(
     config: &Arc<ClientConfig>,
     call: impl Fn(JoinClient<Channel>) -> Answer<T>,
 ) -> Result<T, EnrollError> {
-    let (mut tried, mut strangers) = (Vec::new(), Vec::new());
+    let mut tried = Vec::new();
+    let mut strangers = Vec::new();
     for server in servers {
         let asked = tokio::time::timeout(ANSWER_TIMEOUT, async {
             let channel = match connect(wire, server, config).await {

@@ -93,7 +93,8 @@ async fn ask(
     for target in targets {
         socket.send_to(&datagram(QUESTION, cluster_id), target).await?;
     }
-    let (expected, mut buffer) = (datagram(ANSWER, cluster_id), [0; 64]);
+    let expected = datagram(ANSWER, cluster_id);
+    let mut buffer = [0; 64];
     while found.len() < FOUND_MAX {
         let (length, server) = socket.recv_from(&mut buffer).await?;
         if buffer[..length] == expected {
@@ -104,7 +105,8 @@ async fn ask(
 }
 
 async fn answer(cluster_id: &str, socket: UdpSocket) -> Infallible {
-    let (question, answer) = (datagram(QUESTION, cluster_id), datagram(ANSWER, cluster_id));
+    let question = datagram(QUESTION, cluster_id);
+    let answer = datagram(ANSWER, cluster_id);
     let mut buffer = [0; 64];
     loop {
         match socket.recv_from(&mut buffer).await {

@@ -81,8 +81,11 @@ mod tests {
 
     #[test]
     fn a_message_is_known_to_be_of_its_sender() {
-        let (ca, other) = (Ca::create(now()), Ca::create(now()));
-        let (a, b, stranger) = (node(&ca, "a"), node(&ca, "b"), node(&other, "a"));
+        let ca = Ca::create(now());
+        let other = Ca::create(now());
+        let a = node(&ca, "a");
+        let b = node(&ca, "b");
+        let stranger = node(&other, "a");
         let signed = a.sign(b"hello").unwrap();
         let (sender, message) = b.verify(&signed, now()).unwrap();
         assert_eq!(

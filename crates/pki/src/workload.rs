@@ -95,7 +95,8 @@ impl Workloads {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), rustls::Error> {
-        let (parsed, now) = (ParsedCertificate::try_from(leaf)?, not_before_its_time(leaf, now));
+        let parsed = ParsedCertificate::try_from(leaf)?;
+        let now = not_before_its_time(leaf, now);
         let algorithms = provider().signature_verification_algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.0, intermediates, now, algorithms)?;
         spiffe_id_of(std::slice::from_ref(leaf)).ok_or(CertificateError::ApplicationVerificationFailure)?;

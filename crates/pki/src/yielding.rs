@@ -67,8 +67,10 @@ mod tests {
 
     /// What a task observes, woken by the first of three others, of what each of them produces.
     async fn seen(wrap: impl Fn(Task<usize>) -> Task<usize>) -> usize {
-        let (left, woken) = (Arc::new(AtomicUsize::new(0)), Arc::new(Notify::new()));
-        let (counted, called) = (left.clone(), woken.clone());
+        let left = Arc::new(AtomicUsize::new(0));
+        let woken = Arc::new(Notify::new());
+        let counted = left.clone();
+        let called = woken.clone();
         let reader = tokio::spawn(wrap(Box::pin(async move {
             called.notified().await;
             counted.load(Relaxed)
@@ -78,7 +80,8 @@ mod tests {
             tokio::task::yield_now().await;
         }
         for _ in 0..3 {
-            let (left, woken) = (left.clone(), woken.clone());
+            let left = left.clone();
+            let woken = woken.clone();
             tokio::spawn(async move {
                 left.fetch_add(1, Relaxed);
                 woken.notify_one();

@@ -61,7 +61,8 @@ fn message(outer: &str, message: &DescriptorProto, promises: &mut BTreeMap<Strin
     for field in &message.field {
         promises.insert(format!("{path}{}", field.number()), describe(message, field));
     }
-    let (inner, enums) = (&message.nested_type, &message.enum_type);
+    let inner = &message.nested_type;
+    let enums = &message.enum_type;
     inner
         .iter()
         .for_each(|inner| self::message(&path, inner, promises));

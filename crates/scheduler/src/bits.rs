@@ -8,7 +8,8 @@ pub(crate) struct Bits {
 
 impl Bits {
     pub(crate) fn set(&mut self, index: usize, on: bool) {
-        let (word, bit) = (index / 64, 1_u64 << (index % 64));
+        let word = index / 64;
+        let bit = 1_u64 << (index % 64);
         if self.words.len() <= word {
             if !on {
                 return;

@@ -15,7 +15,8 @@ impl Tables {
     /// Creates the template of a pod.
     pub(crate) fn make_template(&mut self, pod: &Pod, wanted: &str, load: Load) -> Template {
         let load = self.share(load);
-        let (meta, spec) = (&pod.metadata, &pod.spec);
+        let meta = &pod.metadata;
+        let spec = &pod.spec;
         let (look, new) = self.looks.hold(&meta.namespace, &meta.labels, meta.is_deleting());
         if new {
             let terms = self.terms.selecting(&self.looks.rows[look], &self.namespaces);

@@ -75,7 +75,9 @@ impl Rules {
         repelled.sort_unstable_by_key(|term| tables.terms.rows[*term].identity());
         repelled.iter().for_each(|term| must(*term, Must::NotBeRepelled));
         for even in &template.even {
-            let (max_skew, min_places, own) = (even.max_skew, even.min_places, even.own);
+            let max_skew = even.max_skew;
+            let min_places = even.min_places;
+            let own = even.own;
             must(
                 even.term,
                 Must::BeEven {

@@ -225,7 +225,8 @@ mod tests {
                 .build(),
             bound().succeeded().build(),
         ];
-        let (mut told, mut changed) = (Scheduler::new(), Scheduler::new());
+        let mut told = Scheduler::new();
+        let mut changed = Scheduler::new();
         for scheduler in [&mut told, &mut changed] {
             scheduler.node(&node("a").cpu("1").build());
             scheduler.schedule(&[&versions[0]]);

@@ -149,7 +149,8 @@ fn term_words(term: &NodeSelectorTerm) -> String {
 }
 
 fn requirement_words(wanted: &NodeSelectorRequirement) -> String {
-    let (key, values) = (&wanted.key, &wanted.values);
+    let key = &wanted.key;
+    let values = &wanted.values;
     match (wanted.operator, values.as_slice()) {
         (Operator::In, [value]) => format!("{key}={value}"),
         (Operator::In, _) => format!("{key} in ({})", values.join(",")),

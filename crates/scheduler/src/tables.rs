@@ -102,7 +102,8 @@ impl Tables {
 
     fn enter_terms(&mut self, index: usize, sign: i64) {
         let node = &self.nodes.rows[index];
-        let (topologies, standings) = (&self.topologies, &self.standings);
+        let topologies = &self.topologies;
+        let standings = &self.standings;
         for (_, term) in self.terms.rows.iter_mut() {
             let place = topologies.place(term.topology, index);
             if sign > 0 {
@@ -169,10 +170,8 @@ impl Tables {
 
     pub(crate) fn remove_pod(&mut self, uid: &str) {
         let Some(index) = self.pods.find(uid) else { return };
-        let (template, node) = (
-            self.pods.rows[index].template as usize,
-            self.pods.rows[index].node as usize,
-        );
+        let template = self.pods.rows[index].template as usize;
+        let node = self.pods.rows[index].node as usize;
         self.weigh(index, -1);
         let look = self.templates.rows[template].look;
         let lists = (&mut self.nodes.rows[node].pods, &mut self.looks.rows[look].pods);
@@ -199,7 +198,8 @@ impl Tables {
     /// Adds (1) or subtracts (-1) a pod's load and its effect on terms; the pod stays in the lists.
     pub(crate) fn weigh(&mut self, index: usize, sign: i64) {
         let row = &self.pods.rows[index];
-        let (template, node) = (row.template as usize, row.node as usize);
+        let template = row.template as usize;
+        let node = row.node as usize;
         let brought = &self.templates.rows[template];
         self.nodes.weigh(node, &brought.load, sign);
         if let Some(owner) = brought.owner {

@@ -219,7 +219,8 @@ pub(crate) fn demands_identity(spec: &PodSpec, tabled: bool) -> String {
 
 /// Serializes everything that the template consists of; equal templates give equal texts.
 pub(crate) fn identity(pod: &Pod, wanted: &str, load: &Load) -> String {
-    let (meta, spec) = (&pod.metadata, &pod.spec);
+    let meta = &pod.metadata;
+    let spec = &pod.spec;
     let mut text = String::with_capacity(256);
     let owner = meta.controller().map_or("", |owner| owner.uid.as_str());
     let gone = u8::from(meta.is_deleting());
@@ -264,7 +265,8 @@ pub(crate) fn alike(one: &Pod, other: &Pod) -> bool {
 
 /// As [`alike`], ignoring the pods' nodes.
 pub(crate) fn alike_anywhere(one: &Pod, other: &Pod) -> bool {
-    let (a, b) = (&one.spec, &other.spec);
+    let a = &one.spec;
+    let b = &other.spec;
     let containers = |a: &[Container], b: &[Container]| {
         a.len() == b.len()
             && a.iter().zip(b).all(|(a, b)| {

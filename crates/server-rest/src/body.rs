@@ -50,7 +50,8 @@ pub(crate) async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes> {
 }
 
 async fn receive(mut body: Body) -> Result<Vec<u8>> {
-    let (mut bytes, mut received) = (Vec::new(), 0);
+    let mut bytes = Vec::new();
+    let mut received = 0;
     while received <= DISCARDED_BYTES_MAX
         && let Some(frame) = body.frame().await
     {

@@ -157,7 +157,8 @@ fn served<'a>(state: &'a State, all: &'a [Resource]) -> Vec<Served<'a>> {
     let mut services: Vec<_> = extension::in_effect(state).collect();
     services.sort_by_key(|service| Reverse(service.spec.group_priority_minimum));
     for service in services {
-        let (group, version) = (service.spec.group.as_str(), service.spec.version.as_str());
+        let group = service.spec.group.as_str();
+        let version = service.spec.version.as_str();
         served.retain(|one| (one.group, one.version) != (group, version));
         let last = served.iter().rposition(|one| one.group == group);
         let by = By::Extension(service, None);

@@ -97,7 +97,8 @@ impl<'de> Visitor<'de> for Scanner {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Scanned, A::Error> {
-        let (mut list, mut duplicates) = (Vec::new(), Vec::new());
+        let mut list = Vec::new();
+        let mut duplicates = Vec::new();
         while let Some(item) = items.next_element::<Scanned>()? {
             let index = list.len();
             list.push(item.within(format_args!("[{index}]"), &mut duplicates));
@@ -109,7 +110,8 @@ impl<'de> Visitor<'de> for Scanner {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Scanned, A::Error> {
-        let (mut map, mut duplicates) = (Map::new(), Vec::new());
+        let mut map = Map::new();
+        let mut duplicates = Vec::new();
         while let Some((key, value)) = entries.next_entry::<String, Scanned>()? {
             if duplicates.len() < REPORTED_MAX && map.contains_key(&key) {
                 duplicates.push(Duplicate {

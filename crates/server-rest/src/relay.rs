@@ -195,7 +195,8 @@ mod tests {
             }
             head
         }
-        let ((mut client, front), (back, mut pod)) = (tokio::io::duplex(1024), tokio::io::duplex(1024));
+        let (mut client, front) = tokio::io::duplex(1024);
+        let (back, mut pod) = tokio::io::duplex(1024);
         let back = std::sync::Mutex::new(Some(back));
         let service = hyper::service::service_fn(move |request: Request<hyper::body::Incoming>| {
             let (head, body) = request.into_parts();

@@ -127,7 +127,8 @@ fn issuer() -> Response {
 }
 
 async fn schemas(backend: &dyn Backend, head: Parts) -> Result<Response> {
-    let (state, gzip) = (backend.view(), media::accepts_gzip(&head.headers));
+    let state = backend.view();
+    let gzip = media::accepts_gzip(&head.headers);
     let built = tokio::task::spawn_blocking(move || openapi::serve(&state, &head.uri, &head.headers)).await;
     let built = built.map_err(|error| ApiError::internal(error.to_string()))?;
     Ok(response::whole(built, gzip))

@@ -78,7 +78,8 @@ impl KeyRing {
     /// # Errors
     /// Names the first value that does not open.
     pub fn open(&self, sealed: &SealedSecret) -> Result<Data, SealingError> {
-        let (mut parsed, mut data) = (BTreeMap::new(), Data::new());
+        let mut parsed = BTreeMap::new();
+        let mut data = Data::new();
         for (key, text) in &sealed.spec.encrypted_data {
             let damaged = || SealingError::Damaged(key.clone());
             let (id, body) = text.split_once(':').ok_or_else(damaged)?;
@@ -112,7 +113,8 @@ impl KeyRing {
 
     /// The first key becomes the current one.
     fn insert(&mut self, key: &PrivateKey) -> Result<(), SealingError> {
-        let (id, data) = (key.public().id(), &mut self.0.data);
+        let id = key.public().id();
+        let data = &mut self.0.data;
         data.insert(format!("{id}.pem"), STANDARD.encode(key.to_pem()));
         data.entry(CURRENT.to_owned())
             .or_insert_with(|| STANDARD.encode(id));

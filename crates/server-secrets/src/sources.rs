@@ -82,7 +82,8 @@ impl Sources {
     pub async fn fetch(&self, state: &State, external: &ExternalSecret) -> Result<Data, SourceError> {
         let source = source_of(state, external)?;
         let deadline = Instant::now() + TIMEOUT;
-        let (mut contents, mut data) = (BTreeMap::<_, Vec<u8>>::new(), Data::new());
+        let mut contents = BTreeMap::<_, Vec<u8>>::new();
+        let mut data = Data::new();
         for (index, entry) in external.spec.data.iter().enumerate() {
             let path = source.spec.full_path(&external.metadata.namespace, &entry.path);
             let failed = |problem| SourceError::Entry {
@@ -131,11 +132,9 @@ impl Sources {
             return Err("only Vault has versions: remove `version`".to_owned());
         }
         let content = if spec.program.is_empty() {
-            let (allowed, dir, path) = (
-                self.local.directories.clone(),
-                PathBuf::from(&spec.directory),
-                path.to_owned(),
-            );
+            let allowed = self.local.directories.clone();
+            let dir = PathBuf::from(&spec.directory);
+            let path = path.to_owned();
             let read = spawn_blocking(move || directory::read(&allowed, &dir, &path));
             read.await.unwrap_or_else(|error| Err(error.into()))
         } else {

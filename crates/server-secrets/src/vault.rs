@@ -117,7 +117,8 @@ impl Vault {
 impl Answer {
     /// A deleted or destroyed version comes with the status 404 and its metadata.
     fn fields(&self) -> Result<Vec<u8>, String> {
-        let (fields, metadata) = (&self.body["data"]["data"], &self.body["data"]["metadata"]);
+        let fields = &self.body["data"]["data"];
+        let metadata = &self.body["data"]["metadata"];
         let problem = match (
             self.status.as_u16(),
             fields.as_object(),

@@ -195,7 +195,8 @@ impl Backend for ServerBackend {
     }
 
     fn connector(&self) -> Connect {
-        let (rest, caller) = (self.rest.clone(), self.caller.clone());
+        let rest = self.rest.clone();
+        let caller = self.caller.clone();
         Arc::new(move |inputs| connect(rest.streams.clone(), caller.clone(), inputs).boxed())
     }
 

@@ -135,7 +135,8 @@ fn pools(state: &State) -> BTreeMap<String, PoolReport> {
     let finish = |(name, (mut pool, room)): (String, (PoolReport, Room))| {
         pool.cpu_percent = percent(room.cpu);
         pool.memory_percent = percent(room.memory);
-        let (most, least) = (room.pods_on_nodes.iter().max(), room.pods_on_nodes.iter().min());
+        let most = room.pods_on_nodes.iter().max();
+        let least = room.pods_on_nodes.iter().min();
         pool.skew = most.zip(least).map_or(0, |(most, least)| most - least);
         (name, pool)
     };

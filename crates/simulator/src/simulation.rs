@@ -261,7 +261,8 @@ impl Simulation {
     /// A pass of the leader: its changes are applied at once, and it is busy for the time of a write.
     fn decide(&mut self) {
         self.lead_at = None;
-        let (state, wall) = (self.state.clone(), self.wall());
+        let state = self.state.clone();
+        let wall = self.wall();
         self.manager.follow(&state, self.now, |_| {});
         let draft = self.manager.decide(&Moment {
             state: &state,

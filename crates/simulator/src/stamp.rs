@@ -32,7 +32,8 @@ impl Stamp {
 
     fn meta(&mut self, meta: &mut ObjectMeta, now: Time) {
         if meta.uid.is_empty() {
-            let (high, low) = (self.chance.next_u64(), self.chance.next_u64());
+            let high = self.chance.next_u64();
+            let low = self.chance.next_u64();
             meta.uid = format!(
                 "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
                 high >> 32,

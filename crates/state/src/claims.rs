@@ -46,7 +46,8 @@ pub(crate) struct Claims(OrdSet<(Claim, Arc<ObjectKey>)>);
 impl Claims {
     /// Follows an object from one version to the next; `None` where it was not there or is no more.
     pub(crate) fn follow(&mut self, key: &Arc<ObjectKey>, before: Option<&Object>, after: Option<&Object>) {
-        let (old, new) = (claims_of(before), claims_of(after));
+        let old = claims_of(before);
+        let new = claims_of(after);
         for claim in old.difference(&new) {
             self.0.remove(&(*claim, key.clone()));
         }
@@ -89,7 +90,8 @@ impl State {
         if self.format() < SINCE {
             return Ok(());
         }
-        let (key, old) = (object.key(), claims_of(before));
+        let key = object.key();
+        let old = claims_of(before);
         for claim in claims_of(Some(object)) {
             let is_new = !old.contains(&claim);
             let mut others = self.holders(claim).filter(|holder| **holder != key);

@@ -45,7 +45,8 @@ fn model_in(folded: &[Change], index: usize) -> Option<&Pod> {
 fn is_like(model: Option<&Pod>, only_if: &Precondition, pod: &Pod) -> bool {
     let model = model.filter(|_| *only_if == Precondition::default());
     model.is_some_and(|model| {
-        let (one, other) = (&model.metadata, &pod.metadata);
+        let one = &model.metadata;
+        let other = &pod.metadata;
         model.spec == pod.spec
             && model.status == pod.status
             && one.is_like(other)

@@ -14,7 +14,8 @@ pub(crate) struct Hosts(OrdSet<(Arc<str>, Arc<str>, Arc<ObjectKey>)>);
 impl Hosts {
     /// Updates the index for a change; `None` means that the object did not exist before, or no longer exists.
     pub(crate) fn follow(&mut self, key: &Arc<ObjectKey>, before: Option<&Object>, after: Option<&Object>) {
-        let (old, new) = (hosts_of(before), hosts_of(after));
+        let old = hosts_of(before);
+        let new = hosts_of(after);
         let row = |host: &str| (domain_of(host).into(), host.into(), key.clone());
         for host in old.difference(&new) {
             self.0.remove(&row(host));

@@ -100,7 +100,8 @@ impl Indexes {
     }
 
     fn follow_node(&mut self, key: &Arc<ObjectKey>, before: Option<&Object>, after: Option<&Object>) {
-        let (old, new) = (before.and_then(node_of), after.and_then(node_of));
+        let old = before.and_then(node_of);
+        let new = after.and_then(node_of);
         if old == new {
             return;
         }

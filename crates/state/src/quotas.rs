@@ -138,7 +138,8 @@ impl State {
                 .map(|object| self.charge(quota, object))
                 .unwrap_or_default()
         };
-        let (old, new) = (usage(before), usage(after));
+        let old = usage(before);
+        let new = usage(after);
         if old == new {
             return;
         }

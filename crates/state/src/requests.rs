@@ -153,7 +153,8 @@ impl Fact {
                 revision,
                 effect,
             } => {
-                let (revision, effect) = (*revision, *effect);
+                let revision = *revision;
+                let effect = *effect;
                 let object = state.by_uid(uid).cloned().ok_or_else(|| Refusal::Conflict {
                     kind: *kind,
                     key: key.clone(),

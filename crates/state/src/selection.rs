@@ -67,7 +67,8 @@ impl Selection {
         let Some(kind) = before.or(after).map(Object::kind) else {
             return;
         };
-        let (old, new) = (before.and_then(selector_of), after.and_then(selector_of));
+        let old = before.and_then(selector_of);
+        let new = after.and_then(selector_of);
         if old != new {
             let number = |selector: Cow<'_, LabelSelector>| number(&key.namespace, telling(&selector));
             refile(

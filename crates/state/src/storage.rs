@@ -28,7 +28,8 @@ pub(crate) struct Storage(OrdSet<(Group, Arc<ObjectKey>)>);
 
 impl Storage {
     pub(crate) fn follow(&mut self, key: &Arc<ObjectKey>, before: Option<&Object>, after: Option<&Object>) {
-        let (old, new) = (groups_of(before), groups_of(after));
+        let old = groups_of(before);
+        let new = groups_of(after);
         if old == new {
             return;
         }

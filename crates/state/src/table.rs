@@ -122,10 +122,8 @@ impl Table {
         after: Option<&ObjectKey>,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
         let after = after.map(Place::of);
-        let (first, end) = (
-            namespace.map(Place::before_all_of),
-            namespace.map(Place::after_all_of),
-        );
+        let first = namespace.map(Place::before_all_of);
+        let end = namespace.map(Place::after_all_of);
         let from = match (after, first) {
             (Some(after), Some(first)) if after < first => Bound::Included(first),
             (Some(after), _) => Bound::Excluded(after),
@@ -168,7 +166,8 @@ impl Place {
     }
 
     fn new(parts: [&[u8]; 3]) -> Self {
-        let (mut head, mut at) = ([0; HEAD_BYTES], 0);
+        let mut head = [0; HEAD_BYTES];
+        let mut at = 0;
         let mut tail = Vec::new();
         for part in parts {
             let inline = part.len().min(head.len() - at);
@@ -200,7 +199,8 @@ mod tests {
             a in ("[a-c.-]{0,40}", "[a-c.-]{1,40}"),
             b in ("[a-c.-]{0,40}", "[a-c.-]{1,40}"),
         ) {
-            let (a, b) = (ObjectKey::new(a.0, a.1), ObjectKey::new(b.0, b.1));
+            let a = ObjectKey::new(a.0, a.1);
+            let b = ObjectKey::new(b.0, b.1);
             prop_assert_eq!(Place::of(&a).cmp(&Place::of(&b)), a.cmp(&b));
             let inside = Place::before_all_of(&a.namespace) <= Place::of(&b)
                 && Place::of(&b) < Place::after_all_of(&a.namespace);

@@ -55,7 +55,8 @@ impl Tallies {
 
     /// Updates the counts for a change; `None` means that the pod did not exist before, or no longer exists.
     pub(crate) fn follow(&mut self, before: Option<&Object>, after: Option<&Object>) {
-        let (old, new) = (before.and_then(share), after.and_then(share));
+        let old = before.and_then(share);
+        let new = after.and_then(share);
         if old == new {
             return;
         }

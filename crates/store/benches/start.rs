@@ -113,7 +113,8 @@ async fn fill(directory: &Path, count: usize) -> Outcome<()> {
 }
 
 async fn open(directory: &Path) -> Outcome<()> {
-    let (begun, cpu) = (Instant::now(), cpu_seconds());
+    let begun = Instant::now();
+    let cpu = cpu_seconds();
     let store = Store::open(config(directory)).await?;
     println!(
         "opened:  {} objects after {:.2} s, {:.2} s of processor time, {:.0} MiB",

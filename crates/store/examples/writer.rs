@@ -16,10 +16,8 @@ const WRITERS: usize = 16;
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut args = std::env::args().skip(1);
-    let (dir, prefix) = (
-        args.next().ok_or("which directory?")?,
-        args.next().ok_or("which prefix?")?,
-    );
+    let dir = args.next().ok_or("which directory?")?;
+    let prefix = args.next().ok_or("which prefix?")?;
     // Small thresholds, so that snapshots and the end of old log fall into the time of the kill.
     let config = StoreConfig {
         snapshot_entries: 100,
@@ -34,7 +32,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     store.propose(create(namespace("default").object())).await?;
     let writers = (0..WRITERS).map(|writer| {
-        let (store, prefix) = (store.clone(), prefix.clone());
+        let store = store.clone();
+        let prefix = prefix.clone();
         tokio::spawn(async move {
             for number in 0.. {
                 let name = format!("{prefix}-{writer}-{number}");

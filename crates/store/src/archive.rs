@@ -129,7 +129,8 @@ pub fn restore(
     config: &StoreConfig,
     successor: Successor,
 ) -> Result<Summary, OpenError> {
-    let (member, seal) = (&config.member, Seal::new(config.vault.clone()));
+    let member = &config.member;
+    let seal = Seal::new(config.vault.clone());
     let (head, state) = snapshot::load(file, &Seal::new(opens).or_clear()).map_err(of_copy)?;
     let told = summary(file, &head, &state)?;
     let end = head.meta.last_log_id.unwrap_or_else(|| log_id(1, 1));
@@ -175,7 +176,9 @@ impl crate::Store {
 /// # Errors
 /// If the directory belongs to another server, is in use, cannot be decrypted or is damaged.
 pub fn recover(config: &StoreConfig) -> Result<Summary, OpenError> {
-    let (dir, member, seal) = (&config.dir, &config.member, Seal::new(config.vault.clone()));
+    let dir = &config.dir;
+    let member = &config.member;
+    let seal = Seal::new(config.vault.clone());
     let mut directory = Directory::open_used(dir, member.id)?;
     crate::reseal::finish_exchange(&directory)?;
     // The log may be what was lost.

@@ -82,8 +82,10 @@ impl Backups {
         if self.newest == Some(revision) {
             return Ok(());
         }
-        let (dir, keep) = (self.dir.clone(), self.config.keep);
-        let (seal, care) = (inner.snapshots.seal().clone(), inner.snapshots.care().clone());
+        let dir = self.dir.clone();
+        let keep = self.config.keep;
+        let seal = inner.snapshots.seal().clone();
+        let care = inner.snapshots.care().clone();
         let write = move || {
             fs::create_dir_all(&dir)?;
             let path = dir.join(file_name(next_number(&dir)?, revision));
@@ -106,7 +108,8 @@ impl Store {
         let inner = self.inner();
         let (head, state) = inner.contents();
         let dir = backup_dir(&inner.config.dir);
-        let (seal, care) = (inner.snapshots.seal().clone(), inner.snapshots.care().clone());
+        let seal = inner.snapshots.seal().clone();
+        let care = inner.snapshots.care().clone();
         let write = move || {
             fs::create_dir_all(&dir)?;
             let path = dir.join(format!("{BEFORE_UPGRADE}{}.{EXTENSION}", state.revision()));

@@ -227,7 +227,9 @@ impl RaftSnapshotBuilder<Types> for Builder {
     /// An error would stop the store, and a full disk is no reason for that. If no snapshot can be written, the newest
     /// existing one is returned, which tells the consensus library that nothing has changed.
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, SnapshotFile>> {
-        let (snapshots, state, head) = (self.snapshots.clone(), self.state.clone(), self.head.clone());
+        let snapshots = self.snapshots.clone();
+        let state = self.state.clone();
+        let head = self.head.clone();
         let taken = aside(move || snapshots.take(&head, &state)).await?;
         let (meta, path) = match (taken, self.snapshots.newest()) {
             (Ok(info), _) => (self.head.meta.clone(), info.path),

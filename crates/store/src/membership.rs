@@ -407,7 +407,8 @@ impl Inner {
 
     /// The members known to this server; only the leader knows their replication status.
     pub(crate) fn statuses(&self) -> Vec<MemberStatus> {
-        let (me, view) = (self.config.member.id, self.view.borrow().clone());
+        let me = self.config.member.id;
+        let view = self.view.borrow().clone();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let end = metrics.last_log_index.map_or(0, |index| index + 1);

@@ -82,7 +82,8 @@ impl Numbers {
 
     /// Adds the numbers that `other` counts as used.
     pub(crate) fn merge(&mut self, other: &Self) {
-        let (mine, theirs) = (self.clone(), other);
+        let mine = self.clone();
+        let theirs = other;
         self.greatest = mine.greatest.max(theirs.greatest);
         let both = |id: &u64| mine.is_unused(*id) && theirs.is_unused(*id);
         self.passed_over = mine.passed_over.union(&theirs.passed_over).copied().collect();

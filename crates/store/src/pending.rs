@@ -118,7 +118,8 @@ mod tests {
     #[tokio::test]
     async fn who_waits_for_a_proposal_of_this_store_is_told() {
         let awaited = Arc::new(PendingProposals::new(7));
-        let (mut one, gone) = (awaited.wait_for(1), awaited.wait_for(2));
+        let mut one = awaited.wait_for(1);
+        let gone = awaited.wait_for(2);
         drop(gone);
         let among = awaited.among(&[entry(8, 1), entry(7, 2), entry(7, 1)]);
         assert_eq!(among.len(), 1, "not for another one's of the same number");
@@ -142,7 +143,8 @@ mod tests {
     #[tokio::test]
     async fn a_state_from_elsewhere_may_hold_the_answer() {
         let awaited = Arc::new(PendingProposals::new(7));
-        let (mut known, unknown) = (awaited.wait_for(1), awaited.wait_for(2));
+        let mut known = awaited.wait_for(1);
+        let unknown = awaited.wait_for(2);
         let mut state = State::default();
         state.apply(&entry(7, 1));
         awaited.replaced(&state);

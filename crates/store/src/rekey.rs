@@ -39,7 +39,8 @@ impl Store {
     /// keys are still needed then, and the next start completes the rotation.
     pub fn reseal(&self) -> BoxFuture<'_, Result<(), ResealError>> {
         Box::pin(async move {
-            let (inner, deadline) = (self.inner(), Instant::now() + WITHIN);
+            let inner = self.inner();
+            let deadline = Instant::now() + WITHIN;
             // From here on, new files are encrypted with the current key.
             if let Some(last) = inner.log.last() {
                 let pending =
@@ -49,7 +50,8 @@ impl Store {
                     .map_err(pending)??;
             }
             loop {
-                let (backups, snapshots) = (backup_dir(&inner.config.dir), inner.snapshots.clone());
+                let backups = backup_dir(&inner.config.dir);
+                let snapshots = inner.snapshots.clone();
                 let work = aside(move || reseal_files(&snapshots, &backups, snapshots.seal()));
                 let left = work.await.map_err(io_at(&inner.config.dir))??;
                 if left == 0 {
@@ -62,7 +64,8 @@ impl Store {
                 }
                 sleep(POLL_INTERVAL).await;
             }
-            let (identity, label) = (inner.identity.clone(), inner.snapshots.seal().label());
+            let identity = inner.identity.clone();
+            let label = inner.snapshots.seal().label();
             let named = aside(move || identity.set_seal(label)).await;
             Ok(named.map_err(io_at(&inner.config.dir))??)
         })

@@ -37,7 +37,8 @@ pub(crate) fn reseal(directory: &mut Directory, seal: &Seal) -> Result<(), OpenE
         });
     }
     let files = files(directory).map_err(io_at(&directory.dir))?;
-    let (mut left, backups) = (0, directory.backup_dir());
+    let mut left = 0;
+    let backups = directory.backup_dir();
     for path in &files {
         match reseal_file(path, seal) {
             // A backup is only a copy: one that can no longer be decrypted neither stops the server from starting nor
@@ -93,7 +94,8 @@ pub(crate) fn reseal_file(path: &Path, seal: &Seal) -> Result<(), OpenError> {
 
 /// Writes an encrypted copy of the log and swaps it in.
 fn reseal_log(directory: &Directory, seal: &Seal) -> Result<(), OpenError> {
-    let (dir, exchange) = (directory.log_dir(), directory.dir.join(EXCHANGE));
+    let dir = directory.log_dir();
+    let exchange = directory.dir.join(EXCHANGE);
     let new = exchange.join("new");
     let old_log = open_log(directory, &seal.or_clear())?;
     fs::create_dir_all(&new).map_err(io_at(&new))?;
@@ -114,7 +116,8 @@ fn reseal_log(directory: &Directory, seal: &Seal) -> Result<(), OpenError> {
 
 /// Completes an interrupted swap. The new log is complete once the old one has been moved away.
 pub(crate) fn finish_exchange(directory: &Directory) -> Result<(), OpenError> {
-    let (dir, exchange) = (directory.log_dir(), directory.dir.join(EXCHANGE));
+    let dir = directory.log_dir();
+    let exchange = directory.dir.join(EXCHANGE);
     // Versions before `log.reseal` left these two; beside an existing log, they may be a user's copies.
     let of_before = (directory.dir.join("log.new"), directory.dir.join("log.old"));
     let finish = || {

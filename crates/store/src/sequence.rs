@@ -96,7 +96,8 @@ mod tests {
     #[tokio::test]
     async fn what_nobody_waits_for_any_more_is_settled() {
         let sending = Arc::new(Sequencer::new());
-        let (first, second) = (sending.ticket().await, sending.ticket().await);
+        let first = sending.ticket().await;
+        let second = sending.ticket().await;
         assert_eq!((second.sent().number, second.sent().settled), (1, 0));
         drop(first);
         let third = sending.ticket().await;

@@ -274,7 +274,8 @@ impl Store {
         }
         inner.raft.shutdown().await.ok();
         let mut tasks = std::mem::take(&mut *inner.tasks.locked());
-        let (log, snapshots) = (inner.log.clone(), inner.snapshots.clone());
+        let log = inner.log.clone();
+        let snapshots = inner.snapshots.clone();
         let closing = blocking(move || {
             log.close();
             snapshots.settle();
@@ -433,7 +434,8 @@ fn open_directory(config: &StoreConfig) -> Result<Opened, OpenError> {
         let snapshots = Snapshots::open(directory.snapshot_dir(), seal.clone(), config.free_bytes_min / 2);
         (snapshots, log.join().expect("reading does not panic"))
     });
-    let ((snapshots, loaded), log) = (snapshots?, log?.delayed(config.disk_delay.clone()));
+    let (snapshots, loaded) = snapshots?;
+    let log = log?.delayed(config.disk_delay.clone());
     // Raft persists a vote before it writes or receives any entry.
     if loaded.is_some() && !log.has_vote() {
         return Err(OpenError::Emptied {
@@ -547,7 +549,8 @@ fn check_way(config: &StoreConfig, servers: usize) -> Result<(), OpenError> {
 async fn announce(inner: Weak<Inner>) {
     loop {
         let Some(inner) = inner.upgrade() else { return };
-        let (mut view, member) = (inner.view.clone(), inner.config.member.clone());
+        let mut view = inner.view.clone();
+        let member = inner.config.member.clone();
         let known = view.borrow_and_update().member(member.id).cloned();
         let differs = known.is_some_and(|known| known != member);
         if differs && let Err(error) = inner.manage(Manage::Update(member), ANNOUNCE_LIMIT).await {

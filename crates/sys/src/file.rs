@@ -208,7 +208,8 @@ mod tests {
     #[test]
     fn a_link_in_the_place_of_the_draft_is_not_followed() {
         let directory = tempfile::tempdir().unwrap();
-        let (path, other) = (directory.path().join("key"), directory.path().join("other"));
+        let path = directory.path().join("key");
+        let other = directory.path().join("other");
         fs::write(&other, "theirs").unwrap();
         std::os::unix::fs::symlink(&other, directory.path().join("key.new")).unwrap();
         replace(&path, "secret", Mode::PRIVATE, Durability::Synced).unwrap();

@@ -21,7 +21,8 @@ fn copy_all(from: &Path, to: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(to).map_err(at(to))?;
     for entry in fs::read_dir(from).map_err(at(from))? {
         let entry = entry.map_err(at(from))?;
-        let (path, to) = (entry.path(), to.join(entry.file_name()));
+        let path = entry.path();
+        let to = to.join(entry.file_name());
         let kind = entry.file_type().map_err(at(&path))?;
         if kind.is_dir() {
             copy_all(&path, &to)?;

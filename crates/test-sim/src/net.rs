@@ -161,7 +161,9 @@ impl Net {
         }
         let doubled = self.with(|shared| shared.weather.doubled);
         if random::permille(doubled) {
-            let (net, door, request) = (self.clone(), door.clone(), request.clone());
+            let net = self.clone();
+            let door = door.clone();
+            let request = request.clone();
             tokio::spawn(async move {
                 if net.travel(number, from, door.id, &request).await.is_ok() && door.alive.is() {
                     door.store.serve(from, request).await;
@@ -190,12 +192,10 @@ impl Transport for Wire {
         request: Bytes,
         limit: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (net, from, address, alive) = (
-            self.net.clone(),
-            self.from,
-            to.address.clone(),
-            self.alive.clone(),
-        );
+        let net = self.net.clone();
+        let from = self.from;
+        let address = to.address.clone();
+        let alive = self.alive.clone();
         async move {
             if !alive.is() {
                 return Err(TransportError::Unreachable("this server has crashed".to_owned()));

@@ -28,7 +28,8 @@ struct Ended {
 /// Runs the simulations; fails if one of them does.
 pub(crate) fn run(args: &Args) -> ExitCode {
     let runs = runs(args);
-    let (count, began) = (runs.len(), Instant::now());
+    let count = runs.len();
+    let began = Instant::now();
     let jobs = args
         .jobs
         .or_else(|| thread::available_parallelism().ok().map(Into::into));
@@ -37,7 +38,8 @@ pub(crate) fn run(args: &Args) -> ExitCode {
     let mut failed = Vec::new();
     thread::scope(|scope| {
         for _ in 0..jobs.unwrap_or(1).clamp(1, count.max(1)) {
-            let (runs, sender) = (&runs, sender.clone());
+            let runs = &runs;
+            let sender = sender.clone();
             scope.spawn(move || {
                 while let Some(run) = next(runs) {
                     // The receiver is gone if the program was told to end.

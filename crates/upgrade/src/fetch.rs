@@ -90,7 +90,8 @@ async fn download(
     if bytes >= layer.size {
         return Ok(());
     }
-    let (mut content, mut reported) = (source.blob(image, layer, bytes).await?, Instant::now());
+    let mut content = source.blob(image, layer, bytes).await?;
+    let mut reported = Instant::now();
     while bytes < layer.size {
         let cut = || skep_image_registry::Error::Unavailable("the download was cut".to_owned());
         let chunk = content.try_next().await?.ok_or_else(cut)?;
@@ -239,10 +240,8 @@ mod tests {
 
     #[tokio::test]
     async fn cut_downloads_resume_and_damaged_ones_start_over() {
-        let (directory, mut link) = (
-            tempfile::tempdir().unwrap(),
-            ThinLink::new(&Platform::host().architecture),
-        );
+        let directory = tempfile::tempdir().unwrap();
+        let mut link = ThinLink::new(&Platform::host().architecture);
         link.packed[20] ^= 1;
         assert!(
             link.fetch(directory.path())
@@ -266,7 +265,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_program_for_another_architecture_is_not_downloaded() {
-        let (directory, link) = (tempfile::tempdir().unwrap(), ThinLink::new("s390x"));
+        let directory = tempfile::tempdir().unwrap();
+        let link = ThinLink::new("s390x");
         assert!(
             link.fetch(directory.path())
                 .await

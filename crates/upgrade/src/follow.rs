@@ -100,7 +100,8 @@ struct Task<'a, D> {
 
 impl<D: Daemon> Task<'_, D> {
     async fn upgrade(&self, orders: watch::Receiver<UpgradeOrder>) -> Result<(), Retry> {
-        let (host, uid) = (self.host, &self.order.uid);
+        let host = self.host;
+        let uid = &self.order.uid;
         if host.record().step(uid).is_some() {
             return Ok(());
         }

@@ -124,7 +124,8 @@ pub(crate) fn own_digest() -> io::Result<String> {
 
 /// The SHA-256 of a file in hexadecimal.
 pub(crate) fn digest(path: &Path) -> io::Result<String> {
-    let (mut file, mut buffer) = (File::open(path)?, vec![0; 64 << 10]);
+    let mut file = File::open(path)?;
+    let mut buffer = vec![0; 64 << 10];
     let mut hash = Hasher::default();
     while let count @ 1.. = file.read(&mut buffer)? {
         hash.update(&buffer[..count]);

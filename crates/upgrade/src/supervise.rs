@@ -33,7 +33,8 @@ pub(crate) async fn supervise(
     let mut terminate = signal(SignalKind::terminate())?;
     let child = spawn(command)?;
     let mut deadline = pin!(tokio::time::sleep(timeout));
-    let (mut stopping, mut passed) = (false, None);
+    let mut stopping = false;
+    let mut passed = None;
     let code = loop {
         let stop = async {
             tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }

@@ -17,7 +17,8 @@ pub fn receive(record: &mut VolumeReplication, node: &str, report: Report) {
         return;
     };
     own.observed = report.observed;
-    let (state, is_primary) = (own.state, record.primary == node);
+    let state = own.state;
+    let is_primary = record.primary == node;
     match (report.request, state) {
         (Some(Request::Recover(seen)), _) if seen.epoch > record.epoch => return recover(record, node, seen),
         _ if report.epoch != record.epoch => return,
@@ -216,7 +217,8 @@ mod tests {
     #[test]
     fn a_request_of_another_epoch_or_node_changes_nothing() {
         for (node, epoch) in [("b", 1), ("b", 3), ("c", 2)] {
-            let (mut record, request) = (redundant(), Some(Request::Claim("1".to_owned())));
+            let mut record = redundant();
+            let request = Some(Request::Claim("1".to_owned()));
             receive(
                 &mut record,
                 node,

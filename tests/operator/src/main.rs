@@ -94,7 +94,8 @@ async fn handle(change: finalizer::Event<DynamicObject>, operator: &Operator) ->
 }
 
 async fn publish(promotion: &DynamicObject, operator: &Operator) -> kube::Result<()> {
-    let (name, spec) = (promotion.name_any(), &promotion.data["spec"]);
+    let name = promotion.name_any();
+    let spec = &promotion.data["spec"];
     let banner = format!(
         "{}: {} %",
         spec["banner"].as_str().unwrap_or_default(),

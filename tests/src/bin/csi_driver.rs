@@ -86,7 +86,8 @@ async fn serve(listener: UnixListener) {
 /// the request of `GetInfo` is empty.
 async fn register(mut stream: UnixStream) -> Outcome<()> {
     let [data, headers, settings, ping] = [0, 1, 4, 6];
-    let (end_or_ack, end_headers) = (1, 4);
+    let end_or_ack = 1;
+    let end_headers = 4;
     let frame = |kind: u8, flags: u8, id: &[u8], payload: &[u8]| {
         [
             &(payload.len() as u64).to_be_bytes()[5..],
@@ -98,12 +99,15 @@ async fn register(mut stream: UnixStream) -> Outcome<()> {
     };
     stream.read_exact(&mut [0; 24]).await?;
     stream.write_all(&frame(settings, 0, &[0; 4], &[])).await?;
-    let (mut head, mut body) = ([0; 9], Vec::new());
+    let mut head = [0; 9];
+    let mut body = Vec::new();
     loop {
         stream.read_exact(&mut head).await?;
         let mut payload = vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))];
         stream.read_exact(&mut payload).await?;
-        let (kind, is_set, id) = (head[3], head[4] & end_or_ack != 0, &head[5..]);
+        let kind = head[3];
+        let is_set = head[4] & end_or_ack != 0;
+        let id = &head[5..];
         if (kind == settings || kind == ping) && !is_set {
             let echo = if kind == ping { &payload[..] } else { &[] };
             stream.write_all(&frame(kind, end_or_ack, id, echo)).await?;

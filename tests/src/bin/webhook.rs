@@ -43,7 +43,8 @@ fn main() -> Outcome {
     let listener = TcpListener::bind(env::var("ADDRESS")?)?;
     println!("{}", listener.local_addr()?);
     loop {
-        let (config, (socket, _)) = (config.clone(), listener.accept()?);
+        let config = config.clone();
+        let (socket, _) = listener.accept()?;
         thread::spawn(move || serve(config, socket));
     }
 }
@@ -158,6 +159,7 @@ fn summary(request: &Value) -> String {
             .and_then(Value::as_str)
             .unwrap_or_default()
     });
-    let (has_old, dry_run) = (request["oldObject"].is_object(), &request["dryRun"]);
+    let has_old = request["oldObject"].is_object();
+    let dry_run = &request["dryRun"];
     format!("{operation} {kind} {resource}/{subresource} {name} old={has_old} dry={dry_run}")
 }

@@ -61,7 +61,8 @@ static NUMBER: AtomicU32 = AtomicU32::new(0);
 impl ControlPlane {
     /// Without servers and agents.
     pub fn new() -> Self {
-        let (number, process) = (NUMBER.fetch_add(1, Ordering::Relaxed), std::process::id());
+        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
+        let process = std::process::id();
         let dir = tempfile::Builder::new()
             .prefix("skep-ha-")
             .tempdir()
@@ -205,10 +206,8 @@ impl ControlPlane {
 
     /// Gives a stopped server another address of its host for its next start.
     pub fn relocate_server(&mut self, index: usize, host: &dyn Host) {
-        let (old, new) = (
-            &self.addresses[index],
-            format!("{}:{}", host.address(), free_port()),
-        );
+        let old = &self.addresses[index];
+        let new = format!("{}:{}", host.address(), free_port());
         for arg in &mut self.servers[index].args {
             if arg == old {
                 arg.clone_from(&new);

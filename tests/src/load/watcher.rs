@@ -88,7 +88,8 @@ impl Watcher {
         let told: u64 = event.resource_version.parse().expect("a revision");
         if let Some(object) = event.object.filter(|_| !bookmark) {
             let document = convert::value_from_struct(object);
-            let (name, revision) = (&document["metadata"]["name"], revision(&document));
+            let name = &document["metadata"]["name"];
+            let revision = revision(&document);
             let name = name.as_str().expect("a name").to_owned();
             assert_eq!(revision, told, "{name}");
             assert!(

@@ -115,7 +115,8 @@ fn an_image_reaches_a_far_site_and_outlives_its_first_node() {
 
 #[test]
 fn a_transfer_outlasts_the_leader() {
-    let (mut cluster, engine) = (ControlPlane::on_loopback(3), Engine::shared().host());
+    let mut cluster = ControlPlane::on_loopback(3);
+    let engine = Engine::shared().host();
     cluster.add_agent(&Loopback, &engine, &["--zone", "office"]);
     cluster.ok(&words(
         "image settings --offline --copies=1 --limit=harbour=2Mbit",
@@ -123,10 +124,8 @@ fn a_transfer_outlasts_the_leader() {
     let payload: Vec<u8> = (0..PAYLOAD_BYTES).map(|_| rand::random()).collect();
     let layer = load(&cluster, "web:1", &payload);
     let far = cluster.add_agent(&Loopback, &engine, &["--zone", "harbour"]);
-    let (store, leader) = (
-        Store::new(cluster.agents[far].data_dir().join("images")),
-        cluster.leader(),
-    );
+    let store = Store::new(cluster.agents[far].data_dir().join("images"));
+    let leader = cluster.leader();
 
     let mut prefetch = cluster.command(&["image", "prefetch", "web:1"]).spawn().unwrap();
     as_soon_as("the transfer has begun", SOON, || {

@@ -85,7 +85,8 @@ fn kube_apiserver_does_the_same_without_ipv4() {
 
 #[test]
 fn generated_documents_get_the_answers_of_kube_apiserver() {
-    let (kubernetes, skep) = (Apiserver::start(), ControlPlane::on_loopback(1));
+    let kubernetes = Apiserver::start();
+    let skep = ControlPlane::on_loopback(1);
     let python = Tool::at(in_repository("target/python/bin/python"), &skep.config());
     let paths = [
         in_repository("tests/beside/compare.py"),

@@ -64,9 +64,11 @@ async fn story(cluster: &mut ControlPlane) {
         informers.spawn(informer.follow(watch));
     }
 
-    let (leader, mut written) = (cluster.leader(), Vec::new());
+    let leader = cluster.leader();
+    let mut written = Vec::new();
     for change in 1..=CHANGES {
-        let (name, text) = (format!("note-{}", change % OBJECTS), change.to_string());
+        let name = format!("note-{}", change % OBJECTS);
+        let text = change.to_string();
         let update = async |attempt| {
             writer
                 .update((leader + 1 + attempt) % 3, &name, &text, &text)
@@ -88,7 +90,8 @@ async fn story(cluster: &mut ControlPlane) {
 
 /// Tries the servers in turn.
 async fn retry<T>(attempt: impl AsyncFn(usize) -> Option<T>) -> T {
-    let (mut pace, mut server) = (interval(RETRY_EVERY), 0);
+    let mut pace = interval(RETRY_EVERY);
+    let mut server = 0;
     loop {
         pace.tick().await;
         if let Some(done) = attempt(server).await {
@@ -145,7 +148,8 @@ impl Informer {
 
     /// Returns the revisions of the changes, after the last one.
     async fn follow(mut self, mut watch: Answer) -> (Self, Vec<u64>) {
-        let (mut seen, last) = (Vec::new(), CHANGES.to_string());
+        let mut seen = Vec::new();
+        let last = CHANGES.to_string();
         loop {
             let Some(event) = watch.line().await else {
                 watch = self.reconnect().await;

@@ -119,7 +119,8 @@ spec: {{secretName: pebble, issuerRef: {{name: skep, kind: ClusterIssuer}}, ipAd
     cluster.ok(&words(
         "wait --for=condition=Ready certificate/pebble --timeout=60s",
     ));
-    let (certificate, key) = (cluster.path("pebble.crt"), cluster.path("pebble.key"));
+    let certificate = cluster.path("pebble.crt");
+    let key = cluster.path("pebble.key");
     fs::write(&certificate, entry(&cluster, "pebble", "tls.crt")).expect("the directory takes files");
     fs::write(&key, entry(&cluster, "pebble", "tls.key")).expect("the directory takes files");
     let ca = cluster.ok(&["ca", "services"]);

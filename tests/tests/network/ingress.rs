@@ -175,7 +175,8 @@ fn requests_go_where_ingresses_say() {
     for (file, text) in [("crt", own.cert.pem()), ("key", own.signing_key.serialize_pem())] {
         std::fs::write(cluster.path(file), text).expect("the directory takes files");
     }
-    let (crt, key) = (cluster.path("crt"), cluster.path("key"));
+    let crt = cluster.path("crt");
+    let key = cluster.path("key");
     cluster.ok(&[
         "create",
         "secret",
@@ -281,7 +282,8 @@ impl Asking {
     /// How often they have asked, and the requests that were lost.
     fn end(self) -> (u32, Vec<String>) {
         drop(self.stops);
-        let (mut asked, mut lost) = (0, Vec::new());
+        let mut asked = 0;
+        let mut lost = Vec::new();
         for client in self.clients {
             let (count, more) = client.join().expect("it does not panic");
             asked += count;
@@ -297,7 +299,9 @@ fn keep_asking(
     pause: Duration,
     stopped: &Receiver<()>,
 ) -> (u32, Vec<String>) {
-    let (mut asked, mut lost, mut next) = (0, Vec::new(), Instant::now());
+    let mut asked = 0;
+    let mut lost = Vec::new();
+    let mut next = Instant::now();
     loop {
         let begin = Instant::now();
         let answer = connect(address).and_then(|stream| ask(stream, host, "/version"));

@@ -126,7 +126,8 @@ fn obstacles_change_nothing(site: &Site) {
 }
 
 fn running_pods_gain_an_address(site: &Site) {
-    let (client, web) = (&site.client, &site.web);
+    let client = &site.client;
+    let web = &site.web;
     until("the status has both addresses", || {
         pod_ips(site, "web") == json!([{ "ip": web.address }, { "ip": six(web) }])
     });
@@ -166,7 +167,8 @@ fn resolves(site: &Site, question: &str, answer: &str) {
 
 /// Returns the IPv6 address of `web`.
 fn services_have_both_families(site: &Site) -> SocketAddr {
-    let (cluster, client) = (&site.cluster, &site.client);
+    let cluster = &site.cluster;
+    let client = &site.client;
     let cluster_ip = |name: &str, index: usize| -> IpAddr {
         let service = cluster.object(&format!("service/{name}"));
         service["spec"]["clusterIPs"][index]
@@ -283,7 +285,9 @@ fn the_outside_reaches_nodes_and_pools(site: &Site, switch: &End) {
 }
 
 fn policies_hold_for_both_families(site: &Site, service: SocketAddr) {
-    let (cluster, client, outsider) = (&site.cluster, &site.client, &site.outsider);
+    let cluster = &site.cluster;
+    let client = &site.client;
+    let outsider = &site.outsider;
     let allow = |from: &str| {
         cluster.apply(&format!(
             "{{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {{name: web}}, \
@@ -333,7 +337,8 @@ fn a_restarted_agent_keeps_them(site: &mut Site, service: SocketAddr) {
         site.cluster
             .ok(&["get", "endpointslices", "-o", "jsonpath={..addresses}"])
     };
-    let (before, mut open) = (slices(site), site.client.echo(service).unwrap());
+    let before = slices(site);
+    let mut open = site.client.echo(service).unwrap();
     site.cluster.agents[1].stop();
     shell(
         &site.machines[1],
@@ -348,10 +353,8 @@ fn a_restarted_agent_keeps_them(site: &mut Site, service: SocketAddr) {
 }
 
 fn mutual_tls_is_not_bypassed(site: &Site) {
-    let (direct, only_ipv4) = (
-        SocketAddr::new(six(&site.web), ECHO),
-        json!([{ "ip": site.web.address }]),
-    );
+    let direct = SocketAddr::new(six(&site.web), ECHO);
+    let only_ipv4 = json!([{ "ip": site.web.address }]);
     site.label("strict");
     until("the pod has IPv4 only", || pod_ips(site, "web") == only_ipv4);
     assert!(site.outsider.echo_within(direct, SHORT).is_err());

@@ -328,7 +328,8 @@ fn mutual_tls_carries_ipv6(
     until("the client has its proxy", || {
         client.echo_within(service, SHORT).is_ok()
     });
-    let (mut echo, mut is_echoed) = (client.echo(service).unwrap(), false);
+    let mut echo = client.echo(service).unwrap();
+    let mut is_echoed = false;
     assert_eq!(echo.seen_as, client.address);
     let node = end(site.cluster.agents[1].pid(), "fd00:99::2");
     assert!(!node.overhears("card 4711", || is_echoed = echo.repeats("card 4711")) && is_echoed);

@@ -163,7 +163,8 @@ fn an_address_stays_at_its_node_while_the_agent_restarts() {
     site.cluster.apply(BALANCER);
     site.run_web(1 - site.announcer());
     eventually("the address answers", SOON, || site.answers(80).then_some(()));
-    let (first, holder) = (site.announcer(), site.holder());
+    let first = site.announcer();
+    let holder = site.holder();
     assert!(holder.is_some());
     let stays = |site: &Site| {
         // Longer than another node would wait.

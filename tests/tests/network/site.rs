@@ -112,8 +112,9 @@ impl Site {
 
     /// Whether a message from `client` through the Service is unreadable outside the pods; `None` if it is not echoed.
     pub(crate) fn is_encrypted(&self) -> Option<bool> {
-        let (text, mut echo, mut is_echoed) =
-            ("card number 4711", self.client.echo(self.service).ok()?, false);
+        let text = "card number 4711";
+        let mut echo = self.client.echo(self.service).ok()?;
+        let mut is_echoed = false;
         let is_overheard = self.nodes[1].overhears(text, || is_echoed = echo.repeats(text));
         is_echoed.then_some(!is_overheard)
     }

@@ -63,7 +63,8 @@ impl End {
     }
 
     pub(crate) fn echo_within(&self, server: SocketAddr, limit: Duration) -> io::Result<Echo> {
-        let (mut stream, mut greeting) = (self.connect(server, limit)?, [0; GREETING_BYTES]);
+        let mut stream = self.connect(server, limit)?;
+        let mut greeting = [0; GREETING_BYTES];
         stream.read_exact(&mut greeting)?;
         let seen_as = String::from_utf8_lossy(&greeting).trim().parse().unwrap();
         Ok(Echo { stream, seen_as })
@@ -140,7 +141,8 @@ impl Echo {
 
     /// Sends, half-closes, and reads to the end.
     pub(crate) fn finish(self, bytes: &[u8]) -> Vec<u8> {
-        let (mut stream, mut answer) = (&self.stream, Vec::new());
+        let mut stream = &self.stream;
+        let mut answer = Vec::new();
         thread::scope(|scope| {
             scope.spawn(move || {
                 stream

@@ -148,7 +148,8 @@ fn servers_restarted_one_by_one_lose_no_write_and_restart_no_container() {
     let (mut cluster, _engine) = cluster(1);
     cluster.apply(&manifest::sleepers("web", 2));
     let before = wait_until_running(&cluster, "web", 2);
-    let (done, client) = (AtomicBool::new(false), cluster.commands());
+    let done = AtomicBool::new(false);
+    let client = cluster.commands();
     let written = std::thread::scope(|scope| {
         let writer = scope.spawn(|| client.write_until(&done));
         for index in 0..3 {
@@ -205,7 +206,8 @@ fn a_wiped_server_joins_under_a_new_number_and_a_server_can_leave() {
     cluster.servers[2].kill();
     let directory = cluster.servers[2].data_dir();
     fs::remove_dir_all(&directory).expect("its directory");
-    let (token, known) = (cluster.token("server"), cluster.addresses[0].clone());
+    let token = cluster.token("server");
+    let known = cluster.addresses[0].clone();
     cluster.start_server_with(2, &Loopback, &["--join", &known, "--token", &token]);
     eventually("the wiped server has a new number", SOON, || {
         let line = cluster.member("s2");
@@ -233,10 +235,8 @@ fn servers_that_move_are_followed() {
         assert_eq!(cluster.servers[moved].stop(), Some(0));
         cluster.relocate_server(moved, &Loopback);
         cluster.start_server(moved, &Loopback);
-        let (name, address) = (
-            cluster.servers[moved].name.clone(),
-            cluster.addresses[moved].clone(),
-        );
+        let name = cluster.servers[moved].name.clone();
+        let address = cluster.addresses[moved].clone();
         eventually("the others know where it is", SOON, || {
             cluster.member(&name).contains(&address).then_some(())
         });
@@ -377,7 +377,8 @@ fn a_new_ca_takes_over_while_everything_runs() {
     let (mut cluster, engine) = cluster(1);
     cluster.apply(&manifest::sleepers("web", 2));
     let running = wait_until_running(&cluster, "web", 2);
-    let (done, client) = (AtomicBool::new(false), cluster.commands());
+    let done = AtomicBool::new(false);
+    let client = cluster.commands();
     let node = cluster.agents[0].name.clone();
     let written = std::thread::scope(|scope| {
         let writer = scope.spawn(|| client.write_until(&done));

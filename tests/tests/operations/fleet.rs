@@ -37,7 +37,8 @@ impl Fleet {
     /// Both outputs of a command that ends with `code`. Standard input is `app.yaml`, once it exists.
     #[track_caller]
     fn skep(&self, code: i32, line: &str) -> String {
-        let (mut command, home) = (Command::new(skep_binary()), self.home.path());
+        let mut command = Command::new(skep_binary());
+        let home = self.home.path();
         command
             .args(line.split(' '))
             .current_dir(home)

@@ -153,10 +153,8 @@ fn three_commands_make_three_servers_that_outlast_a_loss_and_new_addresses() {
     }
 
     for (machine, number) in site.machines.iter().zip(1..) {
-        let (old, new) = (
-            format!("192.168.99.{number}/24"),
-            format!("192.168.99.1{number}/24"),
-        );
+        let old = format!("192.168.99.{number}/24");
+        let new = format!("192.168.99.1{number}/24");
         shell(
             machine,
             &format!("ip addr del {old} dev eth0; ip addr add {new} dev eth0"),

@@ -12,10 +12,8 @@ fn killed_and_started_again_it_finds_its_containers_and_touches_none() {
     let mut cluster = Cluster::start();
     cluster.apply(&manifest::sleepers("web", 3));
     cluster.ok(&["rollout", "status", "deployment/web", "--timeout=60s"]);
-    let (before, pods) = (
-        cluster.running_containers(),
-        cluster.ok(&["get", "pods", "-o", "name"]),
-    );
+    let before = cluster.running_containers();
+    let pods = cluster.ok(&["get", "pods", "-o", "name"]);
     cluster.kill();
     cluster.up_and_wait();
     cluster.ok(&words(

@@ -54,7 +54,8 @@ fn wait_until_running(site: &LanCluster, app: &str, count: usize) {
 
 /// The number of containers ever created for pods with this image.
 fn made_of(site: &LanCluster, image: &str) -> usize {
-    let (image, of_pods) = (format!("image={image}"), "label=skep.io/node");
+    let image = format!("image={image}");
+    let of_pods = "label=skep.io/node";
     // Docker rounds relative times to whole seconds, and would omit containers created in the current one.
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let now = now.expect("the clock is set");
@@ -95,10 +96,8 @@ fn a_machine_that_is_cut_off_loses_its_pods_and_takes_part_again_when_it_is_back
     let cut = site.cluster.leader();
     let others: Vec<usize> = (0..3).filter(|index| *index != cut).collect();
     assert!(pods_on(&site, cut) > 0, "the pods are spread");
-    let (there, elsewhere) = (
-        containers(&site, cut),
-        others.iter().flat_map(|index| containers(&site, *index)),
-    );
+    let there = containers(&site, cut);
+    let elsewhere = others.iter().flat_map(|index| containers(&site, *index));
     let elsewhere: BTreeSet<String> = elsewhere.collect();
 
     site.machines[cut].cut();
@@ -158,7 +157,8 @@ fn a_majority_cut_off_and_back_and_a_rolling_restart_under_load_touch_no_contain
         site.cluster.wait_for_node(index, "True");
     }
     site.cluster.ok(&["create", "namespace", "found"]);
-    let (done, client) = (AtomicBool::new(false), site.cluster.commands());
+    let done = AtomicBool::new(false);
+    let client = site.cluster.commands();
     let written = std::thread::scope(|scope| {
         let writer = scope.spawn(|| client.write_until(&done));
         for index in 0..3 {

@@ -50,7 +50,8 @@ fn a_server_without_its_data_begins_no_new_cluster_and_goes_on_with_a_copy_of_th
     cluster.ok(&["snapshot", "save", &saved]);
     assert_eq!(cluster.servers[0].stop(), Some(0));
     let home = cluster.servers[0].data_dir();
-    let (data, unmounted) = (home.join("server"), home.join("unmounted"));
+    let data = home.join("server");
+    let unmounted = home.join("unmounted");
     file::rename(&data, &unmounted, Durability::Cached).expect("its data");
 
     cluster.start_server(0, &Loopback);
@@ -81,7 +82,8 @@ fn a_machine_of_its_own_begins_no_new_cluster_where_its_state_is_missing() {
     let mut cluster = Cluster::start_on(Engine::shared());
     cluster.ok(&["create", "configmap", "kept", "--from-literal=a=b"]);
     cluster.kill();
-    let (data, unmounted) = (cluster.path("data/server"), cluster.path("unmounted"));
+    let data = cluster.path("data/server");
+    let unmounted = cluster.path("unmounted");
     file::rename(&data, &unmounted, Durability::Cached).expect("its data");
     cluster.up();
     eventually("it says what is missing", SOON, || {
@@ -105,7 +107,8 @@ fn a_copy_of_a_server_does_not_run_beside_it() {
     copy(&cluster.servers[1].data_dir(), &copied);
     cluster.start_server(1, &Loopback);
     cluster.wait_for_voters(2);
-    let (copied, elsewhere) = (copied.display().to_string(), free_address());
+    let copied = copied.display().to_string();
+    let elsewhere = free_address();
     // With an address of its own, and with the command line of the original server.
     for advertised in [&elsewhere, &cluster.addresses[1]] {
         let directory = ["--name", "s1", "--data-dir", &copied];
@@ -128,7 +131,8 @@ fn a_copy_of_a_server_ends_when_the_original_answers_late() {
     copy(&cluster.servers[0].data_dir(), &copied);
     cluster.start_server(0, &Loopback);
     cluster.wait_for_voters(1);
-    let (directory, elsewhere) = (copied.display().to_string(), free_address());
+    let directory = copied.display().to_string();
+    let elsewhere = free_address();
     for advertised in [&elsewhere, &cluster.addresses[0]] {
         cluster.servers[0].freeze();
         let mut command = cluster.command(&["server", "--name", "s0", "--data-dir", &directory]);
@@ -150,7 +154,8 @@ fn a_copy_of_a_server_ends_when_the_original_answers_late() {
 #[test]
 fn a_new_server_with_the_address_of_a_living_one_is_refused_and_nobody_goes() {
     let cluster = ControlPlane::on_loopback(2);
-    let (token, listen) = (cluster.token("server"), free_address());
+    let token = cluster.token("server");
+    let listen = free_address();
     let directory = cluster.path("new").display().to_string();
     let join = ["--join", &cluster.addresses[0], "--token", &token];
     let directory = ["--name", "new", "--data-dir", &directory];

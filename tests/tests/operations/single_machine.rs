@@ -11,7 +11,8 @@ fn a_lost_state_is_restored_from_a_snapshot_and_backups_are_kept() {
     let mut cluster = Cluster::start_with(&["--backup-interval", "1s"]);
     cluster.apply(&manifest::sleepers("web", 1));
     cluster.ok(&["rollout", "status", "deployment/web"]);
-    let (running, server) = (cluster.running_containers(), cluster.path("data/server"));
+    let running = cluster.running_containers();
+    let server = cluster.path("data/server");
     eventually("a backup can be read", SOON, || {
         let backup = fs::read_dir(server.join("backups")).ok()?.next()?.ok()?.path();
         (cluster

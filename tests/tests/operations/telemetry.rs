@@ -24,10 +24,8 @@ struct Receiver {
 
 impl Receiver {
     fn start() -> Self {
-        let (directory, own) = (
-            TempDir::new().expect("a directory"),
-            rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate"),
-        );
+        let directory = TempDir::new().expect("a directory");
+        let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
         for (name, text) in [
             ("tls.crt", own.cert.pem()),
             ("tls.key", own.signing_key.serialize_pem()),
@@ -64,10 +62,8 @@ impl Receiver {
 
     /// The exports `http` and `grpc`, with these further fields.
     fn exports(&self, more: &str) -> String {
-        let (ca, [http, grpc]) = (
-            STANDARD.encode(fs::read(self.directory.path().join("tls.crt")).expect("a certificate")),
-            &self.ports,
-        );
+        let ca = STANDARD.encode(fs::read(self.directory.path().join("tls.crt")).expect("a certificate"));
+        let [http, grpc] = &self.ports;
         let export = |name: &str, spec: String| {
             format!(
                 "---\n{{apiVersion: skep.io/v1, kind: TelemetryExport, metadata: {{name: {name}}}, spec: {{headersSecretName: key, {spec}, {more}}}}}\n"
@@ -202,7 +198,8 @@ fn assert_all_arrived_once(receiver: &Receiver, node: &str) {
 
 #[test]
 fn nothing_is_missing_or_doubled_after_a_wrong_key_an_outage_and_restarts() {
-    let (mut receiver, audit) = (Receiver::start(), TempDir::new().unwrap());
+    let mut receiver = Receiver::start();
+    let audit = TempDir::new().unwrap();
     let mut cluster = Cluster::start_with(&["--audit-log-path", audit.path().join("log").to_str().unwrap()]);
     let settings = "interval: 2s, namespaces: [def*], metrics: [kube_pod_info, 'skep_telemetry_*'], attributes: {k8s.cluster.name: north}";
     cluster.apply(&(key("wrong") + &receiver.exports(settings)));
@@ -261,7 +258,8 @@ fn nothing_is_missing_or_doubled_after_a_wrong_key_an_outage_and_restarts() {
 
 #[test]
 fn each_server_sends_its_own_metrics_and_a_new_leader_goes_on_with_the_clusters() {
-    let (receiver, mut cluster) = (Receiver::start(), ControlPlane::on_loopback(3));
+    let receiver = Receiver::start();
+    let mut cluster = ControlPlane::on_loopback(3);
     cluster.apply(
         &(key("right")
             + &receiver.exports(
@@ -286,7 +284,8 @@ fn each_server_sends_its_own_metrics_and_a_new_leader_goes_on_with_the_clusters(
 
 #[test]
 fn a_real_receiver_stores_gauges_counters_and_histograms() {
-    let (cluster, port) = (ControlPlane::on_loopback(1), free_port());
+    let cluster = ControlPlane::on_loopback(1);
+    let port = free_port();
     let mut database = Command::new(in_repository("target/victoria-metrics/bin/victoria-metrics"));
     database.args([
         "-search.latencyOffset=1s",

@@ -56,7 +56,8 @@ fn write_much(cluster: &ControlPlane) {
 fn a_crowd_of_strangers_takes_no_files_from_the_log() {
     let files = Files { soft: 256, hard: 256 };
     let (mut cluster, token) = server(&files);
-    let (address, runtime) = (cluster.addresses[0].clone(), Runtime::new().expect("a runtime"));
+    let address = cluster.addresses[0].clone();
+    let runtime = Runtime::new().expect("a runtime");
     // Some clients never send anything, others send no certificate.
     let silent: Vec<_> = (0..150)
         .map(|_| std::net::TcpStream::connect(&address).expect("it listens"))
@@ -84,7 +85,8 @@ fn a_thousand_agents_talk_to_one_server() {
         hard: 4096,
     };
     let (mut cluster, token) = server(&files);
-    let (address, runtime) = (cluster.addresses[0].clone(), Runtime::new().expect("a runtime"));
+    let address = cluster.addresses[0].clone();
+    let runtime = Runtime::new().expect("a runtime");
     let joined = runtime.block_on(skep_pki::join(
         &Wire::default(),
         std::slice::from_ref(&address),

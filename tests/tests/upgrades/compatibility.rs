@@ -58,7 +58,8 @@ fn the_data_of_a_release_opens_whole() {
             ask(&["get", "nodes"]).status.success().then_some(())
         });
     }));
-    let (mut faults, mut found) = (Vec::new(), 0);
+    let mut faults = Vec::new();
+    let mut found = 0;
     let stored = fs::read(released::file(1, "objects-as-stored.json")).expect("what was stored");
     let stored: BTreeMap<String, Vec<Value>> = serde_json::from_slice(&stored).expect("lists");
     for (kind, objects) in stored.iter().filter(|_| ready.is_ok()) {
@@ -160,7 +161,8 @@ fn revisions_of_format_7_open_whole_and_the_next_apply_rolls_nothing() {
 
     let kinds = "replicasets,controllerrevisions,pods";
     let uids = || cluster.ok(&["get", kinds, "-o", "jsonpath={.items[*].metadata.uid}"]);
-    let (before, manifest) = (uids(), released::file(7, "stated.yaml").display().to_string());
+    let before = uids();
+    let manifest = released::file(7, "stated.yaml").display().to_string();
     for how in [&["apply"][..], &["apply", "--server-side"]] {
         cluster.ok(&[how, &["-f", &manifest]].concat());
         for workload in ["deployment/stated", "statefulset/stated"] {

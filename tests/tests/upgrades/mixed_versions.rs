@@ -67,7 +67,8 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
         let is_agreed = !cluster.ok(&["member", "list"]).contains("until every server");
         is_agreed.then(|| format_of(&cluster))
     });
-    let (done, commands) = (AtomicBool::new(false), cluster.commands());
+    let done = AtomicBool::new(false);
+    let commands = cluster.commands();
     let written = thread::scope(|scope| {
         let writer = scope.spawn(|| commands.write_until(&done));
         let _end = Done(&done);
@@ -100,7 +101,8 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
     });
 
     // The release would drop unknown fields, so it must refuse this state.
-    let (copy, today) = (state_of(&cluster, 0), released::under_test());
+    let copy = state_of(&cluster, 0);
+    let today = released::under_test();
     assert!(reads(&today, &copy) && !reads(&release, &copy));
     let follower = (0..3)
         .find(|server| *server != cluster.leader())
@@ -113,7 +115,8 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
 
     // So must a joining server.
     let directory = cluster.path("late").display().to_string();
-    let (known, token) = (cluster.addresses[0].clone(), cluster.token("server"));
+    let known = cluster.addresses[0].clone();
+    let token = cluster.token("server");
     let mut join = Command::new("timeout");
     join.arg("60")
         .arg(&release)

@@ -9,7 +9,9 @@ use skep_tests::{Cluster, manifest, released};
 fn commands(program: &Path, path: &[String], found: &mut Vec<(Vec<String>, Vec<Flag>)>) {
     let help = Command::new(program).args(path).arg("--help").output();
     let help = String::from_utf8(help.expect("the release runs").stdout).expect("text");
-    let (mut flags, mut inner, mut section) = (Vec::new(), Vec::new(), "");
+    let mut flags = Vec::new();
+    let mut inner = Vec::new();
+    let mut section = "";
     for line in help.lines() {
         if !line.starts_with(' ') {
             section = line;

@@ -348,10 +348,8 @@ fn a_sidecar_that_dies_is_started_again_and_the_others_go_on() {
             SOON,
             |pod| {
                 let status = pod["status"].clone();
-                let (sidecar, main) = (
-                    &status["initContainerStatuses"][0],
-                    &status["containerStatuses"][0],
-                );
+                let sidecar = &status["initContainerStatuses"][0];
+                let main = &status["containerStatuses"][0];
                 let up =
                     sidecar["ready"] == true && main["ready"] == true && sidecar["restartCount"] == restarts;
                 up.then(|| main["containerID"].clone())

@@ -75,10 +75,8 @@ fn pods_move_from_an_overfull_machine_to_one_that_joins_and_their_service_never_
     let mut fewest = PODS;
     let moved = || {
         fewest = fewest.min(available(&cluster, "web"));
-        let (there, here) = (
-            ready_on(&cluster, "app=web", &new),
-            ready_on(&cluster, "app=web", &old),
-        );
+        let there = ready_on(&cluster, "app=web", &new);
+        let here = ready_on(&cluster, "app=web", &old);
         (there == 2 && here == 2 && cluster.pods("app=web").len() == PODS).then_some(())
     };
     as_soon_as("half of the pods have moved", MOVED_WITHIN, moved);

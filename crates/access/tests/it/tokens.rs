@@ -40,7 +40,8 @@ fn a_token_signed_by_openssl_is_accepted_only_unchanged() {
     let verify = |parts: &[&str]| Jwt::parse(&parts.join(".")).unwrap().verify(&keys);
     let parts = Vec::from_iter(sample["token"].as_str().unwrap().split('.'));
     assert_eq!(verify(&parts).unwrap().audiences(), ["skep"]);
-    let (no_claims, no_algorithm) = ("e30", "eyJhbGciOiJub25lIn0");
+    let no_claims = "e30";
+    let no_algorithm = "eyJhbGciOiJub25lIn0";
     verify(&[parts[0], no_claims, parts[2]]).unwrap_err();
     verify(&[no_algorithm, parts[1], ""]).unwrap_err();
 }

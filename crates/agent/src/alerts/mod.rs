@@ -101,7 +101,8 @@ impl From<&AlertSettings> for Settings {
 
 impl Subject<'_> {
     fn blank_reports(self, node: &str) -> (EventReport, AlertReport) {
-        let (mut event, mut alert) = (EventReport::default(), AlertReport::default());
+        let mut event = EventReport::default();
+        let mut alert = AlertReport::default();
         match self {
             Self::Node => (event.kind, event.name) = ("Node".to_owned(), node.to_owned()),
             Self::Container(Pod { metadata, .. }, container) => {
@@ -116,7 +117,8 @@ impl Subject<'_> {
 
 /// Reports the finding if a policy selects it and the limiter admits it.
 fn raise(monitor: &AlertMonitor, subject: Subject<'_>, finding: Finding) {
-    let (alerts, settings) = (&monitor.alerts, monitor.alerts.settings());
+    let alerts = &monitor.alerts;
+    let settings = monitor.alerts.settings();
     let (event, alert) = subject.blank_reports(&monitor.config.node_name);
     let policies = settings
         .policies

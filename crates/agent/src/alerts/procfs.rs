@@ -124,10 +124,8 @@ impl ProcessTable {
 
 impl Entry {
     fn read(directory: PathBuf) -> Option<Self> {
-        let (cgroups, mounts) = (
-            head(&directory.join("cgroup"))?,
-            fs::read_link(directory.join("ns/mnt")).ok()?,
-        );
+        let cgroups = head(&directory.join("cgroup"))?;
+        let mounts = fs::read_link(directory.join("ns/mnt")).ok()?;
         // Last: an exiting process shows the root cgroup, and loses its executable.
         fs::read_link(directory.join("exe")).ok()?;
         Some(Self {

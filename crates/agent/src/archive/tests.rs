@@ -14,7 +14,8 @@ use tempfile::tempdir;
 use super::*;
 
 async fn packed(path: &Path) -> Vec<u8> {
-    let (mut messages, mut archive) = (pack(Root::LOCAL, path.to_owned()), Vec::new());
+    let mut messages = pack(Root::LOCAL, path.to_owned());
+    let mut archive = Vec::new();
     while let Some(message) = messages.recv().await {
         if let Packed::Data(data) = message.unwrap() {
             archive.extend(data);
@@ -51,11 +52,9 @@ fn archive_of(entries: &[(&str, EntryType)]) -> Vec<u8> {
 
 #[tokio::test]
 async fn a_directory_is_renamed_nested_or_merged_with_links_and_modes_but_without_setuid() {
-    let (from, to, long) = (
-        tempdir().unwrap(),
-        tempdir().unwrap(),
-        format!("sub/{}", "n".repeat(200)),
-    );
+    let from = tempdir().unwrap();
+    let to = tempdir().unwrap();
+    let long = format!("sub/{}", "n".repeat(200));
     fs::create_dir(from.path().join("sub")).unwrap();
     fs::write(from.path().join(&long), "text").unwrap();
     fs::set_permissions(from.path().join(&long), fs::Permissions::from_mode(0o4750)).unwrap();

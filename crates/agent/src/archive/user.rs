@@ -79,7 +79,8 @@ impl User {
         let mut header = [CAPABILITY_VERSION_3, 0];
         // Effective, permitted and inheritable, for the lower and the upper 32 capabilities.
         let mut sets = [0u32; 6];
-        let (uid, gid) = (libc::c_long::from(self.uid), libc::c_long::from(self.gid));
+        let uid = libc::c_long::from(self.uid);
+        let gid = libc::c_long::from(self.gid);
         // SAFETY: the pointers are to live arrays of the lengths that these calls read and write.
         unsafe {
             Errno::result(libc::syscall(

@@ -161,7 +161,8 @@ impl Place {
     }
 
     fn set_aside(&self, why: &str) -> Result<(), CheckpointError> {
-        let (store, aside) = (self.store(), self.data_dir.join("checkpoint.damaged"));
+        let store = self.store();
+        let aside = self.data_dir.join("checkpoint.damaged");
         tracing::warn!(
             why,
             "the checkpoint is set aside as {}; a new one begins",

@@ -63,7 +63,8 @@ pub(super) fn damage(command: &[String], directory: &Path) -> Option<String> {
 }
 
 fn run(command: &mut Command) -> std::io::Result<ExitStatus> {
-    let (mut child, begin) = (command.spawn()?, Instant::now());
+    let mut child = command.spawn()?;
+    let begin = Instant::now();
     while child.try_wait()?.is_none() {
         if begin.elapsed() > TIMEOUT {
             child.kill()?;

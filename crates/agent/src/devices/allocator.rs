@@ -160,7 +160,8 @@ impl Devices {
 
     /// Capacity and allocatable amount of each resource.
     pub(crate) fn amounts(&self) -> (ResourceList, ResourceList) {
-        let (mut all, mut there) = (ResourceList::new(), ResourceList::new());
+        let mut all = ResourceList::new();
+        let mut there = ResourceList::new();
         let count = |count: usize| Quantity::from_units(i64::try_from(count).unwrap_or(i64::MAX));
         for (name, pool) in self.lock().pools().filter(|(name, _)| *name != CPU) {
             let (total, present) = pool.sizes();
@@ -299,7 +300,8 @@ impl Devices {
         if self.cpus.kept().is_none() {
             return String::new();
         }
-        let (used, usable) = (ledger.used(CPU), self.usable_ids());
+        let used = ledger.used(CPU);
+        let usable = self.usable_ids();
         let left: Vec<&String> = usable.iter().filter(|id| !used.contains(id.as_str())).collect();
         if left.is_empty() {
             // The reserved CPUs are offline, and containers have to run somewhere.

@@ -62,7 +62,8 @@ impl Wants {
     /// The number of devices for the whole pod, by resource: the sum over the containers, or, where that is more, the
     /// request of an init container and the sidecars before it.
     pub(super) fn totals(&self) -> BTreeMap<&str, u64> {
-        let (mut apps, mut inits) = (BTreeMap::<&str, u64>::new(), BTreeMap::<&str, u64>::new());
+        let mut apps = BTreeMap::<&str, u64>::new();
+        let mut inits = BTreeMap::<&str, u64>::new();
         for want in &self.containers {
             for (name, count) in &want.counts {
                 if want.init {

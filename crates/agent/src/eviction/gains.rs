@@ -33,10 +33,8 @@ impl Gains {
         let Some((signal, before)) = self.last.take() else {
             return false;
         };
-        let (won, missing) = (
-            short.available.saturating_sub(before),
-            short.threshold.saturating_sub(before),
-        );
+        let won = short.available.saturating_sub(before);
+        let missing = short.threshold.saturating_sub(before);
         let is_futile = signal == short.signal && won < missing.div_ceil(GAIN_MIN);
         if is_futile {
             self.futile.insert(signal, short.available);

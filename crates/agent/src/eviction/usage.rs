@@ -97,7 +97,8 @@ pub(super) async fn of_pod(
         });
     }
     if on_disk.volumes {
-        let (volumes, pod) = (volumes.clone(), Arc::clone(pod));
+        let volumes = volumes.clone();
+        let pod = Arc::clone(pod);
         let bytes = blocking(move || volumes.usage(&pod)).await;
         used.volume_bytes = bytes.unwrap_or_default();
     }

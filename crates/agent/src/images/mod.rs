@@ -132,8 +132,10 @@ impl Images {
 
     fn join(&self, key: &(String, String), credentials: Option<Credentials>) -> Shared<Pull> {
         let mut pulls = self.pulls.locked();
-        let (runtime, pulled) = (Arc::clone(&self.runtime), Arc::clone(&self.pulled));
-        let (image, registry) = (key.0.clone(), self.registry.clone());
+        let runtime = Arc::clone(&self.runtime);
+        let pulled = Arc::clone(&self.pulled);
+        let image = key.0.clone();
+        let registry = self.registry.clone();
         let start = || {
             let pull = async move {
                 fetch(

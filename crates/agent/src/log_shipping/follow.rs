@@ -73,7 +73,8 @@ pub(super) async fn all(
 
 impl Readers<'_> {
     async fn follow_engine(&mut self) -> Result<(), RuntimeError> {
-        let (runtime, labels) = (&self.handles.runtime, self.handles.identity.labels());
+        let runtime = &self.handles.runtime;
+        let labels = self.handles.identity.labels();
         let mut events = runtime.events(&labels).await?;
         let containers = runtime.containers(&labels).await?;
         let ids = BTreeSet::from_iter(containers.iter().map(|container| container.id.as_str()));

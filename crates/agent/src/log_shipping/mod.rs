@@ -100,7 +100,8 @@ async fn ship(
 }
 
 async fn gather(queued: &mut mpsc::Receiver<Entry>) -> Vec<ContainerLog> {
-    let (mut logs, mut bytes) = (BTreeMap::<String, ContainerLog>::new(), 0);
+    let mut logs = BTreeMap::<String, ContainerLog>::new();
+    let mut bytes = 0;
     let mut next = queued.recv().await;
     let deadline = Instant::now() + BATCH_DELAY;
     while let Some((container, line)) = next {

@@ -120,7 +120,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn nodes_that_do_not_answer_are_not_waited_for_long() {
-        let (network, begin) = (network(), Instant::now());
+        let network = network();
+        let begin = Instant::now();
         learn(&network, 5, true);
         network.drain(POD).await;
         assert_eq!(begin.elapsed(), DRAIN_MAX);
@@ -128,7 +129,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_pod_that_no_service_has_does_not_wait() {
-        let (network, begin) = (network(), Instant::now());
+        let network = network();
+        let begin = Instant::now();
         network.revisions.known.send_replace(5);
         network.drain(POD).await;
         assert_eq!(begin.elapsed(), Duration::ZERO);

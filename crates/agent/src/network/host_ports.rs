@@ -92,7 +92,8 @@ impl HostPorts {
             let Some(protocol) = known.filter(|_| !served.contains_key(key)) else {
                 continue;
             };
-            let (port, mut doors) = (target.port(), JoinSet::new());
+            let port = target.port();
+            let mut doors = JoinSet::new();
             let at = (Ipv4Addr::LOCALHOST, port).into();
             match open(&HostPort { protocol, at, port }, *target, &mut doors).await {
                 Ok(()) => drop(served.insert(*key, doors)),
@@ -265,7 +266,8 @@ mod tests {
     #[tokio::test]
     async fn a_port_leads_to_the_pod_until_it_is_closed() {
         let service = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (port, ports) = (free_port().await, HostPorts::default());
+        let port = free_port().await;
+        let ports = HostPorts::default();
         let pod = pod("web", "TCP", port, service.local_addr().unwrap().port());
         ports.open(&pod, Ipv4Addr::LOCALHOST.into()).await.unwrap();
         ports.open(&pod, Ipv4Addr::LOCALHOST.into()).await.unwrap();
@@ -299,11 +301,10 @@ mod tests {
     #[tokio::test]
     async fn a_service_has_a_port_while_no_program_or_pod_wants_it() {
         let service = TcpListener::bind("127.0.0.2:0").await.unwrap();
-        let (target, ports) = (service.local_addr().unwrap(), HostPorts::default());
-        let (at, wanted) = (
-            ("127.0.0.1", target.port()),
-            [(number(Protocol::Tcp), target)].into(),
-        );
+        let target = service.local_addr().unwrap();
+        let ports = HostPorts::default();
+        let at = ("127.0.0.1", target.port());
+        let wanted = [(number(Protocol::Tcp), target)].into();
         let other = TcpListener::bind(at).await.unwrap();
         ports.serve(&wanted).await;
         drop(other);

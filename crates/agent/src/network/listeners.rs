@@ -78,7 +78,8 @@ fn set(network: &Network, ingress: &Ingress, mut listeners: Ports) {
 }
 
 fn event(node: &str, conflict: &PortConflict) -> EventReport {
-    let (protocol, port) = (protocol_name(conflict.frontend.protocol), conflict.frontend.port);
+    let protocol = protocol_name(conflict.frontend.protocol);
+    let port = conflict.frontend.port;
     let (reason, effect) = if conflict.is_taken {
         (
             "MachinePortTaken",

@@ -338,7 +338,8 @@ impl Network {
 
     /// Where a pod looks names up, on a machine that looks there; and what the names of services end with.
     pub(crate) fn names(&self, pod: &Pod, machine: &ResolvConf) -> (ResolvConf, String) {
-        let (resolver, domain) = (self.resolver(), self.planner().settings().domain.clone());
+        let resolver = self.resolver();
+        let domain = self.planner().settings().domain.clone();
         (ResolvConf::for_pod(pod, machine, resolver, &domain), domain)
     }
 

@@ -20,7 +20,8 @@ const NAMED_MAX: usize = 5;
 /// Runs as long as the agent.
 pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
     let network = &handles.network;
-    let (mut liveness, mut avoided) = (Liveness::default(), BTreeSet::new());
+    let mut liveness = Liveness::default();
+    let mut avoided = BTreeSet::new();
     let mut socket: Option<(Ipv4Addr, Echoes)> = None;
     let mut known = network.known();
     known.mark_changed();

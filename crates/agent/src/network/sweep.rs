@@ -38,7 +38,8 @@ pub(crate) async fn sweep_connections(network: Arc<Network>) {
 }
 
 fn stale(planner: &Arc<RwLock<Planner>>) -> Vec<Stale> {
-    let (services, policies) = (Arc::clone(planner), Arc::clone(planner));
+    let services = Arc::clone(planner);
+    let policies = Arc::clone(planner);
     vec![
         Stale::Udp(Box::new(move |frontend, endpoint| {
             fails(&services, |planner| planner.serves(frontend, endpoint, UDP))

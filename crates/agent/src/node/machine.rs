@@ -82,7 +82,8 @@ impl Machine {
         if facts == *before {
             return None;
         }
-        let (old, new) = (before.address(), facts.address());
+        let old = before.address();
+        let new = facts.address();
         let has_moved = facts.uplink != before.uplink;
         self.facts.send_replace(Arc::new(facts));
         Some(MachineChange {

@@ -108,7 +108,8 @@ pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
     let places = places(data_dir);
     let below: Vec<&Path> = places.iter().map(|place| place.dir.as_path()).collect();
     for place in &places {
-        let (mut bytes, mut count) = (0, 0);
+        let mut bytes = 0;
+        let mut count = 0;
         for path in entries(&place.dir)? {
             let size = || size(&path, &all);
             match path
@@ -246,9 +247,11 @@ impl Place {
 /// The directories to which skep's daemons have written, the outermost first.
 pub(super) fn places(data_dir: &Path) -> Vec<Place> {
     let place = |dir: PathBuf, names| Place { dir, names };
-    let (agent, server) = (data_dir.join("agent"), data_dir.join("server"));
+    let agent = data_dir.join("agent");
+    let server = data_dir.join("server");
     let mut places = Vec::new();
-    let (has_agent, has_server) = (is_agents(&agent), is_servers(&server));
+    let has_agent = is_agents(&agent);
+    let has_server = is_servers(&server);
     if has_agent || has_server || data_dir.join("member.json").exists() {
         places.push(place(data_dir.to_owned(), HOME));
     } else if is_agents(data_dir) {

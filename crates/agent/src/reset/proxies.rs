@@ -77,8 +77,10 @@ mod tests {
             command.arg(socket(&data_dir.join("agent"))).stdin(Stdio::piped());
             command.spawn().unwrap()
         };
-        let (ours, others) = (directory.path().join("ours"), directory.path().join("others"));
-        let (mut own, mut other) = (proxy(&ours), proxy(&others));
+        let ours = directory.path().join("ours");
+        let others = directory.path().join("others");
+        let mut own = proxy(&ours);
+        let mut other = proxy(&others);
         while running(&ours).is_empty() || running(&others).is_empty() {
             sleep(Duration::from_millis(1)).await;
         }

@@ -90,7 +90,8 @@ impl Parts {
         membership: Option<&Membership>,
         prober: Prober,
     ) -> Result<(Self, Commands), AgentError> {
-        let (config, identity) = (Arc::new(config), Arc::new(identity));
+        let config = Arc::new(config);
+        let identity = Arc::new(identity);
         let machine = Arc::new(machine(&config, membership));
         let gate = install_gate(&config).await?;
         let (network, commands) = Network::new(&config, dataplane);
@@ -99,8 +100,10 @@ impl Parts {
         let store = skep_image_registry::Store::new(config.data_dir.join("images"));
         let exchange = skep_image_transfer::Node::new(&config.node_name, store);
         let images = Images::new(runtime.clone(), &config.data_dir).with_exchange(exchange.clone());
-        let (health, outbox) = (Arc::<NodeHealth>::default(), Arc::<Outbox>::default());
-        let (roster, objects) = (Arc::<Roster>::default(), Arc::<Objects>::default());
+        let health = Arc::<NodeHealth>::default();
+        let outbox = Arc::<Outbox>::default();
+        let roster = Arc::<Roster>::default();
+        let objects = Arc::<Objects>::default();
         let events = Arc::new(Events::new(&config.node_name, outbox.clone()));
         let volumes = Volumes::new(&config.data_dir);
         let addresses = PodAddresses::new(config.clone(), identity.clone(), machine.clone(), health.clone());

@@ -60,7 +60,8 @@ pub(super) async fn start(
     if saved.has_pods() || engine::has_pods(&parts.volumes) {
         parts.identity.stay_in_cluster();
     }
-    let (engine_watch, device_watch) = (parts.engine_watch(), parts.device_watch());
+    let engine_watch = parts.engine_watch();
+    let device_watch = parts.device_watch();
     let first = initial_engine_state(&engine_watch).await;
     if let Some(info) = &first.info {
         find_gpus(&device_watch, info).await;
@@ -180,7 +181,8 @@ impl Parts {
     }
 
     fn spawn_membership(&self, tasks: &mut Tasks, membership: Arc<Membership>) {
-        let (follower, outbox) = (membership.clone(), self.outbox.clone());
+        let follower = membership.clone();
+        let outbox = self.outbox.clone();
         spawn(tasks, "cluster clock", async move {
             follower.follow_clock(&outbox).await;
         });

@@ -144,7 +144,8 @@ impl Session {
                 Err(error) => error,
             };
             reconnect.ended(self.connected_since.take().map(|since| since.elapsed()));
-            let (server, why) = (self.dialer.target(), with_causes(&error));
+            let server = self.dialer.target();
+            let why = with_causes(&error);
             self.handles.link.down(clock::now(), &why, answer(&error));
             let pause = reconnect.failed(self.dialer.targets());
             let is_news = self.told.insert(server.clone(), why.clone()) != Some(why);
@@ -204,7 +205,8 @@ impl Session {
             sent: 0,
         };
         let mut tunnels = Tunnels::new(Arc::clone(&self.handles.tunnel), client);
-        let (link, dialer) = (Arc::clone(&self.handles.link), self.dialer.clone());
+        let link = Arc::clone(&self.handles.link);
+        let dialer = self.dialer.clone();
         tokio::select! {
             error = writer.run(beats) => Err(error),
             () = link.suspected() => Err(SessionError::Suspected),

@@ -42,14 +42,12 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), R
 
 /// Transfers input and output, neither waiting for the other, until the process exits or the client leaves.
 pub(super) async fn transfer(tunnel: &mut Tunnel, exec: Exec) -> Result<(), Refusal> {
-    let (
-        Tunnel { up, down, .. },
-        Exec {
-            input,
-            mut output,
-            exit_code,
-        },
-    ) = (tunnel, exec);
+    let Tunnel { up, down, .. } = tunnel;
+    let Exec {
+        input,
+        mut output,
+        exit_code,
+    } = exec;
     let inward = async {
         let mut input = Some(input);
         while let Ok(Some(message)) = down.message().await {

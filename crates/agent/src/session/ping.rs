@@ -26,7 +26,8 @@ use crate::streams::Refusal;
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn serve(tunnel: &mut Tunnel, task: PingTask) -> Result<(), Refusal> {
-    let (handles, uid) = (&tunnel.handles, &tunnel.pod_uid);
+    let handles = &tunnel.handles;
+    let uid = &tunnel.pod_uid;
     let pod = handles
         .roster
         .all()
@@ -78,10 +79,8 @@ async fn round_trip(network: &PodNetwork, task: &PingTask) -> io::Result<Duratio
 async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> {
     if target.is_ipv6() {
         // RFC 4443, section 4. The kernel adds the checksum, and passes no IP header.
-        let ([high, low], socket) = (
-            rand::random::<[u8; 2]>(),
-            open(network, target, Type::RAW, Protocol::ICMPV6)?,
-        );
+        let [high, low] = rand::random::<[u8; 2]>();
+        let socket = open(network, target, Type::RAW, Protocol::ICMPV6)?;
         let is_reply =
             |packet: &[u8]| matches!(packet, [129, _, _, _, id @ ..] if id.starts_with(&[high, low]));
         return Ok(
@@ -90,10 +89,8 @@ async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> 
                 .0,
         );
     }
-    let (socket, id) = (
-        open(network, target, Type::RAW, Protocol::ICMPV4)?,
-        rand::random(),
-    );
+    let socket = open(network, target, Type::RAW, Protocol::ICMPV4)?;
+    let id = rand::random();
     let is_reply = |packet: &[u8]| Echoes::is_reply(packet, id);
     Ok(exchange(socket, target, &Echoes::request(id), is_reply).await?.0)
 }
@@ -160,7 +157,8 @@ async fn exchange(
     is_answer: impl Fn(&[u8]) -> bool,
 ) -> io::Result<(Duration, Vec<u8>)> {
     socket.connect(&target.into())?;
-    let (socket, mut buffer) = (UdpSocket::from_std(socket.into())?, [0; 512]);
+    let socket = UdpSocket::from_std(socket.into())?;
+    let mut buffer = [0; 512];
     socket.writable().await?;
     let start = Instant::now();
     socket.send(request).await?;

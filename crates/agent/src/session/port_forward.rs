@@ -107,7 +107,8 @@ impl PodNetwork {
 
 /// Transfers both directions until both are closed or the client leaves.
 async fn transfer(tunnel: &mut Tunnel, mut stream: TcpStream) -> io::Result<()> {
-    let (Tunnel { up, down, .. }, (mut reader, mut writer)) = (tunnel, stream.split());
+    let Tunnel { up, down, .. } = tunnel;
+    let (mut reader, mut writer) = stream.split();
     let inward = async {
         while let Ok(Some(Some(Down::Stdin(data)))) =
             down.message().await.map(|heard| heard.map(|heard| heard.message))

@@ -61,7 +61,8 @@ impl Tunnels {
 
     /// Opens a stream that the server asks for.
     pub(super) fn open(&mut self, open: OpenTunnel) {
-        let (handles, client) = (Arc::clone(&self.handles), self.client.clone());
+        let handles = Arc::clone(&self.handles);
+        let client = self.client.clone();
         let full = self.tasks.len() >= TUNNELS_MAX;
         self.tasks.spawn(async move {
             if let Err(error) = serve(handles, client, open, full).await {

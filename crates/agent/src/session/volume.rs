@@ -121,7 +121,8 @@ async fn back_up(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), StorageErr
 }
 
 async fn listing(tunnel: &mut Tunnel) -> Result<Listing, StorageError> {
-    let (mut pieces, mut bytes) = (std::pin::pin!(received(tunnel)), Vec::new());
+    let mut pieces = std::pin::pin!(received(tunnel));
+    let mut bytes = Vec::new();
     while let Some(Piece::Data(data)) = pieces.try_next().await? {
         bytes.extend(data);
         if bytes.len() > LISTING_BYTES_MAX {

@@ -81,7 +81,8 @@ fn command_line(
     container: &Container,
     env: &[(String, String)],
 ) -> Result<(Vec<String>, Vec<String>), TooLarge> {
-    let (values, mut budget) = (index(env), Budget::default());
+    let values = index(env);
+    let mut budget = Budget::default();
     for (name, value) in env {
         budget.charge(name.len() + value.len(), || "env".to_owned())?;
     }

@@ -94,7 +94,8 @@ fn divide(amount: Quantity, divisor: Quantity) -> i128 {
         (units, by) if divisor == Quantity::from_units(by) && units > i64::MAX / 1000 => (units, by),
         _ => (amount.millis(), divisor.millis()),
     };
-    let (amount, divisor) = (i128::from(amount), i128::from(divisor.max(1)));
+    let amount = i128::from(amount);
+    let divisor = i128::from(divisor.max(1));
     amount.div_euclid(divisor) + i128::from(amount.rem_euclid(divisor) != 0)
 }
 

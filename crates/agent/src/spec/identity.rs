@@ -103,10 +103,8 @@ fn check_not_root(
     image_user_text: &str,
 ) -> Result<(), RunAsNonRootError> {
     let meta = &pod.metadata;
-    let (pod, container) = (
-        format!("{}_{}({})", meta.name, meta.namespace, meta.uid),
-        container.name.clone(),
-    );
+    let pod = format!("{}_{}({})", meta.name, meta.namespace, meta.uid);
+    let container = container.name.clone();
     let user = image_user(image_user_text);
     match (run_as_user, user.parse::<i64>()) {
         (Some(0), _) => Err(RunAsNonRootError::RunAsRoot { pod, container }),

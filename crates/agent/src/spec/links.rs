@@ -4,7 +4,8 @@ use skep_api::{Protocol, Service};
 
 /// Those of one service; none for a service without a virtual IP or ports.
 pub fn service_links(service: &Service) -> Vec<(String, String)> {
-    let (spec, ip) = (&service.spec, &service.spec.cluster_ip);
+    let spec = &service.spec;
+    let ip = &service.spec.cluster_ip;
     let Some(first) = spec
         .ports
         .first()

@@ -17,8 +17,10 @@ pub(crate) fn expand_sub_paths(
     container: &Container,
     env: &[(String, String)],
 ) -> Result<Container, SpecError> {
-    let (mut container, missing) = (container.clone(), OnceCell::new());
-    let (values, mut budget) = (index(env), Budget::default());
+    let mut container = container.clone();
+    let missing = OnceCell::new();
+    let values = index(env);
+    let mut budget = Budget::default();
     let lookup = |name: &str| {
         let value = values.get(name).copied();
         if value.is_none_or(str::is_empty) {

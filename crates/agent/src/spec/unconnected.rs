@@ -22,7 +22,8 @@ pub(super) fn apply(
     let (NetworkMode::None, Some(address)) = (&spec.network, address) else {
         return Ok(());
     };
-    let (short, full) = (hostname(pod), full_hostname(pod, own.domain));
+    let short = hostname(pod);
+    let full = full_hostname(pod, own.domain);
     // The engine writes no line for a container that it connects to nothing.
     let names = full.iter().chain([&short]).cloned().collect::<Vec<_>>();
     spec.extra_hosts
@@ -54,7 +55,8 @@ fn dns(conf: &ResolvConf) -> (Vec<String>, Vec<String>, Vec<String>) {
 
 /// The name that the pod's headless service gives it; `None` where it names none.
 pub(super) fn full_hostname(pod: &Pod, domain: &str) -> Option<String> {
-    let (subdomain, namespace) = (&pod.spec.subdomain, &pod.metadata.namespace);
+    let subdomain = &pod.spec.subdomain;
+    let namespace = &pod.metadata.namespace;
     let full = || format!("{}.{subdomain}.{namespace}.svc.{domain}", hostname(pod));
     (!subdomain.is_empty()).then(full)
 }

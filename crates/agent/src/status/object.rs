@@ -47,7 +47,8 @@ pub(super) struct NodeView<'a> {
 
 /// The Node for registration, before the images are known.
 pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
-    let (facts, pressures) = (handles.machine.facts(), handles.health.pressures());
+    let facts = handles.machine.facts();
+    let pressures = handles.health.pressures();
     let view = NodeView {
         config: &handles.config,
         devices: &handles.devices,

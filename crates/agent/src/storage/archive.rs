@@ -106,7 +106,8 @@ pub(super) async fn unpack_live(empty: &Path, archive: impl Stream<Item = Result
 }
 
 async fn extract(empty: &Path, archive: impl Stream<Item = Result<Vec<u8>>>, options: &[&str]) -> Result<()> {
-    let (mut rest, mut head) = (pin!(archive.fuse()), Vec::new());
+    let mut rest = pin!(archive.fuse());
+    let mut head = Vec::new();
     while head.len() < GZIP_MAGIC.len()
         && let Some(chunk) = rest.next().await
     {

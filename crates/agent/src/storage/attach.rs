@@ -53,7 +53,9 @@ pub(super) async fn attached(
     pod: &Arc<Pod>,
     source: &Volume,
 ) -> Result<Option<(Use, PathBuf)>> {
-    let (storage, pod, source) = (Arc::clone(storage), Arc::clone(pod), source.clone());
+    let storage = Arc::clone(storage);
+    let pod = Arc::clone(pod);
+    let source = source.clone();
     blocking(move || {
         let path = storage.volumes.mount_point(&pod, &source)?;
         let is_mounted = !mounts_below(&path)?.is_empty();
@@ -105,7 +107,9 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
         check_docker(storage, &volume, own).await?;
     }
     let record = record(pod, source, &claim, &volume, &backend);
-    let (storage, pod, source) = (Arc::clone(storage), Arc::clone(pod), source.clone());
+    let storage = Arc::clone(storage);
+    let pod = Arc::clone(pod);
+    let source = source.clone();
     blocking(move || {
         check_alone(&storage, &record, &claim)?;
         record.write(&storage.data_dir, &source.name)?;
@@ -139,11 +143,14 @@ async fn attach_csi(
     let wanted = Wanted::of(storage, pod, source);
     let wanted = wanted
         .ok_or_else(|| StorageError::NotNow(format!("the claim of volume {} has changed", source.name)))?;
-    let (checked, own) = (Arc::clone(storage), record.clone());
+    let checked = Arc::clone(storage);
+    let own = record.clone();
     blocking(move || check_alone(&checked, &own, &claim)).await?;
     let published = csi::publish(storage, &wanted, &record).await?;
     let _alone = storage.lock(&record.volume_id).await;
-    let (storage, pod, source) = (Arc::clone(storage), Arc::clone(pod), source.clone());
+    let storage = Arc::clone(storage);
+    let pod = Arc::clone(pod);
+    let source = source.clone();
     blocking(move || {
         let mut target = storage.volumes.mount_point(&pod, &source)?;
         if !published.path.is_dir() {
@@ -161,7 +168,8 @@ async fn attach_csi(
 
 /// A container takes a block volume as a device, and any other as a mount.
 fn check_mode(pod: &Pod, source: &Volume, volume: &PersistentVolume) -> Result<()> {
-    let (name, mode) = (&source.name, volume.spec.volume_mode);
+    let name = &source.name;
+    let mode = volume.spec.volume_mode;
     let mut containers = pod.spec.containers_with_ephemeral();
     let (wrong, field) = match mode {
         VolumeMode::Block => (

@@ -31,7 +31,8 @@ pub(super) enum Backend {
 
 impl Backend {
     pub(super) fn of(data_dir: &Path, volume: &PersistentVolume) -> Result<Self> {
-        let (spec, data_dir) = (&volume.spec, data_dir.to_owned());
+        let spec = &volume.spec;
+        let data_dir = data_dir.to_owned();
         if volume.external().is_some() {
             return Ok(Self::Csi {
                 data_dir,

@@ -126,7 +126,8 @@ impl Directory {
     }
 
     pub(super) fn place(&self) -> Result<Opened> {
-        let (server, path) = (self.source.attribute("server"), self.source.attribute("path"));
+        let server = self.source.attribute("server");
+        let path = self.source.attribute("path");
         let root = if !server.is_empty() {
             Opened::nfs(
                 &self.data_dir,
@@ -184,7 +185,8 @@ impl Draft {
     /// Makes the volume exist, durably and at once.
     pub(super) fn commit(self) -> Result<()> {
         let open = |path: &Path| File::open(path).at("open", path);
-        let (data, target) = (&self.data.path, &self.target.path);
+        let data = &self.data.path;
+        let target = &self.target.path;
         // Flushing a whole file system takes long on a busy node, and an empty volume does not need it.
         if fs::read_dir(data).at("list", data)?.next().is_some() {
             syncfs(open(data)?).at("flush", data)?;

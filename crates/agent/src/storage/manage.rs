@@ -93,7 +93,8 @@ async fn advance(
 
 /// Returns how the size is enforced; `None` while a replicated volume waits for its other copy.
 async fn resize(volume: &PersistentVolume, directory: &Directory) -> Result<Option<VolumeLimit>> {
-    let (volume, directory) = (volume.clone(), directory.clone());
+    let volume = volume.clone();
+    let directory = directory.clone();
     blocking(move || {
         if !directory.is_replicated() {
             return directory.resize(size_bytes(&volume)).map(Some);
@@ -179,7 +180,8 @@ async fn erase(storage: &Storage, volume: &PersistentVolume, backend: Backend) -
         return Ok(());
     }
     let _no_backup = storage.lock(&super::backup::backup_lock(id(volume))).await;
-    let (data_dir, id) = (storage.data_dir.clone(), id(volume).to_owned());
+    let data_dir = storage.data_dir.clone();
+    let id = id(volume).to_owned();
     if let Some(user) = blocking(move || users::of(&data_dir, &id)).await?.pop() {
         return Err(StorageError::InUse(user.pod_name));
     }

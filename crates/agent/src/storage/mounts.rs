@@ -79,7 +79,8 @@ impl Opened {
         } else {
             NFS_VERSIONS.map(|version| format!("{version},{options}")).into()
         };
-        let (opened, mut first) = (Self::point(data_dir)?, None);
+        let opened = Self::point(data_dir)?;
+        let mut first = None;
         for options in attempts {
             let output = command("timeout")
                 .args([

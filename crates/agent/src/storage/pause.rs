@@ -20,7 +20,8 @@ const RECORD: &str = "node.paused";
 
 /// The running containers of pods that have the volume.
 pub(super) async fn writers(storage: &Storage, id: &str) -> Result<Vec<Container>> {
-    let (data_dir, id) = (storage.data_dir.clone(), id.to_owned());
+    let data_dir = storage.data_dir.clone();
+    let id = id.to_owned();
     let mut uses = blocking(move || users::of(&data_dir, &id)).await?;
     uses.retain(|found| !found.read_only);
     containers(storage, uses).await

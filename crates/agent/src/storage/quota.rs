@@ -41,7 +41,8 @@ struct Quota {
 pub(super) fn begin(directory: &Path) -> Option<()> {
     let file = File::open(directory).ok()?;
     let project = loop {
-        let (project, mut quota) = (rand::random_range(PROJECTS), Quota::default());
+        let project = rand::random_range(PROJECTS);
+        let mut quota = Quota::default();
         match control(&file, libc::Q_GETQUOTA, project, &mut quota) {
             Ok(()) if quota.hard_limit_kib > 0 || quota.used_bytes > 0 => {}
             // XFS has no record of an unused project.

@@ -43,7 +43,8 @@ struct Reconciler {
 pub(crate) async fn reconcile(storage: Arc<Storage>) {
     pause::resume_paused(&storage).await;
     strays::remove_backups(&storage).await;
-    let (mut reconciler, mut assigned) = (Reconciler::default(), storage.assigned.subscribe());
+    let mut reconciler = Reconciler::default();
+    let mut assigned = storage.assigned.subscribe();
     loop {
         reconciler.start_due(&storage, &assigned.borrow_and_update());
         let due = reconciler
@@ -102,7 +103,8 @@ impl Reconciler {
                     again_at: None,
                 },
             );
-            let (storage, volume) = (Arc::clone(storage), Arc::clone(volume));
+            let storage = Arc::clone(storage);
+            let volume = Arc::clone(volume);
             self.tasks
                 .spawn(async move { (volume.metadata.uid.clone(), manage(&storage, &volume).await) });
         }

@@ -55,7 +55,8 @@ impl Label {
 
 /// Records an event for each local directory whose volume the server has not sent. Nothing is erased.
 pub(crate) async fn report_strays(storage: &Storage) {
-    let (root, known) = (storage.data_dir.join(DIRECTORY), storage.objects.volumes());
+    let root = storage.data_dir.join(DIRECTORY);
+    let known = storage.objects.volumes();
     let messages = blocking(move || {
         let is_stray =
             |name: &String| !name.starts_with('.') && known.iter().all(|volume| id(volume) != name);
@@ -93,10 +94,8 @@ pub(super) async fn remove_backups(storage: &Arc<Storage>) {
 
 /// The same for the volume at this place, unless a backup of it is under way.
 pub(super) async fn remove_backup(storage: &Storage, id: &str, place: &Path) {
-    let (copy, lock) = (
-        directory::sibling(place, "backup"),
-        storage.lock_of(&backup_lock(id)),
-    );
+    let copy = directory::sibling(place, "backup");
+    let lock = storage.lock_of(&backup_lock(id));
     blocking(move || {
         if copy.exists()
             && let Ok(_alone) = lock.try_write()

@@ -71,7 +71,8 @@ fn a_loop_file_beyond_the_disk_is_refused_at_once() {
 #[test]
 fn the_group_is_changed_within_the_volume_alone() {
     let dir = tempdir().unwrap();
-    let (data, outside) = (dir.path().join("data"), dir.path().join("outside"));
+    let data = dir.path().join("data");
+    let outside = dir.path().join("outside");
     fs::create_dir_all(data.join("deep")).unwrap();
     fs::write(data.join("deep/file"), "").unwrap();
     fs::write(&outside, "").unwrap();
@@ -100,7 +101,8 @@ fn the_group_is_changed_within_the_volume_alone() {
 
 #[tokio::test]
 async fn an_archive_keeps_owners_links_and_holes() {
-    let (from, to) = (tempdir().unwrap(), tempdir().unwrap());
+    let from = tempdir().unwrap();
+    let to = tempdir().unwrap();
     let file = from.path().join("-odd\nname");
     fs::File::create(&file)
         .unwrap()
@@ -133,7 +135,8 @@ async fn an_archive_keeps_owners_links_and_holes() {
 
 #[tokio::test]
 async fn an_archive_writes_nothing_through_its_own_symlink() {
-    let (data, outside) = (tempdir().unwrap(), tempdir().unwrap());
+    let data = tempdir().unwrap();
+    let outside = tempdir().unwrap();
     let mut archive = tar::Builder::new(flate2::write::GzEncoder::new(
         Vec::new(),
         flate2::Compression::fast(),

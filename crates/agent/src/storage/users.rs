@@ -37,7 +37,8 @@ impl Use {
         let directory = directory(data_dir, &self.pod_uid);
         fs::create_dir_all(&directory).at("create", &directory)?;
         // The draft is outside the directory, whose entries are all read as records.
-        let (draft, path) = (directory.with_extension("new"), directory.join(name));
+        let draft = directory.with_extension("new");
+        let path = directory.join(name);
         let record = serde_json::to_vec(self).expect("texts and flags");
         let mut file = Draft::at(draft.clone(), Mode::Umask).at("write", &draft)?;
         file.write_all(&record).at("write", &draft)?;

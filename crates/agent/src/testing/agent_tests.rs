@@ -247,7 +247,8 @@ async fn an_exec_probe_decides_what_is_ready() {
         failure_threshold: 1,
         ..Probe::default()
     };
-    let (mut good, mut bad) = (pod("good"), pod("bad"));
+    let mut good = pod("good");
+    let mut bad = pod("bad");
     good.spec.containers[0].readiness_probe = Some(Box::new(probe("true")));
     bad.spec.containers[0].liveness_probe = Some(Box::new(probe("false")));
     let scene = scene(&[good.into(), bad.into()]).await;

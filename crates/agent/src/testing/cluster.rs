@@ -216,7 +216,8 @@ pub(super) async fn serve(listener: TcpListener, tls: Tls, routes: Routes) {
     let mut connections = JoinSet::new();
     loop {
         let (tcp, _) = listener.accept().await.unwrap();
-        let (acceptor, routes) = (acceptor.clone(), routes.clone());
+        let acceptor = acceptor.clone();
+        let routes = routes.clone();
         connections.spawn(async move {
             let Ok(stream) = acceptor.accept(tcp).await else {
                 return;

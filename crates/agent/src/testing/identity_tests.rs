@@ -160,7 +160,8 @@ async fn on_another_engine_nothing_starts_until_that_is_said() {
         engine.set_id(id);
         engine
     };
-    let (first, second) = (engine("first"), engine("second"));
+    let first = engine("first");
+    let second = engine("second");
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start(&dir, &first);
     server.until("a session stands", |told| told.sessions == 1).await;
@@ -264,7 +265,8 @@ async fn a_network_with_an_earlier_clusters_containers_is_shared_with_them() {
     server.snapshot(&[node(), pod("next").into()]).await;
     server.status(&uid("next"), "it runs", is_ready).await;
     assert_eq!(before.runtime.running().len(), 2, "the old one runs on");
-    let (old, new) = (before.runtime.address("c1"), before.runtime.address("c2"));
+    let old = before.runtime.address("c1");
+    let new = before.runtime.address("c2");
     assert!(old.is_some() && old != new, "{old:?} {new:?}");
     let told = server
         .until("the old one is told of", |told| {

@@ -58,7 +58,8 @@ fn n1() -> Option<Identity> {
 
 #[tokio::test]
 async fn a_machine_joins_with_its_token_and_needs_neither_token_nor_address_afterwards() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&server.address]);
     let agent = machine.agent(&[&server.address], Some(cluster.token.to_string()));
@@ -77,7 +78,9 @@ async fn a_machine_joins_with_its_token_and_needs_neither_token_nor_address_afte
 
 #[tokio::test]
 async fn a_token_that_is_refused_ends_the_agent_in_the_servers_words() {
-    let (cluster, other, machine) = (FakeCluster::new(), FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let other = FakeCluster::new();
+    let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
     let revoked = skep_pki::Token::generate(cluster.token.ca());
     let error = machine
@@ -103,7 +106,8 @@ async fn a_token_that_is_refused_ends_the_agent_in_the_servers_words() {
 
 #[tokio::test]
 async fn a_server_that_goes_down_before_it_has_answered_is_no_refusal() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.lose_answers(1);
     let agent = machine.agent(&[&server.address], Some(cluster.token.to_string()));
@@ -122,7 +126,8 @@ async fn a_server_that_goes_down_before_it_has_answered_is_no_refusal() {
 
 #[tokio::test]
 async fn an_agent_that_ends_before_it_was_answered_asks_with_the_same_key_again() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.lose_answers(1);
     let token = || Some(cluster.token.to_string());
@@ -140,7 +145,8 @@ async fn an_agent_that_ends_before_it_was_answered_asks_with_the_same_key_again(
 
 #[tokio::test]
 async fn another_nodes_certificate_is_not_used() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let validity = Validity::from(clock::now(), Duration::from_secs(600));
     cluster
         .credentials("n2", validity)
@@ -157,7 +163,8 @@ async fn another_nodes_certificate_is_not_used() {
 
 #[tokio::test]
 async fn when_its_server_is_gone_a_node_goes_on_with_another_and_no_container_notices() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let first = FakeServer::listen_tls(&cluster).await;
     let second = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&first.address, &second.address]);
@@ -178,7 +185,8 @@ async fn when_its_server_is_gone_a_node_goes_on_with_another_and_no_container_no
 
 #[tokio::test]
 async fn a_new_ca_is_trusted_at_once_and_signs_a_new_certificate_soon() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&server.address]);
     let agent = machine.agent(&[&server.address], Some(cluster.token.to_string()));
@@ -209,7 +217,8 @@ async fn a_new_ca_is_trusted_at_once_and_signs_a_new_certificate_soon() {
 
 #[tokio::test]
 async fn a_certificate_is_renewed_before_it_ends() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&server.address]);
     // An hour has passed, and ten minutes remain.
@@ -227,7 +236,8 @@ async fn a_certificate_is_renewed_before_it_ends() {
 
 #[tokio::test]
 async fn a_node_that_was_off_longer_than_its_certificate_proves_its_old_key() {
-    let (cluster, machine) = (FakeCluster::new(), Machine::new());
+    let cluster = FakeCluster::new();
+    let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&server.address]);
     let ended = Validity {

@@ -94,7 +94,8 @@ impl FakeServer {
             cluster_id: cluster_id.to_owned(),
             ..Door::new(None)
         };
-        let (service, tokens) = (NodeServer::new(door.clone()), PodTokensServer::new(door.clone()));
+        let service = NodeServer::new(door.clone());
+        let tokens = PodTokensServer::new(door.clone());
         let task = tokio::spawn(async move {
             let incoming = UnixListenerStream::new(listener);
             tonic::transport::Server::builder()
@@ -397,10 +398,8 @@ impl PodTokens for Door {
     /// A token is the number of its request. The pod `unlucky` is refused at first, and its tokens last a second.
     async fn issue(&self, request: Request<PodTokenRequest>) -> Result<Response<IssuedToken>, Status> {
         self.told.send_modify(|told| told.token_requests += 1);
-        let (number, is_unlucky) = (
-            self.told.borrow().token_requests,
-            request.get_ref().pod == "unlucky",
-        );
+        let number = self.told.borrow().token_requests;
+        let is_unlucky = request.get_ref().pod == "unlucky";
         if is_unlucky && number == 1 {
             return Err(Status::unavailable("no leader"));
         }

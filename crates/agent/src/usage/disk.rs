@@ -51,7 +51,8 @@ pub(super) async fn measure(
 }
 
 async fn round(handles: &Arc<Handles>, engine: &dyn EngineStats) -> DiskUsage {
-    let (mut usage, mut claims) = (DiskUsage::default(), BTreeSet::new());
+    let mut usage = DiskUsage::default();
+    let mut claims = BTreeSet::new();
     let runs = handles.inventory.runs();
     for run in &runs {
         if run.name.is_some()
@@ -61,7 +62,8 @@ async fn round(handles: &Arc<Handles>, engine: &dyn EngineStats) -> DiskUsage {
         }
     }
     for pod in handles.roster.all() {
-        let (uid, handles) = (pod.metadata.uid.clone(), Arc::clone(handles));
+        let uid = pod.metadata.uid.clone();
+        let handles = Arc::clone(handles);
         if pod.metadata.is_deleting() || runs.iter().all(|run| run.pod_uid != uid) {
             continue;
         }

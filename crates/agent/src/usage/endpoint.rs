@@ -56,7 +56,9 @@ fn answer(handles: &Handles, received: Option<&Received>, path: &str) -> Respons
 }
 
 fn scrape(handles: &Handles, received: Option<&Received>) -> Vec<u8> {
-    let (node, pods, mut body) = (&handles.config.node_name, handles.roster.all(), Vec::new());
+    let node = &handles.config.node_name;
+    let pods = handles.roster.all();
+    let mut body = Vec::new();
     let reading = received.map(|received| NodeReading::new(node, received, pods.iter().map(AsRef::as_ref)));
     let mut out = Exposition::new(&mut body);
     prometheus::cadvisor(&mut out, reading.as_slice());

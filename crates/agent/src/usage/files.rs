@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn the_files_of_cgroup_v2_are_found_and_read_again() {
-        let (dir, buffer) = (tempfile::tempdir().unwrap(), &mut [0; _]);
+        let dir = tempfile::tempdir().unwrap();
+        let buffer = &mut [0; _];
         let root = dir.path();
         write(root, "proc/7", "cgroup", "0::/system.slice/docker-c0ffee.scope\n");
         write(root, SCOPE, "cpu.stat", "usage_usec 5\n");

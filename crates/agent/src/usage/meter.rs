@@ -68,7 +68,8 @@ impl<'a> Meter<'a> {
     }
 
     pub(super) async fn read(&mut self) {
-        let (handles, mut readings) = (Arc::clone(self.handles), std::mem::take(&mut self.readings));
+        let handles = Arc::clone(self.handles);
+        let mut readings = std::mem::take(&mut self.readings);
         timeout(ENGINE_TIMEOUT, handles.inventory.refresh(&*handles.runtime))
             .await
             .ok();
@@ -144,7 +145,8 @@ impl<'a> Meter<'a> {
 
 impl Readings {
     fn read_files(&mut self, config: &AgentConfig, runs: Vec<Arc<Run>>) {
-        let (start, buffer) = (Instant::now(), &mut [0; _]);
+        let start = Instant::now();
+        let buffer = &mut [0; _];
         let devices = files::proc(&config.system_root, "net/dev");
         let interfaces = kernel::interfaces(&devices);
         self.read_machine(config, &interfaces);

@@ -29,7 +29,8 @@ pub(crate) struct Log {
 
 /// Makes both links below `root`, and their record in the directory `records`; idempotent.
 pub(super) fn link(records: &Path, root: &Path, pod: &Pod, log: &Log) -> Result<(), VolumeError> {
-    let (meta, container) = (&pod.metadata, name(&log.container)?);
+    let meta = &pod.metadata;
+    let container = name(&log.container)?;
     let directory = fitted(
         &format!("{}_{}", meta.namespace, meta.name),
         &format!("_{}", meta.uid),

@@ -218,7 +218,8 @@ mod tests {
     #[test]
     fn no_symlink_is_followed() {
         let dir = tempfile::tempdir().unwrap();
-        let (volume, other) = (dir.path().join("volume"), dir.path().join("other"));
+        let volume = dir.path().join("volume");
+        let other = dir.path().join("other");
         fs::create_dir_all(volume.join("a/b")).unwrap();
         fs::create_dir(&other).unwrap();
         fs::write(other.join("file"), vec![1; 64 * 1024]).unwrap();

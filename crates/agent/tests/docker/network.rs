@@ -108,7 +108,8 @@ async fn a_network_of_other_addresses_is_made_anew_unless_containers_are_on_it()
 
 #[tokio::test]
 async fn a_network_that_holds_the_addresses_is_named_with_the_remedy() {
-    let (engine, other) = (Engine::new().await, Engine::new().await);
+    let engine = Engine::new().await;
+    let other = Engine::new().await;
     let holder = other.network().await;
     let wanted = Network {
         name: format!("{}-late", holder.name),

@@ -95,7 +95,8 @@ impl Node {
         self.volumes
             .set_up(&self.pod, &self.sources, &self.facts)
             .expect("volumes");
-        let (image, dns) = (ImageInfo::default(), Dns::default());
+        let image = ImageInfo::default();
+        let dns = Dns::default();
         let mut inputs = self.inputs(&image, &dns);
         let holder = if needs_holder(&self.pod) {
             Some(self.start_holder(&inputs).await)

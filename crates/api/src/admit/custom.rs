@@ -26,7 +26,8 @@ pub(super) fn decode(
         .and_then(|text| text.split_once('/'));
     let version = named.and_then(|(_, name)| definition.version(name));
     let version = version.expect("the catalog found the kind by this version");
-    let (kind, schema) = (definition.kind(), Schema::root(version.schema()));
+    let kind = definition.kind();
+    let schema = Schema::root(version.schema());
     let mut checker = Checker::new(validation);
     prune(&mut document, schema, &mut checker);
     custom::fill_defaults(&mut document, schema);

@@ -72,7 +72,8 @@ impl Metric<'_> {
             ..MetricStatus::default()
         };
         let Some(current) = current else { return status };
-        let (name, metric) = (self.name.to_owned(), self.custom.cloned().unwrap_or_default());
+        let name = self.name.to_owned();
+        let metric = self.custom.cloned().unwrap_or_default();
         let container = self.container.unwrap_or_default().to_owned();
         let described_object = self.object.cloned().unwrap_or_default();
         match self.r#type {

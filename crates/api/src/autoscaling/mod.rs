@@ -67,7 +67,8 @@ impl Extensions {
                 errors,
             )
         };
-        let (metrics, windows) = (read(METRICS), read(WINDOWS));
+        let metrics = read(METRICS);
+        let windows = read(WINDOWS);
         let mut found = Self::default();
         match metrics {
             Some(Value::Object(entries)) => {

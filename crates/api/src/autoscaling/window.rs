@@ -72,7 +72,8 @@ impl TimeWindow {
         if min.or(max).is_none() {
             fields.invalid("changes nothing: write minReplicas or maxReplicas");
         } else if window.min_replicas > window.max_replicas {
-            let (min, max) = (window.min_replicas, window.max_replicas);
+            let min = window.min_replicas;
+            let max = window.max_replicas;
             fields.invalid(&format!(
                 "has a minimum of {min}, above its maximum of {max}; a bound that it leaves out is the spec's"
             ));
@@ -101,7 +102,8 @@ fn days(value: &Value) -> Read<[bool; 7]> {
     let mut days = [false; 7];
     for range in written.split(',') {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
-        let (first, last) = (day(first)?, day(last)?);
+        let first = day(first)?;
+        let last = day(last)?;
         for offset in 0..=(last + 7 - first) % 7 {
             days[(first + offset) % 7] = true;
         }

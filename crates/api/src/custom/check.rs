@@ -119,7 +119,8 @@ impl<'a> Validator<'a, '_> {
             .collect();
         let mut seen = BTreeSet::new();
         for (index, item) in items.iter().enumerate() {
-            let (path, key) = (path.index(index), item_key(item, schema));
+            let path = path.index(index);
+            let key = item_key(item, schema);
             if let Some(inner) = schema.child("items") {
                 self.value(
                     item,
@@ -181,7 +182,8 @@ impl<'a> Validator<'a, '_> {
             let Some(Value::Number(bound)) = schema.get(keyword) else {
                 continue;
             };
-            let (order, exclusive) = (compare(number, bound), schema.flag(exclusive));
+            let order = compare(number, bound);
+            let exclusive = schema.flag(exclusive);
             if order == beyond || (exclusive && order.is_eq()) {
                 self.errors.invalid(
                     path,

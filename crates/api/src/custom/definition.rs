@@ -47,7 +47,8 @@ impl Definition {
     }
 
     pub(super) fn shares_a_name(&self, other: &Self) -> bool {
-        let (own, other) = (self.kind, other.kind);
+        let own = self.kind;
+        let other = other.kind;
         own.group() == other.group() && (own == other || own.plural() == other.plural())
     }
 

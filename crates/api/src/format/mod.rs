@@ -60,17 +60,16 @@ pub fn asked_beyond(object: &Object, format: u32) -> Option<Newer> {
         && revision.data.stated().is_some()
         && !revision.data.has_template()
     {
-        let (field, since) = ("data".to_owned(), UNTYPED_REVISIONS_SINCE);
+        let field = "data".to_owned();
+        let since = UNTYPED_REVISIONS_SINCE;
         return Some(Newer { field, since });
     }
     if format < rollout::TRAFFIC_SINCE
         && rollout::KINDS.contains(&object.kind())
         && rollout::Policy::of(object).shifts_traffic()
     {
-        let (field, since) = (
-            format!("the step `traffic` of {}", rollout::CANARY),
-            rollout::TRAFFIC_SINCE,
-        );
+        let field = format!("the step `traffic` of {}", rollout::CANARY);
+        let since = rollout::TRAFFIC_SINCE;
         return Some(Newer { field, since });
     }
     if !BUILT_IN.has_newer(format) {

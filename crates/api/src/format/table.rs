@@ -285,7 +285,8 @@ mod tests {
 
     #[test]
     fn a_format_lists_what_it_has() {
-        let (old, new) = (LATER.members(1), LATER.members(2));
+        let old = LATER.members(1);
+        let new = LATER.members(2);
         let between: Vec<_> = new.difference(&old).map(String::as_str).collect();
         assert_eq!(
             between,

@@ -191,7 +191,8 @@ fn slice<'v>(items: &'v [Value], from: Option<i64>, to: Option<i64>, step: i64, 
         let end = if end < 0 { end.saturating_add(length) } else { end };
         usize::try_from(end.clamp(0, length)).expect("the bound lies between 0 and the length")
     };
-    let (from, to) = (bound(from.unwrap_or(0)), bound(to.unwrap_or(length)));
+    let from = bound(from.unwrap_or(0));
+    let to = bound(to.unwrap_or(length));
     if from < to {
         next.extend(
             items[from..to]

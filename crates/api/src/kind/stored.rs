@@ -178,10 +178,8 @@ impl Schema {
                 );
             }
             Value::Number(number) => {
-                let (min, max) = (
-                    bound("minimum").unwrap_or(i64::MIN),
-                    bound("maximum").unwrap_or(i64::MAX),
-                );
+                let min = bound("minimum").unwrap_or(i64::MIN);
+                let max = bound("maximum").unwrap_or(i64::MAX);
                 match number.as_i64() {
                     Some(number) if max == i64::MAX && number < min => {
                         errors.invalid(path, format!("{number} is below {min}"));

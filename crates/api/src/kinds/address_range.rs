@@ -45,7 +45,8 @@ impl AddressRange {
 
     /// All addresses, in order.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + use<> {
-        let (first, is_ipv4) = (bits(self.first), self.first.is_ipv4());
+        let first = bits(self.first);
+        let is_ipv4 = self.first.is_ipv4();
         (0..self.count()).map(move |offset| address(first + offset, is_ipv4))
     }
 

@@ -197,7 +197,8 @@ impl NodeSelector {
 impl NodeSelectorTerm {
     /// True if there are requirements, and all hold for the node with this name and these labels.
     pub fn selects(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
-        let (mut expressions, mut fields) = (self.match_expressions.iter(), self.match_fields.iter());
+        let mut expressions = self.match_expressions.iter();
+        let mut fields = self.match_fields.iter();
         expressions.len() + fields.len() > 0
             && expressions.all(|wanted| wanted.holds(labels.get(&wanted.key).map(String::as_str)))
             && fields.all(|wanted| wanted.holds((wanted.key == "metadata.name").then_some(name)))

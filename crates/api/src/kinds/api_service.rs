@@ -88,7 +88,8 @@ impl APIServiceSpec {
 
 impl Rules for APIService {
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        let (spec, path) = (&self.spec, root.field("spec"));
+        let spec = &self.spec;
+        let path = root.field("spec");
         let name = format!("{}.{}", spec.version, spec.group);
         if self.metadata.name != name {
             errors.invalid(
@@ -119,7 +120,8 @@ impl Rules for APIService {
             errors,
         );
         validate::meta::base64(&spec.ca_bundle, &path.field("caBundle"), errors);
-        let (has_ca, skips) = (!spec.ca_bundle.is_empty(), spec.insecure_skip_tls_verify);
+        let has_ca = !spec.ca_bundle.is_empty();
+        let skips = spec.insecure_skip_tls_verify;
         if has_ca && skips {
             errors.invalid(
                 &path.field("insecureSkipTLSVerify"),

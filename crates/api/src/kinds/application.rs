@@ -267,7 +267,8 @@ impl Rules for Application {
     }
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        let (spec, path) = (&self.spec, root.field("spec"));
+        let spec = &self.spec;
+        let path = root.field("spec");
         if let Some(problem) = names::too_long(&self.metadata.name, 63) {
             errors.invalid(&root.field("metadata").field("name"), problem);
         }
@@ -277,7 +278,8 @@ impl Rules for Application {
         if !(1..=50).contains(&spec.history_limit) {
             errors.invalid(&path.field("historyLimit"), "must be from 1 to 50");
         }
-        let (list, mut last) = (path.field("releases"), 0);
+        let list = path.field("releases");
+        let mut last = 0;
         for (index, release) in spec.releases.iter().enumerate() {
             let path = list.index(index);
             if release.number <= last {

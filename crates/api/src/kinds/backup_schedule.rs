@@ -238,7 +238,8 @@ impl BackupScheduleSpec {
 
     /// True if the claim's data is to be saved.
     pub fn covers(&self, claim: &PersistentVolumeClaim) -> bool {
-        let (meta, selector) = (&claim.metadata, self.claim_selector.as_ref());
+        let meta = &claim.metadata;
+        let selector = self.claim_selector.as_ref();
         names::is_selected(&self.namespaces, &meta.namespace)
             && selector.is_none_or(|selector| selector.matches(&meta.labels))
     }

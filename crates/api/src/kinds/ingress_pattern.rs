@@ -106,7 +106,9 @@ fn lookahead(path: &str) -> Option<(&str, &str, &str)> {
 
 /// The signs `)` and `|` of a text that belong to no group which begins in it, with their places.
 fn unnested(text: &str) -> impl Iterator<Item = (usize, char)> {
-    let (mut depth, mut is_escaped, mut is_in_class) = (0, false, false);
+    let mut depth = 0;
+    let mut is_escaped = false;
+    let mut is_in_class = false;
     text.char_indices().filter(move |(_, sign)| {
         match sign {
             _ if is_escaped => is_escaped = false,

@@ -98,7 +98,8 @@ impl Ingress {
 
     /// The secret that an option names; `None` also if that is in another namespace.
     pub fn secret(&self, option: &str) -> Option<ObjectKey> {
-        let (own, stated) = (&self.metadata.namespace, self.option(option)?.trim());
+        let own = &self.metadata.namespace;
+        let stated = self.option(option)?.trim();
         let (namespace, name) = stated.split_once('/').unwrap_or((own, stated));
         (namespace == own && !name.is_empty()).then(|| ObjectKey::new(own, name))
     }

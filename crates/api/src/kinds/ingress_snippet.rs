@@ -49,7 +49,8 @@ impl HeaderDirective {
                 )
             })?;
             for (name, value) in headers {
-                let (name, value) = (name.trim().to_ascii_lowercase(), value.trim().to_owned());
+                let name = name.trim().to_ascii_lowercase();
+                let value = value.trim().to_owned();
                 let is_token = |sign: char| sign.is_ascii_alphanumeric() || "-_.".contains(sign);
                 if !name.starts_with(char::is_alphanumeric)
                     || !name.chars().all(is_token)
@@ -106,7 +107,8 @@ fn headers<'a>(words: &[&'a str]) -> Option<(HeaderEffect, Vec<(&'a str, &'a str
 
 /// The words of each directive, of which there is at least one: without quotes, escapes and comments.
 fn statements(snippet: &str) -> Result<Vec<Vec<String>>, String> {
-    let (mut all, mut words) = (Vec::new(), Vec::new());
+    let mut all = Vec::new();
+    let mut words = Vec::new();
     let mut signs = snippet.chars().peekable();
     while let Some(first) = signs.next() {
         match first {

@@ -88,7 +88,8 @@ impl PodSpec {
 
     /// The peak sum over the containers that run at the same time.
     pub(crate) fn at_most(&self, of: impl Fn(&Container) -> ResourceList) -> ResourceList {
-        let (mut lasting, mut most) = (ResourceList::new(), ResourceList::new());
+        let mut lasting = ResourceList::new();
+        let mut most = ResourceList::new();
         for container in &self.init_containers {
             let own = of(container);
             if container.is_sidecar() {

@@ -27,7 +27,8 @@ impl ResourceQuota {
         if scoped && !pod.is_some_and(|pod| self.covers(pod)) {
             return ResourceList::new();
         }
-        let (kind, one) = (object.kind(), Quantity::from_units(1));
+        let kind = object.kind();
+        let one = Quantity::from_units(1);
         let counted = |name: &str| match name.strip_prefix("count/") {
             Some(kind_name) => kind_name == kind.qualified(),
             None => pod.is_none() && kind.group().is_empty() && name == kind.plural(),
@@ -82,7 +83,8 @@ impl ResourceQuota {
     fn add_pod(&self, pod: &Pod, usage: &mut ResourceList) {
         let resized = pod.with_peak_resources();
         let spec = &resized.as_ref().unwrap_or(pod).spec;
-        let (requests, limits) = (spec.requests(), spec.limits());
+        let requests = spec.requests();
+        let limits = spec.limits();
         for name in self.spec.hard.keys() {
             let amount = if name == "pods" {
                 Some(Quantity::from_units(1))

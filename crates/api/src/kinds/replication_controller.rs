@@ -84,7 +84,8 @@ impl Rules for ReplicationController {
     }
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        let (spec, path) = (&self.spec, root.field("spec"));
+        let spec = &self.spec;
+        let path = root.field("spec");
         validate::meta::non_negative(spec.replicas, &path.field("replicas"), errors);
         validate::meta::non_negative(spec.min_ready_seconds, &path.field("minReadySeconds"), errors);
         validate::workload::pods(&spec.label_selector(), &spec.template, &path, errors);

@@ -35,7 +35,8 @@ impl Service {
     pub fn keep_allocated(&mut self, live: &Self) {
         let is_alias = |service: &Self| service.spec.r#type == ServiceType::ExternalName;
         if !is_alias(self) && !is_alias(live) {
-            let (spec, old) = (&mut self.spec, &live.spec);
+            let spec = &mut self.spec;
+            let old = &live.spec;
             if spec.cluster_ip.is_empty() {
                 spec.cluster_ip.clone_from(&old.cluster_ip);
                 spec.cluster_ips.clone_from(&old.cluster_ips);

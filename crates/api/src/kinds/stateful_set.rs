@@ -213,7 +213,9 @@ impl Rules for StatefulSet {
     }
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        let (path, old, new) = (root.field("spec"), &old.spec, &self.spec);
+        let path = root.field("spec");
+        let old = &old.spec;
+        let new = &self.spec;
         validate::update::same(&old.selector, &new.selector, &path.field("selector"), errors);
         validate::update::same(
             &old.service_name,

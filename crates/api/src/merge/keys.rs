@@ -61,7 +61,8 @@ pub(super) fn interleave<T>(
     place_before: impl Fn(&T) -> Option<usize>,
 ) -> Vec<T> {
     let mut merged = Vec::with_capacity(ordered.len() + others.len());
-    let (mut ordered, mut others) = (ordered.into_iter().peekable(), others.into_iter().peekable());
+    let mut ordered = ordered.into_iter().peekable();
+    let mut others = others.into_iter().peekable();
     loop {
         let take_other = match (ordered.peek(), others.peek()) {
             (None, None) => return merged,

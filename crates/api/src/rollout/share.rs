@@ -32,10 +32,8 @@ impl TrafficShare {
             .iter()
             .filter_map(|endpoint| endpoint.addresses.first());
         let own = addresses.filter(|address| share.is_some_and(|share| share.addresses.contains(*address)));
-        let (own, annotations) = (
-            Vec::from_iter(own.map(String::as_str)),
-            &mut slice.metadata.annotations,
-        );
+        let own = Vec::from_iter(own.map(String::as_str));
+        let annotations = &mut slice.metadata.annotations;
         match share.filter(|_| !own.is_empty()) {
             Some(share) => annotations.insert(
                 Self::ANNOTATION.to_owned(),

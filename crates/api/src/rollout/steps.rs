@@ -208,10 +208,8 @@ fn request_path(value: &Value) -> Read<String> {
 }
 
 fn prometheus(fields: &mut Fields<'_>) -> Option<Measurement> {
-    let (min, max) = (
-        fields.optional("min", fields::number),
-        fields.optional("max", fields::number),
-    );
+    let min = fields.optional("min", fields::number);
+    let max = fields.optional("max", fields::number);
     match (min, max) {
         (None, None) => fields.invalid("needs min, max or both: the values of the query that pass"),
         (Some(min), Some(max)) if min > max => fields.invalid("min is more than max: no value could pass"),

@@ -64,7 +64,8 @@ impl Fields {
             if !has(self.months, unsigned(date.month())) {
                 date = date.last_of_month().tomorrow().ok()?;
             } else if let Some(found) = self.first_minute_from(minute).filter(|_| self.has_day(date)) {
-                let (hour, minute) = (found / MINUTES_PER_HOUR, found % MINUTES_PER_HOUR);
+                let hour = found / MINUTES_PER_HOUR;
+                let minute = found % MINUTES_PER_HOUR;
                 return Some(date.at(i8::try_from(hour).ok()?, i8::try_from(minute).ok()?, 0, 0));
             } else {
                 date = date.tomorrow().ok()?;

@@ -92,7 +92,8 @@ fn times(text: &str) -> Result<Rule, String> {
             parts.len()
         ));
     };
-    let (days, weekdays) = (values(day, &DAY)?, values(weekday, &WEEKDAY)?);
+    let days = values(day, &DAY)?;
+    let weekdays = values(weekday, &WEEKDAY)?;
     let fields = Fields {
         minutes: values(minute, &MINUTE)?.bits,
         hours: values(hour, &HOUR)?.bits,
@@ -152,7 +153,8 @@ fn value(text: &str, field: &Field) -> Result<u32, String> {
     }
     let value = number(text, field)?;
     if !(field.min..=field.max).contains(&value) {
-        let (min, max) = (field.min, field.max);
+        let min = field.min;
+        let max = field.max;
         return Err(format!(
             "has the {} `{text}`, which is not between {min} and {max}",
             field.name

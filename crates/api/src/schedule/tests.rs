@@ -111,7 +111,8 @@ fn a_time_that_the_clocks_repeat_runs_once_but_an_hourly_schedule_runs_on() {
 #[test]
 fn the_latest_of_many_missed_runs_is_found() {
     let each_minute = schedule("* * * * *", "");
-    let (since, until) = (time("2000-01-01T00:00:00Z"), time("2026-01-01T08:00:30Z"));
+    let since = time("2000-01-01T00:00:00Z");
+    let until = time("2026-01-01T08:00:30Z");
     assert_eq!(
         each_minute.latest(since, until),
         Some(time("2026-01-01T08:00:00Z"))
@@ -246,7 +247,8 @@ proptest! {
             .map(minute)
             .filter(|now| model.runs_at(&schedule.zone, (*now).into()))
             .collect();
-        let (from, until) = (minute(start).plus(Duration::from_secs(seconds.unsigned_abs())), minute(start + 499));
+        let from = minute(start).plus(Duration::from_secs(seconds.unsigned_abs()));
+        let until = minute(start + 499);
         let mut last = from;
         let next = || {
             last = schedule.next(last, last).filter(|run| *run <= until)?;

@@ -122,7 +122,8 @@ mod tests {
         report
             .wireguard
             .insert("1".to_owned(), Listener { key, port: 7446 });
-        let (without, mut with) = (Node::default(), Node::default());
+        let without = Node::default();
+        let mut with = Node::default();
         with.metadata
             .annotations
             .insert(Tunnels::ANNOTATION.to_owned(), report.to_annotation());

@@ -134,7 +134,8 @@ pub(crate) fn account(account: &ServiceAccount, root: &Path<'_>, errors: &mut Er
 
 pub(crate) fn signing_request(request: &CertificateSigningRequest, root: &Path<'_>, errors: &mut Errors) {
     let path = root.field("spec");
-    let (spec, pem) = (&request.spec, request.pem());
+    let spec = &request.spec;
+    let pem = request.pem();
     if pem.len() > CSR_BYTES_MAX || !pem.contains("BEGIN CERTIFICATE REQUEST") {
         let message = format!(
             "must be a CERTIFICATE REQUEST in PEM of at most {CSR_BYTES_MAX} bytes, encoded in base64"

@@ -75,7 +75,8 @@ pub(crate) fn policy(spec: &ValidatingAdmissionPolicySpec, path: &Path<'_>, erro
     }
     let list = path.field("variables");
     for (index, variable) in spec.variables.iter().enumerate() {
-        let (path, name) = (list.index(index), &variable.name);
+        let path = list.index(index);
+        let name = &variable.name;
         let is_identifier = name.starts_with(|c: char| !c.is_ascii_digit())
             && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         if !is_identifier {
@@ -114,7 +115,8 @@ pub(crate) fn binding(spec: &ValidatingAdmissionPolicyBindingSpec, path: &Path<'
     if let Some(wanted) = &spec.match_resources {
         resources(wanted, &path.field("matchResources"), errors);
     }
-    let (actions, path) = (&spec.validation_actions, path.field("validationActions"));
+    let actions = &spec.validation_actions;
+    let path = path.field("validationActions");
     meta::distinct(actions, |action| format!("{action:?}"), &path, errors);
     if actions.is_empty() {
         errors.required(&path, "is missing; write for example [Deny]");

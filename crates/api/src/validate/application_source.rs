@@ -8,7 +8,8 @@ use crate::{
 };
 
 pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
-    let (is_bundle, is_directory) = (!source.bundle.is_empty(), !source.folder.is_empty());
+    let is_bundle = !source.bundle.is_empty();
+    let is_directory = !source.folder.is_empty();
     let stated = [
         source.git.is_some(),
         !source.oci.is_empty(),
@@ -84,7 +85,8 @@ fn bundles(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
             errors.invalid(&path.field(field), problem);
         }
     }
-    let (site, is_channel) = (path.field("site"), !source.channel.is_empty());
+    let site = path.field("site");
+    let is_channel = !source.channel.is_empty();
     if source.channel.contains(['?', '#']) {
         errors.invalid(&path.field("channel"), "must have no query");
     }

@@ -12,7 +12,8 @@ use crate::{
 
 pub(crate) fn check(autoscaler: &HorizontalPodAutoscaler, root: &Path<'_>, errors: &mut Errors) {
     let extensions = annotations(autoscaler, &root.field("metadata.annotations"), errors);
-    let (spec, path) = (&autoscaler.spec, root.field("spec"));
+    let spec = &autoscaler.spec;
+    let path = root.field("spec");
     reference(&spec.scale_target_ref, &path.field("scaleTargetRef"), errors);
     bounds(spec, &extensions, &path, errors);
     length(spec.metrics.len(), &path.field("metrics"), errors);
@@ -61,7 +62,8 @@ fn annotations(autoscaler: &HorizontalPodAutoscaler, path: &Path<'_>, errors: &m
 }
 
 fn bounds(spec: &HorizontalPodAutoscalerSpec, extensions: &Extensions, path: &Path<'_>, errors: &mut Errors) {
-    let (min, max) = (spec.min_replicas.unwrap_or(1), spec.max_replicas);
+    let min = spec.min_replicas.unwrap_or(1);
+    let max = spec.max_replicas;
     meta::non_negative(min, &path.field("minReplicas"), errors);
     if max < 1 {
         errors.invalid(&path.field("maxReplicas"), "must be stated, and at least 1");
@@ -148,7 +150,8 @@ fn source(metric: &Metric<'_>, path: &Path<'_>, errors: &mut Errors) {
 
 fn target(metric: &Metric<'_>, path: &Path<'_>, errors: &mut Errors) {
     use MetricTargetType::{AverageValue, Utilization, Value};
-    let (target, stated) = (metric.target, metric.target.r#type);
+    let target = metric.target;
+    let stated = metric.target.r#type;
     let (other, allowed) = match metric.r#type {
         MetricSourceType::Resource | MetricSourceType::ContainerResource => {
             (Utilization, "Utilization or AverageValue")

@@ -47,7 +47,8 @@ pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Err
         &path.field("fullEveryDays"),
         errors,
     );
-    let (keep, rules) = (path.field("keep"), spec.retention().rules());
+    let keep = path.field("keep");
+    let rules = spec.retention().rules();
     for (name, count) in rules {
         meta::non_negative(count, &keep.field(name), errors);
     }

@@ -61,7 +61,8 @@ pub(super) fn template(template: &PersistentVolumeClaimTemplate, path: &Path<'_>
 /// Checks the templates of a stateful set, whose names are those of volumes.
 pub(super) fn templates(all: &[PersistentVolumeClaimTemplate], path: &Path<'_>, errors: &mut Errors) {
     for (index, one) in all.iter().enumerate() {
-        let (path, name) = (path.index(index), &one.metadata.name);
+        let path = path.index(index);
+        let name = &one.metadata.name;
         template(one, &path, errors);
         let metadata = path.field("metadata");
         errors.about(&metadata.field("name"), name, names::dns_label(name));
@@ -72,7 +73,8 @@ pub(super) fn templates(all: &[PersistentVolumeClaimTemplate], path: &Path<'_>, 
 }
 
 pub(crate) fn snapshot(snapshot: &VolumeSnapshot, path: &Path<'_>, errors: &mut Errors) {
-    let (source, path) = (&snapshot.spec.source, path.field("source"));
+    let source = &snapshot.spec.source;
+    let path = path.field("source");
     let names = [
         ("persistentVolumeClaimName", &source.persistent_volume_claim_name),
         ("volumeSnapshotContentName", &source.volume_snapshot_content_name),
@@ -94,7 +96,8 @@ pub(crate) fn update(
     path: &Path<'_>,
     errors: &mut Errors,
 ) {
-    let (before, after) = (&old.spec, &new.spec);
+    let before = &old.spec;
+    let after = &new.spec;
     let abandons = new.abandoned() == Some(&before.volume_name) && after.volume_name != before.volume_name;
     if before.volume_name.is_empty() || abandons {
         return;

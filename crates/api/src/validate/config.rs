@@ -19,7 +19,8 @@ const TYPED: [(&str, &[&str]); 4] = [
 const DOCKER_CONFIG_KEY: &str = ".dockerconfigjson";
 
 pub(crate) fn config_map(config_map: &ConfigMap, root: &Path<'_>, errors: &mut Errors) {
-    let (data, binary) = (root.field("data"), root.field("binaryData"));
+    let data = root.field("data");
+    let binary = root.field("binaryData");
     let mut total = 0;
     for (key, text) in &config_map.data {
         check_key(key, &data, errors);

@@ -21,7 +21,8 @@ pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             "is missing; a pod needs at least one container",
         );
     }
-    let (init, main) = (path.field("initContainers"), path.field("containers"));
+    let init = path.field("initContainers");
+    let main = path.field("containers");
     let mut seen = BTreeSet::new();
     for (index, container) in spec.init_containers.iter().enumerate() {
         name(container, &init.index(index), &mut seen, errors);
@@ -136,7 +137,8 @@ fn runs_to_its_end(container: &Container, path: &Path<'_>, errors: &mut Errors) 
 }
 
 fn ports(container: &Container, host_network: bool, path: &Path<'_>, errors: &mut Errors) {
-    let (mut names_seen, mut seen) = (BTreeSet::new(), BTreeSet::new());
+    let mut names_seen = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     for (index, port) in container.ports.iter().enumerate() {
         let path = path.index(index);
         meta::port(port.container_port, &path.field("containerPort"), errors);
@@ -269,7 +271,8 @@ fn resize_policy(container: &Container, spec: &PodSpec, path: &Path<'_>, errors:
         errors,
     );
     for (index, policy) in container.resize_policy.iter().enumerate() {
-        let (path, name) = (path.index(index), policy.resource_name.as_str());
+        let path = path.index(index);
+        let name = policy.resource_name.as_str();
         if !["cpu", "memory"].contains(&name) {
             errors.push(
                 &path.field("resourceName"),

@@ -14,7 +14,8 @@ pub(crate) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
             format!("is {length} characters long, {NAME_MAX} are allowed, as jobs append the time to it");
         errors.push(&root.field("metadata").field("name"), Reason::TooLong, message);
     }
-    let (spec, path) = (&cron_job.spec, root.field("spec"));
+    let spec = &cron_job.spec;
+    let path = root.field("spec");
     schedule(&spec.schedule, &spec.time_zone, &path, errors);
     for (field, number) in [
         (
@@ -31,7 +32,8 @@ pub(crate) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
     }
     let path = path.field("jobTemplate");
     meta::template(&spec.job_template.metadata, &path.field("metadata"), errors);
-    let (path, spec) = (path.field("spec"), &spec.job_template.spec);
+    let path = path.field("spec");
+    let spec = &spec.job_template.spec;
     if spec.has_manual_selector() {
         let message = "must be left out: several jobs cannot share a selector";
         errors.forbidden(&path.field("manualSelector"), message);

@@ -31,7 +31,8 @@ const RESERVED_GROUPS: [&str; 5] = [
 const COLUMN_TYPES: [&str; 5] = ["string", "integer", "number", "boolean", "date"];
 
 pub(crate) fn check(resource: &CustomResourceDefinition, root: &Path<'_>, errors: &mut Errors) {
-    let (spec, path) = (&resource.spec, root.field("spec"));
+    let spec = &resource.spec;
+    let path = root.field("spec");
     let name = format!("{}.{}", spec.names.plural, spec.group);
     if resource.metadata.name != name {
         errors.invalid(

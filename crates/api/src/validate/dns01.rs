@@ -66,7 +66,8 @@ fn rfc2136(server: &AcmeRfc2136, path: &Path<'_>, errors: &mut Errors) {
             "is not supported: write one of HMACMD5, HMACSHA1, HMACSHA256, HMACSHA512",
         );
     }
-    let (name, secret) = (&server.tsig_key_name, &server.tsig_secret_secret_ref);
+    let name = &server.tsig_key_name;
+    let secret = &server.tsig_secret_secret_ref;
     if name.is_empty() && secret.name.is_empty() {
         return;
     }

@@ -45,10 +45,8 @@ fn endpoint(endpoint: &Endpoint, r#type: AddressType, path: &Path<'_>, errors: &
         errors,
     );
     node_name(endpoint.node_name.as_deref(), &path.field("nodeName"), errors);
-    let (zones, list) = (
-        endpoint.hints.as_ref().map_or(&[][..], |hints| &hints.for_zones),
-        path.field("hints.forZones"),
-    );
+    let zones = endpoint.hints.as_ref().map_or(&[][..], |hints| &hints.for_zones);
+    let list = path.field("hints.forZones");
     meta::distinct(zones, |zone| zone.name.clone(), &list, errors);
     for (index, zone) in zones.iter().enumerate() {
         errors.about(

@@ -17,7 +17,8 @@ pub(crate) fn check(image: &Image, path: &Path<'_>, errors: &mut Errors) {
         errors.invalid(&path.field("reference"), error.to_string());
     }
     digest(&spec.digest, &path.field("digest"), errors);
-    let (list, count) = (path.field("manifests"), spec.manifests.len());
+    let list = path.field("manifests");
+    let count = spec.manifests.len();
     if count > MANIFESTS_MAX {
         errors.invalid(&list, format!("has {count} digests, {MANIFESTS_MAX} are allowed"));
     }

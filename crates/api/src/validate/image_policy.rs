@@ -8,7 +8,8 @@ const PREFIXES_MAX: usize = 256;
 const IGNORED_MAX: usize = 1000;
 
 pub(crate) fn check(policy: &ImagePolicy, root: &Path<'_>, errors: &mut Errors) {
-    let (spec, path) = (&policy.spec, root.field("spec"));
+    let spec = &policy.spec;
+    let path = root.field("spec");
     if spec.registries.is_empty() && !spec.deny_latest && !spec.needs_digest() {
         errors.required(
             &path,

@@ -55,7 +55,8 @@ pub(crate) fn class(class: &IngressClass, path: &Path<'_>, errors: &mut Errors) 
             ),
         }
     }
-    let (name, path) = (&class.spec.controller, path.field("controller"));
+    let name = &class.spec.controller;
+    let path = path.field("controller");
     match name.split_once('/') {
         _ if name.is_empty() => errors.required(
             &path,
@@ -84,7 +85,8 @@ fn annotations(ingress: &Ingress, errors: &mut Errors) {
     let path = Path::ROOT.field("metadata");
     let path = path.field("annotations");
     let annotations = &ingress.metadata.annotations;
-    let (old, new) = (annotations.get(Ingress::CLASS), &ingress.spec.ingress_class_name);
+    let old = annotations.get(Ingress::CLASS);
+    let new = &ingress.spec.ingress_class_name;
     if let (Some(old), Some(new)) = (old, new)
         && old != new
     {
@@ -123,7 +125,8 @@ fn rule(rule: &IngressRule, regex: Option<PathCompiler>, path: &Path<'_>, errors
 
 /// The problem with the path of a route.
 fn wrong_path(route: &HttpIngressPath, regex: Option<PathCompiler>) -> Option<String> {
-    let (path, exact) = (&route.path, route.path_type == PathType::Exact);
+    let path = &route.path;
+    let exact = route.path_type == PathType::Exact;
     if path.is_empty() && route.path_type == PathType::ImplementationSpecific {
         return None;
     }
@@ -172,7 +175,8 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
             names::service_name(&service.name),
         );
     }
-    let (port, path) = (&service.port, path.field("port"));
+    let port = &service.port;
+    let path = path.field("port");
     match (port.name.as_str(), port.number) {
         ("", 0) => errors.required(
             &path,

@@ -22,7 +22,8 @@ pub(super) const RULES_MAX: usize = 20;
 
 /// Checks a job.
 pub(crate) fn check(job: &Job, root: &Path<'_>, errors: &mut Errors) {
-    let (name, path) = (&job.metadata.name, root.field("metadata"));
+    let name = &job.metadata.name;
+    let path = root.field("metadata");
     if name.len() > NAME_MAX {
         let message = format!(
             "is {} characters long, {NAME_MAX} are allowed for jobs",
@@ -218,7 +219,8 @@ fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut Errors) {
 
 /// Reports changes of fields that stay as they are once the job exists.
 pub(crate) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors) {
-    let (was, is) = (&old.spec, &new.spec);
+    let was = &old.spec;
+    let is = &new.spec;
     // Indexed jobs may grow and shrink as a whole.
     let is_elastic = was.is_indexed() && is.completions.is_some() && is.completions == is.parallelism;
     if was.completions != is.completions && !is_elastic {
@@ -285,7 +287,8 @@ fn placed_like(old: &PodTemplateSpec, new: &PodTemplateSpec) -> PodTemplateSpec 
         .metadata
         .annotations
         .clone_from(&new.metadata.annotations);
-    let (spec, wanted) = (&mut *template.spec, &*new.spec);
+    let spec = &mut *template.spec;
+    let wanted = &*new.spec;
     spec.node_selector.clone_from(&wanted.node_selector);
     spec.tolerations.clone_from(&wanted.tolerations);
     spec.scheduling_gates.clone_from(&wanted.scheduling_gates);

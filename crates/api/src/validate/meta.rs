@@ -10,7 +10,8 @@ use crate::{Kind, Object, ObjectMeta, Reason, errors::Errors, mtls, names, path:
 const ANNOTATIONS_BYTES_MAX: usize = 256 << 10;
 
 pub(super) fn object(object: &Object, path: &Path<'_>, errors: &mut Errors) {
-    let (kind, meta) = (object.kind(), object.meta());
+    let kind = object.kind();
+    let meta = object.meta();
     name(kind, meta, path, errors);
     namespace(kind, meta, path, errors);
     labels(&meta.labels, &path.field("labels"), errors);

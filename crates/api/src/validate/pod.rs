@@ -132,7 +132,8 @@ fn common(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 fn readiness_gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     for (index, gate) in spec.readiness_gates.iter().enumerate() {
         let path = path.index(index);
-        let (path, name) = (path.field("conditionType"), gate.condition_type.as_str());
+        let path = path.field("conditionType");
+        let name = gate.condition_type.as_str();
         errors.about(&path, name, names::qualified_name(name));
         if OWN_CONDITIONS.contains(&name) {
             errors.invalid(

@@ -49,7 +49,8 @@ pub(crate) fn tier(tier: &WorkloadTier, path: &Path<'_>, errors: &mut Errors) {
     );
     if let Some(budget) = &spec.disruption_budget {
         let path = path.field("disruptionBudget");
-        let (min, max) = (budget.min_available.as_ref(), budget.max_unavailable.as_ref());
+        let min = budget.min_available.as_ref();
+        let max = budget.max_unavailable.as_ref();
         if min.is_none() && max.is_none() {
             errors.required(
                 &path,
@@ -146,10 +147,8 @@ fn autoscaled_size(spec: &NodePoolSpec, path: &Path<'_>, errors: &mut Errors) {
             "is missing; an autoscaled pool needs a limit, for example 20",
         );
     };
-    let (nodes, limit) = (
-        usize::try_from(per_zone).unwrap_or(0) * spec.zones.len().max(1),
-        PoolAutoscaling::MACHINES_MAX,
-    );
+    let nodes = usize::try_from(per_zone).unwrap_or(0) * spec.zones.len().max(1);
+    let limit = PoolAutoscaling::MACHINES_MAX;
     if nodes > limit {
         errors.invalid(
             path,
@@ -182,7 +181,8 @@ fn autoscaling(settings: &PoolAutoscaling, path: &Path<'_>, errors: &mut Errors)
     ] {
         meta::between(value, min, max, &path.field(field), errors);
     }
-    let (resources, path) = (&settings.resources, path.field("resources"));
+    let resources = &settings.resources;
+    let path = path.field("resources");
     for name in ["cpu", "memory"] {
         if !resources.is_empty() && !resources.contains_key(name) {
             errors.required(&path.key(name), "is missing; write what a new node has for pods");

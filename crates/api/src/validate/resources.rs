@@ -17,7 +17,8 @@ pub(super) fn of_pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     list(spec.overhead.iter(), &overhead, errors);
     let path = path.field("resources");
     requirements(&spec.resources, &path, errors);
-    let (requests, limits) = (path.field("requests"), path.field("limits"));
+    let requests = path.field("requests");
+    let limits = path.field("limits");
     let named = spec.resources.requests.keys().map(|name| (&requests, name));
     let named = named.chain(spec.resources.limits.keys().map(|name| (&limits, name)));
     for (path, name) in named.filter(|(_, name)| !OF_POD.contains(&name.as_str())) {
@@ -44,7 +45,8 @@ pub(super) fn of_pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 }
 
 pub(super) fn requirements(resources: &ResourceRequirements, path: &Path<'_>, errors: &mut Errors) {
-    let (requests, limits) = (path.field("requests"), path.field("limits"));
+    let requests = path.field("requests");
+    let limits = path.field("limits");
     // A request that equals the limit was most likely derived from it: one error is enough.
     let own = |(name, request): &(&String, &Quantity)| resources.limits.get(*name) != Some(*request);
     list(resources.requests.iter().filter(own), &requests, errors);

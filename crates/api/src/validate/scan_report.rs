@@ -12,7 +12,8 @@ pub(crate) fn check(report: &ScanReport, root: &Path<'_>, errors: &mut Errors) {
         let message = format!("`{name}` must be the image's digest: `sha256-` and 64 hexadecimal digits");
         errors.invalid(&root.field("metadata").field("name"), message);
     }
-    let (spec, path) = (&report.spec, root.field("spec"));
+    let spec = &report.spec;
+    let path = root.field("spec");
     if spec.scanned_at.is_none() {
         errors.required(
             &path.field("scannedAt"),
@@ -23,7 +24,8 @@ pub(crate) fn check(report: &ScanReport, root: &Path<'_>, errors: &mut Errors) {
     text(&spec.scanner, &path.field("scanner"), errors);
     meta::non_negative(i64::from(spec.omitted), &path.field("omitted"), errors);
     let list = path.field("vulnerabilities");
-    let (count, most) = (spec.vulnerabilities.len(), ScanReport::VULNERABILITIES_MAX);
+    let count = spec.vulnerabilities.len();
+    let most = ScanReport::VULNERABILITIES_MAX;
     if count > most {
         errors.invalid(
             &list,

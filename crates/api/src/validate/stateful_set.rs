@@ -28,10 +28,8 @@ pub(crate) fn check(set: &StatefulSet, root: &Path<'_>, errors: &mut Errors) {
         let problem = names::dns_label(&spec.service_name);
         errors.about(&path.field("serviceName"), &spec.service_name, problem);
     }
-    let (retention, place) = (
-        &spec.persistent_volume_claim_retention_policy,
-        path.field("persistentVolumeClaimRetentionPolicy"),
-    );
+    let retention = &spec.persistent_volume_claim_retention_policy;
+    let place = path.field("persistentVolumeClaimRetentionPolicy");
     storage::not_recycled(retention.when_deleted, &place.field("whenDeleted"), errors);
     storage::not_recycled(retention.when_scaled, &place.field("whenScaled"), errors);
     strategy(&spec.update_strategy, &path.field("updateStrategy"), errors);

@@ -16,7 +16,8 @@ pub(crate) fn check(spec: &TelemetryExportSpec, path: &Path<'_>, errors: &mut Er
     if let Some(problem) = endpoint(spec) {
         errors.invalid(&path.field("endpoint"), problem);
     }
-    let (secret, interval) = (&spec.headers_secret_name, &spec.interval);
+    let secret = &spec.headers_secret_name;
+    let interval = &spec.interval;
     if !secret.is_empty() {
         errors.about(
             &path.field("headersSecretName"),

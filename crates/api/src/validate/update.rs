@@ -179,7 +179,8 @@ fn differences(old: &Value, new: &Value, path: &Path<'_>, errors: &mut Errors) {
         (Value::Object(old), Value::Object(new)) => {
             let added = new.keys().filter(|name| !old.contains_key(*name));
             for name in old.keys().chain(added) {
-                let (old, new) = (old.get(name), new.get(name));
+                let old = old.get(name);
+                let new = new.get(name);
                 differences(
                     old.unwrap_or(&Value::Null),
                     new.unwrap_or(&Value::Null),

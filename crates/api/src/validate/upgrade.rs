@@ -12,7 +12,8 @@ pub(crate) fn check(upgrade: &Upgrade, root: &Path<'_>, errors: &mut Errors) {
         let message = format!("must be `{}`: a cluster has one upgrade at a time", Upgrade::NAME);
         errors.invalid(&root.field("metadata").field("name"), message);
     }
-    let (spec, path) = (&upgrade.spec, root.field("spec"));
+    let spec = &upgrade.spec;
+    let path = root.field("spec");
     if !spec.image.contains('@') || spec.image.parse::<Reference>().is_err() {
         errors.invalid(
             &path.field("image"),

@@ -226,7 +226,9 @@ fn projected(projected: &ProjectedVolumeSource, spec: &PodSpec, path: &Path<'_>,
 
 fn token(token: &ServiceAccountTokenProjection, path: &Path<'_>, errors: &mut Errors) {
     env::file_path(&token.path, &path.field("path"), errors);
-    let (seconds, min, max) = (token.expiration_seconds, 600, 1 << 32);
+    let seconds = token.expiration_seconds;
+    let min = 600;
+    let max = 1 << 32;
     if !(min..=max).contains(&seconds) {
         errors.invalid(
             &path.field("expirationSeconds"),

@@ -32,7 +32,8 @@ fn fields_within(mut bytes: &[u8], depth: usize) -> Read<Map<String, Value>> {
 
 /// Decodes an entry of a `Struct`.
 pub(super) fn entry(mut bytes: &[u8], fields: &mut Map<String, Value>, depth: usize) -> Read<()> {
-    let (mut name, mut value) = (String::new(), Value::Null);
+    let mut name = String::new();
+    let mut value = Value::Null;
     while !bytes.is_empty() {
         match key(&mut bytes)? {
             (1, WireType::LengthDelimited) => name = text(piece(&mut bytes)?)?,

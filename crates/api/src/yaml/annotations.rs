@@ -21,7 +21,8 @@ struct Metadata {
 
 /// Makes text of these annotations in the `documents` of `text`, which is parsed again if there are any.
 pub(super) fn as_written(text: &str, documents: &mut [Document]) {
-    let (count, mut written) = (documents.len(), None::<Vec<Annotated>>);
+    let count = documents.len();
+    let mut written = None::<Vec<Annotated>>;
     for (index, Document(document)) in documents.iter_mut().enumerate() {
         let annotations = document
             .pointer_mut("/metadata/annotations")

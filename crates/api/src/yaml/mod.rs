@@ -154,7 +154,8 @@ fn json_documents(text: &str) -> Option<Result<Vec<Document>, YamlError>> {
 
 /// The number of the document that contains a line; separators count only after some content.
 fn document_at(text: &str, line: usize) -> usize {
-    let (mut document, mut content) = (1, false);
+    let mut document = 1;
+    let mut content = false;
     for line in text.lines().take(line) {
         if line == "---" || line.starts_with("--- ") {
             document += usize::from(content);

@@ -268,7 +268,8 @@ fn another_choice_leaves_no_remains() {
 #[test]
 fn text_left_out_of_a_secret_goes_away() {
     let secret = |texts: Value| json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "s" }, "stringData": texts });
-    let (old, new) = (secret(json!({ "a": "1", "b": "2" })), secret(json!({ "a": "3" })));
+    let old = secret(json!({ "a": "1", "b": "2" }));
+    let new = secret(json!({ "a": "3" }));
     let live = stored(old.clone());
     let merged = stored(three_way(Some(&old), &live, &new, Kind::Secret));
     assert_eq!(merged["data"], json!({ "a": "Mw==" }));

@@ -228,7 +228,8 @@ impl Model {
 proptest! {
     #[test]
     fn applies_follow_the_model(history in prop::collection::vec(("[xyz]", pairs(), any::<bool>()), 1..12)) {
-        let (mut stored, mut model) = (Stored::default(), Model::default());
+        let mut stored = Stored::default();
+        let mut model = Model::default();
         for (name, stated, force) in history {
             let is_refused = stored.apply(&name, &manifest(&stated), force).is_err();
             prop_assert_eq!(is_refused, !force && model.conflicts(&name, &stated));

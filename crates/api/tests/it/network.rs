@@ -447,10 +447,8 @@ fn a_policy_applied_with_new_rules_restricts_their_direction_too() {
         let merged = merge::three_way(Some(old), live, new, Kind::NetworkPolicy);
         admitted(merged).object.to_value()["spec"]["policyTypes"].clone()
     };
-    let (before, after) = (
-        manifest("{ingress: [{}]}"),
-        manifest("{ingress: [{}], egress: [{}]}"),
-    );
+    let before = manifest("{ingress: [{}]}");
+    let after = manifest("{ingress: [{}], egress: [{}]}");
     let live = admitted(before.clone()).object.to_value();
     assert_eq!(applied(&live, &before, &after), json!(["Ingress", "Egress"]));
     let live = admitted(after.clone()).object.to_value();

@@ -80,7 +80,8 @@ fn every_wrong_step_is_named_by_its_path() {
 
 #[test]
 fn lists_of_steps_that_make_no_sense_are_refused() {
-    let (many, long) = ("- pods: 1\n".repeat(51), " ".repeat(20_000));
+    let many = "- pods: 1\n".repeat(51);
+    let long = " ".repeat(20_000);
     let canaries = [
         "",
         "true",

@@ -80,7 +80,8 @@ pub(crate) fn shown(value: &Val<'_>) -> Option<String> {
 pub(crate) fn duration(text: &str) -> Result<SignedDuration> {
     let wrong = || format!("type conversion error from 'string' to 'duration': {text:.80}");
     let is_number = |c: char| c.is_ascii_digit() || c == '.';
-    let (mut rest, mut nanos) = (text.trim_start_matches(['+', '-']), 0.0);
+    let mut rest = text.trim_start_matches(['+', '-']);
+    let mut nanos = 0.0;
     while rest != "0" {
         let (number, after) = rest.split_at(rest.find(|c| !is_number(c)).ok_or_else(wrong)?);
         let (unit, after) = after.split_at(after.find(is_number).unwrap_or(after.len()));

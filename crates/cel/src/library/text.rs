@@ -119,7 +119,8 @@ fn join<'a>(scope: &mut Scope<'a>, items: &[Val<'a>], separator: &str) -> Result
 
 /// The verbs `%s`, `%d`, `%f` and `%.Nf`.
 fn format<'a>(scope: &mut Scope<'a>, mut template: &str, items: &[Val<'a>]) -> Result<String> {
-    let (mut text, mut items) = (String::new(), items.iter());
+    let mut text = String::new();
+    let mut items = items.iter();
     while let Some((before, after)) = template.split_once('%') {
         text.push_str(before);
         let rest = after.trim_start_matches(|c: char| c == '.' || c.is_ascii_digit());

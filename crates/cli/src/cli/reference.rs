@@ -54,7 +54,8 @@ fn table(command: &Command) -> String {
 fn syntax(arg: &Arg) -> String {
     let names = arg.get_value_names().map(|names| names.join(" "));
     let value = names.unwrap_or_else(|| arg.get_id().as_str().to_uppercase());
-    let (short, long) = (arg.get_short(), arg.get_long());
+    let short = arg.get_short();
+    let long = arg.get_long();
     let flags = [
         short.map(|short| format!("-{short}")),
         long.map(|long| format!("--{long}")),
@@ -96,7 +97,8 @@ fn meaning(arg: &Arg) -> String {
 /// A help text as a sentence on one line, with Markdown's marks escaped outside code spans.
 fn prose(help: Option<&clap::builder::StyledStr>) -> String {
     let Some(help) = help else { return String::new() };
-    let (mut text, mut is_code) = (String::new(), false);
+    let mut text = String::new();
+    let mut is_code = false;
     for character in help.to_string().trim_end_matches('.').chars() {
         is_code ^= character == '`';
         if !is_code && matches!(character, '<' | '*' | '\\') {

@@ -63,7 +63,8 @@ pub(crate) async fn run(args: AutoscaleArgs, ctx: &Context) -> anyhow::Result<Ex
         files: args.files.clone(),
         ..Selection::default()
     };
-    let (mut failures, mut shown) = (Failures::default(), Vec::new());
+    let mut failures = Failures::default();
+    let mut shown = Vec::new();
     for id in selection.resolve(ctx).await? {
         shown.extend(failures.keep(autoscale(&args, ctx, &id).await).flatten());
     }

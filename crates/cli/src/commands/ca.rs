@@ -166,7 +166,8 @@ fn row(machine: &MachineCertificate, authorities: &[AuthorityInfo], now: Time) -
         MachineKind::Node => "node",
         MachineKind::Unspecified => "",
     };
-    let (name, unknown) = (machine.name.clone(), || "<unknown>".to_owned());
+    let name = machine.name.clone();
+    let unknown = || "<unknown>".to_owned();
     let Some(certificate) = &machine.certificate else {
         return [
             name,

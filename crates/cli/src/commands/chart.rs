@@ -158,7 +158,8 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
             .extension()
             .is_some_and(|extension| extension == "tgz" || extension == "gz")
     {
-        let (program, chart) = (Helm::find(ctx, None)?, [release.into(), path.into()]);
+        let program = Helm::find(ctx, None)?;
+        let chart = [release.into(), path.into()];
         check_claims(verb, args, (&program, ctx.namespace()), &chart, ctx).await?;
         let mut command = program.connected(ctx, ctx.namespace()).await?;
         let code = exit_code(command.arg(verb).args(chart).args(&helm.words)).await?;
@@ -178,10 +179,8 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
         )
     })?;
     let namespace = chart.namespace.as_deref().filter(|_| !ctx.namespace_is_given());
-    let (program, namespace) = (
-        Helm::find(ctx, Some(&bundle))?,
-        namespace.unwrap_or(ctx.namespace()),
-    );
+    let program = Helm::find(ctx, Some(&bundle))?;
+    let namespace = namespace.unwrap_or(ctx.namespace());
     let mut command = program.connected(ctx, namespace).await?;
     let unpacked = Unpacked::from_bundle(&bundle, chart)?;
     check_claims(verb, args, (&program, namespace), &unpacked.args, ctx).await?;
@@ -242,10 +241,8 @@ async fn check_rollback(args: &RollbackArgs, ctx: &Context) -> anyhow::Result<()
     if args.delete_claims || args.helm.is_dry_run() {
         return Ok(());
     }
-    let (helm, namespace) = (
-        Helm::find(ctx, None)?,
-        args.helm.namespace().unwrap_or(ctx.namespace()),
-    );
+    let helm = Helm::find(ctx, None)?;
+    let namespace = args.helm.namespace().unwrap_or(ctx.namespace());
     let holders = DataHolders::of(ctx, &helm, namespace, &args.release, Operation::Rollback).await?;
     holders.check_revision(ctx, &helm, args.helm.revision()).await
 }
@@ -314,7 +311,8 @@ impl HelmArgs {
 
     /// A namespace among the words overrides skep's.
     fn namespace(&self) -> Option<&str> {
-        let (mut words, mut namespace) = (self.texts(), None);
+        let mut words = self.texts();
+        let mut namespace = None;
         while let Some(word) = words.next() {
             namespace = match word {
                 "-n" | "--namespace" => words.next(),

@@ -75,7 +75,8 @@ fn stack(args: &ConvertArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
 
 /// The Gateway is in `--namespace`, or else in that of the first Ingress.
 fn routes(args: &ConvertArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
-    let (mut ingresses, mut services) = (Vec::new(), Vec::new());
+    let mut ingresses = Vec::new();
+    let mut services = Vec::new();
     for object in manifests(&args.files, ctx.namespace())? {
         match object {
             Object::Ingress(ingress) => ingresses.push(*ingress),
@@ -113,7 +114,8 @@ fn manifests(files: &[PathBuf], namespace: &str) -> anyhow::Result<Vec<Object>> 
         files: files.iter().map(|path| path.display().to_string()).collect(),
         ..FileArgs::default()
     };
-    let (mut failures, mut objects) = (Failures::default(), Vec::new());
+    let mut failures = Failures::default();
+    let mut objects = Vec::new();
     for (origin, documents) in files.read(&mut failures) {
         let is_wanted = |document: &Value| {
             document["kind"] == "Ingress" || document["kind"] == "Service" && document["apiVersion"] == "v1"

@@ -127,7 +127,8 @@ pub(super) fn compare(
             output::yaml(object)
         }
     };
-    let (before, after) = (text(&live)?, text(&merged)?);
+    let before = text(&live)?;
+    let after = text(&merged)?;
     if before == after {
         return Ok(String::new());
     }
@@ -164,7 +165,8 @@ fn file_name(id: &ResourceId) -> String {
 /// Replaces the values of secrets, preserving which of them differ.
 fn mask(live: &mut Value, merged: &mut Value) {
     let data = |object: &Value| object["data"].as_object().cloned().unwrap_or_default();
-    let (before, after) = (data(live), data(merged));
+    let before = data(live);
+    let after = data(merged);
     let masked = |own: &Map<String, Value>, other: &Map<String, Value>, side: &str| -> Value {
         let differs = |key: &String, value: &Value| other.get(key).is_some_and(|other| other != value);
         let show = |key: &String, value: &Value| {

@@ -255,7 +255,8 @@ fn row(event: &Event, now: Time) -> [String; 6] {
     let age = |time: Option<Time>| {
         time.map_or_else(|| "<unknown>".to_owned(), |time| duration::human(now.since(time)))
     };
-    let (first, count) = (event.first_seen(), event.occurrences());
+    let first = event.first_seen();
+    let count = event.occurrences();
     let last = age(event.last_seen());
     let seen = if count > 1 {
         format!("{last} (x{count} over {})", age(first))

@@ -42,8 +42,8 @@ pub(crate) async fn run(args: IngressArgs) -> anyhow::Result<ExitCode> {
     daemon::raise_files();
     // It holds private keys.
     prctl::set_dumpable(false)?;
-    let (mut terminated, mut interrupted) =
-        (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut terminated = signal(SignalKind::terminate())?;
+    let mut interrupted = signal(SignalKind::interrupt())?;
     let end = async move {
         tokio::select! {
             _ = terminated.recv() => {}

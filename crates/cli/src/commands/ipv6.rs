@@ -140,7 +140,8 @@ async fn switch_off(ctx: &Context) -> anyhow::Result<()> {
 
 /// Takes IPv4 from a cluster with IPv6, or gives it back.
 async fn set_primary(ctx: &Context, family: IpFamily) -> anyhow::Result<()> {
-    let ((setting, nodes), is_only) = (read(ctx).await?, family == IpFamily::IPv6);
+    let (setting, nodes) = read(ctx).await?;
+    let is_only = family == IpFamily::IPv6;
     if setting.is_only == is_only {
         return Ok(());
     }

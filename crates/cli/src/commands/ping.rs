@@ -75,25 +75,22 @@ impl End {
 pub(crate) async fn run(args: PingArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let request = request(args.from, args.to, ctx.namespace())?;
     let mut client = super::top::client(ctx).await?;
-    let (mut lookups, mut trips) = (Vec::new(), Vec::new());
+    let mut lookups = Vec::new();
+    let mut trips = Vec::new();
     for round in 1..=args.count {
         let answer = client.ping(request.clone()).await?.into_inner();
         if round == 1 {
             output::write(&heading(&request.pod, &answer.task.unwrap_or_default()))?;
         }
-        let (dns, trip) = (
-            note(answer.dns, &mut lookups),
-            note(answer.round_trip, &mut trips),
-        );
+        let dns = note(answer.dns, &mut lookups);
+        let trip = note(answer.round_trip, &mut trips);
         output::write(&format!("{round}: DNS {dns}, round trip {trip}\n"))?;
         if round < args.count {
             tokio::time::sleep(PAUSE).await;
         }
     }
-    let (dns, trip) = (
-        statistics(&mut lookups, args.count),
-        statistics(&mut trips, args.count),
-    );
+    let dns = statistics(&mut lookups, args.count);
+    let trip = statistics(&mut trips, args.count);
     output::write(&format!("\nDNS:        {dns}\nRound trip: {trip}\n"))?;
     if lookups.len().min(trips.len()) == usize::from(args.count) {
         return Ok(ExitCode::SUCCESS);

@@ -167,7 +167,8 @@ impl Progress {
         }
         self.shown = Some(percent);
         self.told_at = Instant::now();
-        let (now, end) = (duration::human(now), duration::human(self.end));
+        let now = duration::human(now);
+        let end = duration::human(self.end);
         let (before, after) = if self.terminal {
             ("\r\x1b[K", "")
         } else {

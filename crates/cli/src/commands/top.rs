@@ -241,7 +241,8 @@ fn basic(row: &TopRow) -> [String; 4] {
 }
 
 fn wide(row: &TopRow) -> [String; WIDE.len()] {
-    let (usage, network) = (row.usage, row.usage.and(row.network).unwrap_or_default());
+    let usage = row.usage;
+    let network = row.usage.and(row.network).unwrap_or_default();
     let rate = |bytes| size(bytes) + "/s";
     let traffic = |counters: NetworkCounters| rate(counters.bytes_rate);
     let cells = [

@@ -110,7 +110,8 @@ async fn add(args: &Add, ctx: &Context) -> anyhow::Result<()> {
         bind(ctx, namespace, &args.name, role).await?;
     }
     config.save(&path)?;
-    let (path, until) = (path.display(), certificate.validity.not_after);
+    let path = path.display();
+    let until = certificate.validity.not_after;
     output::write(&format!(
         "wrote {path}, valid until {until}: use it with `kubectl --kubeconfig` or `skep --config`\n"
     ))
@@ -158,7 +159,8 @@ async fn kubeconfig(args: &Add, ctx: &Context) -> anyhow::Result<(Config, Certif
         .first()
         .context("the server has no address for users: start it with --listen 127.0.0.1:7443")?;
     let (cluster, user) = entries(&issued, &key);
-    let (mut config, name) = (Config::default(), format!("{}@skep", args.name));
+    let mut config = Config::default();
+    let name = format!("{}@skep", args.name);
     config.set_entries(&name, cluster, user);
     ctx.namespace()
         .clone_into(&mut config.context_mut(&name).namespace);

@@ -39,9 +39,11 @@ impl CustomColumns {
                 .split_whitespace()
                 .collect::<Vec<_>>()
         };
-        let (headings, paths) = (words(), words());
+        let headings = words();
+        let paths = words();
         if headings.len() != paths.len() || headings.is_empty() {
-            let (headings, paths) = (headings.len(), paths.len());
+            let headings = headings.len();
+            let paths = paths.len();
             return Err(format!(
                 "a column template has a line of headings and a line of as many paths: {headings} and {paths} found"
             ));

@@ -12,7 +12,8 @@ const LINE_INTERVAL: Duration = Duration::from_secs(10);
 /// Dropping the meter clears the bar. Bytes without a total are counted.
 pub(super) fn start(label: &str) -> Meter {
     let mut shown = None;
-    let (label, mut last_line) = (label.to_owned(), Instant::now());
+    let label = label.to_owned();
+    let mut last_line = Instant::now();
     Box::new(move |done, total| {
         let is_open_ended = total == 0 && done > 0;
         let bar = shown.get_or_insert_with(|| {

@@ -73,7 +73,8 @@ impl Advertised {
 
     /// The interface's new address of the same family, if the machine has lost this one. An unplugged interface has none.
     pub(super) fn successor(&self) -> Option<Self> {
-        let (known, interface) = (self.address.parse::<SocketAddr>().ok()?, self.interface.clone()?);
+        let known = self.address.parse::<SocketAddr>().ok()?;
+        let interface = self.interface.clone()?;
         if Uplink::find(&NodeIp::Address(known.ip()), None).is_some() {
             return None;
         }

@@ -179,7 +179,8 @@ mod tests {
     fn only_the_machines_own_entry_gets_new_addresses() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("config");
-        let (old, new) = ("https://10.0.0.100:443", "https://10.1.0.100:443");
+        let old = "https://10.0.0.100:443";
+        let new = "https://10.1.0.100:443";
         let mut cluster = ClusterEntry {
             server: old.to_owned(),
             ..ClusterEntry::default()

@@ -116,7 +116,9 @@ async fn run_server(
             record.advertised.clone().map(|own| own.follow(host.clone())),
         ));
     }
-    let (token, config_path, is_witness) = (server.token.clone(), config_path.to_owned(), server.is_witness);
+    let token = server.token.clone();
+    let config_path = config_path.to_owned();
+    let is_witness = server.is_witness;
     let is_member = server.cluster.is_some();
     let parts = if is_witness {
         Parts::server(server)

@@ -29,7 +29,8 @@ pub(crate) fn check(config: &ServerConfig, directory: &Path) -> Result<(), Serve
 /// # Errors
 /// If a range that was asked for is not free.
 pub(super) fn choose(given: &NetworkArgs) -> Result<NetworkArgs, ServerError> {
-    let (machine, mut chosen) = (of_machine(), NetworkArgs::default());
+    let machine = of_machine();
+    let mut chosen = NetworkArgs::default();
     if check_ranges(&config(given), &machine).is_err() {
         let parse = |block: &Option<String>| block.as_ref()?.parse().ok();
         let (pods, services) = free_ranges(parse(&given.pod_cidr), parse(&given.service_cidr), &machine);
@@ -83,7 +84,9 @@ fn networks(routes: &str) -> Vec<MachineNetwork> {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let number = |field: usize| u32::from_str_radix(fields.get(field)?, 16).ok();
         let interface = *fields.first()?;
-        let (address, flags, mask) = (u32::from_be(number(1)?), number(3)?, u32::from_be(number(7)?));
+        let address = u32::from_be(number(1)?);
+        let flags = number(3)?;
+        let mask = u32::from_be(number(7)?);
         let prefix = mask.leading_ones();
         let is_large = flags & GATEWAY != 0 && prefix < LARGE;
         if prefix == 0 || is_large || OTHERS.iter().any(|other| interface.starts_with(other)) {

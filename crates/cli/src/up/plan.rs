@@ -65,7 +65,8 @@ fn port(args: &UpArgs) -> u16 {
 
 /// Checks that the cluster of this machine's pods still exists: otherwise the agent would attach to a new, empty one.
 fn check_cluster(data_dir: &Path) -> anyhow::Result<()> {
-    let (server, agent) = (data_dir.join("server"), data_dir.join("agent"));
+    let server = data_dir.join("server");
+    let agent = data_dir.join("agent");
     // The agent starts after the server has answered: if its directory exists, there was a cluster.
     if !agent.exists() || holds_cluster(&server)? {
         return Ok(());
@@ -131,7 +132,9 @@ pub(super) fn server(
 
 /// Records that the server is open, and restarts it. What would keep it from starting again is refused before.
 fn open_hook(args: &UpArgs, host: Host, node_ip: NodeIp, data_dir: &Path) -> OpenHook {
-    let (port, loopback, data_dir) = (port(args), args.address(), data_dir.to_owned());
+    let port = port(args);
+    let loopback = args.address();
+    let data_dir = data_dir.to_owned();
     let open = move |stated: &str| {
         let advertised = match stated {
             "" => Advertised::detect(&node_ip, &[], port)?,

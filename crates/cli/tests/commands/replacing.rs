@@ -22,10 +22,8 @@ fn replace_drops_what_the_file_lacks_and_refuses_an_old_export() {
 fn forced_replace_deletes_only_when_the_new_object_is_valid() {
     let cluster = Cluster::start();
     cluster.ok("run web --image=web:1 --port=80 -- serve");
-    let (exported, uid) = (
-        cluster.ok("get pod web -o yaml"),
-        "get pod web -o jsonpath={.metadata.uid}",
-    );
+    let exported = cluster.ok("get pod web -o yaml");
+    let uid = "get pod web -o jsonpath={.metadata.uid}";
     let first = cluster.ok(uid);
 
     cluster.write(

@@ -118,7 +118,11 @@ fn list(text: &str, wanted: &[Value]) -> String {
 /// The entries of a block, each with the comments above it. `begins` tells whether a line may begin an entry.
 fn parts(text: &str, begins: impl Fn(&str) -> bool) -> Vec<&str> {
     let indent = indent_of(text);
-    let (mut parts, mut start, mut remarks, mut at, mut filled) = (Vec::new(), 0, 0, 0, false);
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut remarks = 0;
+    let mut at = 0;
+    let mut filled = false;
     for line in text.split_inclusive('\n') {
         if is_remark(line) {
             at += line.len();

@@ -116,10 +116,8 @@ mod tests {
     #[test]
     fn a_symlink_stays_one_wherever_it_leads() {
         let directory = tempfile::tempdir().unwrap();
-        let (link, file) = (
-            directory.path().join("config"),
-            directory.path().join("dotfiles/kube"),
-        );
+        let link = directory.path().join("config");
+        let file = directory.path().join("dotfiles/kube");
         std::os::unix::fs::symlink("dotfiles/kube", &link).unwrap();
         for _ in 0..2 {
             local().save(&link).unwrap();

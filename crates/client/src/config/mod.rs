@@ -230,7 +230,8 @@ impl Config {
     /// decides whether existing entries can be replaced.
     pub fn name_for(&self, base: &str, may_replace: impl Fn(&ClusterEntry, &UserEntry) -> bool) -> String {
         let free = |name: &String| {
-            let (cluster, user) = (self.cluster(name), self.user(name));
+            let cluster = self.cluster(name);
+            let user = self.user(name);
             let known = cluster.is_some() || user.is_some() || self.context(name).is_some();
             !known
                 || may_replace(

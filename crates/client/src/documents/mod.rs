@@ -28,7 +28,8 @@ pub async fn resolve(ctx: &Context, files: Vec<(String, Vec<Value>)>) -> (Vec<Do
         Ok(kinds) => kinds,
         Err(error) => return (Vec::new(), vec![error]),
     };
-    let (mut documents, mut errors) = (Vec::new(), Vec::new());
+    let mut documents = Vec::new();
+    let mut errors = Vec::new();
     for (origin, values) in files {
         let mut unknown = Vec::new();
         for value in values {

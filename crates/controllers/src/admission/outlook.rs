@@ -96,7 +96,8 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
 
 /// Objects that a tier refers to and that do not exist.
 fn of_tier(state: &State, tier: &WorkloadTier) -> Vec<String> {
-    let (name, spec) = (&tier.metadata.name, &tier.spec);
+    let name = &tier.metadata.name;
+    let spec = &tier.spec;
     let mut told = Vec::new();
     let class = &spec.priority_class_name;
     if !class.is_empty() && state.get::<PriorityClass>(&ObjectKey::cluster(class)).is_none() {
@@ -177,7 +178,8 @@ fn tier_of<'a>(state: &'a State, meta: &ObjectMeta) -> Option<&'a WorkloadTier> 
 /// Warns if the tier selects nodes that do not exist.
 fn obstacles(state: &State, tier: &WorkloadTier, pod: &Pod) -> Vec<String> {
     let mut told = Vec::new();
-    let (name, pool) = (&tier.metadata.name, &tier.spec.node_pool);
+    let name = &tier.metadata.name;
+    let pool = &tier.spec.node_pool;
     let selects = pod.spec.node_selector.get(well_known::POOL) == Some(pool);
     if selects && !has_members(state, pool) {
         told.push(format!(

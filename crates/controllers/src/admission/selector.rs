@@ -17,7 +17,8 @@ pub(super) fn overlaps(state: &State, workload: &Object) -> Vec<String> {
         return Vec::new();
     };
     let namespace = &workload.meta().namespace;
-    let (mut owners, mut orphans) = (BTreeSet::new(), BTreeSet::new());
+    let mut owners = BTreeSet::new();
+    let mut orphans = BTreeSet::new();
     for pod in selected(state, namespace, &selector) {
         match topmost_owner(state, pod) {
             // Its owner has just been deleted.

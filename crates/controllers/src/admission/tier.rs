@@ -65,7 +65,8 @@ pub(super) fn placement(
     selector: LabelSelector,
 ) -> Vec<String> {
     let mut filled = Vec::new();
-    let (spec, wanted) = (&mut pod.spec, &tier.spec);
+    let spec = &mut pod.spec;
+    let wanted = &tier.spec;
     if spec.priority_class_name.is_empty()
         && spec.priority.is_none()
         && !wanted.priority_class_name.is_empty()
@@ -74,7 +75,8 @@ pub(super) fn placement(
         filled.push(format!("priorityClassName={}", wanted.priority_class_name));
     }
     if !wanted.node_pool.is_empty() && is_open(spec) {
-        let (key, pool) = (well_known::POOL.to_owned(), wanted.node_pool.clone());
+        let key = well_known::POOL.to_owned();
+        let pool = wanted.node_pool.clone();
         filled.push(format!("nodeSelector[{key}]={pool}"));
         spec.node_selector.insert(key, pool);
         filled.extend(tolerations(state, &wanted.node_pool, spec));

@@ -13,7 +13,8 @@ pub fn keep_additions(live: &Pod, new: &mut Pod) {
     if live.spec == new.spec {
         return;
     }
-    let (live, new) = (&*live.spec, &mut *new.spec);
+    let live = &*live.spec;
+    let new = &mut *new.spec;
     new.priority = new.priority.or(live.priority);
     new.preemption_policy = new.preemption_policy.or(live.preemption_policy);
     keep(&live.volumes, &mut new.volumes, |volume| {

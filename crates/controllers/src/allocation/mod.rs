@@ -263,7 +263,8 @@ mod tests {
 
     #[test]
     fn services_of_one_write_do_not_get_the_same() {
-        let (state, ranges) = (state([]), Settings::default().services);
+        let state = state([]);
+        let ranges = Settings::default().services;
         let mut allocation = Allocation::new(&state, &ranges, 0);
         let mut addresses = BTreeSet::new();
         for name in ["a", "b", "c"] {
@@ -276,7 +277,8 @@ mod tests {
 
     #[test]
     fn a_second_ip_family_is_had_where_it_is_a_wish_and_refused_where_it_is_a_must() {
-        let (state, ranges) = (state([]), Settings::default().services);
+        let state = state([]);
+        let ranges = Settings::default().services;
         let mut wish = service("web").build();
         wish.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
         Allocation::new(&state, &ranges, 0).complete(&mut wish).unwrap();

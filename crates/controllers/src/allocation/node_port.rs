@@ -16,7 +16,8 @@ impl Allocation<'_> {
         service: &mut Service,
         errors: &mut Vec<FieldError>,
     ) {
-        let (has_node_ports, spec) = (service.has_node_ports(), &mut service.spec);
+        let has_node_ports = service.has_node_ports();
+        let spec = &mut service.spec;
         // What people ask for comes first: nothing that is chosen stands in its way.
         for (index, port) in spec
             .ports
@@ -72,7 +73,8 @@ impl Allocation<'_> {
                 self.taken(claim, key).map(|why| (why, "is already allocated"))
             }
             _ => {
-                let (first, last) = (ports.start(), ports.end());
+                let first = ports.start();
+                let last = ports.end();
                 let why = format!("is no node port of this cluster, which are {first} to {last}");
                 Some((why, "is not in the valid range"))
             }
@@ -94,7 +96,8 @@ impl Allocation<'_> {
 
     /// Finds a free port, that of the twin where it is free.
     fn choose(&mut self, protocol: Protocol, twin: Option<u16>, field: String) -> Result<u16, FieldError> {
-        let (first, last) = (*self.ranges.node_ports.start(), *self.ranges.node_ports.end());
+        let first = *self.ranges.node_ports.start();
+        let last = *self.ranges.node_ports.end();
         let all = u64::from(first)..u64::from(last) + 1;
         let reserved = ((all.end - all.start) / 32).clamp(RESERVED.0, RESERVED.1);
         let places = self

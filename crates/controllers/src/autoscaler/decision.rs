@@ -84,7 +84,9 @@ fn size(
     history: &mut History,
     report: &mut Report<'_>,
 ) -> Option<Size> {
-    let (spec, current, at) = (&report.autoscaler.spec, target.replicas, readings.at);
+    let spec = &report.autoscaler.spec;
+    let current = target.replicas;
+    let at = readings.at;
     let windows = Extensions::of(report.autoscaler).windows;
     let window = windows.iter().find(|window| window.is_open(readings.now));
     let bounds = Limit::bounds(spec, window);
@@ -115,7 +117,8 @@ fn size(
 
 /// The largest proposal of the metrics. A failed metric forbids scaling down, but not up.
 fn recommend(target: &Target<'_>, readings: &Readings<'_>, report: &mut Report<'_>) -> Option<Size> {
-    let (spec, current) = (&report.autoscaler.spec, target.replicas);
+    let spec = &report.autoscaler.spec;
+    let current = target.replicas;
     let [down, up] = [spec.scale_down(), spec.scale_up()]
         .map(|rules| rules.tolerance.map_or(TOLERANCE_MILLIS, |stated| stated.millis()) as f64 / 1000.0);
     let calculator = Calculator {
@@ -124,7 +127,8 @@ fn recommend(target: &Target<'_>, readings: &Readings<'_>, report: &mut Report<'
         current,
         tolerated: 1.0 - down..=1.0 + up,
     };
-    let (mut sizes, mut failures) = (Vec::new(), Vec::new());
+    let mut sizes = Vec::new();
+    let mut failures = Vec::new();
     for (index, metric) in spec.metrics.iter().filter_map(MetricSpec::metric).enumerate() {
         let proposal = calculator.propose(index, &metric);
         let each = if metric.target.average_value.is_some() {

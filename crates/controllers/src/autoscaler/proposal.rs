@@ -125,7 +125,8 @@ impl Calculator<'_> {
 
     /// Pods without a usable sample count against the change: as idle on the way up, as busy on the way down.
     fn cautiously(&self, metric: &Metric<'_>, measured: Sum, unready: Sum, missing: Sum) -> (i32, String) {
-        let (ratio, mut assumed) = (measured.ratio(metric), measured);
+        let ratio = measured.ratio(metric);
+        let mut assumed = measured;
         if ratio > 1.0 {
             assumed.add(unready, 0.0);
             assumed.add(missing, 0.0);
@@ -147,7 +148,8 @@ impl Calculator<'_> {
     }
 
     fn total(&self, metric: &Metric<'_>, total: f64) -> Proposal {
-        let (ratio, current) = (total / target(metric), f64::from(self.current));
+        let ratio = total / target(metric);
+        let current = f64::from(self.current);
         let is_average = metric.target.average_value.is_some();
         let (replicas, remark) = if self.current == 0 {
             (ratio.ceil() as i32, String::new())
@@ -241,7 +243,8 @@ fn target(metric: &Metric<'_>) -> f64 {
 
 /// The request that a percentage refers to; 0 for other targets.
 fn request(metric: &Metric<'_>, pod: &Pod) -> Result<f64, String> {
-    let (resource, name) = (metric.name, &pod.metadata.name);
+    let resource = metric.name;
+    let name = &pod.metadata.name;
     if let Some(container) = metric
         .container
         .filter(|container| pod.spec.container(container).is_none())

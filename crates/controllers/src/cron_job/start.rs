@@ -99,7 +99,8 @@ pub(crate) fn refusal(ctx: &Context<'_>, job: &Job) -> Option<String> {
 
 /// The job for a time of the schedule. Its name is the same whoever creates it.
 fn new_job(cron_job: &CronJob, due: Time) -> Job {
-    let (meta, template) = (&cron_job.metadata, &cron_job.spec.job_template);
+    let meta = &cron_job.metadata;
+    let template = &cron_job.spec.job_template;
     let mut annotations = template.metadata.annotations.clone();
     annotations.insert(SCHEDULED_FOR.to_owned(), due.to_string());
     let metadata = ObjectMeta {

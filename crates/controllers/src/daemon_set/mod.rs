@@ -51,13 +51,15 @@ impl Controller for DaemonSetController {
             if !failed_pods::matters(before, after) {
                 return Vec::new();
             }
-            let (old, new) = (before.map(Resource::meta), after.map(Resource::meta));
+            let old = before.map(Resource::meta);
+            let new = after.map(Resource::meta);
             let mut keys = owners_of_kind(Kind::DaemonSet, old, new);
             keys.extend(adoption::new_owners(state, event, Kind::DaemonSet));
             return keys;
         }
         if let Some((before, after)) = versions::<ControllerRevision>(event) {
-            let (old, new) = (before.map(Resource::meta), after.map(Resource::meta));
+            let old = before.map(Resource::meta);
+            let new = after.map(Resource::meta);
             let mut keys = owners_of_kind(Kind::DaemonSet, old, new);
             keys.extend(adoption::new_owners(state, event, Kind::DaemonSet));
             return keys;
@@ -164,7 +166,8 @@ fn create<'a>(
 ) -> Option<String> {
     let missing = &missing[..missing.len().min(PODS_PER_PASS_MAX)];
     let mut names = fresh_names(ctx.state, Kind::Pod, &set.metadata, missing.len()).into_iter();
-    let (mut wanted, mut refused) = (Vec::new(), None);
+    let mut wanted = Vec::new();
+    let mut refused = None;
     for revision in revisions {
         let mut missing = missing
             .iter()

@@ -66,7 +66,8 @@ pub(super) fn like(sample: &Pod, missing: &Missing<'_>, name: String) -> Pod {
 
 /// The pod that the set would add to a node, for predictions; `None` if the node has one already or is to have none.
 pub(crate) fn pod_on(state: &State, set: &DaemonSet, node: &Node) -> Option<Pod> {
-    let (template, name) = (&set.spec.template, &node.metadata.name);
+    let template = &set.spec.template;
+    let name = &node.metadata.name;
     let metadata = ObjectMeta {
         name: format!("{}-{name}", set.metadata.name),
         namespace: set.metadata.namespace.clone(),

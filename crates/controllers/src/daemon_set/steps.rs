@@ -165,7 +165,8 @@ impl<'a> Pass<'_, 'a> {
             _ => false,
         };
         let mut surging = fitting().filter(starts).count();
-        let (mut create, mut delete) = (Vec::new(), Vec::new());
+        let mut create = Vec::new();
+        let mut delete = Vec::new();
         for on in fitting() {
             match on.wanted_and_other() {
                 (Some(new), Some(old)) if self.is_available(new) || !Self::serves(old) => {

@@ -12,7 +12,8 @@ use crate::{pods::total, rollout::Hold};
 /// One step towards the sizes that the hold asks for, within the limits. Sets that are neither new nor stable are emptied.
 /// The sizes follow from the deployment's, so scaling needs no rules of its own.
 pub(super) fn step(deployment: &Deployment, hold: &Hold, sets: &mut Sets<'_>) {
-    let (bounds, size) = (Bounds::of(deployment), deployment.spec.replicas);
+    let bounds = Bounds::of(deployment);
+    let size = deployment.spec.replicas;
     let new = hold.new_pods(size);
     let (stable, total_max) = if hold.beside {
         (size, size.saturating_mul(2))

@@ -163,7 +163,8 @@ fn awaited(deployment: &Deployment, new: &SetView<'_>) -> String {
         .collect();
     waiting.sort_by_key(|pod| &pod.metadata.name);
     if waiting.is_empty() {
-        let (have, size) = (new.counts.available, deployment.spec.replicas);
+        let have = new.counts.available;
+        let size = deployment.spec.replicas;
         return format!("{have} of {size} new pods are available");
     }
     let told = waiting.iter().take(PODS_TOLD_MAX);

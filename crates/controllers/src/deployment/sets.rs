@@ -80,10 +80,8 @@ impl<'a> Sets<'a> {
                 Some(before) if *before != view.set => result.changes.push(Change::update(view.set.clone())),
                 Some(_) => {}
             }
-            let (from, to) = (
-                view.before.map_or(0, |before| before.spec.replicas),
-                view.wanted(),
-            );
+            let from = view.before.map_or(0, |before| before.spec.replicas);
+            let to = view.wanted();
             if from != to {
                 let direction = if to > from { "up" } else { "down" };
                 let message = format!(
@@ -126,7 +124,8 @@ impl<'a> SetView<'a> {
 
     /// All pods, including terminated and terminating ones; visits each.
     pub(super) fn pods(&self) -> impl Iterator<Item = &'a Pod> + use<'a> {
-        let (state, set) = (self.state, self.before);
+        let state = self.state;
+        let set = self.before;
         set.into_iter()
             .flat_map(move |set| dependents(state, &set.metadata.uid))
     }

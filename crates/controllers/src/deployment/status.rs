@@ -40,7 +40,8 @@ pub(super) fn of(
 
 /// True if every pod has the current template and is available, and no other pods are left.
 pub(super) fn is_complete(deployment: &Deployment, sets: &Sets<'_>) -> bool {
-    let (status, size) = (counted(deployment, sets), deployment.spec.replicas);
+    let status = counted(deployment, sets);
+    let size = deployment.spec.replicas;
     let settled = sets
         .iter()
         .all(|view| view.before.is_some_and(|before| before.spec == view.set.spec));

@@ -68,7 +68,8 @@ impl Slices<'_> {
             labels.insert(label.to_owned(), value.to_owned());
         }
         let mut present = self.present();
-        let (mut fresh, mut changes) = (Vec::new(), Vec::new());
+        let mut fresh = Vec::new();
+        let mut changes = Vec::new();
         for &address_type in &self.placeholders {
             if groups.iter().all(|group| group.address_type != address_type) {
                 fresh.push(Group {
@@ -123,7 +124,8 @@ impl Slices<'_> {
         else {
             return false;
         };
-        let (ports, endpoints) = (group.ports.clone(), group.endpoints.clone());
+        let ports = group.ports.clone();
+        let endpoints = group.endpoints.clone();
         changes.extend(self.update(unused.remove(index), ports, endpoints, labels));
         true
     }

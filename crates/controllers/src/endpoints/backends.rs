@@ -111,10 +111,8 @@ pub(super) fn concerned(state: &State, event: &StateEvent) -> Vec<ObjectKey> {
     let Some((before, after)) = versions::<Pod>(event) else {
         return Vec::new();
     };
-    let (before, after) = (
-        before.filter(|pod| has_address(pod)),
-        after.filter(|pod| has_address(pod)),
-    );
+    let before = before.filter(|pod| has_address(pod));
+    let after = after.filter(|pod| has_address(pod));
     if before.map(facts) == after.map(facts) {
         return Vec::new();
     }

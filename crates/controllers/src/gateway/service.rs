@@ -31,10 +31,8 @@ pub(super) fn reconcile(
     asked: &[IpAddr],
     changes: &mut Vec<Change>,
 ) -> Result<Vec<String>, Fault> {
-    let (key, present) = (
-        Gateway::service_key(&gateway.object.metadata.key()),
-        Gateway::service(ctx.state, gateway.object),
-    );
+    let key = Gateway::service_key(&gateway.object.metadata.key());
+    let present = Gateway::service(ctx.state, gateway.object);
     let unassigned = |why: &str| Fault::new("AddressNotAssigned", format!("its Service {key} {why}"));
     if present.is_none() && ctx.state.get::<Service>(&key).is_some() {
         return Err(unassigned(
@@ -83,7 +81,8 @@ pub(crate) fn future_service(state: &State, object: &CustomObject, spec: &Gatewa
 /// Fields that the Gateway has no word for, such as `loadBalancerSourceRanges`, stay as somebody has set them.
 fn wanted(state: &State, gateway: &CustomObject, spec: &GatewaySpec, present: Option<&Service>) -> Service {
     let mut service = present.cloned().unwrap_or_default();
-    let (meta, owner) = (&mut service.metadata, &gateway.metadata);
+    let meta = &mut service.metadata;
+    let owner = &gateway.metadata;
     ObjectKey {
         namespace: meta.namespace,
         name: meta.name,

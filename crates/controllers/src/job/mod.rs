@@ -50,7 +50,8 @@ impl Controller for JobController {
             if !pods::differ(before, after) {
                 return Vec::new();
             }
-            let (old, new) = (before.map(Resource::meta), after.map(Resource::meta));
+            let old = before.map(Resource::meta);
+            let new = after.map(Resource::meta);
             let mut keys = owners_of_kind(Kind::Job, old, new);
             keys.extend(new_owners(state, event, Kind::Job));
             return keys;

@@ -101,7 +101,8 @@ fn adjust<'a>(job: &Job, pods: &Pods<'a>, indexes: &Indexes, now: Time) -> Adjus
     if job.spec.is_indexed() {
         return indexed::adjust(job, pods, indexes, now);
     }
-    let (spec, active) = (&job.spec, pods.active.len());
+    let spec = &job.spec;
+    let active = pods.active.len();
     let succeeded = size(Some(job.status.succeeded));
     let wanted = match spec.completions {
         Some(_) => size(spec.completions).saturating_sub(succeeded),

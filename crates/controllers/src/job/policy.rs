@@ -17,7 +17,8 @@ pub(super) struct Verdict {
 pub(super) fn verdict(spec: &JobSpec, pod: &Pod) -> Option<Verdict> {
     let rules = &spec.pod_failure_policy.as_ref()?.rules;
     rules.iter().enumerate().find_map(|(number, rule)| {
-        let (found, action) = (matched(rule, pod)?, rule.action?);
+        let found = matched(rule, pod)?;
+        let action = rule.action?;
         let message = format!(
             "Pod {} {found}, matching rule {number} ({action:?})",
             pod.metadata.key()

@@ -386,7 +386,8 @@ fn is_status_alone(event: &StateEvent) -> bool {
 
 /// True if admission treats both new pods alike.
 fn is_alike(pod: &Pod, other: &Pod) -> bool {
-    let (meta, known) = (&pod.metadata, &other.metadata);
+    let meta = &pod.metadata;
+    let known = &other.metadata;
     pod.spec == other.spec
         && meta.namespace == known.namespace
         && meta.labels == known.labels

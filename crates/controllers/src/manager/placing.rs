@@ -180,7 +180,9 @@ impl Placing {
 
     /// Places pending pods.
     pub(super) fn place(&mut self, moment: &Moment<'_>, steps: &Steps) -> Placed {
-        let (state, wall, now) = (moment.state, moment.wall, moment.at);
+        let state = moment.state;
+        let wall = moment.wall;
+        let now = moment.at;
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
             self.retried_at = Some(now);
@@ -232,7 +234,9 @@ impl Placing {
         pods: impl Iterator<Item = &'a Pod>,
         wall: Time,
     ) -> (Vec<Restriction<'a>>, Vec<Placement>) {
-        let (mut batch, mut held, mut contended) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let mut batch = Vec::new();
+        let mut held = Vec::new();
+        let mut contended = BTreeSet::new();
         for pod in pods {
             let priority = pod.spec.effective_priority();
             if Restriction::contends(state, pod, &contended) {

@@ -45,7 +45,8 @@ impl Policies {
             }
             (before, after) => {
                 let pool = |object: Option<&Object>| object.and_then(NodePool::from_object).and_then(scoring);
-                let (before, after) = (pool(before), pool(after));
+                let before = pool(before);
+                let after = pool(after);
                 if before != after {
                     before.map(|(name, _)| self.pools.remove(&name));
                     self.pools.extend(after);

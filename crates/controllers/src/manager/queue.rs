@@ -162,7 +162,8 @@ mod tests {
 
     #[test]
     fn a_key_woken_twice_is_taken_once() {
-        let (mut queue, now) = (Queue::default(), Duration::from_secs(100));
+        let mut queue = Queue::default();
+        let now = Duration::from_secs(100);
         queue.wake(work("a"));
         queue.wake(work("a"));
         assert_eq!(queue.take(now, 10), [work("a")]);
@@ -171,7 +172,8 @@ mod tests {
 
     #[test]
     fn a_timer_is_due_when_its_time_has_come_and_not_before() {
-        let (mut queue, now) = (Queue::default(), Duration::from_secs(100));
+        let mut queue = Queue::default();
+        let now = Duration::from_secs(100);
         queue.wake_at(work("a"), now + Duration::from_secs(9));
         queue.wake_at(work("a"), now + Duration::from_secs(5));
         assert!(queue.take(now, 10).is_empty());
@@ -182,7 +184,8 @@ mod tests {
 
     #[test]
     fn what_may_wait_waits_until_the_key_has_rested_and_what_may_not_does_not() {
-        let (mut queue, now) = (Queue::default(), Duration::from_secs(100));
+        let mut queue = Queue::default();
+        let now = Duration::from_secs(100);
         let rested = now + Duration::from_millis(200);
         queue.rest(work("a"), rested);
         queue.wake_rested(work("a"), now);
@@ -201,7 +204,8 @@ mod tests {
 
     #[test]
     fn a_timer_that_is_due_before_the_rest_ends_stays() {
-        let (mut queue, now) = (Queue::default(), Duration::from_secs(100));
+        let mut queue = Queue::default();
+        let now = Duration::from_secs(100);
         queue.rest(work("a"), now + Duration::from_millis(200));
         queue.wake_at(work("a"), now + Duration::from_millis(50));
         queue.wake_rested(work("a"), now);
@@ -210,7 +214,8 @@ mod tests {
 
     #[test]
     fn refusals_in_a_row_make_the_pause_longer_up_to_a_limit() {
-        let (mut queue, now) = (Queue::default(), Duration::from_secs(100));
+        let mut queue = Queue::default();
+        let now = Duration::from_secs(100);
         let mut pauses = Vec::new();
         for _ in 0..20 {
             queue.failed(work("a"), now);

@@ -70,7 +70,8 @@ impl Rebalancing {
         fn pod(object: Option<&Object>) -> Option<&Pod> {
             object.and_then(Pod::from_object)
         }
-        let (before, after) = (pod(event.before.as_deref()), pod(event.after.as_deref()));
+        let before = pod(event.before.as_deref());
+        let after = pod(event.after.as_deref());
         let was = before.is_some_and(|pod| Moving::of(pod).is_some());
         let Some((pod, moving)) = after.and_then(|pod| Some((pod, Moving::of(pod)?))) else {
             if was {
@@ -152,7 +153,8 @@ impl Rebalancing {
         if room == 0 {
             return;
         }
-        let (state, settings) = (moment.state, moment.settings);
+        let state = moment.state;
+        let settings = moment.settings;
         let mut choice = Choice::new(room, false);
         let asked = |pod: &Pod| rebalance::is_asked(state, settings, pod);
         rebalance::choose(state, &mut scheduler.clone(), &asked, moment.wall, &mut choice);

@@ -67,7 +67,8 @@ pub(crate) struct Addresses(BTreeMap<String, u64>);
 
 impl Addresses {
     fn of(ctx: &Context<'_>) -> Self {
-        let (cluster, prefix) = (ctx.settings.cluster_cidr, ctx.settings.node_cidr_prefix);
+        let cluster = ctx.settings.cluster_cidr;
+        let prefix = ctx.settings.node_cidr_prefix;
         let nodes = || ctx.state.list::<Node>(None);
         let waiting: Vec<&str> = nodes()
             .filter(|node| node.spec.pod_cidr.is_empty())
@@ -104,7 +105,8 @@ impl Addresses {
 
 /// The index of the block that contains the address of one of the node's pods.
 fn former(ctx: &Context<'_>, node: &str) -> Option<u64> {
-    let (cluster, prefix) = (ctx.settings.cluster_cidr, ctx.settings.node_cidr_prefix);
+    let cluster = ctx.settings.cluster_cidr;
+    let prefix = ctx.settings.node_cidr_prefix;
     let running = ctx.state.pods_on(node).filter(|pod| !pod.is_terminal());
     let mut addresses = running.filter_map(|pod| Cidr::new(pod.status.address_number()?.into(), 32));
     addresses.find_map(|address| cluster.places(prefix, address).next())

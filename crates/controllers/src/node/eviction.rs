@@ -219,7 +219,8 @@ pub(super) fn mark_unreachable(ctx: &Context<'_>, node: &Node, result: &mut Reco
         }
         if pod.metadata.is_deleting() {
             NODE_LOST.clone_into(&mut wanted.status.reason);
-            let (node, name) = (&node.metadata.name, &pod.metadata.name);
+            let node = &node.metadata.name;
+            let name = &pod.metadata.name;
             wanted.status.message = format!("Node {node} which was running pod {name} is unresponsive");
             match pod.metadata.deletion_timestamp {
                 Some(deadline) if ctx.now < deadline => result.again_at(ctx.now, deadline),

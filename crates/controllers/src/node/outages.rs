@@ -46,7 +46,8 @@ impl Outages {
             .filter(|node| is_retired(node) && unready(node).is_some());
         let unready = state.list::<Node>(None).filter_map(|node| {
             let ready = unready(node)?;
-            let (since, found) = (None, true);
+            let since = None;
+            let found = true;
             Some((node.metadata.name.clone(), Outage { ready, since, found }))
         });
         let mut outages = Self {
@@ -77,7 +78,8 @@ impl Outages {
             Some(ready) => {
                 let known = self.nodes.get(&event.key.name);
                 if known.is_none_or(|known| known.ready != ready) {
-                    let (since, found) = (Some(at), false);
+                    let since = Some(at);
+                    let found = false;
                     self.nodes
                         .insert(event.key.name.clone(), Outage { ready, since, found });
                 }

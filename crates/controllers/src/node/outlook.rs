@@ -59,7 +59,8 @@ impl<'a> Evictions<'a> {
         };
         let outages = self.outages.get_or_init(|| Outages::of(self.state));
         if outages.is_widespread() {
-            let (unready, all) = (outages.count(), self.state.count(Kind::Node));
+            let unready = outages.count();
+            let all = self.state.count(Kind::Node);
             return Some(format!(
                 "stays on node {name}, which is not ready: {unready} of {all} nodes are not, and no pods are evicted until \
                  more of them are back"

@@ -51,7 +51,8 @@ pub(super) fn give_up(pool: &mut Pool<'_>, machine: &mut Machine, why: &str, cha
 
 /// The next step for one pod of each owner, once the node is tainted.
 fn evictions(pool: &Pool<'_>, machine: &Machine) -> Result<Vec<Change>, String> {
-    let (mut changes, mut owners) = (Vec::new(), BTreeSet::new());
+    let mut changes = Vec::new();
+    let mut owners = BTreeSet::new();
     if !pool.node(machine).is_some_and(is_retired) {
         return Ok(changes);
     }

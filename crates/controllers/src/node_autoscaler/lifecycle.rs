@@ -31,10 +31,8 @@ pub(super) fn mark_nodes(state: &State) -> Vec<Change> {
     let change = |node: &Node| {
         let phase = phases.get(&node.metadata.name).copied().unwrap_or_default();
         // A waking node is not ready yet, which is no outage.
-        let (retired, off) = (
-            phase.is_retired() || phase == MachinePhase::Waking && !is_ready(node),
-            phase == MachinePhase::PoweringOff,
-        );
+        let retired = phase.is_retired() || phase == MachinePhase::Waking && !is_ready(node);
+        let off = phase == MachinePhase::PoweringOff;
         if (retired, off)
             == (
                 is_retired(node),
@@ -60,7 +58,8 @@ pub(super) fn advance(pool: &mut Pool<'_>, is_paused: bool, changes: &mut Vec<Ch
     if pool.wakes {
         enrol(pool);
     }
-    let (provider, stored) = (&pool.settings.provider, pool.stored);
+    let provider = &pool.settings.provider;
+    let stored = pool.stored;
     pool.status.machines.retain(|machine| {
         machine.provider == *provider
             || !matches!(machine.phase, MachinePhase::Ordered | MachinePhase::Foreign)

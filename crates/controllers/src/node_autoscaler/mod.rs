@@ -111,7 +111,8 @@ impl NodeAutoscaler<'_> {
 
     fn outage(&self) -> Option<String> {
         let nodes = || self.state.list::<Node>(None).filter(|node| !is_retired(node));
-        let (all, unready) = (nodes().count(), nodes().filter(|node| !is_ready(node)).count());
+        let all = nodes().count();
+        let unready = nodes().filter(|node| !is_ready(node)).count();
         (unready > UNREADY_FEW && unready * 100 > all * UNREADY_PERCENT_MAX)
             .then(|| format!("{unready} of {all} nodes are not ready, which may be the network: no node is added or removed"))
     }

@@ -121,10 +121,8 @@ fn check_idle(
 
 fn retire_when_due(pool: &mut Pool<'_>, machine: &mut Machine, is_empty: bool, pace: &mut Pace) {
     let since = *machine.idle_since.get_or_insert(pool.now.whole_secs());
-    let (after, cooldown) = (
-        pool.settings.scale_down_after_seconds,
-        pool.settings.cooldown_seconds,
-    );
+    let after = pool.settings.scale_down_after_seconds;
+    let cooldown = pool.settings.cooldown_seconds;
     let (what, after) = if pool.node(machine).is_some_and(is_ready) {
         ("idle", after)
     } else {

@@ -52,7 +52,8 @@ impl Controller for AddressPoolController {
 
 /// The taken and the free addresses of these ranges.
 pub(super) fn usage(state: &State, ranges: impl Iterator<Item = AddressRange>) -> AddressPoolStatus {
-    let (mut all, mut assigned) = (0_u128, 0);
+    let mut all = 0_u128;
+    let mut assigned = 0;
     for range in ranges {
         all = all.saturating_add(range.count());
         assigned += state.load_balancer_ips(range.first(), range.last());

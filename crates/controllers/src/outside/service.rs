@@ -272,7 +272,8 @@ fn overrides(ctx: &Context<'_>, service: &Service) -> Condition {
 
 /// The primary family decides; the message says why a second one has no address.
 fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
-    let (mut addresses, mut messages) = (Vec::new(), Vec::new());
+    let mut addresses = Vec::new();
+    let mut messages = Vec::new();
     for (family, demand) in Demand::all(ctx.state, service) {
         let assignment = match demand {
             Ok(Demand::Nodes) if addresses.is_empty() => return at_nodes(ctx.state, service),

@@ -91,7 +91,8 @@ fn is_still_better(
     let Some(new) = newest(state, set, pod) else {
         return Ok(());
     };
-    let (from, to) = (&pod.spec.node_name, &new.spec.node_name);
+    let from = &pod.spec.node_name;
+    let to = &new.spec.node_name;
     if from == to {
         return Err(format!(
             "its replacement {} came to the same node",
@@ -99,7 +100,8 @@ fn is_still_better(
         ));
     }
     let full = |node: &str| scheduler.fullness_of(node).unwrap_or_default();
-    let (left, joined) = (full(from), full(to));
+    let left = full(from);
+    let joined = full(to);
     if moving.overfull && !is_better(left, joined) {
         return Err(format!(
             "things have changed: {from} uses {}, and {to} {} with its replacement {}",
@@ -159,7 +161,9 @@ fn give_up(pod: &Pod, now: Time) -> Change {
 
 /// Events for the start of a move, on the pod and its topmost owner.
 pub(crate) fn started(state: &State, pod: &Pod, moving: &Moving) -> Vec<EventNote> {
-    let (from, to, why) = (&pod.spec.node_name, &moving.to, &moving.why);
+    let from = &pod.spec.node_name;
+    let to = &moving.to;
+    let why = &moving.why;
     let first = "a replacement is started first";
     let of_pod = format!("Moves from {from} to {to}: {why}; {first}");
     let of_owner = format!(

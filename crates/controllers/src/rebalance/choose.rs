@@ -268,6 +268,7 @@ fn numbers(to: &Relocation) -> String {
     if to.to.is_empty() {
         return before;
     }
-    let (after, joined) = (told(to.left[1]), told(to.joined[1]));
+    let after = told(to.left[1]);
+    let joined = told(to.joined[1]);
     format!("{before} ({after} without it), {} would use {joined}", to.to)
 }

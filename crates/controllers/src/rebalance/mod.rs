@@ -124,7 +124,8 @@ pub fn plan(state: &State, settings: &Settings, now: Time) -> RebalancePlan {
         } else if !sets.insert(one.set.clone()) {
             "one pod of a replica set at a time".to_owned()
         } else if begun >= open {
-            let (many, pace) = (limits.at_once, limits.per_minute);
+            let many = limits.at_once;
+            let pace = limits.per_minute;
             format!("{many} are under way at most, {pace} begin in a minute")
         } else {
             begun += 1;

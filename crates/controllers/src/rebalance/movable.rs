@@ -123,7 +123,8 @@ fn stays(pod: &Pod, volume: &Volume) -> Result<(), String> {
 
 /// Refuses workloads that are rolled out, scaled or unhealthy.
 fn at_rest(state: &State, set: &ReplicaSet, now: Time) -> Result<(), String> {
-    let (spec, status) = (&set.spec, &set.status);
+    let spec = &set.spec;
+    let status = &set.status;
     let seen = status.observed_generation >= set.metadata.generation;
     if !seen || status.replicas != spec.replicas || status.available_replicas != spec.replicas {
         return Err(format!(
@@ -141,11 +142,9 @@ fn at_rest(state: &State, set: &ReplicaSet, now: Time) -> Result<(), String> {
     let Some(deployment) = owner.and_then(|owner| Deployment::from_object(owner)) else {
         return Ok(());
     };
-    let (name, size, status) = (
-        &deployment.metadata.name,
-        deployment.spec.replicas,
-        &deployment.status,
-    );
+    let name = &deployment.metadata.name;
+    let size = deployment.spec.replicas;
+    let status = &deployment.status;
     if deployment.spec.strategy.r#type == DeploymentStrategyType::Recreate {
         return Err(format!(
             "deployment {name} never runs one pod more than it is to have (Recreate)"

@@ -47,7 +47,8 @@ impl Controller for ConfigController {
         let Some(workload) = ctx.state.by_uid(&key.name) else {
             return result;
         };
-        let (seen, current) = (seen(workload), current(ctx.state, workload));
+        let seen = seen(workload);
+        let current = current(ctx.state, workload);
         if seen == current {
             return result;
         }

@@ -160,7 +160,8 @@ impl Pass<'_, '_> {
     }
 
     fn judge(&mut self, step: &Step) -> Verdict {
-        let (now, size) = (self.ctx.now, self.seen.size);
+        let now = self.ctx.now;
+        let size = self.seen.size;
         if size == 0 {
             return Verdict::Wait(RolloutPhase::Paused, "there are no pods to judge".to_owned());
         }
@@ -329,7 +330,8 @@ impl Pass<'_, '_> {
     }
 
     fn roll_back(&mut self, why: &str) {
-        let (revision, stable) = (&self.status.revision, &self.status.stable_revision);
+        let revision = &self.status.revision;
+        let stable = &self.status.stable_revision;
         let message = format!("from {revision} to {stable}: {}", self.at_step(why));
         self.result
             .changes

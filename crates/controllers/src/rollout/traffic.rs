@@ -68,7 +68,8 @@ fn routes(deployment: &Object) -> Option<(&str, &str, Option<String>)> {
 
 /// The Services whose traffic this event of a deployment moves.
 pub(crate) fn switched(state: &State, event: &StateEvent) -> Vec<ObjectKey> {
-    let (before, after) = (event.before.as_deref(), event.after.as_deref());
+    let before = event.before.as_deref();
+    let after = event.after.as_deref();
     let Some(deployment) = before.filter(|_| before.and_then(routes) != after.and_then(routes)) else {
         return Vec::new();
     };

@@ -92,7 +92,8 @@ fn existing<'a>(
     set: &'a StatefulSet,
     template: &PersistentVolumeClaimTemplate,
 ) -> Vec<(String, &'a PersistentVolumeClaim)> {
-    let (namespace, name) = (&set.metadata.namespace, &set.metadata.name);
+    let namespace = &set.metadata.namespace;
+    let name = &set.metadata.name;
     let stem = format!("{}-{name}", template.metadata.name);
     state
         .objects_after(

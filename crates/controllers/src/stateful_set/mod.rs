@@ -49,7 +49,8 @@ impl Controller for StatefulSetController {
             if !failed_pods::matters(before, after) {
                 return Vec::new();
             }
-            let (old, new) = (before.map(Resource::meta), after.map(Resource::meta));
+            let old = before.map(Resource::meta);
+            let new = after.map(Resource::meta);
             let mut keys = owners_of_kind(Kind::StatefulSet, old, new);
             keys.extend(adoption::new_owners(state, event, Kind::StatefulSet));
             // A pod that had the name of one of the set's.
@@ -59,7 +60,8 @@ impl Controller for StatefulSetController {
             return keys;
         }
         if let Some((before, after)) = versions::<ControllerRevision>(event) {
-            let (old, new) = (before.map(Resource::meta), after.map(Resource::meta));
+            let old = before.map(Resource::meta);
+            let new = after.map(Resource::meta);
             let mut keys = owners_of_kind(Kind::StatefulSet, old, new);
             keys.extend(adoption::new_owners(state, event, Kind::StatefulSet));
             return keys;
@@ -152,7 +154,8 @@ fn create(
     missing: &[(i32, Option<&Pod>)],
     result: &mut Reconciled,
 ) -> Option<String> {
-    let (mut wanted, mut failure) = (Vec::new(), None);
+    let mut wanted = Vec::new();
+    let mut failure = None;
     for (ordinal, failed) in missing {
         let mut pod = identity::pod(set, target.revision(*ordinal), *ordinal);
         failure = identity::check(set, &pod).err();

@@ -260,7 +260,9 @@ fn named<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> Result<&'a Pers
 
 /// The first requirement of the claim that the volume does not meet.
 fn mismatch(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Option<String> {
-    let (name, spec, modes) = (&volume.metadata.name, &claim.spec, &volume.spec.access_modes);
+    let name = &volume.metadata.name;
+    let spec = &claim.spec;
+    let modes = &volume.spec.access_modes;
     if volume.size() < spec.size() {
         return Some(format!(
             "volume {name} has {} of the {} requested",

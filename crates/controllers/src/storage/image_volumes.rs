@@ -204,7 +204,8 @@ fn record(state: &State, pod: &Pod, container: &str, path: &str) -> Result<Optio
 
 fn new_claim(pod: &Pod, volume: &str) -> PersistentVolumeClaim {
     let mut claim = PersistentVolumeClaim::default();
-    let (meta, spec) = (&mut claim.metadata, &mut claim.spec);
+    let meta = &mut claim.metadata;
+    let spec = &mut claim.spec;
     volume.clone_into(&mut meta.name);
     meta.namespace.clone_from(&pod.metadata.namespace);
     meta.annotations

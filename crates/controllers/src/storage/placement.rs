@@ -185,7 +185,8 @@ impl<'a> Restriction<'a> {
             self.contended.insert(claim.key());
             return Ok(());
         };
-        let (other, node) = (&other.metadata.name, &other.spec.node_name);
+        let node = &other.spec.node_name;
+        let other = &other.metadata.name;
         let remedy = volume
             .external()
             .map(|_| out_of_service::remedy(self.state, node))

@@ -102,7 +102,8 @@ impl<'a> Provision<'a> {
 
     /// The volume that this node is to provision.
     pub(super) fn volume(&self, node: &str) -> PersistentVolume {
-        let (claim, class) = (self.claim, self.class);
+        let claim = self.claim;
+        let class = self.class;
         // A claim that has given up a volume must not find that one's directory again.
         let name = match claim.abandoned() {
             None => format!("pvc-{}", claim.metadata.uid),
@@ -170,7 +171,8 @@ fn inherit(volume: &mut PersistentVolume, former: &PersistentVolume) {
 
 /// The second node need not be ready: a site of two goes on while one is away.
 fn check_replicable(state: &State, class: &StorageClass) -> Result<(), String> {
-    let (name, since) = (&class.metadata.name, VolumeReplication::SINCE);
+    let name = &class.metadata.name;
+    let since = VolumeReplication::SINCE;
     if state.format() < since {
         return Err(format!("class {name} needs all servers at format {since}"));
     }
@@ -284,10 +286,8 @@ fn source<'a>(
     let Some(source) = data_source(claim) else {
         return Ok(None);
     };
-    let (name, key) = (
-        &source.name,
-        ObjectKey::new(&claim.metadata.namespace, &source.name),
-    );
+    let name = &source.name;
+    let key = ObjectKey::new(&claim.metadata.namespace, &source.name);
     let is =
         |kind: Kind| source.kind == kind.as_str() && ["", kind.group()].contains(&source.api_group.as_str());
     let volume = if is(Kind::VolumeSnapshot) {
@@ -332,7 +332,8 @@ pub(super) fn bound<'a>(state: &'a State, key: &ObjectKey) -> Result<&'a Persist
 
 /// The volume of a claim, as the source of a clone or snapshot.
 pub(super) fn copyable<'a>(state: &'a State, key: &ObjectKey) -> Result<&'a PersistentVolume, String> {
-    let (name, volume) = (&key.name, bound(state, key)?);
+    let name = &key.name;
+    let volume = bound(state, key)?;
     match (volume.driver(), volume.home()) {
         (Some((StorageDriver::Local | StorageDriver::Replicated, _)), Some(_)) => Ok(volume),
         _ => Err(format!(

@@ -74,7 +74,8 @@ impl Controller for ReplicaController {
         let Some((volume, stored)) = volume.and_then(|volume| Some((volume, volume.replication()?))) else {
             return result;
         };
-        let (mut record, mut changed) = (stored.clone(), volume.clone());
+        let mut record = stored.clone();
+        let mut changed = volume.clone();
         for copy in stored
             .copies
             .iter()
@@ -175,7 +176,8 @@ fn handover(
         return Handover::None;
     };
     let on = |name: &String| Vec::from_iter(pods.iter().filter(|pod| pod.spec.node_name == *name));
-    let (staying, waiting) = (on(&record.primary), on(&secondary.node));
+    let staying = on(&record.primary);
+    let waiting = on(&secondary.node);
     let primary = match node(ctx.state, &record.primary) {
         None => return Handover::Urgent,
         Some(_) if staying.is_empty() && waiting.is_empty() => return Handover::None,

@@ -65,7 +65,8 @@ impl Controller for VolumeController {
 }
 
 fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
-    let (is_deleting, is_protected) = (volume.metadata.is_deleting(), has_finalizer(volume, PROTECTION));
+    let is_deleting = volume.metadata.is_deleting();
+    let is_protected = has_finalizer(volume, PROTECTION);
     if !is_protected {
         return (!is_deleting).then(|| Change::update(with_finalizer(volume, PROTECTION)));
     }

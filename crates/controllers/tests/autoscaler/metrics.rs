@@ -86,7 +86,8 @@ fn cpu_at_a_target_of_50_percent() {
 #[test]
 fn each_type_of_metric() {
     let average = |amount: &str| json!({ "type": "AverageValue", "averageValue": amount });
-    let (name, value) = (json!({ "name": "m" }), json!({ "type": "Value", "value": "20" }));
+    let name = json!({ "name": "m" });
+    let value = json!({ "type": "Value", "value": "20" });
     let object = |target: &Value| {
         json!({
             "type": "Object", "object": { "metric": name,

@@ -28,7 +28,8 @@ fn slices(sim: &Sim) -> String {
 
 fn ports(ports: &[EndpointPort]) -> String {
     let port = |port: &EndpointPort| {
-        let (name, number) = (port.name.as_deref().unwrap_or_default(), port.port.unwrap_or(0));
+        let name = port.name.as_deref().unwrap_or_default();
+        let number = port.port.unwrap_or(0);
         format!("{name} {number}")
     };
     ports.iter().map(port).collect::<Vec<_>>().join(", ")

@@ -23,7 +23,8 @@ fn a_workload_stops_at_what_the_nodes_hold_says_so_and_grows_with_them() {
         job("web").size(most, most).object(),
         job("web").size(most, 100_000).indexed().object(),
     ] {
-        let (mut sim, kind) = (small(), workload.kind());
+        let mut sim = small();
+        let kind = workload.kind();
         sim.create(workload);
         sim.advance(30);
         assert_eq!(sim.pods().len(), 15, "{kind}");

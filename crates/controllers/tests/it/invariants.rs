@@ -20,7 +20,8 @@ fn active(state: &State) -> (i64, i64) {
     let pods = state
         .list::<Pod>(None)
         .filter(|pod| !pod.metadata.is_deleting() && !pod.is_terminal());
-    let (mut all, mut available) = (0, 0);
+    let mut all = 0;
+    let mut available = 0;
     for pod in pods {
         all += 1;
         available += i64::from(pod.is_ready());
@@ -35,7 +36,8 @@ fn limits(replicas: i32, surge: &IntOrString, unavailable: &IntOrString) -> (i64
         IntOrString::Int(count) => f64::from(*count),
         IntOrString::String(text) => round(size * text.trim_end_matches('%').parse::<f64>().unwrap() / 100.0),
     };
-    let (surge, unavailable) = (value(surge, f64::ceil), value(unavailable, f64::floor));
+    let surge = value(surge, f64::ceil);
+    let unavailable = value(unavailable, f64::floor);
     let unavailable = if surge == 0.0 && unavailable == 0.0 {
         1.0
     } else {

@@ -59,9 +59,11 @@ fn term(state: &State) -> Duration {
 
 #[test]
 fn what_a_new_leader_does_grows_with_the_objects_and_not_with_their_square() {
-    let (few, many) = (strangers(500), strangers(4000));
+    let few = strangers(500);
+    let many = strangers(4000);
     let best = |state: &State| (0..3).map(|_| term(state)).min().unwrap();
-    let (few, many) = (best(&few), best(&many));
+    let few = best(&few);
+    let many = best(&many);
     // Eight times the objects would take 64 times as long with pairwise comparisons.
     assert!(many < few * 24, "{few:?} for 500 of each, {many:?} for 4000");
 }

@@ -108,10 +108,8 @@ fn annotations_ask_for_an_address_or_a_pool() {
 fn each_family_gets_an_address_of_a_pool_that_has_it() {
     let mut sim = office();
     sim.create(pool("six", &["fd00::8/127"]));
-    let (both, six) = (
-        "ipFamilyPolicy: RequireDualStack, ipFamilies: [IPv4, IPv6]",
-        "ipFamilies: [IPv6]",
-    );
+    let both = "ipFamilyPolicy: RequireDualStack, ipFamilies: [IPv4, IPv6]";
+    let six = "ipFamilies: [IPv6]";
     for (name, annotations, families) in [
         ("a-asks", "metallb.io/loadBalancerIPs: 'fd00::9'", both),
         ("b-six", "", six),
@@ -406,10 +404,8 @@ fn an_ip_address_pool_gives_addresses_until_it_is_deleted() {
         web at [192.168.2.1] FromPool: 192.168.2.1 is of AddressPool lan
     "#]]
     .assert_eq(&(told(&sim) + &events(&mut sim)));
-    let (lan, spare) = (
-        sim.get::<AddressPool>("lan").spec,
-        sim.get::<AddressPool>("spare").spec,
-    );
+    let lan = sim.get::<AddressPool>("lan").spec;
+    let spare = sim.get::<AddressPool>("spare").spec;
     assert_eq!(
         lan.addresses,
         ["192.168.2.1-192.168.2.2", "192.168.3.8-192.168.3.9"]

@@ -115,7 +115,8 @@ impl Led {
                 .collect();
             let at = self.at;
             self.manager.follow(&self.state, at, |_| {});
-            let (wall, state) = (self.now(), self.state.clone());
+            let wall = self.now();
+            let state = self.state.clone();
             let draft = self.manager.decide(&Moment {
                 state: &state,
                 wall,

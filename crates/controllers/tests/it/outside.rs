@@ -309,7 +309,8 @@ fn a_status_that_a_client_has_written_stays_even_with_the_address_of_a_node() {
         ip: "10.0.0.2".to_owned(),
         ..Default::default()
     }];
-    let (mut ingress, mut service) = (Ingress::default(), balanced("shop", 8080).build());
+    let mut ingress = Ingress::default();
+    let mut service = balanced("shop", 8080).build();
     ingress.metadata = serde_json::from_value(metadata).unwrap();
     service.metadata.clone_from(&ingress.metadata);
     sim.create(ingress);

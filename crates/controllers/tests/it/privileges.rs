@@ -350,7 +350,8 @@ fn guards_count_only_on_ingresses_that_skep_serves() {
             &format!("{class}{}", rule("a.test", "/")),
         )
     };
-    let (kong, nginx) = ("konghq.com/plugins", "nginx.ingress.kubernetes.io/auth-url");
+    let kong = "konghq.com/plugins";
+    let nginx = "nginx.ingress.kubernetes.io/auth-url";
     for key in [kong, nginx] {
         let warned = write(&sim, true, &guarded(key, "")).unwrap();
         assert!(warned.contains("the routes answer 503"), "{warned}");
@@ -394,7 +395,8 @@ fn the_proxy_connects_beyond_a_namespace_only_with_a_grant() {
             "rules: [{host: a.test}]",
         )
     };
-    let (front, bank) = (ingress("", &rule("a.test", "/")), "db.bank.svc.cluster.local");
+    let front = ingress("", &rule("a.test", "/"));
+    let bank = "db.bank.svc.cluster.local";
     for own in [
         login("https://$host/check"),
         login("http://login.default.svc/"),

@@ -447,10 +447,8 @@ impl Sim {
                 let pods = self.state.owned_by(&set.metadata.uid);
                 let pods: Vec<&Pod> = pods.filter_map(|object| Pod::from_object(object)).collect();
                 let active = pods.iter().filter(|pod| !pod.metadata.is_deleting());
-                let (all, ready) = (
-                    active.clone().count(),
-                    active.filter(|pod| pod.is_ready()).count(),
-                );
+                let all = active.clone().count();
+                let ready = active.filter(|pod| pod.is_ready()).count();
                 let ending = pods.len() - all;
                 write!(line, " | rev {}: {ready} of {all} ready", revision(set)).unwrap();
                 if ending > 0 {

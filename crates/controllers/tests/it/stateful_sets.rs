@@ -29,7 +29,8 @@ fn pods(sim: &Sim) -> String {
 
 /// The pods after each of the next seconds in which something changes.
 fn follow(sim: &mut Sim, secs: u64) -> String {
-    let (mut last, mut lines) = (String::new(), String::new());
+    let mut last = String::new();
+    let mut lines = String::new();
     for second in 0..=secs {
         let now = pods(sim);
         if now != last {

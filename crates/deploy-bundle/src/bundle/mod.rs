@@ -111,7 +111,8 @@ impl Bundle {
         mut progress: impl FnMut(u64, u64),
     ) -> Result<()> {
         let mut copy = || -> io::Result<()> {
-            let (mut input, mut buffer) = (Cursor(&self.parts, 0), vec![0; 1 << 20]);
+            let mut input = Cursor(&self.parts, 0);
+            let mut buffer = vec![0; 1 << 20];
             let mut output = Output::new(path.with_added_extension("new"), part_bytes);
             while let count @ 1.. = input.read(&mut buffer)? {
                 output.write_all(&buffer[..count])?;
@@ -148,7 +149,8 @@ impl Bundle {
 
     /// Checks every member against its digest. `progress` gets the bytes read and their total.
     pub async fn verify(&self, mut progress: impl FnMut(u64, u64)) -> Result<()> {
-        let (mut done, total) = (0, self.members.values().map(|member| member.size).sum());
+        let mut done = 0;
+        let total = self.members.values().map(|member| member.size).sum();
         for (name, &digest) in &self.sums {
             let member = self.member(name)?;
             let mut content = verified(

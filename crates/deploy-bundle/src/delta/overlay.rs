@@ -50,7 +50,9 @@ impl<'a> Overlay<'a> {
         if let Some(member) = self.bundle.stored_blob(input.digest) {
             return member.stream(offset);
         }
-        let (base, image, input) = (Arc::clone(&self.base), image.clone(), input.clone());
+        let base = Arc::clone(&self.base);
+        let image = image.clone();
+        let input = input.clone();
         stream::once(async move { base.blob(&image, &input, offset).await })
             .try_flatten()
             .boxed()

@@ -35,7 +35,8 @@ impl Splice {
         offset: u64,
         read: impl Fn(&Descriptor, u64) -> ByteStream,
     ) -> Option<ByteStream> {
-        let (mut parts, mut skip) = (Vec::new(), offset);
+        let mut parts = Vec::new();
+        let mut skip = offset;
         for range in &self.ranges {
             let skipped = skip.min(range.length);
             skip -= skipped;

@@ -68,7 +68,8 @@ impl Converter<'_> {
 
     /// The mount of a relative path.
     pub(super) fn project_path(&mut self, service: &Service<'_>, entry: Entry<'_>) -> Option<Mount> {
-        let (site, source) = (&self.options.site, entry.node["source"].str());
+        let site = &self.options.site;
+        let source = entry.node["source"].str();
         if let Some(root) = files::ancestors(source).find(|root| site.claims.contains_key(&claim_name(root)))
         {
             return Some(self.in_claim(entry.node, root, None));

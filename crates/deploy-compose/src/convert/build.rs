@@ -7,7 +7,8 @@ impl Converter<'_> {
         if let Some(image) = self.options.images.get(service.key) {
             return image.clone();
         }
-        let (node, image) = (service.node, self.project.image(service.key));
+        let node = service.node;
+        let image = self.project.image(service.key);
         if node["build"].is_set() {
             let message = format!(
                 "only `skep stack deploy` builds: build the image {image}, and copy it with `skep image push {image}`"

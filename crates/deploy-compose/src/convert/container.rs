@@ -85,7 +85,8 @@ impl Converter<'_> {
     }
 
     fn environment(&mut self, service: &Service<'_>) -> Json {
-        let (mut fields, mut variables) = (BTreeMap::new(), Vec::new());
+        let mut fields = BTreeMap::new();
+        let mut variables = Vec::new();
         for (name, node) in service.node["environment"]
             .entries()
             .filter(|(_, node)| node.is_set())
@@ -148,7 +149,8 @@ fn fill_placeholders(
 /// The container's `command` and `args`.
 fn command(service: &Node, report: &mut Report) -> (Vec<String>, Vec<String>) {
     let words = |node: &Node| node.texts().into_iter().map(escape).collect::<Vec<_>>();
-    let (entrypoint, command) = (&service["entrypoint"], &service["command"]);
+    let entrypoint = &service["entrypoint"];
+    let command = &service["command"];
     if entrypoint.is_set() && matches!(entrypoint.texts()[..], [] | [""]) {
         if command.items().is_empty() {
             report.error(

@@ -46,10 +46,8 @@ impl Converter<'_> {
         let is_own = |name: &&str| {
             definition["external"].is_true() || *name != format!("{}_{source}", self.project.name())
         };
-        let (at, key) = (
-            &definition.at,
-            definition["name"].filled().filter(is_own).unwrap_or(source),
-        );
+        let at = &definition.at;
+        let key = definition["name"].filled().filter(is_own).unwrap_or(source);
         let mut name = self.report.keep(at, checked_name(key))?;
         match self.report.keep(at, self.content(definition))? {
             None => self.output.requirements.push(Requirement {
@@ -112,7 +110,8 @@ impl Converter<'_> {
 
     /// A read-only copy of a relative path, which any node can have. It is a Secret, as such files often hold keys.
     pub(super) fn copied(&mut self, service: &Service<'_>, entry: &Node, copies: Vec<ProjectFile>) -> Mount {
-        let (mut data, mut items) = (json!({}), Vec::new());
+        let mut data = json!({});
+        let mut items = Vec::new();
         for (index, copy) in copies.into_iter().enumerate() {
             let for_all = if copy.mode & 0o100 == 0 { 0o444 } else { 0o555 };
             let is_opened = copy.is_private() && security::is_unprivileged(service.node);
@@ -140,7 +139,10 @@ impl Converter<'_> {
 
     /// The files at and below a mount's source; `None` unless there are some, and a Secret can hold them.
     pub(super) fn read_tree(&mut self, entry: &Node) -> Option<Vec<ProjectFile>> {
-        let (mut copies, mut pending, mut entries, mut bytes) = (Vec::new(), vec![String::new()], 0, 0);
+        let mut copies = Vec::new();
+        let mut pending = vec![String::new()];
+        let mut entries = 0;
+        let mut bytes = 0;
         while let Some(path) = pending.pop() {
             match self
                 .files

@@ -56,7 +56,8 @@ impl<'a> Closure<'a> {
             edges[indexes[service.host]].extend(needed.map(|other| indexes[other.host]));
         }
         let reached_from = |start: usize| {
-            let (mut reached, mut pending) = (vec![false; edges.len()], vec![start]);
+            let mut reached = vec![false; edges.len()];
+            let mut pending = vec![start];
             while let Some(index) = pending.pop() {
                 if !std::mem::replace(&mut reached[index], true) {
                     pending.extend(&edges[index]);

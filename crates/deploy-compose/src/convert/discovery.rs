@@ -62,7 +62,8 @@ impl<'a> Converter<'a> {
 
     /// What the cluster's DNS makes Docker's names of: spellings, the beginnings of container names, and networks after a dot.
     fn forms(&self, object: &str, name: &Name<'_>) -> Vec<String> {
-        let (project, mut more) = (self.project.name(), BTreeSet::new());
+        let project = self.project.name();
+        let mut more = BTreeSet::new();
         for holder in &name.holders {
             if holder.name == object && !holder.node["container_name"].is_set() {
                 more.extend(['-', '_'].map(|joint| format!("{project}{joint}{}{joint}", holder.key)));
@@ -134,10 +135,8 @@ impl<'a> Converter<'a> {
 
     fn service_spec(&mut self, object: &str, name: &Name<'_>) -> Json {
         let first = name.holders[0];
-        let (mode, selector) = (
-            &first.node["deploy"]["endpoint_mode"],
-            json!({label(object): "true"}),
-        );
+        let mode = &first.node["deploy"]["endpoint_mode"];
+        let selector = json!({label(object): "true"});
         if mode.str() == "vip" {
             let ports = ports::declared(first.node, self.report);
             if !ports.is_empty() {

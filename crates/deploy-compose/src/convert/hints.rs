@@ -11,10 +11,8 @@ pub const CONTAINER_NAME: &str = "skep.io/container-name";
 pub const NO_ENTRYPOINT: &str = "skep.io/no-entrypoint";
 
 pub(super) fn annotate(service: &Service<'_>, workload: &mut Json) {
-    let (annotations, entrypoint) = (
-        &mut workload["metadata"]["annotations"],
-        &service.node["entrypoint"],
-    );
+    let annotations = &mut workload["metadata"]["annotations"];
+    let entrypoint = &service.node["entrypoint"];
     annotations[CONTAINER_NAME] = json!(service.node["container_name"].filled());
     if entrypoint.is_set() && matches!(entrypoint.texts()[..], [] | [""]) {
         annotations[NO_ENTRYPOINT] = "true".into();

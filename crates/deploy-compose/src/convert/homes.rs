@@ -133,7 +133,8 @@ impl Converter<'_> {
         let first = settled
             .or(members().min_by_key(|pod| pod.host().key))
             .expect("a group has a pod");
-        let (name, at) = (home_name(first), &first.host().node.at);
+        let name = home_name(first);
+        let at = &first.host().node.at;
         // As under Compose, a path means that of the machine where the command is run.
         let is_placed = members().any(|pod| pod.host().node["deploy"]["placement"]["constraints"].is_set());
         let has_path = places
@@ -173,7 +174,8 @@ fn groups(pods: &[Pod<'_>]) -> Vec<Vec<usize>> {
             other => vec![other.clone()],
         };
         for other in linked.iter().filter_map(|place| holders.get(place)) {
-            let (from, to) = (group_of[index], group_of[*other]);
+            let from = group_of[index];
+            let to = group_of[*other];
             if from != to {
                 group_of
                     .iter_mut()

@@ -161,7 +161,8 @@ struct Service<'a> {
 }
 
 fn services<'a>(project: &'a Project, report: &mut Report) -> BTreeMap<&'a str, Service<'a>> {
-    let (mut services, mut keys) = (BTreeMap::new(), BTreeMap::new());
+    let mut services = BTreeMap::new();
+    let mut keys = BTreeMap::new();
     for (key, node) in project.root["services"].entries() {
         let name = report.keep(&node.at, checked_name(key)).unwrap_or_default();
         if let Some(other) = keys.insert(name.clone(), key).filter(|_| !name.is_empty()) {

@@ -57,7 +57,8 @@ impl Mount {
 
 impl<'a> Converter<'a> {
     pub(super) fn mounts(&mut self, service: &'a Service<'a>) -> Mounts {
-        let (node, mut mounts) = (service.node, Mounts::default());
+        let node = service.node;
+        let mut mounts = Mounts::default();
         for entry in self.entries(service, &mut BTreeSet::new()) {
             if let Some(mount) = self.volume_entry(service, entry, &mut mounts) {
                 self.add_mount(&mut mounts, &entry.node.at, entry.node["target"].str(), mount);
@@ -135,14 +136,12 @@ impl<'a> Converter<'a> {
                 format!("`{target}` is not an absolute path in the container: begin it with `/`"),
             );
         }
-        let (
-            Mount {
-                mut volume,
-                mut options,
-                data,
-            },
-            target,
-        ) = (mount, files::join("/", target));
+        let Mount {
+            mut volume,
+            mut options,
+            data,
+        } = mount;
+        let target = files::join("/", target);
         let source = volume
             .as_object()
             .and_then(|fields| fields.keys().next())
@@ -176,7 +175,8 @@ impl<'a> Converter<'a> {
         listed: Entry<'_>,
         mounts: &mut Mounts,
     ) -> Option<Mount> {
-        let (entry, read_only) = (listed.node, listed.read_only);
+        let entry = listed.node;
+        let read_only = listed.read_only;
         let mut mount = match (entry["type"].text().unwrap_or("volume"), entry["source"].filled()) {
             (_, Some(source)) if source.contains("{{") => self.refuse(
                 entry,

@@ -57,7 +57,8 @@ fn constraint(text: &str) -> Result<Json, String> {
     let (attribute, value) = sides.ok_or_else(|| {
         format!("`{text}` is not a constraint: write it like node.labels.disk == ssd, or with !=")
     })?;
-    let (attribute, value) = (attribute.trim(), value.trim());
+    let attribute = attribute.trim();
+    let value = value.trim();
     if attribute == "node.role" {
         let operator = match (value.to_ascii_lowercase().as_str(), is_equal) {
             ("manager", true) | ("worker", false) => "Exists",

@@ -36,7 +36,9 @@ impl Converter<'_> {
         for label in self.networks(host, &published).into_iter().chain(of_names) {
             labels[label] = "true".into();
         }
-        let (mut containers, mut volumes, mut options) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let mut containers = Vec::new();
+        let mut volumes = BTreeMap::new();
+        let mut options = BTreeMap::new();
         for (service, mounts) in &pod.members {
             self.check_network_mode(service);
             let ports = if service.key == host.key {
@@ -75,7 +77,8 @@ impl Converter<'_> {
 
     /// True if a service of the pod shares this kind of namespace (`pid` or `ipc`) with the node; and with the pod's others.
     fn shares(&mut self, pod: &Pod<'_>, kind: &str) -> (Option<bool>, Option<bool>) {
-        let (mut with_node, mut with_pod) = (false, false);
+        let mut with_node = false;
+        let mut with_pod = false;
         for mode in pod.services().map(|service| &service.node[kind]) {
             match (mode.str(), sharing::named(self.project, mode.str())) {
                 ("" | "private" | "shareable", _) => {}
@@ -92,11 +95,13 @@ impl Converter<'_> {
 
     fn pod_spec(&mut self, pod: &Pod<'_>) -> Json {
         let service = pod.host();
-        let (node, selector) = (service.node, self.selector(service));
+        let node = service.node;
+        let selector = self.selector(service);
         let grace = pod
             .services()
             .map(|member| member.node["stop_grace_period"].seconds().unwrap_or(10));
-        let ((host_pid, shares_pid), (host_ipc, _)) = (self.shares(pod, "pid"), self.shares(pod, "ipc"));
+        let (host_pid, shares_pid) = self.shares(pod, "pid");
+        let (host_ipc, _) = self.shares(pod, "ipc");
         json!({
             "terminationGracePeriodSeconds": grace.max(),
             "automountServiceAccountToken": false,

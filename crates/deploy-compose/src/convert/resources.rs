@@ -8,7 +8,8 @@ const GPU: &str = "nvidia.com/gpu";
 
 pub(super) fn of(service: &Node, report: &mut Report) -> Json {
     let resources = &service["deploy"]["resources"];
-    let (limit, reserved) = (&resources["limits"], &resources["reservations"]);
+    let limit = &resources["limits"];
+    let reserved = &resources["reservations"];
     let mut limits = amounts(
         limit["cpus"].or(&service["cpus"]),
         limit["memory"].or(&service["mem_limit"]),

@@ -74,7 +74,8 @@ impl<'a> Converter<'a> {
     }
 
     fn check_guest(&mut self, guest: &Service<'_>, host: &Service<'_>) {
-        let (node, key) = (guest.node, host.key);
+        let node = guest.node;
+        let key = host.key;
         if self.runs_to_completion(guest) || self.runs_to_completion(host) {
             let message =
                 format!("a job cannot share a pod: give it a network of its own, and use the name `{key}`");

@@ -14,7 +14,8 @@ const DEADLINE: u64 = 600;
 
 pub(super) fn configure(service: &Service<'_>, kind: Kind, workload: &mut Json, report: &mut Report) {
     let config = &service.node["deploy"]["update_config"];
-    let (spec, delay) = (&mut workload["spec"], config["delay"].seconds());
+    let spec = &mut workload["spec"];
+    let delay = config["delay"].seconds();
     spec["minReadySeconds"] = json!(delay);
     if kind == Kind::Deployment {
         spec["strategy"] = strategy(service, kind, config);

@@ -105,10 +105,8 @@ impl<'a> Converter<'a> {
         } else {
             "ReadWriteMany"
         }]);
-        let (site, body) = (
-            &self.options.site,
-            json!({"metadata": {"annotations": annotations}, "spec": {"accessModes": modes}}),
-        );
+        let site = &self.options.site;
+        let body = json!({"metadata": {"annotations": annotations}, "spec": {"accessModes": modes}});
         if volume["external"].is_true() {
             let is_placed = uses
                 .iter()

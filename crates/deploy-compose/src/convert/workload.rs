@@ -46,7 +46,8 @@ impl Converter<'_> {
         template: &Json,
         writes_local_volume: bool,
     ) -> Kind {
-        let (spec, mode) = (&template["spec"], &service.node["deploy"]["mode"]);
+        let spec = &template["spec"];
+        let mode = &service.node["deploy"]["mode"];
         let uses_slot = spec["containers"][0]["env"]
             .as_array()
             .into_iter()
@@ -76,7 +77,8 @@ impl Converter<'_> {
     }
 
     fn job(&self, service: &Service<'_>, restart: Restart, job: &mut Json) {
-        let (spec, count) = (&mut job["spec"], service.replicas().unwrap_or(1));
+        let spec = &mut job["spec"];
+        let count = service.replicas().unwrap_or(1);
         spec["completions"] = count.into();
         spec["parallelism"] = count.into();
         spec["template"]["spec"]["restartPolicy"] = "Never".into();
@@ -98,7 +100,8 @@ impl Converter<'_> {
     }
 
     fn long_running(&mut self, service: &Service<'_>, kind: Kind, restart: Restart, workload: &mut Json) {
-        let (deploy, spec) = (&service.node["deploy"], &mut workload["spec"]);
+        let deploy = &service.node["deploy"];
+        let spec = &mut workload["spec"];
         let policy = &deploy["restart_policy"];
         if restart == Restart::Always && policy["max_attempts"].is_set() {
             self.report

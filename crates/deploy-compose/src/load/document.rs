@@ -59,7 +59,8 @@ impl Project {
 
     /// Keeps the definitions that services use, and names them.
     fn complete_section(&self, document: &mut Json, section: &str) {
-        let (mut defined, mut kept) = (remove(document, section), Map::new());
+        let mut defined = remove(document, section);
+        let mut kept = Map::new();
         let services = document["services"].as_object().into_iter().flat_map(Map::values);
         let used: BTreeSet<&str> = services.flat_map(|service| used(service, section)).collect();
         for key in used {

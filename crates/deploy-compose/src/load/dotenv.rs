@@ -24,7 +24,8 @@ pub(super) fn read(
 ) -> Option<Variables> {
     let mut at = Location::of_file(&source.name);
     let text = report.keep(&at, yaml::decode(&source.content))?;
-    let (mut rest, mut own) = (text.as_str(), Variables::new());
+    let mut rest = text.as_str();
+    let mut own = Variables::new();
     (at.line, at.column) = (1, 1);
     while !rest.is_empty() {
         let (statement, after) = report.keep(&at, statement(rest, format))?;

@@ -22,7 +22,8 @@ pub(super) fn normal(chosen: Option<&str>, directory: &str) -> String {
 
 fn in_files(input: &Input, variables: &Variables) -> Option<String> {
     // Mistakes are reported when the files are loaded.
-    let (at, report) = (&Location::default(), &mut Report::default());
+    let at = &Location::default();
+    let report = &mut Report::default();
     let files = input.sources.iter();
     let documents = files.filter_map(|source| yaml::parse(at, &source.content, report));
     let names = documents.flatten().filter_map(|root| root["name"].scalar());

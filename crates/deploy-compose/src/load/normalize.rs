@@ -107,7 +107,9 @@ impl Normalizer<'_> {
             node.reading = None;
             return;
         }
-        let (mut copy, report, scope) = (node.clone(), &mut Report::default(), self.scope);
+        let mut copy = node.clone();
+        let report = &mut Report::default();
+        let scope = self.scope;
         Normalizer { scope, report }.node(&mut copy, shape, &node.at.field);
         for diagnostic in report.diagnostics() {
             self.report.warn(&diagnostic.at, &diagnostic.message);
@@ -192,7 +194,8 @@ impl Normalizer<'_> {
 
     fn record(&mut self, node: &mut Node, fields: Fields) -> Result<(), String> {
         rewrite_alternatives(node);
-        let (field, is_bind) = (node.at.field.clone(), node["type"].str() == "bind");
+        let field = node.at.field.clone();
+        let is_bind = node["type"].str() == "bind";
         let map = node
             .map_mut()
             .ok_or("expected a mapping: write `key: value` lines, with a space after the colon")?;

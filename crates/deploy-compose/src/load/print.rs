@@ -29,7 +29,8 @@ impl Printer<'_> {
         if !path.str().starts_with('.') || self.directory.is_empty() {
             return path.to_json();
         }
-        let (mut directory, mut rest) = (self.directory, path.str());
+        let mut directory = self.directory;
+        let mut rest = path.str();
         while let Some(below) = rest.strip_prefix("../").or((rest == "..").then_some(".")) {
             (directory, rest) = (directory.rsplit_once('/').unwrap_or_default().0, below);
         }

@@ -102,10 +102,8 @@ impl Loader<'_> {
             .keep(&include.at, follow(&mut self.including, first.to_owned()))?;
         let parent = files::parent(first);
         let directory = include["project_directory"].text().unwrap_or(&parent);
-        let (sources, env_files) = (
-            self.read_all(&include["path"])?,
-            self.read_all(&include["env_file"])?,
-        );
+        let sources = self.read_all(&include["path"])?;
+        let env_files = self.read_all(&include["env_file"])?;
         let variables = &self.variables(&env_files, Scope { directory, ..scope })?;
         let project = self.project(&sources, Scope { directory, variables });
         self.including.pop();

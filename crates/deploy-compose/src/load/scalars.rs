@@ -66,7 +66,8 @@ fn time(text: &str) -> Option<String> {
         _ => return None,
     };
     let (clock, fraction) = clock.split_once('.').unwrap_or((clock, ""));
-    let ([year, month, day], [hour, minute, second]) = (three(date, '-')?, three(clock, ':')?);
+    let [year, month, day] = three(date, '-')?;
+    let [hour, minute, second] = three(clock, ':')?;
     let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
     let days = match month {
         2 => 28 + u16::from(is_leap),

@@ -46,7 +46,9 @@ pub(super) fn port(text: &str) -> Result<Json, String> {
     let (ports, protocol) = text.split_once('/').unzip();
     let mut parts = ports.unwrap_or(text).rsplitn(3, ':');
     let mut next = || parts.next().filter(|part| !part.is_empty());
-    let (target, published, host_ip) = (next(), next(), next());
+    let target = next();
+    let published = next();
+    let host_ip = next();
     Ok(json!({
         "target": target.ok_or_else(|| format!("`{text}` names no port of the container: write it like 8080:80"))?,
         "published": published,

@@ -8,8 +8,10 @@ pub(super) struct Words<'a> {
 }
 
 pub(super) fn split(text: &str) -> Result<Words<'_>, String> {
-    let (mut words, mut word) = (Vec::new(), None::<String>);
-    let (mut rest, mut quote) = (text.chars(), None);
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut rest = text.chars();
+    let mut quote = None;
     let dropped = loop {
         let here = rest.as_str();
         match (rest.next(), quote) {

@@ -103,7 +103,8 @@ impl<'a> Reader<'a> {
     fn node(&mut self, event: Event<'a>, at: &Location, depth: usize) -> Option<Node> {
         self.check_depth(at, depth)?;
         self.report.spend(at, size_of::<Node>())?;
-        let (anchor, tag) = (event.anchor_id(), self.report.keep(at, tag(event.tag()))?);
+        let anchor = event.anchor_id();
+        let tag = self.report.keep(at, tag(event.tag()))?;
         let is_quoted = event.tag().is_some_and(|tag| tag.suffix() == "str");
         let mut reading = None;
         let value = match event {
@@ -163,7 +164,8 @@ impl<'a> Reader<'a> {
     }
 
     fn map(&mut self, depth: usize) -> Option<Value> {
-        let (mut own, mut inherited) = (BTreeMap::<String, Node>::new(), BTreeMap::new());
+        let mut own = BTreeMap::<String, Node>::new();
+        let mut inherited = BTreeMap::new();
         loop {
             let (event, at) = self.next()?;
             if matches!(event, Event::MappingEnd) {

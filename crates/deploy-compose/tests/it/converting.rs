@@ -115,10 +115,8 @@ fn a_missing_restart_means_what_it_does_to_the_program_that_the_file_is_for() {
 
 #[test]
 fn only_swarm_restarts_an_unhealthy_container() {
-    let (of_compose, of_swarm) = (
-        web("healthcheck: {test: ping}").container(),
-        web("healthcheck: {test: ping}, deploy: {replicas: 1}").container(),
-    );
+    let of_compose = web("healthcheck: {test: ping}").container();
+    let of_swarm = web("healthcheck: {test: ping}, deploy: {replicas: 1}").container();
     assert!(of_compose["livenessProbe"].is_null() && of_compose["readinessProbe"].is_object());
     assert!(of_swarm["livenessProbe"].is_object());
     assert_eq!(

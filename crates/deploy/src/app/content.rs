@@ -43,7 +43,8 @@ impl Content {
     /// # Errors
     /// If a file of the bundle is damaged.
     pub(crate) fn of_bundle(bundle: &Bundle) -> anyhow::Result<Self> {
-        let (contents, mut content) = (bundle.contents(), Self::of_manifests(bundle.json(MANIFESTS)?));
+        let contents = bundle.contents();
+        let mut content = Self::of_manifests(bundle.json(MANIFESTS)?);
         for chart in &contents.charts {
             for name in [chart.package_file(), chart.rendered_file()]
                 .into_iter()
@@ -174,7 +175,8 @@ fn apply_patch(manifests: &mut Vec<Value>, patch: &Value, namespace: &str) -> an
         Some(version.rsplit_once('/').map_or("", |(group, _)| group).to_owned())
     };
     let matches = |object: &Value| {
-        let (wanted, own) = (&patch["metadata"], &object["metadata"]);
+        let wanted = &patch["metadata"];
+        let own = &object["metadata"];
         let own_namespace = own["namespace"].as_str().unwrap_or(namespace);
         patch["kind"] == object["kind"]
             && wanted["name"] == own["name"]
@@ -220,10 +222,8 @@ mod tests {
 
     #[test]
     fn lists_of_built_in_kinds_merge_by_key_and_those_of_custom_kinds_are_replaced() {
-        let (list, change) = (
-            "spec: {containers: [{name: a, image: x}, {name: b}]}",
-            "spec: {containers: [{name: a, image: z}]}",
-        );
+        let list = "spec: {containers: [{name: a, image: x}, {name: b}]}";
+        let change = "spec: {containers: [{name: a, image: z}]}";
         let containers = |version: &str| {
             let manifest = format!("{{apiVersion: {version}, kind: Pod, metadata: {{name: p}}, {list}}}");
             patched(

@@ -43,7 +43,8 @@ pub async fn drift(ctx: &Context, document: &Document) -> anyhow::Result<Option<
         Err(error) if recreate::is_needed(&error) => return Ok(Some(Drift::Immutable)),
         written => written?,
     };
-    let (live, merged) = (comparable(live), comparable(written.object));
+    let live = comparable(live);
+    let merged = comparable(written.object);
     Ok((written.result != WriteResult::Unchanged && live != merged).then_some(Drift::Changed(live, merged)))
 }
 
@@ -94,7 +95,8 @@ pub(crate) async fn mend_chart(
     chart: &str,
     documents: Vec<Document>,
 ) -> anyhow::Result<String> {
-    let ((namespace, release), mut lines) = (chart.split_once('/').unwrap_or_default(), String::new());
+    let (namespace, release) = chart.split_once('/').unwrap_or_default();
+    let mut lines = String::new();
     let ownership = json!({ "metadata": {
         "labels": { "app.kubernetes.io/managed-by": "Helm" },
         "annotations": { "meta.helm.sh/release-name": release, "meta.helm.sh/release-namespace": namespace },

@@ -119,7 +119,8 @@ pub fn check_name(name: &str) -> anyhow::Result<String> {
 
 /// Applications for two namespaces often share a ClusterRole or a definition: these count only if there is nothing else.
 fn overlaps(app: &Application, traits: Traits<'_>) -> bool {
-    let (spec, objects) = (&app.spec, &app.spec.objects);
+    let spec = &app.spec;
+    let objects = &app.spec.objects;
     let is_cluster_wide = spec.charts.is_empty() && objects.iter().all(|object| object.namespace.is_empty());
     let is_listed = |manifest: &Value| {
         let text = |pointer| manifest.pointer(pointer).and_then(Value::as_str);

@@ -162,7 +162,8 @@ async fn conclude(
 ) -> anyhow::Result<()> {
     let synced =
         Condition::find(&app.status.conditions, Application::SYNCED).context("the source is gone")?;
-    let (name, session) = (&app.metadata.name, Session { ctx, options });
+    let name = &app.metadata.name;
+    let session = Session { ctx, options };
     ensure!(
         accepted.contains(&synced.reason.as_str()),
         "{name} is not synced ({}): {}",
@@ -200,7 +201,8 @@ pub(super) async fn until(
     options: &InstallOptions,
     holds: impl Fn(&Application) -> bool,
 ) -> anyhow::Result<Application> {
-    let (id, name) = (id(app), &app.metadata.name);
+    let id = id(app);
+    let name = &app.metadata.name;
     let reached = live::follow(ctx, &id, async |document: Option<&Value>| {
         let app: Application = live::typed(document.with_context(|| format!("{name} was deleted"))?.clone())?;
         Ok(Some(app).filter(&holds))

@@ -246,13 +246,11 @@ impl<'a> Record<'a> {
         if self.number().is_none() {
             return Ok(());
         }
-        let (number, cause) = (
-            self.number,
-            failure.map(|failure| {
-                self.ctx
-                    .redact(&self.redactor.redact(&crate::fleet::one_line(failure)))
-            }),
-        );
+        let number = self.number;
+        let cause = failure.map(|failure| {
+            self.ctx
+                .redact(&self.redactor.redact(&crate::fleet::one_line(failure)))
+        });
         let mut after = self.app.spec.clone();
         conclude(&mut after, number, cause.as_deref());
         let surplus = Vec::from_iter(surplus(&after).into_iter().cloned());
@@ -286,7 +284,8 @@ impl<'a> Record<'a> {
         &mut self,
         mut change: impl FnMut(&mut ApplicationSpec),
     ) -> anyhow::Result<()> {
-        let (ctx, id) = (self.ctx, self.id());
+        let ctx = self.ctx;
+        let id = self.id();
         if self.app.metadata.uid.is_empty() && reads::find(ctx, &id).await?.is_none() {
             let mut spec = ApplicationSpec::default();
             change(&mut spec);
@@ -301,7 +300,8 @@ impl<'a> Record<'a> {
             let mut spec = before.clone();
             change(&mut spec);
             // By merge patch, so that the fields of a newer server stay; those that are gone become `null`.
-            let (old, mut fields) = (json!(before), json!(spec));
+            let old = json!(before);
+            let mut fields = json!(spec);
             for name in old.as_object().into_iter().flat_map(|old| old.keys()) {
                 fields[name] = fields[name].take();
             }

@@ -16,14 +16,13 @@ use crate::stack::{self, RemoveOptions};
 /// # Errors
 /// If the server or Helm refuses.
 pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<()> {
-    let (meta, method) = (
-        &app.metadata,
-        app.spec
-            .releases
-            .last()
-            .map(|release| release.method)
-            .unwrap_or_default(),
-    );
+    let meta = &app.metadata;
+    let method = app
+        .spec
+        .releases
+        .last()
+        .map(|release| release.method)
+        .unwrap_or_default();
     removable(ctx, app, pruning).await?;
     pulled::withdraw(ctx, app).await?;
     delete_account(ctx, app).await?;
@@ -65,10 +64,8 @@ pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) ->
 
 /// Fails if a Helm release would stay: its record has to stay too, and so nothing of it may change.
 async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) -> anyhow::Result<Record<'a>> {
-    let (meta, origin) = (
-        &app.metadata,
-        Origin::next_of(app, ReleaseMethod::default(), String::new()),
-    );
+    let meta = &app.metadata;
+    let origin = Origin::next_of(app, ReleaseMethod::default(), String::new());
     let record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
     match super::prune::kept_chart(&record, pruning).await? {
         Some(why) => bail!(
@@ -96,11 +93,10 @@ pub(crate) async fn forget(ctx: &Context, stack: &str) -> anyhow::Result<bool> {
 /// Deletes the account that `skep app add` has created, which is known by its binding, as far as the user may. It stays if another
 /// application uses it.
 async fn delete_account(ctx: &Context, app: &Application) -> anyhow::Result<()> {
-    let (namespace, name) = (&app.metadata.namespace, &app.metadata.name);
-    let (account, apps) = (
-        account_name(name),
-        live::list_as::<Application>(ctx, namespace, "").await?,
-    );
+    let namespace = &app.metadata.namespace;
+    let name = &app.metadata.name;
+    let account = account_name(name);
+    let apps = live::list_as::<Application>(ctx, namespace, "").await?;
     let mut sources = apps.iter().filter_map(|other| other.spec.source.as_ref());
     if sources.any(|source| source.service_account_name == account) {
         return Ok(());

@@ -17,7 +17,8 @@ use crate::{
 /// # Errors
 /// If the cluster cannot be reached; a refusal is a warning.
 pub async fn record_revisions(ctx: &Context, namespace: &str, release: &str) -> anyhow::Result<()> {
-    let (origin, chart) = (Origin::chart(release), format!("{namespace}/{release}"));
+    let origin = Origin::chart(release);
+    let chart = format!("{namespace}/{release}");
     let mut record = Record::find(ctx, namespace, &origin, (&[], &[]), false).await?;
     let spec = &record.app.spec;
     if !record.is_kept()

@@ -67,7 +67,9 @@ pub(super) async fn read(
     app: &Application,
     release: &ApplicationRelease,
 ) -> anyhow::Result<Content> {
-    let (number, name, mut packed) = (release.number, &app.metadata.name, Vec::new());
+    let number = release.number;
+    let name = &app.metadata.name;
+    let mut packed = Vec::new();
     let lost = |why: &str| {
         format!(
             "the content of release {number} of {name} is {why}: install it again from {}",

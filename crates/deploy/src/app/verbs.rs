@@ -61,10 +61,8 @@ pub async fn roll_back(
     number: Option<i32>,
     options: &InstallOptions,
 ) -> anyhow::Result<()> {
-    let (name, has_worked) = (
-        &app.metadata.name,
-        [ReleasePhase::Deployed, ReleasePhase::Superseded],
-    );
+    let name = &app.metadata.name;
+    let has_worked = [ReleasePhase::Deployed, ReleasePhase::Superseded];
     let mut earlier = app.spec.releases.iter().rev().skip(1);
     let release = match number {
         Some(_) => release_of(app, number)?,
@@ -81,7 +79,8 @@ pub(crate) async fn recover(
     failure: anyhow::Error,
     options: &InstallOptions,
 ) -> anyhow::Error {
-    let (ctx, app) = (record.ctx, record.app());
+    let ctx = record.ctx;
+    let app = record.app();
     // Nothing has changed, or only what the deployed release has too.
     if record
         .number()
@@ -125,12 +124,11 @@ pub async fn documents(
     app: &Application,
     number: Option<i32>,
 ) -> anyhow::Result<(Vec<Document>, String)> {
-    let (release, namespace) = (release_of(app, number)?, &app.metadata.namespace);
+    let release = release_of(app, number)?;
+    let namespace = &app.metadata.namespace;
     let ctx = &ctx.with_default_namespace(namespace);
-    let (origin, options) = (
-        Origin::next_of(app, release.method, String::new()),
-        InstallOptions::default(),
-    );
+    let origin = Origin::next_of(app, release.method, String::new());
+    let options = InstallOptions::default();
     if let Some(name) = helm_release(app) {
         let mut revisions = Revision::all(ctx, namespace, name, usize::MAX).await?.into_iter();
         let found = revisions.find(|revision| revision.number == release.number);
@@ -276,7 +274,8 @@ async fn helm_rollback(
     revision: i32,
     options: &InstallOptions,
 ) -> anyhow::Result<()> {
-    let (namespace, helm) = (ctx.namespace(), Helm::find(ctx, None)?);
+    let namespace = ctx.namespace();
+    let helm = Helm::find(ctx, None)?;
     if !options.pruning.delete_claims {
         let holders = DataHolders::of(ctx, &helm, namespace, name, Operation::Rollback).await?;
         holders

@@ -39,7 +39,9 @@ impl Images {
     pub(super) async fn plan(transfer: &Transfer<'_>) -> anyhow::Result<Self> {
         let plans = transfer.bundle.plans().await?;
         let catalog = catalog(transfer).await?;
-        let (mut images, mut seen, mut missing) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        let mut images = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut missing = BTreeSet::new();
         for plan in plans {
             let mut upload_bytes = 0;
             for blob in plan.blobs.iter().filter(|blob| seen.insert(blob.digest)) {
@@ -160,7 +162,8 @@ pub(super) async fn outdated(transfer: &Transfer<'_>) -> anyhow::Result<String> 
 
 /// A line for each image that these objects need, and that neither the bundle nor an offline cluster has.
 pub(super) async fn absent(transfer: &Transfer<'_>, objects: &[Value]) -> anyhow::Result<String> {
-    let (mut named, mut text) = (NamedImages::default(), String::new());
+    let mut named = NamedImages::default();
+    let mut text = String::new();
     objects.iter().for_each(|object| named.search(object));
     let bundled = BTreeSet::from_iter(names(transfer).iter().map(Reference::key));
     let needed = named
@@ -248,13 +251,16 @@ async fn prefetch(
     names: &[Reference],
     nodes: &[String],
 ) -> anyhow::Result<Vec<NodeImages>> {
-    let (mut meter, mut failed) = (transfer.session.ctx.meter("on the nodes"), BTreeSet::new());
+    let mut meter = transfer.session.ctx.meter("on the nodes");
+    let mut failed = BTreeSet::new();
     loop {
         let survey = transfer
             .session
             .retry(async || Ok(transfer.cluster.prefetch(names, nodes).await?))
             .await?;
-        let (mut done, mut total, mut is_over) = (0, 0, true);
+        let mut done = 0;
+        let mut total = 0;
+        let mut is_over = true;
         for NodeImages { node, images, .. } in &survey {
             for (name, image) in names.iter().zip(images) {
                 let key = (node.clone(), name);

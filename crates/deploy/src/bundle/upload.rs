@@ -22,7 +22,8 @@ struct Upload<'a> {
 /// Splits images, given by their missing blobs, into consecutive groups within which no two would send the same blob.
 pub(super) fn independent_groups(missing: &[&[Digest]]) -> Vec<Range<usize>> {
     let mut groups: Vec<Range<usize>> = Vec::new();
-    let (mut sent, mut pending) = (BTreeSet::new(), BTreeSet::new());
+    let mut sent = BTreeSet::new();
+    let mut pending = BTreeSet::new();
     for (index, blobs) in missing.iter().enumerate() {
         match groups.last_mut() {
             Some(group) if !blobs.iter().any(|blob| pending.contains(blob)) => group.end += 1,
@@ -70,7 +71,8 @@ impl<'a> Upload<'a> {
     }
 
     async fn run(&self, transfer: &Transfer<'_>) -> anyhow::Result<()> {
-        let (plan, cluster) = (self.plan, &transfer.cluster);
+        let plan = self.plan;
+        let cluster = &transfer.cluster;
         let source = Overlay::new(transfer.bundle, Arc::new(cluster.clone()));
         let attempt = async || {
             let progress = Progress::default();

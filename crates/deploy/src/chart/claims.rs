@@ -161,7 +161,8 @@ impl DataHolders {
     }
 
     async fn manifest(&self, ctx: &Context, helm: &Helm, revision: u32) -> anyhow::Result<Vec<Value>> {
-        let (release, mut command) = (&self.release, helm.connected(ctx, &self.namespace).await?);
+        let release = &self.release;
+        let mut command = helm.connected(ctx, &self.namespace).await?;
         command.args(["get", "manifest", release, &format!("--revision={revision}")]);
         let manifest = capture(&mut command)
             .await

@@ -64,7 +64,8 @@ impl Helm {
 
     /// A command with the context's cluster and user.
     pub async fn connected(&self, ctx: &Context, namespace: &str) -> anyhow::Result<Command> {
-        let (config, options) = (ctx.config(), ctx.options());
+        let config = ctx.config();
+        let options = ctx.options();
         let name = options.context.as_ref().unwrap_or(&config.current_context);
         let cluster = config
             .context(name)

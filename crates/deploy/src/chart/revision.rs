@@ -70,7 +70,8 @@ impl Revision {
             .take(UNPACKED_BYTES_MAX)
             .read_to_end(&mut json)?;
         let record: Value = serde_json::from_slice(&json)?;
-        let (info, chart) = (&record["info"], &record["chart"]["metadata"]);
+        let info = &record["info"];
+        let chart = &record["chart"]["metadata"];
         let hooks = record["hooks"].as_array().into_iter().flatten();
         Ok(Self {
             number: serde_json::from_value(record["version"].clone())?,

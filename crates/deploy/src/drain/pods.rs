@@ -18,7 +18,9 @@ pub(super) struct Choice {
 /// Classifies the pods of a node as kubectl does.
 pub(super) fn choose(pods: Vec<Pod>, options: &Options) -> Choice {
     let mut choice = Choice::default();
-    let (mut daemons, mut alone, mut data) = (Vec::new(), Vec::new(), Vec::new());
+    let mut daemons = Vec::new();
+    let mut alone = Vec::new();
+    let mut data = Vec::new();
     for pod in pods {
         let name = format!("{}/{}", pod.metadata.namespace, pod.metadata.name);
         if pod.is_terminal() || pod.metadata.is_deleting() {

@@ -185,10 +185,8 @@ impl<'a> Manifests<'a> {
             .iter()
             .filter(|document| KINDS.contains(&document.id.kind))
         {
-            let (complete, limit) = (
-                timeout_at(deadline, rollout::until_complete(ctx, id)).await,
-                duration::human(options.timeout),
-            );
+            let complete = timeout_at(deadline, rollout::until_complete(ctx, id)).await;
+            let limit = duration::human(options.timeout);
             complete
                 .map_err(|_| anyhow!("{id} in namespace {} is not ready after {limit}", id.namespace))??;
         }

@@ -61,10 +61,8 @@ impl ChartRelease {
         reuse: Reuse,
     ) -> anyhow::Result<Self> {
         let mut values = content.values.get(&chart.release).cloned().unwrap_or_default();
-        let (namespace, helm) = (
-            chart.namespace.as_deref().unwrap_or(ctx.namespace()),
-            Helm::find(ctx, bundle)?,
-        );
+        let namespace = chart.namespace.as_deref().unwrap_or(ctx.namespace());
+        let helm = Helm::find(ctx, bundle)?;
         // The values of an uninstalled release count no more.
         let are_remembered = values.is_empty()
             && !forgets_values
@@ -145,7 +143,8 @@ impl ChartRelease {
 
     /// The release's part of the plan; `None` if the cluster runs this chart with these values.
     pub(super) async fn changes(&self, session: &Session<'_>) -> anyhow::Result<Option<String>> {
-        let (chart, title) = (&self.chart.chart, self.title());
+        let chart = &self.chart.chart;
+        let title = self.title();
         let record = self.last_record(session).await?;
         if record.as_ref().is_some_and(|record| self.is_deployed(record)) {
             return Ok(None);
@@ -167,7 +166,8 @@ impl ChartRelease {
         if session.options.pruning.delete_claims || record.is_none_or(|record| self.is_deployed(&record)) {
             return Ok(());
         }
-        let (ctx, release) = (session.ctx, &self.chart.release);
+        let ctx = session.ctx;
+        let release = &self.chart.release;
         let holders = DataHolders::of(ctx, &self.helm, &self.namespace, release, Operation::Upgrade).await?;
         if holders.is_empty() {
             return Ok(());
@@ -212,7 +212,8 @@ impl ChartRelease {
     /// Returns to the deployed revision after another bundle's upgrade that was cut off, or that has failed and is to be taken back.
     /// An upgrade starts from that revision, and would leave the attempt's additions in place.
     async fn undo_other_attempt(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        let (name, records) = (&self.chart.release, self.records(session).await?);
+        let name = &self.chart.release;
+        let records = self.records(session).await?;
         let Some(last) = records.last().filter(|last| !self.is_abandoned(last)) else {
             return Ok(());
         };
@@ -332,10 +333,8 @@ impl ChartRelease {
                     .args(["history", "--output=json", &self.chart.release]),
             )
             .await?;
-        let (prefix, history) = (
-            format!("{}-", own["name"].as_str().unwrap_or_default()),
-            serde_json::from_str::<Vec<Value>>(&history)?,
-        );
+        let prefix = format!("{}-", own["name"].as_str().unwrap_or_default());
+        let history = serde_json::from_str::<Vec<Value>>(&history)?;
         let version = self.chart.chart.strip_prefix(&prefix).unwrap_or_default();
         let mut earlier = history
             .iter()

@@ -84,7 +84,8 @@ impl Installation<'_> {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
-        let (name, namespace) = (&other.name, &other.namespace);
+        let name = &other.name;
+        let namespace = &other.namespace;
         if self.is_exclusive {
             bail!(
                 "the application {name} in {namespace} has {object}{more} already: remove it from one of the two"

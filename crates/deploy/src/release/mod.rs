@@ -135,7 +135,8 @@ pub async fn install(ctx: &Context, request: Request<'_>, options: &InstallOptio
 impl<'a> Installation<'a> {
     /// Changes nothing.
     pub(crate) async fn prepare(session: &'a Session<'a>, request: Request<'a>) -> anyhow::Result<Self> {
-        let (ctx, mut content) = (session.ctx, request.content);
+        let ctx = session.ctx;
+        let mut content = request.content;
         let mut charts = Vec::new();
         for chart in &content.charts {
             let new = async || {
@@ -151,10 +152,8 @@ impl<'a> Installation<'a> {
             charts.push(session.retry(new).await?);
         }
         content.values = charts.iter().filter_map(ChartRelease::site_values).collect();
-        let (names, has_patches) = (
-            Vec::from_iter(charts.iter().map(ChartRelease::name)),
-            !content.patches.is_empty(),
-        );
+        let names = Vec::from_iter(charts.iter().map(ChartRelease::name));
+        let has_patches = !content.patches.is_empty();
         let is_required = has_patches || session.options.roll_back;
         let find = async || {
             Record::find(
@@ -203,7 +202,8 @@ impl<'a> Installation<'a> {
     pub(crate) async fn plan(&mut self) -> anyhow::Result<String> {
         let session = self.session;
         self.plan_objects().await?;
-        let (mut text, mut wanted) = (self.objects.text(), self.objects.entries());
+        let mut text = self.objects.text();
+        let mut wanted = self.objects.entries();
         wanted.extend(self.objects.deferred_entries(session.ctx.namespace()));
         self.all = self.objects.manifests();
         for chart in &self.charts {
@@ -235,7 +235,8 @@ impl<'a> Installation<'a> {
     }
 
     pub(crate) async fn plan_objects(&mut self) -> anyhow::Result<()> {
-        let (session, objects) = (self.session, &mut self.objects);
+        let session = self.session;
+        let objects = &mut self.objects;
         session.retry(async || objects.plan(session).await).await
     }
 
@@ -288,14 +289,17 @@ impl<'a> Installation<'a> {
 
     /// Records the release, and carries out the plan.
     pub(crate) async fn execute(mut self) -> anyhow::Result<()> {
-        let (session, objects) = (self.session, &self.objects);
+        let session = self.session;
+        let objects = &self.objects;
         let charts = Vec::from_iter(
             self.charts
                 .iter()
                 .map(|chart| (chart.name(), chart.fingerprint())),
         );
         objects.apply_namespaces(session, &self.charts).await?;
-        let (record, content, all) = (&mut self.record, &self.content, &self.all);
+        let record = &mut self.record;
+        let content = &self.content;
+        let all = &self.all;
         session
             .retry(async || record.begin(content, all, &charts).await)
             .await?;
@@ -325,11 +329,10 @@ impl<'a> Installation<'a> {
     }
 
     async fn apply(&mut self) -> anyhow::Result<()> {
-        let (session, names) = (
-            self.session,
-            Vec::from_iter(self.charts.iter().map(ChartRelease::name)),
-        );
-        let (record, objects) = (&mut self.record, &self.objects);
+        let session = self.session;
+        let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
+        let record = &mut self.record;
+        let objects = &self.objects;
         let mut wanted = objects.entries();
         // Helm deletes an object that moves from a chart into the manifests.
         let spec = &record.app().spec;

@@ -58,7 +58,9 @@ impl Objects {
     }
 
     pub(super) async fn plan(&mut self, &Session { ctx, .. }: &Session<'_>) -> anyhow::Result<()> {
-        let (mut documents, mut replaced, mut objects) = (Vec::new(), Vec::new(), Vec::new());
+        let mut documents = Vec::new();
+        let mut replaced = Vec::new();
+        let mut objects = Vec::new();
         let declared = typed(ctx, self.immediate.clone()).await?;
         self.declared = declared.iter().map(|document| document.id.clone()).collect();
         for document in with_namespaces(ctx, marks::updatable(ctx, declared).await?).await? {
@@ -150,7 +152,8 @@ impl Objects {
         session: &Session<'_>,
         charts: &[ChartRelease],
     ) -> anyhow::Result<()> {
-        let (ctx, own) = (session.ctx, session.ctx.namespace());
+        let ctx = session.ctx;
+        let own = session.ctx.namespace();
         let mut namespaces = Vec::from_iter(self.documents.iter().filter(is_namespace).cloned());
         if namespaces.iter().all(|document| document.id.name != own)
             && session.retry(async || lacks_namespace(ctx, own).await).await?
@@ -249,7 +252,8 @@ fn partition(manifests: Vec<Value>, charts: &[ChartRelease]) -> (Vec<Value>, Def
             .and_then(|version| version.split('/').next());
         spec["names"]["kind"] == object["kind"] && spec["group"].as_str() == group
     };
-    let (mut immediate, mut deferred) = (Vec::new(), Vec::new());
+    let mut immediate = Vec::new();
+    let mut deferred = Vec::new();
     for object in manifests {
         let of_kind = chart_with("CustomResourceDefinition", &|definition| {
             defines(&definition["spec"], &object)

@@ -53,7 +53,8 @@ impl Session<'_> {
         position: impl Fn() -> u64,
         mut step: impl AsyncFnMut() -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        let (mut furthest, mut stalled_since) = (None, Instant::now());
+        let mut furthest = None;
+        let mut stalled_since = Instant::now();
         loop {
             let error = match step().await {
                 Err(error) if may_pass(&error) => error,

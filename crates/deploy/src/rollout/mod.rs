@@ -94,7 +94,8 @@ fn supervised(workload: &Workload) -> Option<anyhow::Result<Stage>> {
         .annotations
         .get(ROLLED_BACK)
         .filter(|_| status.revision == status.stable_revision);
-    let (policy, message) = (Policy::of(&workload.object), &status.message);
+    let policy = Policy::of(&workload.object);
+    let message = &status.message;
     Some(match (status.phase, rolled_back) {
         (RolloutPhase::Failed, _) => Err(anyhow!("the rollout of {name} has failed: {message}")),
         (RolloutPhase::Progressing, Some(why)) if policy.supervised => {
@@ -112,7 +113,8 @@ fn supervised(workload: &Workload) -> Option<anyhow::Result<Stage>> {
 }
 
 fn of_deployment(deployment: &Deployment) -> anyhow::Result<Stage> {
-    let (name, status) = (&deployment.metadata.name, &deployment.status);
+    let name = &deployment.metadata.name;
+    let status = &deployment.status;
     if status.observed_generation < deployment.metadata.generation {
         return Ok(Stage::Waiting(
             "Waiting for deployment spec update to be observed...".to_owned(),
@@ -122,11 +124,9 @@ fn of_deployment(deployment: &Deployment) -> anyhow::Result<Stage> {
     if progressing.is_some_and(|condition| condition.reason == "ProgressDeadlineExceeded") {
         bail!("deployment \"{name}\" exceeded its progress deadline");
     }
-    let (desired, updated, available) = (
-        deployment.spec.replicas,
-        status.updated_replicas,
-        status.available_replicas,
-    );
+    let desired = deployment.spec.replicas;
+    let updated = status.updated_replicas;
+    let available = status.available_replicas;
     let rest = if updated < desired {
         format!("{updated} out of {desired} new replicas have been updated...")
     } else if status.replicas > updated {

@@ -8,13 +8,15 @@ use super::Stage;
 const BY_HAND: &str = "rollout status is only available for RollingUpdate strategy type";
 
 pub(super) fn stateful_set(set: &StatefulSet) -> anyhow::Result<Stage> {
-    let (spec, status) = (&set.spec, &set.status);
+    let spec = &set.spec;
+    let status = &set.status;
     if spec.update_strategy.r#type == StatefulSetUpdateStrategyType::OnDelete {
         bail!(BY_HAND);
     }
     let partition = spec.update_strategy.rolling_update.as_ref();
     let partition = partition.map_or(0, |update| update.partition.min(spec.replicas));
-    let (size, updated) = (spec.replicas, status.updated_replicas);
+    let size = spec.replicas;
+    let updated = status.updated_replicas;
     Ok(if status.observed_generation < set.metadata.generation {
         Stage::Waiting("Waiting for statefulset spec update to be observed...".to_owned())
     } else if status.available_replicas < size {
@@ -43,15 +45,14 @@ pub(super) fn stateful_set(set: &StatefulSet) -> anyhow::Result<Stage> {
 }
 
 pub(super) fn daemon_set(set: &DaemonSet) -> anyhow::Result<Stage> {
-    let (name, status) = (&set.metadata.name, &set.status);
+    let name = &set.metadata.name;
+    let status = &set.status;
     if set.spec.update_strategy.r#type == DaemonSetUpdateStrategyType::OnDelete {
         bail!(BY_HAND);
     }
-    let (desired, updated, available) = (
-        status.desired_number_scheduled,
-        status.updated_number_scheduled,
-        status.number_available,
-    );
+    let desired = status.desired_number_scheduled;
+    let updated = status.updated_number_scheduled;
+    let available = status.number_available;
     let rest = if status.observed_generation < set.metadata.generation {
         return Ok(Stage::Waiting(
             "Waiting for daemon set spec update to be observed...".to_owned(),

@@ -36,7 +36,8 @@ impl Workload {
         let (Some((template, _)), Some(selector)) = (object.pod_template(), object.pod_selector()) else {
             bail!("a {} has no rollouts", object.kind().singular());
         };
-        let (template, selector) = (template.clone(), selector.into_owned());
+        let template = template.clone();
+        let selector = selector.into_owned();
         Ok(Self {
             object,
             template,

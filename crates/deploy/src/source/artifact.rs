@@ -22,11 +22,9 @@ pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
 
 pub(super) async fn unpack(order: &Order, revision: &str, root: &Path) -> anyhow::Result<()> {
     let digest = revision.rsplit('@').next().unwrap_or_default().parse()?;
-    let (remote, image, keys) = (
-        remote(order),
-        order.source.oci.parse::<Reference>()?.at(digest),
-        super::public_keys(order)?,
-    );
+    let remote = remote(order);
+    let image = order.source.oci.parse::<Reference>()?.at(digest);
+    let keys = super::public_keys(order)?;
     if !keys.is_empty() {
         let signature = skep_image_policy::verify(&remote, &image, &digest, &keys).await;
         signature.map_err(|error| anyhow::anyhow!("the artifact {error}"))?;
@@ -49,10 +47,12 @@ pub(super) async fn unpack(order: &Order, revision: &str, root: &Path) -> anyhow
 
 /// Only plain files, without the first `skipped` parts of their paths.
 fn extract(file: fs::File, root: &Path, skipped: usize) -> anyhow::Result<()> {
-    let (mut archive, mut budget) = (tar::Archive::new(GzDecoder::new(file)), Budget::default());
+    let mut archive = tar::Archive::new(GzDecoder::new(file));
+    let mut budget = Budget::default();
     for entry in archive.entries()? {
         let mut entry = entry?;
-        let (kind, name) = (entry.header().entry_type(), entry.path()?.into_owned());
+        let kind = entry.header().entry_type();
+        let name = entry.path()?.into_owned();
         budget.add(entry.size())?;
         if kind.is_dir() || kind.is_pax_global_extensions() {
             continue;

@@ -17,10 +17,8 @@ pub(super) fn offer(order: &Order) -> anyhow::Result<String> {
 
 pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<Vec<Bundle>> {
     let mut bundles = all(order)?;
-    let (mut chain, mut next) = (
-        Vec::new(),
-        bundles.iter().position(|bundle| bundle.revision() == revision),
-    );
+    let mut chain = Vec::new();
+    let mut next = bundles.iter().position(|bundle| bundle.revision() == revision);
     while let Some(index) = next {
         let bundle = bundles.swap_remove(index);
         next = bundle
@@ -61,7 +59,8 @@ pub(super) fn is_absent(error: &std::io::Error) -> bool {
 /// The signed bundles of this application, oldest first. The pattern is matched against the signed name, so that a renamed
 /// bundle of another application does not take this one's place.
 fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
-    let (directory, keys) = (Path::new(&order.source.folder), super::public_keys(order)?);
+    let directory = Path::new(&order.source.folder);
+    let keys = super::public_keys(order)?;
     let wanted = pattern(order)?;
     let entries = match fs::read_dir(directory) {
         Err(error) if is_absent(&error) => return Ok(Vec::new()),
@@ -83,7 +82,8 @@ fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
         directory.display()
     );
     paths.sort();
-    let (mut bundles, mut refusals) = (Vec::new(), Vec::new());
+    let mut bundles = Vec::new();
+    let mut refusals = Vec::new();
     for path in paths {
         match Bundle::open(&path, Trust::Keys(&keys)) {
             Ok(bundle) if wanted.matches(&bundle.contents().name) => bundles.push(bundle),

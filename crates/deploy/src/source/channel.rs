@@ -42,7 +42,8 @@ pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
             FetchError::Http(cause) if cause.is_parse() => anyhow!("{error} (does the URL need https://?)"),
             _ => error.into(),
         })?;
-    let (status, text) = (response.status(), String::from_utf8_lossy(response.body()));
+    let status = response.status();
+    let text = String::from_utf8_lossy(response.body());
     ensure!(
         status.is_success(),
         "the channel answers {status}: {}",
@@ -53,8 +54,10 @@ pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
 
 /// A stick that is not meant for this site is not written to. An unchanged report is not rewritten.
 pub(super) fn offer_on_stick(order: &Order) -> anyhow::Result<String> {
-    let (directory, site) = (Path::new(&order.source.folder), &order.source.site);
-    let (offer, report) = (offer_file(directory, site), report_file(directory, site));
+    let directory = Path::new(&order.source.folder);
+    let site = &order.source.site;
+    let offer = offer_file(directory, site);
+    let report = report_file(directory, site);
     let text = match read_start(&offer) {
         Err(error) if super::bundles::is_absent(&error) => return Ok(String::new()),
         text => text.with_context(|| format!("cannot read {}", offer.display()))?,
@@ -80,7 +83,8 @@ pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> a
             .iter()
             .any(|release| release.is_of_bundle(&id.short()))
     };
-    let (mut chain, mut next) = (Vec::new(), id(revision));
+    let mut chain = Vec::new();
+    let mut next = id(revision);
     while let Some(id) = next {
         ensure!(
             chain.len() < CHAIN_MAX,

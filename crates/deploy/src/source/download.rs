@@ -49,7 +49,8 @@ pub(super) async fn bundle(
     stem: &Path,
     expected: Option<&str>,
 ) -> anyhow::Result<Bundle> {
-    let (complete, partial) = (stem.with_extension("complete"), stem.with_extension("bundle"));
+    let complete = stem.with_extension("complete");
+    let partial = stem.with_extension("bundle");
     if !complete.exists() {
         let is_resumed = partial.exists();
         download(order, url, expected, &partial).await?;
@@ -169,7 +170,8 @@ fn header<'a>(response: &'a Response<Incoming>, name: &http::HeaderName) -> Opti
 /// Follows redirects; only the source's own host gets the login.
 async fn get(order: &Order, url: &str, range: &str) -> anyhow::Result<Response<Incoming>> {
     let first: Uri = url.parse()?;
-    let (trust, mut url) = (trust(order), first.clone());
+    let trust = trust(order);
+    let mut url = first.clone();
     for _ in 0..=REDIRECTS_MAX {
         let mut request = Request::get(&url).header(RANGE, range);
         let is_own_host = (url.scheme(), url.authority()) == (first.scheme(), first.authority());
@@ -183,7 +185,8 @@ async fn get(order: &Order, url: &str, range: &str) -> anyhow::Result<Response<I
         let response = timeout(STALL_TIMEOUT, sent)
             .await
             .context("the server does not answer")??;
-        let (status, location) = (response.status(), response.headers().get(LOCATION));
+        let status = response.status();
+        let location = response.headers().get(LOCATION);
         url = match location.and_then(|value| value.to_str().ok()) {
             _ if status.is_success() => return Ok(response),
             Some(location) if status.is_redirection() => resolve(&url, location)?,

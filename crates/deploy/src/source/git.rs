@@ -114,7 +114,8 @@ impl<'a> Git<'a> {
 
     /// Only the source's keys are known to `ssh-keygen` and `gpg`.
     async fn verify(&self, commit: &str) -> anyhow::Result<Option<Time>> {
-        let (mut signers, keys) = (String::new(), &self.order.source.keys);
+        let mut signers = String::new();
+        let keys = &self.order.source.keys;
         if keys.is_empty() {
             return Ok(None);
         }
@@ -172,15 +173,13 @@ impl<'a> Git<'a> {
         command.args(["-C", "repository", "ls-tree", "-r", "-t", "-l", "-z", commit]);
         let mut listing = command.stdout(Stdio::piped()).spawn()?;
         let mut entries = BufReader::new(listing.stdout.take().expect("it is piped")).split(0);
-        let (mut budget, used) = (
-            Budget::default(),
-            Path::new(
-                self.order
-                    .source
-                    .path
-                    .trim_start_matches("./")
-                    .trim_end_matches('.'),
-            ),
+        let mut budget = Budget::default();
+        let used = Path::new(
+            self.order
+                .source
+                .path
+                .trim_start_matches("./")
+                .trim_end_matches('.'),
         );
         while let Some(entry) = entries.next_segment().await? {
             let entry = String::from_utf8_lossy(&entry);

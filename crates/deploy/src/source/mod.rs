@@ -41,7 +41,8 @@ pub struct Unacceptable(String);
 /// # Errors
 /// If somebody else has made it.
 pub fn prepare_directory(order: &Order) -> anyhow::Result<()> {
-    let (directory, shown) = (&order.directory, order.directory.display());
+    let directory = &order.directory;
+    let shown = order.directory.display();
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => {
             return Err(error).context(format!("cannot create {shown}"));
@@ -93,7 +94,8 @@ pub async fn fetch(
         let signed_at = chain.last().and_then(created);
         return Ok((Fetched::Bundles(chain), signed_at));
     }
-    let (root, mark) = (order.directory.join("tree"), order.directory.join("tree.json"));
+    let root = order.directory.join("tree");
+    let mark = order.directory.join("tree.json");
     // A tree is not synced, so it counts until the next boot: after a power cut, an empty file would pass for dropped objects.
     let boot = skep_sys::boot_id();
     let label = serde_json::json!([revision, source.location(), source.keys, source.path, boot]);

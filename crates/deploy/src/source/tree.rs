@@ -33,11 +33,13 @@ impl Budget {
 pub(super) fn confine(root: &Path, used: &str) -> anyhow::Result<()> {
     let root = root.canonicalize()?;
     let used = root.join(used).canonicalize().unwrap_or_else(|_| root.join(used));
-    let (mut directories, mut foreign) = (vec![root.clone()], Vec::new());
+    let mut directories = vec![root.clone()];
+    let mut foreign = Vec::new();
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory)? {
             let entry = entry?;
-            let (kind, path) = (entry.file_type()?, entry.path());
+            let kind = entry.file_type()?;
+            let path = entry.path();
             if kind.is_dir() {
                 directories.push(path);
             } else if kind.is_symlink() && !path.canonicalize().is_ok_and(|target| target.starts_with(&root))

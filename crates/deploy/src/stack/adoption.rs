@@ -78,7 +78,8 @@ impl Survey {
         };
         for former in &self.former {
             for (path, volume) in former.volumes.iter().filter(|(_, volume)| !is_taken(volume)) {
-                let (title, runs) = (&former.title, former.undo.is_some());
+                let title = &former.title;
+                let runs = former.undo.is_some();
                 ensure!(
                     claims.is_empty() || !runs,
                     "{title} has its {path} in the Docker volume {volume}, but the stack has data of its own, and nothing was changed: give the stack another name, or remove it first with `skep stack rm --volumes`"

@@ -28,7 +28,8 @@ impl Services<'_> {
         let Some(limit) = wait.filter(|limit| !limit.is_zero()) else {
             return stopping.await;
         };
-        let (time, stack) = (duration::human(limit), self.stack);
+        let time = duration::human(limit);
+        let stack = self.stack;
         let late = |_| anyhow!("pods still run after {time}: see `skep stack ps {stack}`");
         tokio::time::timeout(limit, stopping).await.map_err(late)?
     }
@@ -149,7 +150,8 @@ impl Services<'_> {
     }
 
     async fn check_scale(&self, service: &Service, count: u32) -> anyhow::Result<()> {
-        let (name, workload) = (service.name(), &service.workload);
+        let name = service.name();
+        let workload = &service.workload;
         match workload.id.kind {
             Kind::DaemonSet => bail!(
                 "service {name} is global, with one pod on each node: remove `mode: global` to scale it"

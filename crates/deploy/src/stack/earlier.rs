@@ -70,7 +70,8 @@ fn is_unchanged(old: &Item, new: &Item) -> bool {
     let Ok(decoded) = admit::decode(new.object.clone(), Validation::Strict) else {
         return false;
     };
-    let (old_spec, new_spec) = (&old.object["spec"], &json!(decoded.object)["spec"]);
+    let old_spec = &old.object["spec"];
+    let new_spec = &json!(decoded.object)["spec"];
     let counts = ["completions", "parallelism", "backoffLimit"];
     (old.id.kind != Kind::Job || counts.iter().all(|key| old_spec[key] == new_spec[key]))
         && essence(&old_spec["template"]).is_some_and(|old| Some(old) == essence(&new_spec["template"]))
@@ -79,7 +80,8 @@ fn is_unchanged(old: &Item, new: &Item) -> bool {
 /// A template without the parts in which the versions differ for one file.
 fn essence(template: &Value) -> Option<Value> {
     let mut template = PodTemplateSpec::from_value(template.clone()).ok()?;
-    let (meta, spec) = (&mut template.metadata, &mut template.spec);
+    let meta = &mut template.metadata;
+    let spec = &mut template.spec;
     meta.annotations
         .retain(|key, _| ![CONTAINER_OPTIONS, STAYS_WITH, RESTARTED_AT].contains(&key.as_str()));
     meta.labels.retain(|key, _| !OF_JOB.contains(&key.as_str()));

@@ -94,10 +94,8 @@ pub(super) async fn find(project: &Project) -> anyhow::Result<Vec<Former>> {
 }
 
 fn of_container(container: &Value) -> Option<Former> {
-    let (labels, policy) = (
-        &container["Config"]["Labels"],
-        &container["HostConfig"]["RestartPolicy"],
-    );
+    let labels = &container["Config"]["Labels"];
+    let policy = &container["HostConfig"]["RestartPolicy"];
     if labels["com.docker.compose.oneoff"] == "True" {
         return None;
     }
@@ -123,8 +121,10 @@ fn of_container(container: &Value) -> Option<Former> {
 }
 
 async fn of_service(stack: &str, service: &Value) -> anyhow::Result<Former> {
-    let (id, spec) = (text(&service["ID"]), &service["Spec"]);
-    let (name, task) = (text(&spec["Name"]), &spec["TaskTemplate"]);
+    let id = text(&service["ID"]);
+    let spec = &service["Spec"];
+    let name = text(&spec["Name"]);
+    let task = &spec["TaskTemplate"];
     let tasks = docker::run(&["service", "ps", "--format={{.DesiredState}} {{.Node}}", "--", id]).await?;
     let tasks = || {
         tasks
@@ -147,7 +147,8 @@ async fn of_service(stack: &str, service: &Value) -> anyhow::Result<Former> {
         ),
     };
     let ports = items(&spec["EndpointSpec"]["Ports"]).map(|port| {
-        let (protocol, mode) = (text(&port["Protocol"]), text(&port["PublishMode"]));
+        let protocol = text(&port["Protocol"]);
+        let mode = text(&port["PublishMode"]);
         format!(
             "--publish-rm=target={},protocol={protocol},mode={mode}",
             port["TargetPort"]

@@ -67,7 +67,8 @@ struct Provider<'a> {
 impl Provider<'_> {
     /// The name under which pods run the image.
     async fn provide(&self, build: &Build) -> anyhow::Result<String> {
-        let (name, building) = (&build.image, self.options.building);
+        let name = &build.image;
+        let building = self.options.building;
         let image: Reference = name.parse().with_context(|| format!("cannot build {name}"))?;
         let Some(builder) = &self.builder else {
             if building == Building::Always {
@@ -158,10 +159,8 @@ impl Provider<'_> {
         let is_new = self.cluster.resolve(name).await?.entry.is_none();
         if is_new && !self.options.dry_run {
             let archive = engine.save(slice::from_ref(image)).await?;
-            let (plan, progress) = (
-                Plan::read(&archive, image, &CopyOptions::default()).await?,
-                Progress::default(),
-            );
+            let plan = Plan::read(&archive, image, &CopyOptions::default()).await?;
+            let progress = Progress::default();
             let copying = plan.copy(&archive, &self.cluster, name, &progress);
             metered(
                 self.ctx.meter(&name.familiar()),

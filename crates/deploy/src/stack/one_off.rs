@@ -54,7 +54,8 @@ impl Services<'_> {
         let service = self.get(name)?;
         let workload = &service.workload;
         if service.name() != workload.id.name {
-            let (host, stack) = (&workload.id.name, self.stack);
+            let host = &workload.id.name;
+            let stack = self.stack;
             bail!(
                 "service {name} uses the network of {host}, which a further pod cannot join: use `skep stack exec {stack} {name}`"
             );
@@ -93,7 +94,8 @@ impl Services<'_> {
 
 impl OneOff {
     fn pod(&self, workload: &Item, suffix: &str) -> anyhow::Result<Value> {
-        let (name, template) = (&workload.id.name, &workload.object["spec"]["template"]);
+        let name = &workload.id.name;
+        let template = &workload.object["spec"]["template"];
         let container = items(&template["spec"]["containers"]).find(|container| container["name"] == *name);
         let container = container.with_context(|| format!("{} has no container {name}", workload.id))?;
         let mut labels = template["metadata"]["labels"]
@@ -185,7 +187,8 @@ fn options(annotation: &Value, container: &str) -> Option<String> {
 
 /// The service's policy, without the rules for its published ports.
 fn policy_for(pod: &Value, policy: &Value) -> Value {
-    let (metadata, mut spec) = (&pod["metadata"], policy["spec"].clone());
+    let metadata = &pod["metadata"];
+    let mut spec = policy["spec"].clone();
     spec["podSelector"] = json!({"matchLabels": {ONE_OFF: metadata["labels"][ONE_OFF]}});
     spec["ingress"] = items(&spec["ingress"])
         .filter(|rule| rule["from"].is_array())

@@ -113,10 +113,8 @@ pub(super) fn unwanted<'a>(stack: &str, wanted: &[Item], live: &'a [Item]) -> im
 }
 
 fn selects(item: &Item, workload: &Item) -> bool {
-    let (spec, labels) = (
-        &item.object["spec"],
-        &workload.object["spec"]["template"]["metadata"]["labels"],
-    );
+    let spec = &item.object["spec"];
+    let labels = &workload.object["spec"]["template"]["metadata"]["labels"];
     let selector = spec["selector"]
         .as_object()
         .or(spec["podSelector"]["matchLabels"].as_object());
@@ -136,7 +134,8 @@ mod tests {
             name: "compose.yaml".to_owned(),
             content: text.into(),
         }];
-        let (files, report) = (BTreeMap::new(), &mut Report::default());
+        let files = BTreeMap::new();
+        let report = &mut Report::default();
         let project = skep_deploy_compose::load(
             &Input {
                 sources,

@@ -42,10 +42,8 @@ pub(super) fn has_ended(pod: &Item) -> bool {
         return false;
     };
     let is_over = |status: &Value| {
-        let (code, name) = (
-            &status["state"]["terminated"]["exitCode"],
-            inventory::text(&status["name"]),
-        );
+        let code = &status["state"]["terminated"]["exitCode"];
+        let name = inventory::text(&status["name"]);
         let restarts = u32::try_from(status["restartCount"].as_u64().unwrap_or(0)).unwrap_or(u32::MAX);
         let options = ContainerOptions::of(&typed.metadata, name).unwrap_or_default();
         code.is_number() && !options.restart.allows(*code == 0, restarts)
@@ -153,7 +151,8 @@ pub(super) async fn revive(ctx: &Context, stack: &str, services: &[&Service]) ->
 
 /// Replaces a Job by an equal one, which runs from the beginning.
 pub(super) async fn run_again(ctx: &Context, job: &Item) -> anyhow::Result<()> {
-    let (old, metadata) = (&job.object, &job.object["metadata"]);
+    let old = &job.object;
+    let metadata = &job.object["metadata"];
     let copy = json!({
         "apiVersion": old["apiVersion"],
         "kind": old["kind"],

@@ -44,7 +44,8 @@ impl<'a> Services<'a> {
     /// # Errors
     /// If the service's container does not run there.
     pub fn running_pod(&self, name: &str, index: Option<usize>) -> anyhow::Result<&Item> {
-        let (service, stack) = (self.get(name)?, self.stack);
+        let service = self.get(name)?;
+        let stack = self.stack;
         let mut pods: Vec<&Item> = service.pods.iter().filter(|pod| !pod.is_deleting()).collect();
         pods.sort_by_key(|pod| {
             let ordinal = pod
@@ -88,7 +89,8 @@ impl<'a> Services<'a> {
             .filter(|other| named.iter().all(|it| it.name() != other.name()))
         {
             if let Some(service) = named.iter().find(|service| share_pods(service, other)) {
-                let (other, name) = (other.name(), service.name());
+                let other = other.name();
+                let name = service.name();
                 self.ctx.note(format_args!(
                     "this affects {other} too, which runs in the pods of {name}"
                 ));
@@ -101,7 +103,8 @@ impl<'a> Services<'a> {
 
     /// One service for each workload that runs these or what they depend on, dependencies first.
     pub(super) fn with_dependencies<'s>(&'s self, services: &[&'s Service]) -> Vec<&'s Service> {
-        let (mut seen, mut ordered) = (Vec::new(), Vec::new());
+        let mut seen = Vec::new();
+        let mut ordered = Vec::new();
         for service in services {
             self.visit(service, &mut seen, &mut ordered);
         }

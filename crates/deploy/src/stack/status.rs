@@ -194,7 +194,8 @@ impl Service {
     }
 
     fn has_converged(&self) -> bool {
-        let ((up, wanted), status) = (self.replicas(), |field| self.count("status", field));
+        let (up, wanted) = self.replicas();
+        let status = |field| self.count("status", field);
         // With `monitor`, a rollout can still fail after its pods have become available.
         let is_current =
             self.is_observed() && (self.rollout().is_null() || self.rollout()["phase"] == "Complete");

@@ -65,10 +65,8 @@ impl Survey {
         copy_to: Option<&str>,
         is_here: fn(&Node) -> bool,
     ) -> anyhow::Result<Self> {
-        let (selector, id) = (
-            format!("{},{SERVICE}", inventory::selector(stack)),
-            ResourceId::new(Kind::Namespace, "", stack),
-        );
+        let selector = format!("{},{SERVICE}", inventory::selector(stack));
+        let id = ResourceId::new(Kind::Namespace, "", stack);
         let everywhere = json!({"resourceAttributes": {"verb": "create", "resource": "services"}});
         let (access, nodes, volumes, claims, pods, workloads, namespace) = tokio::join!(
             reads::review(ctx, "SelfSubjectAccessReview", everywhere),
@@ -79,11 +77,9 @@ impl Survey {
             inventory::list(ctx, &WORKLOADS, stack, &selector),
             reads::find(ctx, &id),
         );
-        let (nodes, volumes, pods) = (
-            if_permitted(nodes)?.unwrap_or_default(),
-            if_permitted(volumes)?,
-            pods?,
-        );
+        let nodes = if_permitted(nodes)?.unwrap_or_default();
+        let volumes = if_permitted(volumes)?;
+        let pods = pods?;
         let node = nodes
             .iter()
             .find(|node| is_here(node))
@@ -226,7 +222,8 @@ fn known_claims(
         .map(|volume| (volume.metadata.name.as_str(), volume))
         .collect();
     let known = |claim: &PersistentVolumeClaim| {
-        let (meta, class) = (&claim.metadata, claim.spec.class());
+        let meta = &claim.metadata;
+        let class = claim.spec.class();
         let volume = volumes.get(claim.spec.volume_name.as_str());
         let is_own = meta.labels.get(STACK).is_some_and(|owner| owner == stack);
         // Not every user sees volumes.

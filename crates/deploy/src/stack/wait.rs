@@ -25,10 +25,12 @@ pub(super) async fn until_up(
     timeout: Duration,
     quiet: bool,
 ) -> anyhow::Result<()> {
-    let (start, mut shown) = (Instant::now(), BTreeMap::new());
+    let start = Instant::now();
+    let mut shown = BTreeMap::new();
     let mut unready = Unready::default();
     loop {
-        let (services, mut waiting) = (status::read(ctx, stack).await?, Vec::new());
+        let services = status::read(ctx, stack).await?;
+        let mut waiting = Vec::new();
         let workloads = wanted.iter().filter(|item| item.is_any(&WORKLOADS));
         let containers = workloads.flat_map(|item| {
             items(&item.object["spec"]["template"]["spec"]["containers"])
@@ -93,7 +95,9 @@ impl Unready {
 }
 
 fn progress(service: &Service) -> (Phase, String) {
-    let ((phase, state), (up, wanted), ports) = (service.state(), service.replicas(), service.ports());
+    let (phase, state) = service.state();
+    let (up, wanted) = service.replicas();
+    let ports = service.ports();
     let ports = if phase == Phase::Up && !ports.is_empty() {
         format!(" at {ports}")
     } else {

@@ -191,7 +191,9 @@ impl Uploader<'_> {
         file: impl Stream<Item = anyhow::Result<Vec<u8>>>,
         total: u64,
     ) -> anyhow::Result<()> {
-        let (mut file, mut meter, mut done) = (std::pin::pin!(file), self.ctx.meter(self.label), 0);
+        let mut file = std::pin::pin!(file);
+        let mut meter = self.ctx.meter(self.label);
+        let mut done = 0;
         while let Some(chunk) = file.try_next().await? {
             done += chunk.len() as u64;
             meter(done, total);

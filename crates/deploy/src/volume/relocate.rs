@@ -185,10 +185,8 @@ pub async fn undo_move(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     let mut pods = replaceable_pods(ctx, &claim).await?;
     // The others still have the old volume.
     pods.retain(|pod| pod.status.phase == PodPhase::Pending);
-    let (name, old) = (
-        claim.metadata.name.clone(),
-        claim.abandoned().unwrap_or_default().to_owned(),
-    );
+    let name = claim.metadata.name.clone();
+    let old = claim.abandoned().unwrap_or_default().to_owned();
     let annotations = &mut claim.metadata.annotations;
     let before = annotations.remove(MOVING_FROM).unwrap_or_default();
     let Some((class, Ok(size))) = before.split_once('/').map(|(class, size)| (class, size.parse())) else {

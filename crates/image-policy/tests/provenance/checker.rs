@@ -92,13 +92,11 @@ async fn names_match_by_whole_components_after_normalization() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_registry_is_not_asked_and_a_silent_one_times_out() {
-    let (specs, start) = (
-        [
-            json!({"pinDigests": true}),
-            json!({"registries": ["registry.internal"]}),
-        ],
-        Instant::now(),
-    );
+    let specs = [
+        json!({"pinDigests": true}),
+        json!({"registries": ["registry.internal"]}),
+    ];
+    let start = Instant::now();
     assert!(
         check(&specs, "other.internal/web:1", &json!({}))
             .await

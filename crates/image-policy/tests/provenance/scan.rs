@@ -52,7 +52,8 @@ fn both_scanners_give_the_same_report() {
 
 #[test]
 fn other_input_never_counts_as_a_clean_scan() {
-    let (by_trivy, by_grype) = (trivy(&[]).to_string(), grype(&[]).to_string());
+    let by_trivy = trivy(&[]).to_string();
+    let by_grype = grype(&[]).to_string();
     for (text, message) in [
         ("", "is not the complete output"),
         (&by_trivy[..by_trivy.len() - 1], "is not the complete output"),

@@ -125,7 +125,8 @@ fn index(file: &Arc<File>) -> io::Result<BTreeMap<String, Member>> {
     let mut headers = Headers { file, read: 0 };
     headers.rewind()?;
     let mut archive = tar::Archive::new(headers);
-    let (mut members, mut links) = (BTreeMap::new(), Vec::new());
+    let mut members = BTreeMap::new();
+    let mut links = Vec::new();
     for (count, entry) in archive.entries_with_seek()?.enumerate() {
         let entry = entry?;
         if count == MEMBERS_MAX {
@@ -134,7 +135,8 @@ fn index(file: &Arc<File>) -> io::Result<BTreeMap<String, Member>> {
                 format!("it has more than {MEMBERS_MAX} files"),
             ));
         }
-        let (start, size) = (entry.raw_file_position(), entry.size());
+        let start = entry.raw_file_position();
+        let size = entry.size();
         if start.saturating_add(size) > length {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }

@@ -141,7 +141,9 @@ struct Transfer<'a> {
 impl Transfer<'_> {
     async fn blob(&self, blob: &Descriptor) -> Result<()> {
         let reached = Arc::default();
-        let (mut furthest, mut stalled, mut backoff) = (0, 0, BACKOFF);
+        let mut furthest = 0;
+        let mut stalled = 0;
+        let mut backoff = BACKOFF;
         loop {
             let mut offset = 0;
             let Err(error) = self.attempt(blob, &mut offset, &reached).await else {
@@ -171,7 +173,8 @@ impl Transfer<'_> {
             return Ok(());
         };
         *offset = position;
-        let (progress, reached) = (self.progress.clone(), Arc::clone(reached));
+        let progress = self.progress.clone();
+        let reached = Arc::clone(reached);
         let content = self
             .source
             .blob(self.from, blob, position)

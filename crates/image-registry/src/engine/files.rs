@@ -48,7 +48,8 @@ impl EngineFiles {
         if digest_of(&config) != image.id {
             return Err(corrupt(image.id));
         }
-        let (mut layers, mut below) = (Vec::new(), None);
+        let mut layers = Vec::new();
+        let mut below = None;
         for &digest in &image.layers {
             let chain = chain_id(below, digest);
             below = Some(chain);

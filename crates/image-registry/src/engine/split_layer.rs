@@ -61,7 +61,8 @@ struct Assembly {
 impl SplitLayer {
     /// Blocks. Fails unless the directory has every file of the list, with its size.
     pub(super) fn open(list: PathBuf, directory: PathBuf) -> io::Result<Self> {
-        let (mut size, root) = (0, File::open(&directory)?);
+        let mut size = 0;
+        let root = File::open(&directory)?;
         for piece in pieces(&list)? {
             size += match piece? {
                 Piece::Bytes(bytes) => bytes.len() as u64,

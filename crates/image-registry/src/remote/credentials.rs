@@ -178,7 +178,8 @@ fn pattern(server: &str) -> String {
 /// Hosts match label by label; the pattern's path is a prefix of the image's.
 fn matches(pattern: &str, image: &Reference) -> bool {
     let (host, path) = pattern.split_once('/').unwrap_or((pattern, ""));
-    let (globs, labels) = (host.split('.'), image.registry().split('.'));
+    let globs = host.split('.');
+    let labels = image.registry().split('.');
     let rest = image.path().strip_prefix(path);
     rest.is_some_and(|rest| path.is_empty() || rest.is_empty() || rest.starts_with('/'))
         && globs.clone().count() == labels.clone().count()
@@ -189,7 +190,9 @@ fn matches(pattern: &str, image: &Reference) -> bool {
 
 /// `*` stands for any characters and `?` for one. Backtracks to the last `*` only, so the time is at most quadratic.
 fn glob_matches(glob: &[u8], text: &[u8]) -> bool {
-    let (mut in_glob, mut in_text, mut retry) = (0, 0, None);
+    let mut in_glob = 0;
+    let mut in_text = 0;
+    let mut retry = None;
     while in_text < text.len() {
         match (glob.get(in_glob), retry) {
             (Some(b'*'), _) => {

@@ -20,13 +20,15 @@ pub struct ManifestCache(Arc<Mutex<VecDeque<(Reference, Digest, Bytes)>>>);
 
 impl ManifestCache {
     pub(super) fn get(&self, image: &Reference) -> Option<(Digest, Bytes)> {
-        let (name, entries) = (image.key(), self.0.locked());
+        let name = image.key();
+        let entries = self.0.locked();
         let (_, digest, bytes) = entries.iter().find(|(known, ..)| *known == name)?;
         Some((*digest, bytes.clone()))
     }
 
     pub(super) fn insert(&self, image: &Reference, manifest: &Manifest) {
-        let (name, mut entries) = (image.key(), self.0.locked());
+        let name = image.key();
+        let mut entries = self.0.locked();
         entries.retain(|(known, ..)| *known != name);
         entries.push_back((name, manifest.digest, manifest.bytes.clone()));
         while entries.iter().map(|(.., bytes)| bytes.len()).sum::<usize>() > BYTES_MAX {

@@ -145,7 +145,8 @@ impl Store {
 
     /// The digests of these manifests and of all that they refer to, as far as the manifests are stored.
     pub async fn reachable(&self, mut manifests: Vec<Digest>) -> Result<BTreeSet<Digest>> {
-        let (mut visited, mut blobs) = (BTreeSet::new(), BTreeSet::new());
+        let mut visited = BTreeSet::new();
+        let mut blobs = BTreeSet::new();
         while let Some(digest) = manifests.pop() {
             if visited.insert(digest)
                 && let Some(manifest) = Error::optional(self.read_manifest(digest).await)?
@@ -238,7 +239,9 @@ impl Sink for Store {
     }
 
     async fn put_name(&self, name: &Reference, manifest: &Manifest) -> Result<()> {
-        let (store, name, digest) = (self.clone(), name.key(), manifest.digest);
+        let store = self.clone();
+        let name = name.key();
+        let digest = manifest.digest;
         blocking(move || {
             store.update_names(|names| {
                 names.insert(name, digest);

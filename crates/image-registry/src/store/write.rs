@@ -39,7 +39,8 @@ impl Store {
             BlobState::Partial(stored) if stored < offset => return Err(cut(blob.digest, stored, blob.size)),
             BlobState::Partial(_) => {}
         }
-        let (partial, path) = (self.partial_path(blob.digest), self.path(blob.digest));
+        let partial = self.partial_path(blob.digest);
+        let path = self.path(blob.digest);
         let writer = Writer::open(&partial, offset, lock)
             .await?
             .append(&partial, blob.size, content)
@@ -69,7 +70,8 @@ impl Store {
     /// Verifies a file on the store's file system, and moves it in. A file with another digest stays where it is.
     pub async fn adopt(&self, path: &Path, digest: Digest) -> Result<()> {
         let file = File::open(path).map_err(Error::disk(path))?;
-        let (from, to) = (path.to_owned(), self.path(digest));
+        let from = path.to_owned();
+        let to = self.path(digest);
         blocking(move || {
             if Hasher::of_file(file).map_err(Error::disk(&from))?.finish() != digest {
                 return Err(corrupt(digest));

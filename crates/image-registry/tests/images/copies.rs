@@ -28,7 +28,9 @@ impl Source for Cutting {
 
 #[tokio::test(start_paused = true)]
 async fn a_copy_survives_cuts_as_long_as_it_advances() {
-    let (from, to, progress) = (TestStore::new(), TestStore::new(), Progress::default());
+    let from = TestStore::new();
+    let to = TestStore::new();
+    let progress = Progress::default();
     from.image("web", "layer").await;
     let cut_after = async |bytes| {
         copy(
@@ -49,11 +51,14 @@ async fn a_copy_survives_cuts_as_long_as_it_advances() {
 
 #[tokio::test]
 async fn one_platform_keeps_the_digest_and_the_signatures_of_its_index() {
-    let (from, to, web) = (TestStore::new(), TestStore::new(), name("web"));
+    let from = TestStore::new();
+    let to = TestStore::new();
+    let web = name("web");
     let index = from
         .index("web", &["unknown/unknown", "linux/amd64", "linux/arm64/v8"])
         .await;
-    let (tag, arm) = (attachment(&web, index.digest, ".sig"), index.manifests[2].digest);
+    let tag = attachment(&web, index.digest, ".sig");
+    let arm = index.manifests[2].digest;
     let signature = from.image(&tag.to_string(), "signature").await;
     let referrer = from.image("other", "referrer").await;
     from.put(

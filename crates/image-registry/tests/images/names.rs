@@ -26,10 +26,8 @@ fn spellings_of_one_image_are_equal() {
 
 #[test]
 fn the_familiar_form_names_the_same_image() {
-    let (pinned, dotted) = (
-        format!("a/b:1@{}", digest_of(b"")),
-        format!("{DEFAULT_REGISTRY}/a.b/c:1"),
-    );
+    let pinned = format!("a/b:1@{}", digest_of(b""));
+    let dotted = format!("{DEFAULT_REGISTRY}/a.b/c:1");
     for text in [
         "localhost/a:1",
         "[::1]:5000/a__b--c:V_1",
@@ -76,10 +74,8 @@ fn paths_on_a_node_name_images_of_any_registry() {
 
 #[test]
 fn ambiguous_and_oversized_manifests_are_refused() {
-    let (blob, huge) = (
-        Descriptor::of("", b""),
-        Descriptor::new("", digest_of(b""), u64::MAX),
-    );
+    let blob = Descriptor::of("", b"");
+    let huge = Descriptor::new("", digest_of(b""), u64::MAX);
     for (document, reason) in [
         (json!({"schemaVersion": 1}), "schemaVersion"),
         (

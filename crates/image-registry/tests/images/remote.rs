@@ -17,7 +17,8 @@ async fn scripted(mut answer: impl FnMut(&str) -> String + Send + 'static) -> St
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
         loop {
-            let (mut stream, mut head) = (BufReader::new(listener.accept().await.unwrap().0), String::new());
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            let mut head = String::new();
             while stream.read_line(&mut head).await.unwrap() > 2 {}
             let response = format!("HTTP/1.1 {}", answer(&head));
             stream.write_all(response.as_bytes()).await.unwrap();
@@ -95,10 +96,8 @@ async fn an_unchanged_tag_costs_no_pull() {
         }
     })
     .await;
-    let (cache, image) = (
-        skep_image_registry::ManifestCache::default(),
-        name(&format!("{registry}/web:latest")),
-    );
+    let cache = skep_image_registry::ManifestCache::default();
+    let image = name(&format!("{registry}/web:latest"));
     let read = async || {
         fetch_manifest(
             &Remote::new(Auth::Anonymous).with_manifests(cache.clone()),

@@ -66,7 +66,8 @@ impl Registry {
             "{line} HTTP/1.1\r\n{headers}\r\ncontent-length: {}\r\n\r\n{body}",
             body.len()
         );
-        let (mut stream, mut response) = (TcpStream::connect(&self.address).await.unwrap(), String::new());
+        let mut stream = TcpStream::connect(&self.address).await.unwrap();
+        let mut response = String::new();
         stream.write_all(request.as_bytes()).await.unwrap();
         stream.read_to_string(&mut response).await.unwrap();
         assert!(
@@ -79,12 +80,12 @@ impl Registry {
 
 #[tokio::test]
 async fn pushes_need_a_password_and_pulls_do_not() {
-    let (registry, from, to) = (Registry::start().await, TestStore::new(), TestStore::new());
+    let registry = Registry::start().await;
+    let from = TestStore::new();
+    let to = TestStore::new();
     let index = from.index("web", &["linux/amd64", "linux/arm64"]).await;
-    let (there, progress) = (
-        name(&format!("{}/shop/web:1", registry.address)),
-        Progress::default(),
-    );
+    let there = name(&format!("{}/shop/web:1", registry.address));
+    let progress = Progress::default();
     let plan = Plan::read(&*from, &name("web"), &EVERYTHING).await.unwrap();
     for stranger in [Remote::new(Auth::Anonymous), client("wrong")] {
         assert!(matches!(
@@ -141,7 +142,8 @@ async fn blobs_are_served_in_ranges_and_only_after_their_manifest() {
 
 #[tokio::test]
 async fn chunks_are_taken_in_order() {
-    let (registry, digest) = (Registry::start().await, digest_of(b"abcdef"));
+    let registry = Registry::start().await;
+    let digest = digest_of(b"abcdef");
     let begun = registry
         .check("POST /v2/web/blobs/uploads/", &[PUSHER], "", &["202 Accepted"])
         .await;
@@ -194,7 +196,8 @@ async fn tags_are_paged() {
 
 #[tokio::test]
 async fn bad_requests_store_nothing() {
-    let (registry, blob) = (Registry::start().await, Descriptor::of("", b"abc"));
+    let registry = Registry::start().await;
+    let blob = Descriptor::of("", b"abc");
     let incomplete = Manifest::image(&blob, &[]).unwrap().bytes;
     for (line, body, code) in [
         ("PUT /v2/web/manifests/1", "{", "MANIFEST_INVALID"),

@@ -11,7 +11,8 @@ use crate::fixture::{TestStore, name};
 
 #[tokio::test]
 async fn a_cut_write_resumes_after_a_restart() {
-    let (store, blob) = (TestStore::new(), Descriptor::of("", b"abcdef"));
+    let store = TestStore::new();
+    let blob = Descriptor::of("", b"abcdef");
     assert!(matches!(
         store.write(&blob, 0, bytes_stream("abcd")).await,
         Err(Error::Unavailable(_))
@@ -24,7 +25,8 @@ async fn a_cut_write_resumes_after_a_restart() {
 
 #[tokio::test]
 async fn wrong_content_is_dropped() {
-    let (store, blob) = (TestStore::new(), Descriptor::of("", b"abc"));
+    let store = TestStore::new();
+    let blob = Descriptor::of("", b"abc");
     for content in ["abd", "abcd"] {
         assert!(matches!(
             store.write(&blob, 0, bytes_stream(content)).await,

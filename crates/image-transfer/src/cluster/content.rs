@@ -74,7 +74,8 @@ impl Cluster {
 #[async_trait]
 impl Source for Cluster {
     async fn manifest(&self, image: &Reference) -> Result<Manifest> {
-        let (digest, mut avoid) = (self.digest_of(image).await?, Vec::new());
+        let digest = self.digest_of(image).await?;
+        let mut avoid = Vec::new();
         loop {
             let (link, size) = self.holder(digest, &mut avoid).await?;
             if size > MANIFEST_BYTES_MAX as u64 {
@@ -115,17 +116,17 @@ impl Sink for Cluster {
         mut offset: u64,
         mut content: ByteStream,
     ) -> Result<()> {
-        let (link, pace, mut buffer) = (self.upload_link(blob.digest).await?, Pace::new(), BytesMut::new());
+        let link = self.upload_link(blob.digest).await?;
+        let pace = Pace::new();
+        let mut buffer = BytesMut::new();
         loop {
             let length = blob.size.saturating_sub(offset).min(pace.piece_bytes());
             while buffer.len() < length as usize {
                 let cut = || Error::Unavailable(format!("the source of {} ended early", blob.digest));
                 buffer.extend_from_slice(&content.try_next().await?.ok_or_else(cut)?);
             }
-            let (data, last) = (
-                buffer.split_to(length as usize).to_vec(),
-                offset + length >= blob.size,
-            );
+            let data = buffer.split_to(length as usize).to_vec();
+            let last = offset + length >= blob.size;
             let began = Instant::now();
             if link
                 .ask(Operation::Write(WriteBlob { offset, data, last }))

@@ -100,7 +100,8 @@ impl Hub {
 }
 
 fn new_entry(reference: &str, digest: &str) -> Result<ImageEntry, Error> {
-    let (name, digest): (Reference, Digest) = (parse(reference)?, parse(digest)?);
+    let name: Reference = parse(reference)?;
+    let digest: Digest = parse(digest)?;
     if name.digest().is_some_and(|named| named != digest) {
         return Err(Error::Invalid(format!(
             "cannot name the image {name}: its digest is {digest}"

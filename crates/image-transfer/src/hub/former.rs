@@ -29,7 +29,8 @@ impl FormerImages {
 impl Hub {
     /// Compares the entries with the running containers; reads manifests from nodes.
     pub(super) async fn former_images(&self, catalog: &[ImageEntry]) -> FormerImages {
-        let (running, mut idle) = (self.0.running(), BTreeSet::new());
+        let running = self.0.running();
+        let mut idle = BTreeSet::new();
         for entry in catalog {
             if let Some((name, ids)) = candidate(entry, &running)
                 && self.has_any_id(entry, ids).await == Some(false)

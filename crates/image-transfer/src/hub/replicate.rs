@@ -11,7 +11,8 @@ use super::{Hub, Member, is_kept};
 impl Hub {
     /// Has further nodes fetch the pushed and pinned images that too few have. False while such transfers are needed.
     pub async fn replicate(&self) -> Result<bool, Status> {
-        let (members, copies) = (self.connected(), self.0.settings().copies as usize);
+        let members = self.connected();
+        let copies = self.0.settings().copies as usize;
         let images: Vec<_> = self.0.catalog().await?.into_iter().filter(is_kept).collect();
         if images.is_empty() || members.len().min(copies) < 2 {
             return Ok(true);

@@ -56,7 +56,8 @@ impl Swarm {
         let site = sites.get(request.node.as_str());
         let cost = |node: &&String| {
             let is_new = present.is_none_or(|fetcher| fetcher.parent.as_ref() != Some(*node));
-            let (is_remote, is_partial) = (sites.get(node.as_str()) != site, !self.holders.contains(*node));
+            let is_remote = sites.get(node.as_str()) != site;
+            let is_partial = !self.holders.contains(*node);
             // A fetcher elsewhere is behind a thin link of its own, and no fetcher can compute a patch.
             let needs_holder = is_remote || (request.has_base && site == Some(&""));
             (

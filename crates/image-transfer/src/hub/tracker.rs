@@ -34,7 +34,8 @@ struct Tracked {
 impl Tracker {
     /// False if there is no room for this blob.
     fn expire(&self, wanted: Digest) -> bool {
-        let (mut blobs, now) = (self.0.locked(), Instant::now());
+        let mut blobs = self.0.locked();
+        let now = Instant::now();
         blobs.retain(|_, tracked| {
             tracked.swarm.expire(now);
             now - tracked.used < LEASE
@@ -43,7 +44,8 @@ impl Tracker {
     }
 
     fn with<T>(&self, digest: Digest, access: impl FnOnce(&mut Tracked) -> T) -> T {
-        let (mut blobs, used) = (self.0.locked(), Instant::now());
+        let mut blobs = self.0.locked();
+        let used = Instant::now();
         let tracked = blobs.entry(digest).or_insert_with(|| Tracked {
             swarm: Swarm::default(),
             searched: Arc::default(),
@@ -57,7 +59,8 @@ impl Tracker {
 impl Hub {
     /// Answers from this server's own tracker.
     pub async fn route(&self, request: &LocateBlobRequest) -> Result<BlobRoute, Status> {
-        let (digest, tracker) = (parse(&request.digest).map_err(to_status)?, self.0.tracker());
+        let digest = parse(&request.digest).map_err(to_status)?;
+        let tracker = self.0.tracker();
         if !tracker.expire(digest) {
             return Err(Status::unavailable(format!(
                 "{BLOBS_MAX} blobs are in transfer: try again later"
@@ -108,7 +111,8 @@ impl Hub {
         members: &[Member],
         sites: &Sites<'_>,
     ) -> Option<String> {
-        let (tracker, arrived) = (self.0.tracker(), Instant::now());
+        let tracker = self.0.tracker();
+        let arrived = Instant::now();
         let mut searched = tracker
             .with(digest, |tracked| Arc::clone(&tracked.searched))
             .lock_owned()

@@ -26,7 +26,8 @@ impl Node {
         if blob.size < BLOB_BYTES_MIN {
             return Vec::new();
         }
-        let (mut layers, mut siblings) = (BTreeMap::new(), BTreeSet::new());
+        let mut layers = BTreeMap::new();
+        let mut siblings = BTreeSet::new();
         for manifest in self.manifests_of(image.repository()).await {
             let digests = manifest.layers.iter().map(|layer| layer.digest);
             if digests.clone().any(|digest| digest == blob.digest) {
@@ -57,7 +58,8 @@ impl Node {
                     .filter_map(|entry| entry.digest.parse::<Digest>().ok()),
             );
         }
-        let (mut seen, mut manifests) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut manifests = Vec::new();
         while let Some(digest) = pending.pop() {
             if seen.insert(digest)
                 && let Ok(manifest) = self.store().read_manifest(digest).await
@@ -111,7 +113,9 @@ impl Node {
     }
 
     async fn apply(&self, base: Base, patch: &Path, blob: &Descriptor) -> Result<()> {
-        let (path, scratch, size) = (patch.to_owned(), self.store().root().to_owned(), blob.size);
+        let path = patch.to_owned();
+        let scratch = self.store().root().to_owned();
+        let size = blob.size;
         let restored = disk::blocking(move || {
             let output = tempfile::tempfile_in(scratch)?;
             base.apply(File::open(path)?, size, &output)

@@ -25,7 +25,9 @@ pub(super) fn need_room(path: &Path, bytes: u64) -> Result<()> {
     if free >= bytes {
         return Ok(());
     }
-    let (path, needed, free) = (path.display(), bytes.div_ceil(1_000_000), free / 1_000_000);
+    let path = path.display();
+    let needed = bytes.div_ceil(1_000_000);
+    let free = free / 1_000_000;
     Err(Error::Disk(format!(
         "{path}: {needed} MB are needed, {free} MB are free: make room, or run `skep image prune`"
     )))

@@ -93,9 +93,12 @@ impl Node {
 
 impl Fetch<'_> {
     async fn run(&mut self) -> Result<()> {
-        let (mut furthest, mut stalled, mut backoff) = (self.offset(), 0, BACKOFF);
+        let mut furthest = self.offset();
+        let mut stalled = 0;
+        let mut backoff = BACKOFF;
         loop {
-            let (began_at, failed_peers) = (self.offset(), self.avoid.len());
+            let began_at = self.offset();
+            let failed_peers = self.avoid.len();
             let Err(error) = self.attempt().await else {
                 return Ok(());
             };
@@ -163,7 +166,9 @@ impl Fetch<'_> {
     }
 
     async fn transfer(&self, route: &BlobRoute) -> Result<()> {
-        let (node, blob, offset) = (self.node, self.blob, self.offset());
+        let node = self.node;
+        let blob = self.blob;
+        let offset = self.offset();
         if route.node.is_empty() {
             return self.download(offset).await;
         }

@@ -145,7 +145,8 @@ impl Node {
         }) {
             return;
         }
-        let (node, image) = (self.clone(), image.clone());
+        let node = self.clone();
+        let image = image.clone();
         self.spawn(async move {
             let failure = node.fetch_image(&image, key.1).await.err();
             node.0.jobs.states.send_modify(|states| match failure {
@@ -184,7 +185,8 @@ impl Node {
     }
 
     async fn contents(&self, image: &ImageEntry, all_platforms: bool) -> Result<Contents> {
-        let (mut contents, mut pending) = (Contents::default(), vec![parse(&image.digest)?]);
+        let mut contents = Contents::default();
+        let mut pending = vec![parse(&image.digest)?];
         while let Some(digest) = pending.pop() {
             if !contents.manifests.insert(digest) {
                 continue;

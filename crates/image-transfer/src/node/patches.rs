@@ -45,7 +45,8 @@ impl Node {
         if known.len() >= PATCHES_MAX {
             return Err(Error::Invalid(format!("{PATCHES_MAX} patches are in use")));
         }
-        let (node, patch) = (self.clone(), Arc::clone(known.entry(key).or_default()));
+        let node = self.clone();
+        let patch = Arc::clone(known.entry(key).or_default());
         self.spawn(async move {
             drop(patch.file.set(node.compute_patch(blob, signature).await));
             while timeout(KEPT_UNUSED_FOR, patch.used.notified()).await.is_ok() {}
@@ -66,7 +67,8 @@ impl Node {
         let Ok(file) = timeout(LONG_POLL, patch.file.wait()).await else {
             return Ok(BlobReply::default());
         };
-        let (file, root) = (file.clone()?, self.store().root());
+        let file = file.clone()?;
+        let root = self.store().root();
         patch.used.notify_one();
         let size = file.metadata().map_err(Error::disk(root))?.len();
         let data = disk::read_at(file, read.offset, read.length)
@@ -82,7 +84,8 @@ impl Node {
 
     async fn compute_patch(&self, blob: Digest, signature: Vec<u8>) -> Result<Arc<File>> {
         let _turn = self.0.patches.computing.lock().await;
-        let (path, scratch) = (self.store().path(blob), self.store().root().to_owned());
+        let path = self.store().path(blob);
+        let scratch = self.store().root().to_owned();
         disk::need_room(&scratch, 4 * disk::length(&path))?;
         let computed = disk::blocking(move || {
             let patch = tempfile::tempfile_in(&scratch)?;

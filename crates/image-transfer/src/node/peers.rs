@@ -140,10 +140,8 @@ impl Node {
             node: self.clone(),
             tickets: key.clone(),
         };
-        let (close, accepting) = (
-            CancellationToken::new(),
-            service.accept(listener, tls.server_config().into()),
-        );
+        let close = CancellationToken::new();
+        let accepting = service.accept(listener, tls.server_config().into());
         *listening = Some(Listening {
             address,
             tickets: key.clone(),

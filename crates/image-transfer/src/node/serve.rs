@@ -62,7 +62,8 @@ impl Node {
 
     /// Also reads a blob that is still arriving.
     async fn read(&self, digest: Digest, read: &ReadBlob) -> Result<BlobReply> {
-        let (began, end) = (Instant::now(), read.offset.saturating_add(read.length.into()));
+        let began = Instant::now();
+        let end = read.offset.saturating_add(read.length.into());
         while began.elapsed() < LONG_POLL {
             let is_arriving = self.0.fetches.is_running(digest);
             for path in [self.store().path(digest), self.store().partial_path(digest)] {
@@ -88,7 +89,8 @@ impl Node {
 
     async fn write(&self, digest: Digest, write: WriteBlob) -> Result<BlobReply> {
         let _only_writer = self.0.fetches.lock(digest).await;
-        let (stat, path) = (self.stat(digest), self.store().partial_path(digest));
+        let stat = self.stat(digest);
+        let path = self.store().partial_path(digest);
         if stat.complete {
             return Ok(stat);
         }

@@ -13,7 +13,8 @@ async fn pull(node: &Node, image: &str, content: &[u8]) -> Manifest {
 #[tokio::test]
 async fn a_node_defines_no_name_for_others_until_a_user_pins_it() {
     let fixture = Fixture::new("a1 a2");
-    let (first, second) = (fixture.node("a1"), fixture.node("a2"));
+    let first = fixture.node("a1");
+    let second = fixture.node("a2");
     let pushed = push(&fixture.cluster, "web:1", b"pushed").await;
     pull(&first, "web:1", b"other").await;
     assert_eq!(second.manifest(&name("web:1")).await, Ok(pushed));
@@ -117,12 +118,11 @@ async fn pruning_spares_the_former_image_of_a_tag_while_a_container_may_run_it()
 
 #[tokio::test]
 async fn a_prefetch_takes_one_platform_and_a_copy_all_that_were_pushed() {
-    let (fixture, image) = (Fixture::new("a1 a2"), name("web:1"));
+    let fixture = Fixture::new("a1 a2");
+    let image = name("web:1");
     let first = fixture.node("a1");
-    let (own, other) = (
-        push(first.store(), "own", b"own").await,
-        push(first.store(), "other", b"other").await,
-    );
+    let own = push(first.store(), "own", b"own").await;
+    let other = push(first.store(), "other", b"other").await;
     let entries = [
         (Platform::host(), own.descriptor()),
         (Platform::linux("s390x"), other.descriptor()),

@@ -53,14 +53,13 @@ impl Fixture {
     }
 
     pub(crate) fn with_certificates(nodes: &str, tls: impl Fn(&str) -> Option<Tls>) -> Self {
-        let (server, dir) = (Arc::new(Server::default()), tempfile::tempdir().unwrap());
+        let server = Arc::new(Server::default());
+        let dir = tempfile::tempdir().unwrap();
         let hub = Hub(server.clone());
         let cluster = Cluster::new(ImagesServer::new(hub.clone()));
         let attach = |name: &str| {
-            let (node, cluster) = (
-                Node::new(name, Store::new(dir.path().join(name))),
-                cluster.clone(),
-            );
+            let node = Node::new(name, Store::new(dir.path().join(name)));
+            let cluster = cluster.clone();
             server.state().nodes.insert(name.to_owned(), node.clone());
             let peering = tls(name).map(|tls| Peering {
                 tls,
@@ -123,10 +122,8 @@ pub(crate) fn noise(seed: u8, length: usize) -> Vec<u8> {
 /// Writes an image of one layer.
 pub(crate) async fn push(sink: &dyn Sink, image: &str, content: &[u8]) -> Manifest {
     let image = name(image);
-    let (config, layer) = (
-        Descriptor::of(media_type::CONFIG, b"{}"),
-        Descriptor::of("", content),
-    );
+    let config = Descriptor::of(media_type::CONFIG, b"{}");
+    let layer = Descriptor::of("", content);
     sink.put_blob(&image, &config, 0, bytes_stream("{}"))
         .await
         .unwrap();
@@ -144,10 +141,8 @@ pub(crate) fn now() -> Time {
 }
 
 pub(crate) fn certificate(ca: &Ca, identity: &Identity) -> Tls {
-    let (key, validity) = (
-        KeyPairFile::generate(),
-        Validity::from(now(), Duration::from_secs(3600)),
-    );
+    let key = KeyPairFile::generate();
+    let validity = Validity::from(now(), Duration::from_secs(3600));
     let certificate = ca.issue(&key.csr(), identity, &[], validity).unwrap();
     Tls::new(Credentials::new(key, &certificate, ca.bundle()).unwrap()).unwrap()
 }

@@ -27,7 +27,8 @@ fn of_node(ca: &Ca, name: &str) -> Tls {
 
 #[tokio::test]
 async fn an_image_enters_a_site_once_and_its_next_version_as_a_delta() {
-    let (fixture, first) = (Fixture::new("a1 b1 b2 b3"), noise(1, 2 * MB));
+    let fixture = Fixture::new("a1 b1 b2 b3");
+    let first = noise(1, 2 * MB);
     push(&fixture.cluster, "web:1", &first).await;
     fixture.distribute("web:1").await;
     assert_eq!(fixture.relayed_from("a1") / MB, 2);
@@ -44,7 +45,8 @@ async fn an_image_enters_a_site_once_and_its_next_version_as_a_delta() {
 
 #[tokio::test]
 async fn cut_transfers_resume_in_full_and_as_deltas() {
-    let (fixture, first) = (Fixture::new("a1 b1"), noise(1, 4 * MB));
+    let fixture = Fixture::new("a1 b1");
+    let first = noise(1, 4 * MB);
     let second = [first.clone(), noise(2, 4 * MB)].concat();
     for (image, content) in [("web:1", first), ("web:2", second)] {
         push(&fixture.cluster, image, &content).await;
@@ -57,7 +59,9 @@ async fn cut_transfers_resume_in_full_and_as_deltas() {
 
 #[tokio::test]
 async fn an_upload_resumes_and_is_verified() {
-    let (fixture, content, image) = (Fixture::new("a1"), noise(1, MB), name("web:1"));
+    let fixture = Fixture::new("a1");
+    let content = noise(1, MB);
+    let image = name("web:1");
     let blob = Descriptor::of("", &content);
     let put = |offset, bytes: &[u8]| {
         fixture
@@ -157,7 +161,9 @@ impl Source for Origin {
 
 #[tokio::test]
 async fn one_node_downloads_and_the_others_fetch_without_the_server() {
-    let (ca, dir, image) = (Ca::create(now()), tempfile::tempdir().unwrap(), name("web:1"));
+    let ca = Ca::create(now());
+    let dir = tempfile::tempdir().unwrap();
+    let image = name("web:1");
     let fixture = Fixture::with_certificates("a1 a2 a3 b1", |node| Some(of_node(&ca, node)));
     let origin = Origin(Store::new(dir.path()), AtomicUsize::new(0));
     let layer = push(&origin.0, "web:1", &noise(1, MB)).await.layers.remove(0);
@@ -206,7 +212,8 @@ async fn the_port_serves_only_reads_by_nodes_with_a_ticket() {
             .await
             .is_ok()
     };
-    let (node, stat) = (of_node(&ca, "a2"), || Operation::Stat(ImagesDone {}));
+    let node = of_node(&ca, "a2");
+    let stat = || Operation::Stat(ImagesDone {});
     assert!(is_served(&node, request("layer", stat())).await);
     assert!(!is_served(&node, request("other", stat())).await);
     assert!(!is_served(&node, request("layer", Operation::Write(WriteBlob::default()))).await);

@@ -48,7 +48,8 @@ impl Balancer {
 
     pub(crate) fn set_credentials(&self, pem: &Certificate) {
         let replace = || {
-            let (key, bundle) = (KeyPairFile::from_pem(&pem.key)?, Bundle::from_pem(&pem.bundle)?);
+            let key = KeyPairFile::from_pem(&pem.key)?;
+            let bundle = Bundle::from_pem(&pem.bundle)?;
             self.tls.replace(Credentials::new(key, &pem.chain, bundle)?)
         };
         if let Err(error) = replace() {

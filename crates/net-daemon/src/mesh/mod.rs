@@ -69,7 +69,8 @@ impl Mesh {
             return Ok(());
         };
         let proxy = {
-            let (mut pods, uid) = (self.pods.locked(), pod.uid.clone());
+            let mut pods = self.pods.locked();
+            let uid = pod.uid.clone();
             if pods
                 .get(&uid)
                 .is_none_or(|known| known.pod.process != pod.process)
@@ -99,10 +100,8 @@ impl Mesh {
     /// Applies changed facts to the running pods, for ever.
     pub(crate) async fn follow(&self) {
         let node = &self.context.node;
-        let (mut changes, mut written) = (
-            node.changes.subscribe(),
-            Strict::read(&node.directory).unwrap_or_default(),
-        );
+        let mut changes = node.changes.subscribe();
+        let mut written = Strict::read(&node.directory).unwrap_or_default();
         loop {
             let mut is_done = true;
             for proxy in self.pods() {
@@ -167,7 +166,8 @@ impl Mesh {
 
     /// Starts the proxy of the node's processes unless it runs, and returns its port on loopback.
     pub(crate) fn start_node_proxy(&self, gateway: IpAddr, port: u16) -> Result<u16, Error> {
-        let (mut running, node) = (self.node_proxy.locked(), &self.context.node);
+        let mut running = self.node_proxy.locked();
+        let node = &self.context.node;
         if let Some(running) = running.as_ref().filter(|running| running.gateway == gateway) {
             return Ok(running.port);
         }
@@ -188,10 +188,8 @@ impl Mesh {
             inbound: None,
             outbound,
         };
-        let (shared, view) = (
-            self.context.shared(gateway)?,
-            self.context.view(self.node_id(), None),
-        );
+        let shared = self.context.shared(gateway)?;
+        let view = self.context.view(self.node_id(), None);
         *running = Some(NodeProxy {
             proxy: Proxy::start(
                 shared,
@@ -252,7 +250,8 @@ impl Mesh {
 
     /// After [`Self::stop_listening`]: follows the successor's policies and drops the proxies without connections; true if none is left.
     pub(crate) fn drain(&self) -> bool {
-        let (mut pods, mut node_proxy) = (self.pods.locked(), self.node_proxy.locked());
+        let mut pods = self.pods.locked();
+        let mut node_proxy = self.node_proxy.locked();
         pods.retain(|_, pod| pod.proxy().is_some_and(|proxy| !proxy.has_ended()));
         node_proxy.take_if(|running| running.proxy.has_ended());
         if let Some(strict) = Strict::read(&self.context.node.directory) {

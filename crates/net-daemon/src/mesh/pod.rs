@@ -57,7 +57,8 @@ impl PodProxy {
         if *is_diverted == wanted {
             return Ok(());
         }
-        let (this, context) = (Arc::clone(self), Arc::clone(context));
+        let this = Arc::clone(self);
+        let context = Arc::clone(context);
         blocking(move || this.apply(&context, policy).map(|()| *is_diverted = wanted)).await
     }
 

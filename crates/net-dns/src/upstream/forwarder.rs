@@ -96,7 +96,8 @@ impl Forwarder {
         let servers = routes.servers_for(&question.name());
         self.probe(&servers);
         let answer = if servers.iter().all(|server| server.is_silent()) {
-            let (slot, question) = (self.slots.clone().try_acquire_owned().ok()?, question.clone());
+            let slot = self.slots.clone().try_acquire_owned().ok()?;
+            let question = question.clone();
             let asked = tokio::spawn(async move {
                 let _slot = slot;
                 timeout(ANSWER_TIMEOUT, ask_in_turn(&servers, &question))

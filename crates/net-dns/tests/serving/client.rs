@@ -92,7 +92,8 @@ fn read(question: &[u8], answer: &[u8]) -> Reply {
         "the same question"
     );
     let count = |at: usize| u16::from_be_bytes([answer[at], answer[at + 1]]);
-    let (mut at, mut records) = (question_end, Vec::new());
+    let mut at = question_end;
+    let mut records = Vec::new();
     for _ in 0..count(6) + count(8) + count(10) {
         let (_, fixed) = name_at(answer, at);
         let data = fixed + 10;

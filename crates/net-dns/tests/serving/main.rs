@@ -105,7 +105,8 @@ fn no_name_of_the_cluster_is_denied_before_its_services_are_known() {
 #[test]
 fn pods_that_listen_on_port_53_are_answered_on_the_nodes_side() {
     let cluster = TestCluster::new(Shop::Known, &[]);
-    let (node, pod) = (Namespace::new(), Namespace::without_resolver());
+    let node = Namespace::new();
+    let pod = Namespace::without_resolver();
     node.connect(&pod);
     pod.enter(|| {
         let _own = UdpSocket::bind("0.0.0.0:53").unwrap();
@@ -179,7 +180,8 @@ fn a_silent_name_server_is_waited_for_once_and_used_when_it_is_back() {
         assert!(begin.elapsed() < Duration::from_secs(4), "{:?}", begin.elapsed());
     });
     std::thread::spawn(move || {
-        let (onward, mut packet) = (UdpSocket::bind("127.0.0.1:0").unwrap(), [0; 1232]);
+        let onward = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let mut packet = [0; 1232];
         while let Ok((length, from)) = relay.recv_from(&mut packet) {
             onward.send_to(&packet[..length], live).unwrap();
             let length = onward.recv(&mut packet).unwrap();

@@ -64,7 +64,8 @@ impl Upstream {
             while let Ok((length, from)) = socket.recv_from(&mut question) {
                 let question = question[..length].to_vec();
                 names.lock().unwrap().push(name_at(&question, 12).0);
-                let (socket, answer) = (socket.try_clone().unwrap(), answer.clone());
+                let socket = socket.try_clone().unwrap();
+                let answer = answer.clone();
                 thread::spawn(move || socket.send_to(&answer(&question), from));
             }
         });

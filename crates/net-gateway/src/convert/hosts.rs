@@ -132,7 +132,8 @@ impl Hosts {
 
     /// The Gateways, and the grants for their certificates.
     pub(super) fn objects(&self, ingresses: &[&Ingress], notes: &mut Notes) -> Vec<Value> {
-        let (hosts, annotations) = (Vec::from_iter(&self.all), self.annotations(ingresses, notes));
+        let hosts = Vec::from_iter(&self.all);
+        let annotations = self.annotations(ingresses, notes);
         let mut objects = Vec::new();
         for (index, hosts) in hosts.chunks(HOSTS_MAX).enumerate() {
             let listeners = hosts.iter().flat_map(|(name, host)| {

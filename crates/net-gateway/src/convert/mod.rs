@@ -89,9 +89,11 @@ pub fn ingresses(ingresses: &[Ingress], services: &[Service], gateway: &ObjectKe
 /// The hosts that are closed as a whole. Patterns and string prefixes match other paths as routes, so a guarded path could fall to an
 /// open rule of another Ingress.
 fn closed_hosts(all: &[Options<'_>]) -> BTreeSet<String> {
-    let (mut guarded, mut inexact) = (BTreeSet::new(), BTreeSet::new());
+    let mut guarded = BTreeSet::new();
+    let mut inexact = BTreeSet::new();
     for options in all {
-        let (ingress, is_guarded) = (options.ingress, !options.lost_guards.is_empty());
+        let ingress = options.ingress;
+        let is_guarded = !options.lost_guards.is_empty();
         for host in hosts::of_rules(ingress) {
             let is_loose = |path: &HttpIngressPath| {
                 path.path_type == PathType::ImplementationSpecific && path.path.len() > 1
@@ -181,7 +183,8 @@ impl<'a> Writer<'a> {
     }
 
     fn write(&mut self, site: &Site<'_>) {
-        let (ingress, hosts) = (site.options.ingress, self.hosts);
+        let ingress = site.options.ingress;
+        let hosts = self.hosts;
         for host in hosts.names_of(&site.host) {
             if hosts.is_passed_through(host) {
                 self.write_passthrough(site, host);

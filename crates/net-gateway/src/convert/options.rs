@@ -123,7 +123,8 @@ impl<'a> Options<'a> {
                 name: "x-forwarded-prefix".to_owned(),
                 value: value.trim().to_owned(),
             });
-        let (mut request, mut response) = (Map::new(), Map::new());
+        let mut request = Map::new();
+        let mut response = Map::new();
         for HeaderDirective { effect, name, value } in HeaderDirective::parse_all(snippet)
             .unwrap_or_default()
             .into_iter()

@@ -30,7 +30,8 @@ pub(super) fn paths<'a>(ingress: &'a Ingress, host: &'a str) -> impl Iterator<It
 
 impl Writer<'_> {
     pub(super) fn rules(&mut self, site: &Site<'_>) -> Vec<Value> {
-        let (ingress, mut rules) = (site.options.ingress, Vec::new());
+        let ingress = site.options.ingress;
+        let mut rules = Vec::new();
         if let Some(root) = ingress.option("app-root") {
             match options::redirect_to(root, 302) {
                 Some(filter) => rules.push(json!({ "matches": [{ "path": { "type": "Exact", "value": "/" } }], "filters": site.options.around(filter) })),
@@ -69,7 +70,8 @@ impl Writer<'_> {
 
     /// The filter that closes the rules of a site that has lost a guard. Every implementation has to refuse their requests.
     fn guard(&mut self, site: &Site<'_>) -> Option<Value> {
-        let (ingress, mut lost) = (site.options.ingress, site.options.lost_guards.clone());
+        let ingress = site.options.ingress;
+        let mut lost = site.options.lost_guards.clone();
         if lost.is_empty() && self.hosts.asks_for_certificates(&site.host) {
             lost.push("auth-tls-secret of its host");
         }
@@ -157,7 +159,8 @@ impl Writer<'_> {
                 .add(ingress, "a backend that is no Service is left out");
             return None;
         };
-        let (name, port) = (&wanted.name, &wanted.port);
+        let name = &wanted.name;
+        let port = &wanted.port;
         let service = self
             .services
             .get(&ObjectKey::new(&ingress.metadata.namespace, name));
@@ -236,10 +239,8 @@ impl Writer<'_> {
                 })
                 .ok()
         };
-        let (weight, total) = (
-            number("canary-weight").unwrap_or(0),
-            number("canary-weight-total").unwrap_or(100),
-        );
+        let weight = number("canary-weight").unwrap_or(0);
+        let total = number("canary-weight-total").unwrap_or(100);
         (main["weight"], other["weight"]) = (total.saturating_sub(weight).into(), weight.into());
         rule["backendRefs"] = json!([main, other]);
         rules.push(rule);

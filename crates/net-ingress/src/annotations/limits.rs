@@ -56,7 +56,8 @@ mod tests {
     #[test]
     fn a_client_gets_its_burst_and_then_its_rate() {
         let limiter = Limiter::new(Duration::from_millis(100), 5);
-        let (client, other) = ([10, 0, 0, 1].into(), [10, 0, 0, 2].into());
+        let client = [10, 0, 0, 1].into();
+        let other = [10, 0, 0, 2].into();
         let start = Instant::now();
         let admitted = |client, now| (0..20).filter(|_| limiter.admits(client, now)).count();
         assert_eq!(admitted(client, start), 6);

@@ -148,7 +148,8 @@ impl Options {
     pub(crate) fn read(ingress: &Ingress) -> (Self, Vec<Warning>) {
         let annotations = &ingress.metadata.annotations;
         let unknown_guards: BTreeSet<&str> = ingress.unknown_guards().collect();
-        let (mut options, mut warnings) = (Self::default(), Vec::new());
+        let mut options = Self::default();
+        let mut warnings = Vec::new();
         options.access_log = annotations.get(ACCESS_LOG).is_some_and(|value| value == "true");
         let mut of_auth = Auth::read(ingress).map(|auth| options.auth = auth).err();
         for (key, value) in annotations {
@@ -268,10 +269,8 @@ impl Options {
             }
             "temporal-redirect" => self.redirect = Some((StatusCode::FOUND, values::template(value)?)),
             "permanent-redirect-code" | "temporal-redirect-code" => {
-                let (status, is_stated) = (
-                    values::redirect(value)?,
-                    ingress.option(name.trim_end_matches("-code")).is_some(),
-                );
+                let status = values::redirect(value)?;
+                let is_stated = ingress.option(name.trim_end_matches("-code")).is_some();
                 if let Some(redirect) = self.redirect.as_mut().filter(|_| is_stated) {
                     redirect.0 = status;
                 }

@@ -52,10 +52,8 @@ pub(super) fn verify_handshake(
 ) -> Result<HandshakeSignatureValid, Error> {
     let schemes = ring::default_provider().signature_verification_algorithms.mapping;
     let of_scheme = schemes.iter().filter(|(scheme, _)| *scheme == signed.scheme);
-    let (mut algorithms, key) = (
-        of_scheme.flat_map(|(_, algorithms)| *algorithms),
-        &leaf.public_key().subject_public_key.data,
-    );
+    let mut algorithms = of_scheme.flat_map(|(_, algorithms)| *algorithms);
+    let key = &leaf.public_key().subject_public_key.data;
     algorithms
         .any(|algorithm| {
             algorithm

@@ -83,7 +83,8 @@ impl<'a> Guards<'a> {
     }
 
     fn obstacle(&self, rules: &Rules) -> Option<String> {
-        let (options, host) = (&rules.options, self.host);
+        let options = &rules.options;
+        let host = self.host;
         match (&self.client_check, &options.auth.certificates) {
             (Some(Err(why)), _) => return Some(why.clone()),
             (Some(Ok(check)), Some(own)) if !own.is_like(&check.options) => {

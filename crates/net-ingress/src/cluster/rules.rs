@@ -38,7 +38,8 @@ impl Rules {
         let key = ingress.metadata.key();
         let (options, warnings) = Options::read(&ingress);
         let class = ingress.class().map(str::to_owned);
-        let (aliases, services) = (ingress.aliases(), ingress.services());
+        let aliases = ingress.aliases();
+        let services = ingress.services();
         let is_off = ingress.option("auth-tls-verify-client").map(str::trim) == Some("off");
         let asks_for_certificates = !is_off
             && ingress

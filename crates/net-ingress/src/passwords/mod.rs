@@ -51,7 +51,8 @@ impl Passwords {
                 lines.extend(text.trim_start_matches('\u{feff}').lines().map(str::to_owned));
             }
         }
-        let (mut users, mut problems) = (HashMap::new(), Vec::new());
+        let mut users = HashMap::new();
+        let mut problems = Vec::new();
         for line in lines.iter().filter(|line| !line.starts_with('#')) {
             let mut fields = line.trim().split(':');
             let Some((name, hash)) = fields.next().zip(fields.next()) else {
@@ -105,7 +106,8 @@ impl Passwords {
         if is_accepted() {
             return true;
         }
-        let (user, tag) = (Arc::clone(user), hmac::sign(&self.key, &password));
+        let user = Arc::clone(user);
+        let tag = hmac::sign(&self.key, &password);
         let computed = spawn_blocking(move || {
             let _turn = turn;
             let is_right = user.hash.verifies(&password);

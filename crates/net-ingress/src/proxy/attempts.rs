@@ -54,12 +54,11 @@ impl Attempts<'_> {
         mut request: Request<Upload>,
     ) -> (Option<Arc<Endpoint>>, Result<Passed, Direct>) {
         let endpoints = self.upstream.current().await;
-        let (retries, mut tried) = (&self.options.retries, Vec::new());
+        let retries = &self.options.retries;
+        let mut tried = Vec::new();
         let Some(mut endpoint) = self.upstream.choose(self.choice, &tried) else {
-            let (status, why) = (
-                StatusCode::SERVICE_UNAVAILABLE,
-                "The service has no endpoint that is ready.",
-            );
+            let status = StatusCode::SERVICE_UNAVAILABLE;
+            let why = "The service has no endpoint that is ready.";
             let problem = endpoints.problem.clone();
             return (
                 None,

@@ -15,7 +15,8 @@ impl Visit<'_> {
     /// The response if the host asks for a certificate, and the client has none that will do.
     pub(super) fn certificate_refusal(self, headers: &HeaderMap) -> Option<Direct> {
         let check = self.route.client_check.as_ref()?;
-        let (options, verdict) = (&check.options, self.verdict(check));
+        let options = &check.options;
+        let verdict = self.verdict(check);
         let is_asked = self.client.tls.as_ref().map(|tls| tls.is_asked_by(check));
         let why = match (&verdict, options.requirement) {
             // A browser reuses a connection for all hosts of its certificate; this status has it open another one.

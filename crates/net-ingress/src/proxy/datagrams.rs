@@ -37,8 +37,10 @@ struct Flow {
 
 /// Serves a socket until the future is dropped. Datagrams that cannot be passed on are lost, as on any network.
 pub(crate) async fn relay_datagrams(socket: UdpSocket, id: SocketId, router: Arc<Router>) {
-    let (socket, mut flows) = (Arc::new(socket), HashMap::<SocketAddr, Flow>::new());
-    let (mut buffer, mut sweep) = (vec![0; DATAGRAM_BYTES_MAX], interval(SWEEP));
+    let socket = Arc::new(socket);
+    let mut flows = HashMap::<SocketAddr, Flow>::new();
+    let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
+    let mut sweep = interval(SWEEP);
     loop {
         let (length, client) = tokio::select! {
             received = socket.recv_from(&mut buffer) => match received {

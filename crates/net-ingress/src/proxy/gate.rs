@@ -35,7 +35,8 @@ pub(super) fn check(visit: Visit<'_>, headers: &HeaderMap) -> Option<Direct> {
 
 /// The response if the route is closed, to all or to this client.
 pub(super) fn refusal(visit: Visit<'_>) -> Option<Direct> {
-    let (options, client) = (&*visit.route.options, visit.origin.client);
+    let options = &*visit.route.options;
+    let client = visit.origin.client;
     if options.refused.is_some() {
         let why = "This Ingress has a guard that skep cannot apply; its events name it.";
         return Some(Direct::refuse(StatusCode::SERVICE_UNAVAILABLE, why));

@@ -176,7 +176,8 @@ impl Visit<'_> {
 
     /// Passes the question to the route of its path on the request's host. nginx would find its own address by that name.
     async fn ask_own_host(self, request: Request<Upload>) -> Result<Passed, Direct> {
-        let (method, uri) = (request.method().clone(), request.uri().clone());
+        let method = request.method().clone();
+        let uri = request.uri().clone();
         let path = path::normal(uri.path()).unwrap_or_default();
         let route = self.worker.proxy.router.find(self.host, &path);
         let route = route.filter(|route| route.options.auth.external.is_none() && route.passwords.is_none());

@@ -78,9 +78,12 @@ pub(crate) async fn answer(
 ) -> Response<Reply> {
     let request = request.map(Upload::new);
     entry.progress = request.body().progress();
-    let (client, general) = (Arc::clone(&entry.client), worker.proxy.router.general());
+    let client = Arc::clone(&entry.client);
+    let general = worker.proxy.router.general();
     let origin = Origin::of(request.headers(), &client, &general.trusted);
-    let (method, uri, version) = (request.method().clone(), request.uri().clone(), request.version());
+    let method = request.method().clone();
+    let uri = request.uri().clone();
+    let version = request.version();
     let authority = authority(&request);
     let host = authority
         .as_ref()

@@ -36,7 +36,8 @@ pub(crate) async fn pass_through(
     } else {
         EndpointChoice::Any
     };
-    let (mut tried, mut problem) = (Vec::new(), "the service has no endpoint that is ready".to_owned());
+    let mut tried = Vec::new();
+    let mut problem = "the service has no endpoint that is ready".to_owned();
     while let Some(endpoint) = route
         .upstream
         .choose(choice, &tried)

@@ -163,7 +163,8 @@ impl<'a> Visit<'a> {
         protocol: Protocol,
         request: Request<Upload>,
     ) -> Result<Passed, Direct> {
-        let (options, choice) = (&*self.route.options, EndpointChoice::Any);
+        let options = &*self.route.options;
+        let choice = EndpointChoice::Any;
         let attempts = Attempts {
             worker: self.worker,
             options,

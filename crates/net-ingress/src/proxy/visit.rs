@@ -155,7 +155,8 @@ impl<'a> Visit<'a> {
         'a: 'b,
     {
         let text = |value: &'b HeaderValue| String::from_utf8_lossy(value.as_bytes());
-        let (route, query) = (self.route, self.uri.query().unwrap_or_default());
+        let route = self.route;
+        let query = self.uri.query().unwrap_or_default();
         match variable {
             Variable::Group(number) => self.groups().get(*number).map_or("", String::as_str).into(),
             Variable::Header(name) => headers.get(name).map(text).unwrap_or_default(),

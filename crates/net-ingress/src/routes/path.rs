@@ -45,7 +45,8 @@ fn is_normal(path: &str) -> bool {
 
 /// Routes are text, so a byte that is no UTF-8 becomes a character from [`RAW`] on.
 fn decode(path: &str) -> Option<String> {
-    let (mut bytes, mut rest) = (Vec::with_capacity(path.len()), path.as_bytes());
+    let mut bytes = Vec::with_capacity(path.len());
+    let mut rest = path.as_bytes();
     while let [first, others @ ..] = rest {
         rest = others;
         if *first != b'%' {

@@ -18,10 +18,8 @@ impl Rewrite {
     /// Reads a target; also returns the problem with an unknown variable, which stands for itself.
     pub(crate) fn read(text: &str) -> (Self, Option<String>) {
         let (path, query) = text.split_once('?').unwrap_or((text, ""));
-        let ((path, of_path), (query, of_query)) = (
-            Template::lenient(path),
-            Template::lenient(query.trim_end_matches('?')),
-        );
+        let (path, of_path) = Template::lenient(path);
+        let (query, of_query) = Template::lenient(query.trim_end_matches('?'));
         let rewrite = Self {
             text: text.to_owned(),
             redirects: ["http://", "https://", "$scheme"]

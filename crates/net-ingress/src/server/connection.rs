@@ -70,7 +70,8 @@ pub(super) async fn serve_terminated(
     client: Client,
 ) {
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-    let (socket, client) = (TlsStream::from(stream).into(), Arc::new(client));
+    let socket = TlsStream::from(stream).into();
+    let client = Arc::new(client);
     if is_http2 {
         serve_http2(worker, shutdown, socket, client).await;
     } else {
@@ -84,10 +85,12 @@ pub(super) async fn serve_http1(
     socket: Socket,
     client: Arc<Client>,
 ) {
-    let (for_requests, about) = (Arc::clone(&worker), Arc::clone(&client));
+    let for_requests = Arc::clone(&worker);
+    let about = Arc::clone(&client);
     let service = service_fn(move |request| {
         // The request begins before any more is read from the connection.
-        let (worker, entry) = (Arc::clone(&for_requests), Entry::new(&for_requests.proxy, &about));
+        let worker = Arc::clone(&for_requests);
+        let entry = Entry::new(&for_requests.proxy, &about);
         async move { Ok::<_, Infallible>(answer(worker, entry, request).await) }
     });
     let mut connection = http1::Builder::new()
@@ -124,7 +127,8 @@ pub(super) async fn serve_http1(
 async fn serve_http2(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, client: Arc<Client>) {
     let about = Arc::clone(&client);
     let service = service_fn(move |request| {
-        let (worker, entry) = (Arc::clone(&worker), Entry::new(&worker.proxy, &about));
+        let worker = Arc::clone(&worker);
+        let entry = Entry::new(&worker.proxy, &about);
         async move { Ok::<_, Infallible>(answer(worker, entry, request).await) }
     });
     let mut connection = pin!(

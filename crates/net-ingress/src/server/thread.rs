@@ -193,7 +193,8 @@ impl Server {
 
     fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, listener: &Listener) {
         let counted = Counted::new(Arc::clone(&self.inboxes), self.index);
-        let (worker, shutdown) = (Arc::clone(&self.worker), self.shutdown.clone());
+        let worker = Arc::clone(&self.worker);
+        let shutdown = self.shutdown.clone();
         if listener.role == Role::Gateway {
             let id = SocketId {
                 address: listener.address,

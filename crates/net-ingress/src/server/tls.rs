@@ -102,7 +102,8 @@ impl Tls {
 
 /// The client's hello, and all bytes that were read for it.
 pub(super) async fn read_hello(stream: &mut TcpStream) -> io::Result<(Accepted, Vec<u8>)> {
-    let (mut acceptor, mut bytes) = (Acceptor::default(), Vec::new());
+    let mut acceptor = Acceptor::default();
+    let mut bytes = Vec::new();
     while bytes.len() < HELLO_BYTES_MAX {
         let start = bytes.len();
         bytes.reserve(2 << 10);
@@ -133,7 +134,8 @@ impl Session {
 
     /// `None` if the client has sent no certificate.
     pub(crate) fn verdict(&self, check: &ClientCheck) -> Option<Arc<Verdict>> {
-        let (mut checked, depth) = (self.checked.locked(), check.options.depth);
+        let mut checked = self.checked.locked();
+        let depth = check.options.depth;
         let is_current =
             |(authorities, old, _): &Checked| Arc::ptr_eq(authorities, &check.authorities) && *old == depth;
         if !checked.as_ref().is_some_and(is_current) {

@@ -251,7 +251,8 @@ mod tests {
         let upstream = upstream(&[1, 2]);
         let list = upstream.endpoints().list.clone();
         let canaries = |percent, choice: &dyn Fn(u32) -> EndpointChoice| {
-            let (list, canary) = (list.clone(), Some(Canary { count: 1, percent }));
+            let list = list.clone();
+            let canary = Some(Canary { count: 1, percent });
             upstream.replace(Endpoints {
                 list,
                 canary,

@@ -154,7 +154,8 @@ mod tests {
 
     /// Stores chunks of ten bytes until there is no room; returns the store, whose content is checked.
     fn fill(spool: &Spool) -> Stored {
-        let (mut stored, mut sent) = (spool.open(0).unwrap(), Vec::new());
+        let mut stored = spool.open(0).unwrap();
+        let mut sent = Vec::new();
         for number in 0.. {
             sent.extend([number; 10]);
             if !spool.push(&mut stored, &[number; 10]) {

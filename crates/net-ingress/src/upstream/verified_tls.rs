@@ -47,10 +47,8 @@ impl VerifiedTls {
         let trust = Trust::of_bundle(plan.authorities.as_bytes());
         let mut config = trust.client_config().map_err(|error| error.to_string())?;
         if !plan.names.is_empty() {
-            let (usual, names) = (
-                trust.verifier().map_err(|error| error.to_string())?,
-                plan.names.clone(),
-            );
+            let usual = trust.verifier().map_err(|error| error.to_string())?;
+            let names = plan.names.clone();
             config
                 .dangerous()
                 .set_certificate_verifier(Arc::new(AltNames { usual, names }));

@@ -42,7 +42,8 @@ async fn keep_asking(address: std::net::SocketAddr, stop: Arc<AtomicBool>) -> us
 
 #[tokio::test]
 async fn no_request_and_no_connection_is_lost_while_rules_and_endpoints_change() {
-    let (a, b) = (echo("a").await, echo("b").await);
+    let a = echo("a").await;
+    let b = echo("b").await;
     let objects = [service("web", &[a]), vec![ingress("a.com", "web", &[])]];
     let mut proxy = Proxy::start(&objects.concat()).await;
     let stop = Arc::new(AtomicBool::new(false));
@@ -81,7 +82,8 @@ async fn the_next_proxy_takes_over_without_a_lost_request() {
         ..Place::default()
     };
     let mut proxy = Proxy::start_at(place, &objects).await;
-    let (http, https) = (proxy.http, proxy.https);
+    let http = proxy.http;
+    let https = proxy.https;
     let stop = Arc::new(AtomicBool::new(false));
     let stopped = Arc::clone(&stop);
     let client = tokio::spawn(async move {

@@ -60,10 +60,8 @@ async fn ask(
 ) -> String {
     let mut config: ClientConfig = Trust::Any.client_config().unwrap();
     config.client_auth_cert_resolver = identity.unwrap_or(config.client_auth_cert_resolver);
-    let (name, stream) = (
-        ServerName::try_from(name.to_owned()).unwrap(),
-        TcpStream::connect(to).await.unwrap(),
-    );
+    let name = ServerName::try_from(name.to_owned()).unwrap();
+    let stream = TcpStream::connect(to).await.unwrap();
     let request = format!(
         "GET /x HTTP/1.1\r\nhost: {host}\r\nssl-client-subject-dn: CN=root\r\nconnection: close\r\n\r\n"
     );
@@ -76,7 +74,8 @@ async fn ask(
 #[tokio::test]
 async fn a_host_admits_the_certificates_of_its_authority() {
     const A: (&str, &str) = ("a.com", "a.com");
-    let (ours, other) = (authority("ours"), authority("other"));
+    let ours = authority("ours");
+    let other = authority("other");
     // The requests go to a path of another Ingress of the host.
     let asking = |more: &[(&str, &str)]| {
         at_path(
@@ -93,7 +92,8 @@ async fn a_host_admits_the_certificates_of_its_authority() {
         vec![asking(&[]), ingress("a.com", "web", &[])],
     ];
     let mut proxy = Proxy::start(&objects.concat()).await;
-    let (to, ann) = (proxy.https, || identity(&named("ann, ü"), &ours));
+    let to = proxy.https;
+    let ann = || identity(&named("ann, ü"), &ours);
     let status = async |names, identity| ask(to, names, identity).await[9..12].to_owned();
     assert_eq!(status(A, ann()).await, "503");
 
@@ -194,7 +194,8 @@ async fn a_connection_is_passed_through_unless_that_would_skip_a_guard() {
     let passing =
         |more: &[(&str, &str)]| ingress("a.com", "inner", &[&[("ssl-passthrough", "true")], more].concat());
     let mut proxy = Proxy::start(&[service("inner", &[inner.https]), vec![passing(&[])]].concat()).await;
-    let (to, ann) = (proxy.https, || identity(&named("ann"), &ours));
+    let to = proxy.https;
+    let ann = || identity(&named("ann"), &ours);
     assert!(ask(to, A, ann()).await.contains("ssl-client-subject-dn: CN=ann,"));
     assert!(
         ask(to, ("b.com", "b.com"), ann())

@@ -10,7 +10,8 @@ use crate::harness::{Proxy, echo, ingress, raw, service};
 
 #[tokio::test]
 async fn requests_go_to_the_service_of_their_host() {
-    let (a, b) = (echo("a").await, echo("b").await);
+    let a = echo("a").await;
+    let b = echo("b").await;
     let objects = [
         service("a", &[a]),
         service("b", &[b]),
@@ -40,7 +41,8 @@ async fn requests_go_to_the_service_of_their_host() {
 
 #[tokio::test]
 async fn limits_are_those_that_people_know() {
-    let (web, listener) = (echo("web").await, silent().await);
+    let web = echo("web").await;
+    let listener = silent().await;
     let objects = [
         service("web", &[web]),
         service("silent", &[listener]),
@@ -189,7 +191,8 @@ async fn silent() -> SocketAddr {
 
 #[tokio::test]
 async fn the_largest_numbers_in_annotations_leave_the_proxy_serving() {
-    let (seconds, count) = (u64::MAX.to_string(), u32::MAX.to_string());
+    let seconds = u64::MAX.to_string();
+    let count = u32::MAX.to_string();
     let timeouts = [
         "proxy-connect-timeout",
         "proxy-read-timeout",

@@ -59,10 +59,8 @@ pub(super) fn encode(packet: &Packet, from: Ipv6Addr, to: Ipv6Addr) -> Vec<u8> {
         &packet.sender,
     ]
     .concat();
-    let (length, ends) = (
-        message.len() as u8,
-        [from.octets(), destination.octets()].concat(),
-    );
+    let length = message.len() as u8;
+    let ends = [from.octets(), destination.octets()].concat();
     let sum = checksum(&[&ends[..], &[0, length, 0, ICMP], &message].concat());
     message[2..4].copy_from_slice(&sum.to_be_bytes());
     let [.., a, b, c, d] = destination.octets();
@@ -125,7 +123,8 @@ mod tests {
 
     #[test]
     fn a_solicitation_is_answered_to_its_sender_and_a_check_for_duplicates_to_all() {
-        let (asker, holder) = ([2, 0, 0, 0, 0, 0xa], [2, 0, 0, 0, 0, 0xb]);
+        let asker = [2, 0, 0, 0, 0, 0xa];
+        let holder = [2, 0, 0, 0, 0, 0xb];
         let address = "fd00::12:3456".parse().unwrap();
         let request = Packet::request(asker, "fe80::1".parse().unwrap(), address);
         let frame = request.encode();

@@ -99,7 +99,8 @@ fn default_ipv6_gateway(routes: &str) -> Option<Ipv6Addr> {
 fn subnet(entry: &InterfaceAddress) -> Option<(IpAddr, Cidr)> {
     let is_up = entry.flags.contains(InterfaceFlags::IFF_UP);
     let is_usable = is_up && !entry.flags.contains(InterfaceFlags::IFF_LOOPBACK);
-    let (address, mask) = (entry.address.filter(|_| is_usable)?, entry.netmask?);
+    let address = entry.address.filter(|_| is_usable)?;
+    let mask = entry.netmask?;
     let (address, prefix) = match (address.as_sockaddr_in(), address.as_sockaddr_in6()) {
         (Some(own), _) => (
             own.ip().into(),

@@ -34,7 +34,8 @@ fn ends(packet: &[u8]) -> Option<(u8, SocketAddr, SocketAddr)> {
         6 => (6, 8, 16, 40),
         _ => (9, 12, 4, usize::from(first & 0xf) * 4),
     };
-    let (protocol, after_header) = (*packet.get(protocol)?, packet.get(header..)?);
+    let protocol = *packet.get(protocol)?;
+    let after_header = packet.get(header..)?;
     let port = |at: usize| match after_header.get(at..at + 2) {
         Some([high, low]) if WITH_PORTS.contains(&protocol) => u16::from_be_bytes([*high, *low]),
         _ => 0,

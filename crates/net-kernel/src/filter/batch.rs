@@ -125,7 +125,8 @@ impl<'a> Batch<'a> {
         const CHAIN: u16 = 2;
         const EXPRESSIONS: u16 = 4;
         self.message(REMOVE_RULE, 0, |old| old.text(CHAIN, chain));
-        let (family, log_group) = (self.family, self.log_group);
+        let family = self.family;
+        let log_group = self.log_group;
         for rule in rules {
             self.message(NEW_RULE, CREATE | APPEND, |new| {
                 new.text(CHAIN, chain);

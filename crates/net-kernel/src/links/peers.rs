@@ -56,7 +56,8 @@ impl Peers {
 
     pub(crate) fn set(&mut self, node: &Node, peers: &[Peer]) -> Result<(), Error> {
         // Nodes on the same machine see each other's pods anyway.
-        let (own, family) = (node.network.address, IpFamily::of(node.network.address));
+        let own = node.network.address;
+        let family = IpFamily::of(node.network.address);
         let others = peers
             .iter()
             .filter(|peer| peer.node != own && family.has(peer.node));
@@ -123,7 +124,8 @@ pub(crate) fn has_other_ipv6(tag: &Tag, wanted: Option<Ipv6Prefix>) -> Result<bo
 
 /// Removes the owner's routes of one family, and the node's addresses in that pod CIDR.
 pub(crate) fn remove_routes(tag: &Tag, family: IpFamily) -> Result<(), Error> {
-    let (mut socket, doing) = (socket()?, "remove the routes to other nodes");
+    let mut socket = socket()?;
+    let doing = "remove the routes to other nodes";
     let mut routes = with_metric(&mut socket, tag.metric).doing(doing)?;
     routes.retain(|route| family.has(route.to.address));
     for route in &routes {

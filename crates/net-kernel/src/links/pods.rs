@@ -96,7 +96,8 @@ pub(crate) fn fit(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error> {
     };
     namespace.run(enable).doing(&doing)??;
     ipv6::enable(&pod.name)?;
-    let (mut inside, mut outside) = (Messages::default(), Messages::default());
+    let mut inside = Messages::default();
+    let mut outside = Messages::default();
     route_to_pod(&mut outside, address, outer.index, source);
     gone_is_fine(on_node.execute(outside)).doing(&doing)?;
     route_from_pod(&mut inside, address, inner.index);

@@ -63,7 +63,8 @@ impl Messages {
         if flags & DUMP != DUMP {
             self.set(6, &(flags | ACK).to_ne_bytes());
         }
-        let (mut at, mut number) = (0, first);
+        let mut at = 0;
+        let mut number = first;
         loop {
             self.bytes[at + 8..at + 12].copy_from_slice(&number.to_ne_bytes());
             if at == self.last {

@@ -107,7 +107,8 @@ impl Socket {
         self.next = last + 1;
         self.send(messages.as_bytes())?;
         let mut buffer = vec![0; BUFFER];
-        let (mut consistent, mut refusal) = (true, None);
+        let mut consistent = true;
+        let mut refusal = None;
         loop {
             let length = uninterrupted(|| recv(self.file.as_raw_fd(), &mut buffer, MsgFlags::empty()))?;
             // Others belong to a request before, of which only the first refusal was read.

@@ -87,7 +87,8 @@ fn pods_of_a_node_reach_each_other_and_the_node() {
     isolated(async {
         let kernel = Kernel::new();
         kernel.prepare(&node(1, NODE)).await.unwrap();
-        let (a, b) = (Container::idle(), Container::idle());
+        let a = Container::idle();
+        let b = Container::idle();
         kernel.attach(&a.interface("ska", [10, 64, 1, 2])).await.unwrap();
         kernel.attach(&b.interface("skb", [10, 64, 1, 3])).await.unwrap();
         let from_pod = |to| a.inside(|| TcpStream::connect(to).unwrap());
@@ -182,7 +183,8 @@ fn pods_of_two_nodes_reach_each_other_through_vxlan() {
             node: [192, 0, 2, last].into(),
             way: Way::Vxlan([0x02, 0x73, 10, 64, number, 0]),
         };
-        let (a, b) = (Container::idle(), Container::idle());
+        let a = Container::idle();
+        let b = Container::idle();
 
         let kernel = Kernel::new();
         kernel.prepare(&node(1, [192, 0, 2, 1])).await.unwrap();
@@ -236,7 +238,8 @@ fn the_vxlan_device_and_running_pods_follow_the_mtu_of_the_uplink() {
         run(
             "ip link add uplink type veth peer name switch; ip addr add 192.0.2.1/24 dev uplink; ip link set uplink up",
         );
-        let (kernel, network) = (Kernel::new(), node(1, [192, 0, 2, 1]));
+        let kernel = Kernel::new();
+        let network = node(1, [192, 0, 2, 1]);
         let peers = [Peer {
             pods: block([10, 64, 2, 0], 24),
             node: [192, 0, 2, 2].into(),

@@ -126,7 +126,8 @@ fn policy(interface: &str) -> Vec<Change> {
 async fn pods() -> (Kernel, Container, Container) {
     let kernel = Kernel::new();
     kernel.prepare(&node(1, [127, 0, 0, 1])).await.unwrap();
-    let (a, b) = (Container::idle(), Container::idle());
+    let a = Container::idle();
+    let b = Container::idle();
     kernel.attach(&a.interface("ska", [10, 64, 1, 2])).await.unwrap();
     kernel.attach(&b.interface("skb", [10, 64, 1, 3])).await.unwrap();
     (kernel, a, b)

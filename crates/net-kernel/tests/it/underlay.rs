@@ -94,17 +94,18 @@ impl Machine {
             domain: "cluster.local".to_owned(),
             direct_routes: false,
         };
-        let (host, pod, kernel) = (plugged(number), Container::idle(), Kernel::new());
-        let (network, address) = (node(number, [192, 0, 2, number]), [10, 64, number, 2]);
+        let host = plugged(number);
+        let pod = Container::idle();
+        let kernel = Kernel::new();
+        let network = node(number, [192, 0, 2, number]);
+        let address = [10, 64, number, 2];
         let mut planner = Planner::new(&format!("n{number}"), settings);
         planner.set_underlay(network.underlay());
         let object = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "uid": "p"}});
         let object = Object::from_value(object).unwrap();
         planner.add_pod(Pod::from_object(&object).unwrap(), IpAddr::from(address));
-        let (rules, interface) = (
-            planner.whole().changes,
-            pod.interface(&interface_of("p"), address),
-        );
+        let rules = planner.whole().changes;
+        let interface = pod.interface(&interface_of("p"), address);
         host.inside(|| {
             block_on(async {
                 kernel.prepare(&network).await.unwrap();
@@ -121,7 +122,8 @@ impl Machine {
     }
 
     fn follow(&mut self) {
-        let (plan, kernel) = (self.planner.plan(), &self.kernel);
+        let plan = self.planner.plan();
+        let kernel = &self.kernel;
         self.host.inside(|| {
             block_on(async {
                 kernel.change_rules(IpFamily::IPv4, plan.changes).await.unwrap();
@@ -222,7 +224,8 @@ fn a_node_with_several_addresses_sends_from_its_own() {
             run("ip link set $(ip -o link show type vxlan | cut -d: -f2) type vxlan local 0.0.0.0");
         });
         send(&second.pod, ("10.64.1.2", PORT), b"refused");
-        let (kernel, peers) = (Kernel::new(), second.planner.whole().peers.unwrap());
+        let kernel = Kernel::new();
+        let peers = second.planner.whole().peers.unwrap();
         second.host.inside(|| {
             block_on(async {
                 kernel.prepare(&node(2, [192, 0, 2, 2])).await.unwrap();

@@ -121,7 +121,8 @@ impl Election {
             let known = before.remove(&address);
             // One that becomes a candidate listens first.
             if let Some(known) = known.filter(|known| contest.place.is_some() && known.place.is_some()) {
-                let (watch, place) = (contest.watch, contest.place);
+                let watch = contest.watch;
+                let place = contest.place;
                 contest = Contest {
                     watch,
                     place,

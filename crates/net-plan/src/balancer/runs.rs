@@ -21,7 +21,8 @@ struct Run {
 impl Runs {
     /// True if the heartbeat is newer than all before from the same node.
     pub fn is_new(&mut self, node: &str, heartbeat: &Heartbeat) -> bool {
-        let (id, number) = (heartbeat.run, heartbeat.number);
+        let id = heartbeat.run;
+        let number = heartbeat.number;
         let Some(run) = self.0.get_mut(node) else {
             let ended = VecDeque::new();
             self.0.insert(node.to_owned(), Run { id, number, ended });

@@ -75,7 +75,8 @@ pub struct NamedPort {
 impl Pod {
     /// Extracts the fields from a pod.
     pub fn of(pod: &skep_api::Pod) -> Self {
-        let (spec, status) = (&pod.spec, &pod.status);
+        let spec = &pod.spec;
+        let status = &pod.status;
         let ended = matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed);
         let address = status.address_number().map(IpAddr::V4);
         Self {

@@ -41,19 +41,23 @@ pub fn reduced(object: &Object) -> Option<Object> {
         Object::Secret(secret) => reduced_secret(secret)?.into(),
         Object::ConfigMap(map) if map.metadata.labels.contains_key(ACME_CHALLENGE) => reduced_map(map).into(),
         Object::IngressClass(class) => {
-            let (metadata, spec) = (annotated(&class.metadata), class.spec.clone());
+            let metadata = annotated(&class.metadata);
+            let spec = class.spec.clone();
             IngressClass { metadata, spec }.into()
         }
         Object::NetworkPolicy(policy) => {
-            let (metadata, spec) = (named(&policy.metadata), policy.spec.clone());
+            let metadata = named(&policy.metadata);
+            let spec = policy.spec.clone();
             NetworkPolicy { metadata, spec }.into()
         }
         Object::EgressPolicy(policy) => {
-            let (metadata, spec) = (named(&policy.metadata), policy.spec.clone());
+            let metadata = named(&policy.metadata);
+            let spec = policy.spec.clone();
             EgressPolicy { metadata, spec }.into()
         }
         Object::AddressPool(pool) => {
-            let (metadata, spec) = (named(&pool.metadata), pool.spec.clone());
+            let metadata = named(&pool.metadata);
+            let spec = pool.spec.clone();
             let status = Default::default();
             AddressPool {
                 metadata,

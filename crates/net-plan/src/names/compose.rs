@@ -110,7 +110,8 @@ mod tests {
 
     #[test]
     fn only_annotated_services_have_dockers_names() {
-        let (facts, settings) = (stack(), settings());
+        let facts = stack();
+        let settings = settings();
         let find = |name: &str| {
             Some(
                 Names::new(&facts, &settings)
@@ -147,7 +148,8 @@ mod tests {
 
     #[test]
     fn a_stacks_own_names_need_no_search_domain() {
-        let (facts, settings) = (stack(), settings());
+        let facts = stack();
+        let settings = settings();
         let ask =
             |namespace, name, wanted| Names::new(&facts, &settings).lookup_in_stack(namespace, name, wanted);
         let records = ask("shop", "My_db.", RecordType::A).unwrap().records;

@@ -157,7 +157,8 @@ mod tests {
         let conf = ResolvConf::parse(
             "nameserver 10.96.0.10\nsearch shop.svc.cluster.local svc.cluster.local cluster.local lan\noptions ndots:5",
         );
-        let (shop, settings) = (shop(), settings());
+        let shop = shop();
+        let settings = settings();
         let attempts = Names::new(&shop, &settings).explain(&conf, name);
         let lines = attempts.into_iter().map(|attempt| {
             let found: Vec<_> = attempt.records.iter().map(ToString::to_string).collect();

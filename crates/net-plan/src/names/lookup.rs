@@ -256,7 +256,8 @@ mod tests {
     };
 
     fn check(wanted: RecordType, names: &[&str], expected: &Expect) {
-        let (shop, settings) = (shop(), settings());
+        let shop = shop();
+        let settings = settings();
         let mut text = String::new();
         for name in names {
             text += &format!("{name}\n");
@@ -461,7 +462,8 @@ mod tests {
 
     #[test]
     fn nothing_is_denied_before_the_services_are_known() {
-        let (facts, settings) = (Facts::default(), settings());
+        let facts = Facts::default();
+        let settings = settings();
         let names = Names::new(&facts, &settings);
         let lookup = |name| names.lookup(name, RecordType::A);
         assert_eq!(lookup("web.shop.svc.cluster.local"), Err(NotReady));

@@ -64,7 +64,8 @@ pub(super) fn part(stack: Stack) -> Part {
         let hook = Hook { r#type, at, priority };
         part.chains.insert(name.into(), (Some(hook), rules));
     };
-    let (filter, nat) = (ChainType::Filter, ChainType::Nat);
+    let filter = ChainType::Filter;
+    let nat = ChainType::Nat;
     base("guard", filter, HookPoint::Prerouting, RAW, guard());
     base("prerouting", nat, HookPoint::Prerouting, DSTNAT, arrivals());
     base(

@@ -41,7 +41,8 @@ impl Planner {
         if client.ip() == server.ip() {
             return true;
         }
-        let (from, to) = (self.party(client.ip()), self.party(server.ip()));
+        let from = self.party(client.ip());
+        let to = self.party(server.ip());
         let port = (protocol, server.port());
         let refuses = |direction, pod: Option<(&ObjectKey, &Pod)>, peer| {
             pod.filter(|(_, pod)| *pod.node == *self.node).is_some_and(|pod| {
@@ -80,7 +81,8 @@ impl Planner {
             (None, address) => address.as_ref().map(ToString::to_string).unwrap_or_default(),
         };
         let policies: Vec<String> = policies.iter().map(ToString::to_string).collect();
-        let (port, protocol) = (to.port(), protocol_name(protocol));
+        let port = to.port();
+        let protocol = protocol_name(protocol);
         Some(format!(
             "refused a connection {way} {who} at port {port}/{protocol}: not allowed by {}",
             policies.join(", ")

@@ -96,7 +96,8 @@ pub(super) fn part<'a>(facts: &Facts, stack: Stack, pods: impl Iterator<Item = &
         let Some(own) = stack.of_pod(pod.address) else {
             continue;
         };
-        let (address, interface) = (Value::Address(own), Value::Interface(pod.interface.clone()));
+        let address = Value::Address(own);
+        let interface = Value::Interface(pod.interface.clone());
         part.element(INTERFACES, vec![interface.clone()], None);
         if !facts.primary().family().has(own) && mesh::mode(facts, &pod.key.namespace).is_some() {
             continue;

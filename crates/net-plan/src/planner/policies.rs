@@ -106,7 +106,8 @@ impl Policies<'_> {
             PolicyType::Egress => Field::Destination,
         };
         let [index, from, port] = allow.at;
-        let (mut steps, mut rules) = (Vec::new(), Vec::new());
+        let mut steps = Vec::new();
+        let mut rules = Vec::new();
         match &allow.ports {
             Ports::Any => {}
             Ports::Of(protocol) | Ports::Range(protocol, ..) | Ports::Named(protocol, _) => {
@@ -154,7 +155,8 @@ impl Policies<'_> {
                 steps.extend(addresses(peer, *block, except));
             }
             Peer::Hosts { namespace, names } => {
-                let (namespace, names) = (namespace.clone(), names.clone());
+                let namespace = namespace.clone();
+                let names = names.clone();
                 steps.push(self.group(group, Members::Hosts { namespace, names }, peer));
             }
         }
@@ -173,8 +175,10 @@ impl Policies<'_> {
     }
 
     fn group(&mut self, name: String, members: Members, end: Field) -> Step {
-        let (name, key): (Name, _) = (name.into(), members.key(end));
-        let (data, timeout) = (None, None);
+        let name: Name = name.into();
+        let key = members.key(end);
+        let data = None;
+        let timeout = None;
         let kind = SetKind {
             key: key.clone(),
             data,

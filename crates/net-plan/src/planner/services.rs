@@ -63,7 +63,8 @@ pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr,
             pods,
         };
         let way = entrance.way(&mut part);
-        let (map, key) = (frontend.map(), frontend.key());
+        let map = frontend.map();
+        let key = frontend.key();
         part.verdict(map, key, way);
         known = Some((port, backends));
     }

@@ -44,7 +44,8 @@ impl Table {
 
     /// Adds the changes since the last plan to `batch`.
     pub(super) fn plan(&mut self, planner: &Planner, batch: &mut Batch) {
-        let (facts, stack) = (&planner.facts, self.stack);
+        let facts = &planner.facts;
+        let stack = self.stack;
         batch.replace(&mut self.base, base::part(stack));
         let shared = self.shared.clone();
         for (key, old) in std::mem::take(&mut self.services) {

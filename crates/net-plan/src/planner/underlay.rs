@@ -48,7 +48,9 @@ pub(super) fn guard(planner: &Planner, underlay: Underlay) -> Part {
 
 /// The rules for the packets of one family that travel between nodes.
 pub(super) fn part(planner: &Planner, stack: Stack, underlay: Underlay) -> Part {
-    let (facts, encryption, mut part) = (&planner.facts, planner.encryption(), Part::default());
+    let facts = &planner.facts;
+    let encryption = planner.encryption();
+    let mut part = Part::default();
     if encryption.is_enforced() {
         refuse_plain_text(&mut part, stack.pods);
     }

@@ -9,7 +9,8 @@ use crate::facts::number;
 
 /// The allow rules of a network policy for this direction.
 pub(super) fn network(policy: &NetworkPolicy, direction: PolicyType) -> Vec<Allow> {
-    let (spec, namespace) = (&policy.spec, &policy.metadata.namespace);
+    let spec = &policy.spec;
+    let namespace = &policy.metadata.namespace;
     let of = |peers: &[NetworkPolicyPeer]| peers.iter().map(|entry| peer(entry, namespace)).collect();
     let mut allows = Vec::new();
     match direction {

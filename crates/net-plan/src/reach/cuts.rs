@@ -93,10 +93,8 @@ struct End<'a> {
 
 impl<'a> End<'a> {
     fn of(before: &'a Facts, after: &'a Facts, index: usize, group: &'a Group) -> Self {
-        let (old, new) = (
-            Rules::of(before, &group.key, &group.before),
-            Rules::of(after, &group.key, &group.after),
-        );
+        let old = Rules::of(before, &group.key, &group.before);
+        let new = Rules::of(after, &group.key, &group.after);
         let namespace = ObjectKey::cluster(&group.key.namespace);
         let labels = |facts: &'a Facts| {
             facts
@@ -181,7 +179,8 @@ fn refusal(
     to: Option<&Rules<'_>>,
     port: Option<(u8, u16)>,
 ) -> Option<Vec<PolicyName>> {
-    let (client, server) = (party(from), party(to));
+    let client = party(from);
+    let server = party(to);
     let egress = from.and_then(|rules| rules.egress.refusal(rules.facts, server, server, port));
     egress.or_else(|| to?.ingress.refusal(to?.facts, client, server, port))
 }

@@ -91,10 +91,8 @@ impl Destination {
             "http" => 80,
             "https" => 443,
             _ => {
-                let (text, problem) = (
-                    text.to_owned(),
-                    "no URL of http or https; write HOST:PORT for other protocols",
-                );
+                let text = text.to_owned();
+                let problem = "no URL of http or https; write HOST:PORT for other protocols";
                 return Err(ParseEndError { text, problem });
             }
         };

@@ -38,7 +38,8 @@ impl<'a> Way<'a> {
 
     /// By an address; `None` where no service has it, or the port of a node that it is the address of.
     pub(super) fn at(facts: &'a Facts, address: IpAddr, to: &Destination) -> Result<Option<Self>, Answer> {
-        let (node, family) = (node_at(facts, address), IpFamily::of(address));
+        let node = node_at(facts, address);
+        let family = IpFamily::of(address);
         if let Some(Port::Number(port)) = to.port {
             let at = |address| Frontend {
                 address,

@@ -66,7 +66,8 @@ impl Lan {
         let mut election = Election::new(name);
         election.watch(watches(&self.facts), self.now);
         election.stand(Standing::Ready, self.now);
-        let (announced, next_heartbeat) = (BTreeSet::new(), self.now);
+        let announced = BTreeSet::new();
+        let next_heartbeat = self.now;
         let node = Node {
             election,
             announced,

@@ -47,7 +47,8 @@ fn json_patch(whole: &mut Value, part: Value) {
 pub(crate) fn slice(service: &str, endpoints: &[&str]) -> Object {
     let endpoints = endpoints.iter().map(|text| {
         let (address, node) = text.split_once('@').unwrap();
-        let (ready, ending) = (!node.ends_with(['!', '-']), node.ends_with('-'));
+        let ready = !node.ends_with(['!', '-']);
+        let ending = node.ends_with('-');
         let node = node.trim_end_matches(['!', '-']);
         json!({"addresses": [address], "nodeName": node, "zone": node,
                "conditions": {"ready": ready, "serving": ready || ending, "terminating": ending}})
@@ -126,7 +127,8 @@ impl NodeA {
     }
 
     pub(crate) fn send(&mut self, from: &str, to: &str, protocol: u8, port: u16) -> Fate {
-        let (from, to) = (ip(from), ip(to));
+        let from = ip(from);
+        let to = ip(to);
         let pod = self.planner.facts().pod_at(from);
         let interface = match pod {
             _ if from == ip("192.168.0.1") => String::new(),

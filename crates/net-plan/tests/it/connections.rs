@@ -55,10 +55,8 @@ fn refused_connections_are_told_with_the_policies() {
         "the node itself"
     );
     let prefix = format!("in {}", skep_net_plan::links::interface_of("web"));
-    let (from, to) = (
-        "10.64.1.9:4711".parse().unwrap(),
-        "10.64.1.2:8080".parse().unwrap(),
-    );
+    let from = "10.64.1.9:4711".parse().unwrap();
+    let to = "10.64.1.2:8080".parse().unwrap();
     expect![
         "refused a connection from pod shop/other at port 8080/TCP: not allowed by NetworkPolicy shop/deny"
     ]

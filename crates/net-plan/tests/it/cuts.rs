@@ -151,7 +151,8 @@ fn many_workloads_are_compared_quickly() {
     const WORKLOADS: u16 = 500;
     let groups = (0..WORKLOADS).map(|number| {
         let [high, low] = number.to_be_bytes();
-        let (name, address) = (format!("app-{number}"), format!("10.64.{high}.{low}"));
+        let name = format!("app-{number}");
+        let address = format!("10.64.{high}.{low}");
         let Object::Pod(pod) = pod(&name, "a", &address, json!({"app": name})) else {
             unreachable!("it is a pod");
         };

@@ -172,7 +172,8 @@ impl Kernel {
         if let Some(fate) = next.or_else(|| way.enter(HookPoint::Postrouting)) {
             return fate;
         }
-        let (to, port) = (way.packet.to, way.packet.port);
+        let to = way.packet.to;
+        let port = way.packet.port;
         if way.is_masqueraded {
             Fate::ReachesMasqueraded(to, port)
         } else {

@@ -107,10 +107,8 @@ fn can_reach_knows_which_connections_are_plaintext() {
         ("node/b", "service/web", true),
         ("192.168.0.9", "node/a:30080", false),
     ] {
-        let (client, server) = (
-            Client::parse(from, "shop").unwrap(),
-            Destination::parse(to, "shop").unwrap(),
-        );
+        let client = Client::parse(from, "shop").unwrap();
+        let server = Destination::parse(to, "shop").unwrap();
         let answer = can_reach(node.planner.facts(), &client, &server);
         assert_eq!(answer.allowed, is_allowed, "{from} to {to}: {answer}");
     }

@@ -240,7 +240,8 @@ impl Story {
                     protocol,
                     port,
                 };
-                let (leaves, arrives) = (world.may_leave(connection), world.may_arrive(connection));
+                let leaves = world.may_leave(connection);
+                let arrives = world.may_arrive(connection);
                 let destination = Destination {
                     server: Server::Pod(to.metadata.key()),
                     port: Some(Port::Number(port)),

@@ -58,8 +58,11 @@ fn ingress(service: &str, host: &str) -> Object {
 }
 
 fn check(from: &str, to: &str, expected: &Expect) {
-    let (client, destination) = (Client::parse(from, "shop"), Destination::parse(to, "shop"));
-    let (facts, client, settings) = (shop(), client.unwrap(), settings());
+    let client = Client::parse(from, "shop");
+    let destination = Destination::parse(to, "shop");
+    let facts = shop();
+    let client = client.unwrap();
+    let settings = settings();
     let conf = ResolvConf::parse(
         "nameserver 10.96.0.10\nsearch shop.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5",
     );

@@ -68,9 +68,11 @@ pub struct ContainerAdvice {
 impl Advice {
     /// `None` while nothing is known of any container.
     pub fn of(state: &State, window: &Window, workload: &Object) -> Option<Self> {
-        let (meta, (template, path)) = (workload.meta(), workload.pod_template()?);
+        let meta = workload.meta();
+        let (template, path) = workload.pod_template()?;
         let pods = pods_of(state, &meta.uid);
-        let (mut containers, mut spec) = (Vec::new(), serde_json::Map::new());
+        let mut containers = Vec::new();
+        let mut spec = serde_json::Map::new();
         for container in template.spec.lasting_containers() {
             let profile = window.profiles.get(&meta.uid, &container.name);
             let killed_at = pods

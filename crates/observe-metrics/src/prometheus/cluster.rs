@@ -50,7 +50,8 @@ fn nodes(out: &mut Exposition<'_>, state: &State) {
 }
 
 fn node_info(node: &Node, out: &mut Samples<'_>) {
-    let (info, addresses) = (&node.status.node_info, &node.status.addresses);
+    let info = &node.status.node_info;
+    let addresses = &node.status.addresses;
     let internal = addresses
         .iter()
         .find(|one| one.r#type == NodeAddressType::InternalIP);

@@ -33,7 +33,8 @@ pub fn kubelet(out: &mut Exposition<'_>, nodes: &[NodeReading<'_>]) {
 /// Writes the kubelet's `/metrics/resource`: CPU time and memory of nodes, pods and containers.
 pub fn resource(out: &mut Exposition<'_>, nodes: &[NodeReading<'_>]) {
     machines(out, nodes);
-    let (mut pods, mut containers) = (Vec::new(), Vec::new());
+    let mut pods = Vec::new();
+    let mut containers = Vec::new();
     for node in nodes {
         for (pod, used) in &node.pods {
             let names = [

@@ -46,7 +46,8 @@ pub fn mesh(out: &mut Exposition<'_>, nodes: &[NodeReading<'_>]) {
 }
 
 fn labels(node: &NodeReading<'_>, pod: &Pod, flow: &Flow) -> Labels {
-    let (client, server) = (names(&flow.client), names(&flow.server));
+    let client = names(&flow.client);
+    let server = names(&flow.server);
     node.labels.clone().and(&[
         ("namespace", &pod.metadata.namespace),
         ("pod", &pod.metadata.name),
@@ -63,7 +64,8 @@ fn labels(node: &NodeReading<'_>, pod: &Pod, flow: &Flow) -> Labels {
 }
 
 fn histogram(total: &FlowCounters, out: &mut Samples<'_>) {
-    let (seconds, all) = (|micros: u64| micros as f64 / 1e6, total.response_count() as f64);
+    let seconds = |micros: u64| micros as f64 / 1e6;
+    let all = total.response_count() as f64;
     let mut below = 0.0;
     for (count, bound) in total.responses.iter().zip(LATENCY_BOUNDS_MICROS) {
         below += *count as f64;

@@ -34,7 +34,8 @@ impl Requests {
             "deletecollection" => "DELETE",
             other => other,
         };
-        let (mut all, mut key) = (self.lock(), [verb.to_ascii_uppercase(), resource.to_owned()]);
+        let mut all = self.lock();
+        let mut key = [verb.to_ascii_uppercase(), resource.to_owned()];
         if key.iter().any(|label| label.len() > 63) || all.len() >= SERIES_MAX && !all.contains_key(&key) {
             key = Default::default();
         }

@@ -193,7 +193,9 @@ fn has_tls(ingress: &Ingress) -> bool {
 }
 
 fn policies(state: &State) -> Policies {
-    let (mut policies, mut isolated, mut opened) = (Policies::default(), BTreeSet::new(), BTreeSet::new());
+    let mut policies = Policies::default();
+    let mut isolated = BTreeSet::new();
+    let mut opened = BTreeSet::new();
     for NetworkPolicy { metadata, spec } in state.list::<NetworkPolicy>(None) {
         policies.total += 1;
         policies.allow_rules += (spec.ingress.len() + spec.egress.len()) as u64;

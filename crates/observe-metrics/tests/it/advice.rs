@@ -15,10 +15,8 @@ fn advised(change: impl FnOnce(&mut Pod), hours: &[(usize, Usage)]) -> Option<Va
     let mut pod = pod("web-1-a").owned_by(&set).node("a").running().build();
     change(&mut pod);
     let web = Object::from(web);
-    let (state, mut window) = (
-        state([web.clone(), set.into(), pod.clone().into()]),
-        Window::default(),
-    );
+    let state = state([web.clone(), set.into(), pod.clone().into()]);
+    let mut window = Window::default();
     for (usage, hour) in hours
         .iter()
         .flat_map(|(count, usage)| vec![*usage; *count])

@@ -10,7 +10,8 @@ use crate::{report, state, usage};
 #[test]
 fn a_pod_is_the_sum_of_its_containers_until_the_report_is_stale() {
     let web = pod("web").node("a").sidecar("proxy", "10m").build();
-    let (state, mut window) = (state([web.clone().into()]), Window::default());
+    let state = state([web.clone().into()]);
+    let mut window = Window::default();
     window.record(&state, "a", report(&[(&web, usage(100, 8))]), at(100));
     let total = window.pod(&web, at(140)).unwrap().total;
     assert_eq!((total.cpu_millis(), total.memory_bytes), (200, 16 << 20));
@@ -28,7 +29,8 @@ fn a_pod_is_the_sum_of_its_containers_until_the_report_is_stale() {
 #[test]
 fn a_first_reading_is_unknown_and_not_zero() {
     let web = pod("web").node("a").build();
-    let (state, mut window) = (state([web.clone().into()]), Window::default());
+    let state = state([web.clone().into()]);
+    let mut window = Window::default();
     window.record(&state, "a", report(&[(&web, Usage::default())]), at(0));
     assert_eq!(window.pod(&web, at(0)), None);
     assert_eq!(window.pod_series([&web], at(0)), []);
@@ -36,8 +38,10 @@ fn a_first_reading_is_unknown_and_not_zero() {
 
 #[test]
 fn a_node_reports_only_its_own_pods() {
-    let (web, unknown) = (pod("web").node("a").build(), pod("unknown").node("b").build());
-    let (state, mut window) = (state([web.clone().into()]), Window::default());
+    let web = pod("web").node("a").build();
+    let unknown = pod("unknown").node("b").build();
+    let state = state([web.clone().into()]);
+    let mut window = Window::default();
     window.record(
         &state,
         "b",
@@ -50,7 +54,8 @@ fn a_node_reports_only_its_own_pods() {
 #[test]
 fn a_series_stays_with_its_pod_while_others_come_and_go() {
     let pods = ["p", "q", "r"].map(|name| pod(name).node("a").build());
-    let (state, mut window) = (state(pods.clone().map(Into::into)), Window::default());
+    let state = state(pods.clone().map(Into::into));
+    let mut window = Window::default();
     let [p, q, r] = &pods;
     window.record(
         &state,
@@ -76,7 +81,8 @@ fn a_series_stays_with_its_pod_while_others_come_and_go() {
 
 #[test]
 fn a_sum_of_nodes_does_not_dip_and_an_outage_leaves_a_gap() {
-    let (state, mut window) = (state([]), Window::default());
+    let state = state([]);
+    let mut window = Window::default();
     for second in (0..2000).step_by(5) {
         window.record(
             &state,

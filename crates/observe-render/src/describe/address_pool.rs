@@ -7,7 +7,8 @@ use super::{labels, names, page::Page};
 use crate::{cells, table::outside_addresses};
 
 pub(super) fn pool(page: &mut Page, state: &State, pool: &AddressPool) {
-    let (spec, status) = (&pool.spec, &pool.status);
+    let spec = &pool.spec;
+    let status = &pool.status;
     names(page, &pool.metadata);
     labels(page, 0, &pool.metadata);
     page.list(0, "Addresses", &spec.addresses);

@@ -6,7 +6,8 @@ use super::{labels, names, page::Page};
 use crate::age::age;
 
 pub(super) fn application(page: &mut Page, app: &Application, now: Time) {
-    let (spec, health) = (&app.spec, app.health());
+    let spec = &app.spec;
+    let health = app.health();
     names(page, &app.metadata);
     labels(page, 0, &app.metadata);
     page.field(0, "Health", health.map_or("Unknown", |health| &health.reason));

@@ -8,7 +8,8 @@ use super::{labels, names, page::Page, policy::conditions};
 use crate::{cells::or_none, table::autoscaler::targets};
 
 pub(super) fn autoscaler(page: &mut Page, autoscaler: &HorizontalPodAutoscaler) {
-    let (spec, status) = (&autoscaler.spec, &autoscaler.status);
+    let spec = &autoscaler.spec;
+    let status = &autoscaler.status;
     names(page, &autoscaler.metadata);
     labels(page, 0, &autoscaler.metadata);
     page.field(
@@ -62,11 +63,9 @@ pub(super) fn pool(page: &mut Page, pool: &NodePool) {
             "Grows",
             format!("after {}s of pending pods", settings.scale_up_after_seconds),
         );
-        let (after, percent, cooldown) = (
-            settings.scale_down_after_seconds,
-            settings.idle_below_percent,
-            settings.cooldown_seconds,
-        );
+        let after = settings.scale_down_after_seconds;
+        let percent = settings.idle_below_percent;
+        let cooldown = settings.cooldown_seconds;
         page.field(
             0,
             "Shrinks",

@@ -7,7 +7,8 @@ use super::{labels, names, page::Page, policy::conditions};
 use crate::{age::date, cells::or_none, table::until};
 
 pub(super) fn certificate(page: &mut Page, certificate: &Certificate, now: Time) {
-    let (spec, status) = (&certificate.spec, &certificate.status);
+    let spec = &certificate.spec;
+    let status = &certificate.status;
     names(page, &certificate.metadata);
     labels(page, 0, &certificate.metadata);
     page.field(0, "Secret", &spec.secret_name);

@@ -83,7 +83,8 @@ fn ports(page: &mut Page, level: usize, container: &Container) {
         .ports
         .iter()
         .map(|port| format!("{}/{}", port.host_port, port.protocol));
-    let (one, many) = (["Port", "Host Port"], ["Ports", "Host Ports"]);
+    let one = ["Port", "Host Port"];
+    let many = ["Ports", "Host Ports"];
     let [label, host_label] = if ports.len() == 1 { one } else { many };
     page.field(level, label, ports.join(", "));
     page.field(level, host_label, host.collect::<Vec<_>>().join(", "));

@@ -13,7 +13,8 @@ use crate::{age::date, cells::or_none};
 const BLOCKERS_MAX: usize = 10;
 
 pub(super) fn definition(page: &mut Page, state: &State, resource: &CustomResourceDefinition) {
-    let (meta, spec) = (&resource.metadata, &resource.spec);
+    let meta = &resource.metadata;
+    let spec = &resource.spec;
     names(page, meta);
     labels(page, 0, meta);
     page.field(0, "Group", &spec.group);
@@ -63,7 +64,8 @@ fn version_row(resource: &CustomResourceDefinition, version: &Version) -> Vec<St
 
 /// Describes an object of any kind by the names of its fields.
 pub(super) fn any(page: &mut Page, state: &State, object: &Object) {
-    let (kind, meta) = (object.kind(), object.meta());
+    let kind = object.kind();
+    let meta = object.meta();
     names(page, meta);
     labels(page, 0, meta);
     page.field(0, "API Version", kind.api_version());

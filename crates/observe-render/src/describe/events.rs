@@ -74,7 +74,8 @@ fn told_with_others(state: &State, pod: &Pod, own: &[&Event]) -> Option<Event> {
 }
 
 fn row(event: &Event, now: Time) -> Vec<String> {
-    let (first, count) = (event.first_seen(), event.occurrences());
+    let first = event.first_seen();
+    let count = event.occurrences();
     let last = age(now, event.last_seen());
     let seen = if count > 1 {
         format!("{last} (x{count} over {})", age(now, first))

@@ -20,7 +20,8 @@ pub(super) fn ingress(
     requests: &[RouteTraffic],
     now: Time,
 ) {
-    let (meta, spec) = (&ingress.metadata, &ingress.spec);
+    let meta = &ingress.metadata;
+    let spec = &ingress.spec;
     let backend = |backend: &IngressBackend| self::backend(state, &meta.namespace, backend);
     names(page, meta);
     let addresses = outside_addresses(&ingress.status.load_balancer);

@@ -15,7 +15,9 @@ use crate::{
 };
 
 pub(super) fn job(page: &mut Page, job: &Job, now: Time) {
-    let (meta, spec, status) = (&job.metadata, &job.spec, &job.status);
+    let meta = &job.metadata;
+    let spec = &job.spec;
+    let status = &job.status;
     names(page, meta);
     if spec.has_manual_selector() {
         page.field(0, "Selector", cells::selector(&spec.selector));
@@ -51,7 +53,8 @@ pub(super) fn job(page: &mut Page, job: &Job, now: Time) {
     if let Some(end) = job.end() {
         page.field_if(0, "Ended Because", &end.message);
     } else if let Some(at) = retries_at(job, now) {
-        let (wait, failures) = (duration::human(at.since(now)), status.failures_in_a_row);
+        let wait = duration::human(at.since(now));
+        let failures = status.failures_in_a_row;
         page.field(
             0,
             "Next Pod",
@@ -63,7 +66,9 @@ pub(super) fn job(page: &mut Page, job: &Job, now: Time) {
 }
 
 pub(super) fn cron_job(page: &mut Page, cron_job: &CronJob, now: Time) {
-    let (meta, spec, status) = (&cron_job.metadata, &cron_job.spec, &cron_job.status);
+    let meta = &cron_job.metadata;
+    let spec = &cron_job.spec;
+    let status = &cron_job.status;
     names(page, meta);
     labels(page, 0, meta);
     page.field(
@@ -105,7 +110,8 @@ pub(super) fn cron_job(page: &mut Page, cron_job: &CronJob, now: Time) {
 
 /// When the next job starts, in words.
 fn next(cron_job: &CronJob, now: Time) -> String {
-    let (spec, status) = (&cron_job.spec, &cron_job.status);
+    let spec = &cron_job.spec;
+    let status = &cron_job.status;
     let (Some(next), Ok(schedule)) = (next_run(cron_job, now), spec.parsed()) else {
         let why = if spec.suspend {
             "none while it is suspended"
@@ -120,7 +126,8 @@ fn next(cron_job: &CronJob, now: Time) -> String {
         && let Some(active) = status.active.first()
         && spec.concurrency_policy == ConcurrencyPolicy::Forbid
     {
-        let (active, missed) = (&active.name, schedule.told(missed));
+        let active = &active.name;
+        let missed = schedule.told(missed);
         return format!("when job {active} has ended, for {missed}");
     }
     format!("in {}, {}", duration::human(next.since(now)), schedule.told(next))

@@ -13,7 +13,8 @@ use crate::{age::date, cells};
 const PODS_MAX: usize = 10;
 
 pub(super) fn network(page: &mut Page, state: &State, policy: &NetworkPolicy) {
-    let (meta, spec) = (&policy.metadata, &policy.spec);
+    let meta = &policy.metadata;
+    let spec = &policy.spec;
     head(page, state, meta, &spec.pod_selector);
     let ingress = spec.ingress.iter().map(|rule| (&rule.ports, &rule.from));
     let egress = spec.egress.iter().map(|rule| (&rule.ports, &rule.to));
@@ -37,7 +38,8 @@ pub(super) fn network(page: &mut Page, state: &State, policy: &NetworkPolicy) {
 }
 
 pub(super) fn egress(page: &mut Page, state: &State, policy: &EgressPolicy) {
-    let (meta, spec) = (&policy.metadata, &policy.spec);
+    let meta = &policy.metadata;
+    let spec = &policy.spec;
     head(page, state, meta, &spec.pod_selector);
     page.text(1, "Allowing egress traffic:");
     for (index, rule) in spec.egress.iter().enumerate() {

@@ -507,7 +507,8 @@ fn a_service_names_the_node_that_announces_its_address() {
         ip: ADDRESS.to_owned(),
         ..LoadBalancerIngress::default()
     }];
-    let (ready, lost) = (ConditionStatus::True, ConditionStatus::Unknown);
+    let ready = ConditionStatus::True;
+    let lost = ConditionStatus::Unknown;
     let nodes = [
         announcing("killed", ready),
         announcing("b", ready),

@@ -151,7 +151,8 @@ fn evicted(page: &mut Page, pods: &[&Pod], evictions: &Evictions<'_>) {
 fn pod_table(page: &mut Page, node: &Node, pods: &[&Pod], now: Time) {
     page.field(0, "Non-terminated Pods", format!("({} in total)", pods.len()));
     let row = |pod: &&Pod| {
-        let (requests, limits) = (pod.requests(), pod.spec.limits());
+        let requests = pod.requests();
+        let limits = pod.spec.limits();
         vec![
             or_none(&pod.metadata.namespace),
             pod.metadata.name.clone(),
@@ -175,7 +176,8 @@ fn pod_table(page: &mut Page, node: &Node, pods: &[&Pod], now: Time) {
 }
 
 fn allocated(page: &mut Page, node: &Node, pods: &[&Pod]) {
-    let (mut requests, mut most) = (ResourceList::new(), ResourceList::new());
+    let mut requests = ResourceList::new();
+    let mut most = ResourceList::new();
     for pod in pods {
         add(&mut requests, pod.requests());
         add(&mut most, pod.spec.limits());

@@ -8,7 +8,9 @@ use super::{NONE, container, controlled_by, events::placed_at, labels, names, pa
 use crate::{age::date, cells::or_none, table::pod_status};
 
 pub(super) fn pod(page: &mut Page, state: &State, pod: &Pod, evictions: &Evictions<'_>, now: Time) {
-    let (meta, spec, status) = (&pod.metadata, &pod.spec, &pod.status);
+    let meta = &pod.metadata;
+    let spec = &pod.spec;
+    let status = &pod.status;
     names(page, meta);
     let node = match (spec.node_name.as_str(), status.host_ip.as_str()) {
         ("", _) => NONE.to_owned(),
@@ -67,7 +69,8 @@ fn tier(page: &mut Page, pod: &Pod) {
 }
 
 fn body(page: &mut Page, pod: &Pod) {
-    let (spec, status) = (&pod.spec, &pod.status);
+    let spec = &pod.spec;
+    let status = &pod.status;
     container::containers(
         page,
         0,

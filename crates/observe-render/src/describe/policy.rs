@@ -28,7 +28,8 @@ pub(super) fn priority_class(page: &mut Page, class: &PriorityClass) {
 }
 
 pub(super) fn budget(page: &mut Page, budget: &PodDisruptionBudget) {
-    let (spec, status) = (&budget.spec, &budget.status);
+    let spec = &budget.spec;
+    let status = &budget.status;
     names(page, &budget.metadata);
     super::controlled_by(page, &budget.metadata);
     if let Some(min) = &spec.min_available {
@@ -161,7 +162,8 @@ fn workloads(state: &State, tier: &str) -> Vec<String> {
 }
 
 pub(super) fn pool(page: &mut Page, state: &State, pool: &NodePool) {
-    let (spec, status) = (&pool.spec, &pool.status);
+    let spec = &pool.spec;
+    let status = &pool.status;
     names(page, &pool.metadata);
     labels(page, 0, &pool.metadata);
     page.field_if(0, "Description", &spec.description);

@@ -10,7 +10,8 @@ use super::{endpoints, labels, names, page::Page, waiting};
 use crate::{cells::or_none, table::outside_addresses};
 
 pub(super) fn service(page: &mut Page, state: &State, service: &Service, now: Time) {
-    let (meta, spec) = (&service.metadata, &service.spec);
+    let meta = &service.metadata;
+    let spec = &service.spec;
     names(page, meta);
     labels(page, 0, meta);
     let selector = spec.selector.iter().map(|(key, value)| format!("{key}={value}"));

@@ -12,7 +12,9 @@ use super::{
 use crate::{age::date, cells};
 
 pub(super) fn stateful_set(page: &mut Page, state: &State, set: &StatefulSet, now: Time) {
-    let (meta, spec, status) = (&set.metadata, &set.spec, &set.status);
+    let meta = &set.metadata;
+    let spec = &set.spec;
+    let status = &set.status;
     head(page, meta, &cells::selector(&spec.selector));
     let replicas = format!("{} desired | {} total", spec.replicas, status.replicas);
     page.field(0, "Replicas", replicas);
@@ -44,7 +46,9 @@ pub(super) fn stateful_set(page: &mut Page, state: &State, set: &StatefulSet, no
 }
 
 pub(super) fn daemon_set(page: &mut Page, state: &State, set: &DaemonSet, now: Time) {
-    let (meta, spec, status) = (&set.metadata, &set.spec, &set.status);
+    let meta = &set.metadata;
+    let spec = &set.spec;
+    let status = &set.status;
     head(page, meta, &cells::selector(&spec.selector));
     page.field(0, "Node-Selector", cells::node_selector(&spec.template.spec));
     for (label, number) in [

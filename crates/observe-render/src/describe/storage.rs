@@ -33,7 +33,8 @@ pub(super) fn class(page: &mut Page, class: &StorageClass) {
 }
 
 pub(super) fn volume(page: &mut Page, volume: &PersistentVolume) {
-    let (spec, status) = (&volume.spec, &volume.status);
+    let spec = &volume.spec;
+    let status = &volume.status;
     head(page, &volume.metadata);
     page.field(0, "StorageClass", &spec.storage_class_name);
     page.field(0, "Status", storage_phase(&volume.metadata, status.phase));

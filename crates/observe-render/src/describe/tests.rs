@@ -471,7 +471,8 @@ fn rollout() -> (Deployment, [Object; 7]) {
         set.status.replicas = replicas;
         set
     };
-    let (old, new) = (set("web-1", "web:v1", 3), set("web-2", "web:v2", 1));
+    let old = set("web-1", "web:v1", 3);
+    let new = set("web-2", "web:v2", 1);
     let old_pod = |name: &str| bound(name).owned_by(&old).ready().object();
     let new_pod = bound("web-2-a")
         .owned_by(&new)

@@ -5,7 +5,8 @@ use skep_api::Upgrade;
 use super::{labels, names, page::Page};
 
 pub(super) fn upgrade(page: &mut Page, upgrade: &Upgrade) {
-    let (spec, status) = (&upgrade.spec, &upgrade.status);
+    let spec = &upgrade.spec;
+    let status = &upgrade.status;
     names(page, &upgrade.metadata);
     labels(page, 0, &upgrade.metadata);
     page.field_if(0, "Version", &spec.version);

@@ -39,7 +39,8 @@ fn service(state: &State, reference: &WebhookServiceReference) -> String {
 
 /// `[Create, Update] of deployments in ["apps"], version v1`.
 fn rule(rule: &RuleWithOperations) -> String {
-    let (resources, versions) = (rule.resources.join(", "), rule.api_versions.join(", "));
+    let resources = rule.resources.join(", ");
+    let versions = rule.api_versions.join(", ");
     format!(
         "{:?} of {resources} in {:?}, version {versions}",
         rule.operations, rule.api_groups

@@ -13,7 +13,9 @@ use super::{container, controlled_by, labels, lookup, names, page::Page, volume,
 use crate::{age::date, cells};
 
 pub(super) fn deployment(page: &mut Page, state: &State, deployment: &Deployment, now: Time) {
-    let (meta, spec, status) = (&deployment.metadata, &deployment.spec, &deployment.status);
+    let meta = &deployment.metadata;
+    let spec = &deployment.spec;
+    let status = &deployment.status;
     names(page, meta);
     page.field(0, "CreationTimestamp", date(meta.creation_timestamp));
     labels(page, 0, meta);
@@ -84,7 +86,8 @@ pub(super) fn rollout(page: &mut Page, workload: &impl Resource) {
 
 /// `web-5d4f (3/3 replicas created)`.
 fn created(replica_set: &ReplicaSet) -> String {
-    let (name, status) = (&replica_set.metadata.name, &replica_set.status);
+    let name = &replica_set.metadata.name;
+    let status = &replica_set.status;
     format!(
         "{name} ({}/{} replicas created)",
         status.replicas, replica_set.spec.replicas
@@ -92,7 +95,8 @@ fn created(replica_set: &ReplicaSet) -> String {
 }
 
 pub(super) fn replica_set(page: &mut Page, state: &State, replica_set: &ReplicaSet, now: Time) {
-    let (meta, spec) = (&replica_set.metadata, &replica_set.spec);
+    let meta = &replica_set.metadata;
+    let spec = &replica_set.spec;
     names(page, meta);
     page.field(0, "Selector", cells::selector(&spec.selector));
     labels(page, 0, meta);

@@ -16,7 +16,8 @@ pub(super) const COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn row(app: &Application, now: Time) -> Vec<String> {
-    let (release, health) = (app.spec.releases.last(), app.health());
+    let release = app.spec.releases.last();
+    let health = app.health();
     let synced = Condition::find(&app.status.conditions, Application::SYNCED);
     let trouble = synced
         .filter(|synced| !matches!(&*synced.reason, "Synced" | "Absent"))

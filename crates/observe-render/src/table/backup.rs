@@ -23,7 +23,8 @@ pub(super) const COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn row(schedule: &BackupSchedule, now: Time) -> Vec<String> {
-    let (spec, status) = (&schedule.spec, &schedule.status);
+    let spec = &schedule.spec;
+    let status = &schedule.status;
     let good = status.last_success.as_ref().map(|last| age(now, Some(last.time)));
     let message = match &status.last_attempt {
         Some(last) if status.progress.is_empty() => &last.error,

@@ -51,7 +51,8 @@ pub(super) fn runtime_class_row(class: &RuntimeClass, now: Time) -> Vec<String> 
 }
 
 pub(super) fn policy_row(policy: &ValidatingAdmissionPolicy, now: Time) -> Vec<String> {
-    let (meta, spec) = (&policy.metadata, &policy.spec);
+    let meta = &policy.metadata;
+    let spec = &policy.spec;
     let kind = spec
         .param_kind
         .as_ref()
@@ -65,7 +66,8 @@ pub(super) fn policy_row(policy: &ValidatingAdmissionPolicy, now: Time) -> Vec<S
 }
 
 pub(super) fn binding_row(binding: &ValidatingAdmissionPolicyBinding, now: Time) -> Vec<String> {
-    let (meta, spec) = (&binding.metadata, &binding.spec);
+    let meta = &binding.metadata;
+    let spec = &binding.spec;
     let parameters = spec
         .param_ref
         .as_ref()

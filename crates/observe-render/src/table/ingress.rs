@@ -85,7 +85,8 @@ pub(super) const CERTIFICATE_COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn certificate_row(certificate: &Certificate, now: Time) -> Vec<String> {
-    let (spec, status) = (&certificate.spec, &certificate.status);
+    let spec = &certificate.spec;
+    let status = &certificate.status;
     let (ready, message) = readiness(&status.conditions);
     vec![
         certificate.metadata.name.clone(),

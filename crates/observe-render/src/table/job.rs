@@ -36,7 +36,8 @@ pub(super) const CRON_JOB_COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn job_row(job: &Job, now: Time) -> Vec<String> {
-    let (meta, spec) = (&job.metadata, &job.spec);
+    let meta = &job.metadata;
+    let spec = &job.spec;
     let [containers, images, _] = wide_cells(&spec.template, &spec.selector);
     vec![
         meta.name.clone(),
@@ -84,7 +85,9 @@ pub(crate) fn duration(job: &Job, now: Time) -> Option<String> {
 }
 
 pub(super) fn cron_job_row(cron_job: &CronJob, now: Time) -> Vec<String> {
-    let (meta, spec, status) = (&cron_job.metadata, &cron_job.spec, &cron_job.status);
+    let meta = &cron_job.metadata;
+    let spec = &cron_job.spec;
+    let status = &cron_job.status;
     let job = &spec.job_template.spec;
     let [containers, images, _] = wide_cells(&job.template, &job.selector);
     let last = status

@@ -169,7 +169,8 @@ pub(super) const POOL_COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn pool_row(pool: &NodePool, now: Time) -> Vec<String> {
-    let (spec, status) = (&pool.spec, &pool.status);
+    let spec = &pool.spec;
+    let status = &pool.status;
     let zones = status.nodes_by_zone.keys().filter(|zone| !zone.is_empty());
     let zones: Vec<&str> = match spec.zones.is_empty() {
         true => zones.map(String::as_str).collect(),

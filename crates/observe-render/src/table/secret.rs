@@ -62,7 +62,8 @@ pub(super) fn row(secret: &Secret, now: Time) -> Vec<String> {
 }
 
 pub(super) fn source_row(source: &SecretSource, now: Time) -> Vec<String> {
-    let (meta, spec) = (&source.metadata, &source.spec);
+    let meta = &source.metadata;
+    let spec = &source.spec;
     let (r#type, location) = match &spec.vault {
         Some(vault) => ("vault", &vault.server),
         None if spec.program.is_empty() => ("directory", &spec.directory),
@@ -78,7 +79,8 @@ pub(super) fn source_row(source: &SecretSource, now: Time) -> Vec<String> {
 }
 
 pub(super) fn external_row(external: &ExternalSecret, now: Time) -> Vec<String> {
-    let (meta, spec) = (&external.metadata, &external.spec);
+    let meta = &external.metadata;
+    let spec = &external.spec;
     let [ready, reason, message] = readiness(&external.status);
     vec![
         meta.name.clone(),

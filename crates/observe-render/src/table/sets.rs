@@ -40,7 +40,8 @@ pub(super) const REVISION_COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn stateful_set_row(set: &StatefulSet, now: Time) -> Vec<String> {
-    let (meta, spec) = (&set.metadata, &set.spec);
+    let meta = &set.metadata;
+    let spec = &set.spec;
     let [containers, images, _] = wide_cells(&spec.template, &spec.selector);
     vec![
         meta.name.clone(),
@@ -52,7 +53,9 @@ pub(super) fn stateful_set_row(set: &StatefulSet, now: Time) -> Vec<String> {
 }
 
 pub(super) fn daemon_set_row(set: &DaemonSet, now: Time) -> Vec<String> {
-    let (meta, spec, status) = (&set.metadata, &set.spec, &set.status);
+    let meta = &set.metadata;
+    let spec = &set.spec;
+    let status = &set.status;
     let mut cells = vec![meta.name.clone()];
     let numbers = [
         status.desired_number_scheduled,

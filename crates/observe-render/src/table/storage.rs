@@ -109,7 +109,8 @@ pub(super) fn class_row(class: &StorageClass, now: Time) -> Vec<String> {
 }
 
 pub(super) fn volume_row(volume: &PersistentVolume, now: Time) -> Vec<String> {
-    let (meta, spec) = (&volume.metadata, &volume.spec);
+    let meta = &volume.metadata;
+    let spec = &volume.spec;
     vec![
         meta.name.clone(),
         volume.provided_size().to_string(),
@@ -128,7 +129,8 @@ pub(super) fn volume_row(volume: &PersistentVolume, now: Time) -> Vec<String> {
 }
 
 pub(super) fn claim_row(claim: &PersistentVolumeClaim, now: Time) -> Vec<String> {
-    let (meta, status) = (&claim.metadata, &claim.status);
+    let meta = &claim.metadata;
+    let status = &claim.status;
     vec![
         meta.name.clone(),
         storage_phase(meta, status.phase),

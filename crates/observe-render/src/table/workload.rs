@@ -65,7 +65,9 @@ pub(super) fn pod_template_row(one: &PodTemplate) -> Vec<String> {
 }
 
 pub(super) fn deployment_row(deployment: &Deployment, now: Time) -> Vec<String> {
-    let (meta, spec, status) = (&deployment.metadata, &deployment.spec, &deployment.status);
+    let meta = &deployment.metadata;
+    let spec = &deployment.spec;
+    let status = &deployment.status;
     let mut cells = vec![
         meta.name.clone(),
         format!("{}/{}", status.ready_replicas, spec.replicas),
@@ -78,7 +80,9 @@ pub(super) fn deployment_row(deployment: &Deployment, now: Time) -> Vec<String> 
 }
 
 pub(super) fn replica_set_row(replica_set: &ReplicaSet, now: Time) -> Vec<String> {
-    let (meta, spec, status) = (&replica_set.metadata, &replica_set.spec, &replica_set.status);
+    let meta = &replica_set.metadata;
+    let spec = &replica_set.spec;
+    let status = &replica_set.status;
     let mut cells = vec![
         meta.name.clone(),
         spec.replicas.to_string(),

@@ -8,7 +8,8 @@ use crate::common::{DAY, credentials_of, expired, meet, node, now, server, tls};
 
 #[tokio::test]
 async fn a_newcomer_speaks_with_the_cluster_that_its_token_is_for_and_with_no_other() {
-    let (ours, theirs) = (Ca::create(now()), Ca::create(now()));
+    let ours = Ca::create(now());
+    let theirs = Ca::create(now());
     let token = Token::generate(ours.hash());
     let (seen, answered) = meet(
         tls(&ours, &server(1)).server_config(),
@@ -28,7 +29,8 @@ async fn a_newcomer_speaks_with_the_cluster_that_its_token_is_for_and_with_no_ot
 /// An attacker who sends our CA's certificate, which is public, together with one of their own.
 #[tokio::test]
 async fn showing_the_pinned_ca_without_its_key_does_not_help() {
-    let (ours, theirs) = (Ca::create(now()), Ca::create(now()));
+    let ours = Ca::create(now());
+    let theirs = Ca::create(now());
     let both = Bundle::from_pem(&(theirs.bundle().to_pem() + &ours.bundle().to_pem())).unwrap();
     let impostor = credentials_of(&theirs, &server(1), Validity::from(now(), DAY), both);
     let impostor = Tls::new(impostor).unwrap();
@@ -51,7 +53,8 @@ async fn a_token_made_before_a_rotation_still_pins_the_cluster_after_it() {
 fn the_holder_of_the_old_key_proves_it_for_one_request_only() {
     let ca = Ca::create(now());
     let old = credentials_of(&ca, &node("a"), expired(), ca.bundle());
-    let (mine, other) = (KeyPairFile::generate().csr(), KeyPairFile::generate().csr());
+    let mine = KeyPairFile::generate().csr();
+    let other = KeyPairFile::generate().csr();
     let proof = prove(old.key(), &mine);
     verify_proof(old.certificate(), &ca.bundle(), &mine, &proof).unwrap();
     let refused = |csr: &str, proof: &[u8], bundle: &Bundle| {

@@ -103,7 +103,8 @@ fn a_new_key_seals_and_the_one_before_opens_until_it_is_forgotten() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("seal.key");
     let mut keys = open(&path);
-    let (first, sealed) = (keys.sealer().key_id(), keys.sealer().seal(b"", b"x"));
+    let first = keys.sealer().key_id();
+    let sealed = keys.sealer().seal(b"", b"x");
     keys.set_passphrase("straw").unwrap();
     keys.rotate().unwrap();
     let unlocked = || KeyFile::open(&path).unwrap().unlock(Some("straw")).unwrap();

@@ -44,7 +44,8 @@ impl Disk {
 
 #[test]
 fn a_key_that_lay_in_the_clear_is_sealed_and_opens_after_a_change_of_keys() {
-    let (disk, ca) = (Disk::new(), Ca::create(now()));
+    let disk = Disk::new();
+    let ca = Ca::create(now());
     let saved = credentials(&ca, &server(2));
     saved.save(&disk.path()).unwrap();
     let same = |read: Option<Credentials>| assert_eq!(read.unwrap().certificate(), saved.certificate());

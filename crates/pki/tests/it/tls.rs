@@ -18,7 +18,8 @@ async fn a_server_knows_each_client_by_its_certificate() {
 
 #[tokio::test]
 async fn a_client_with_a_certificate_of_another_cluster_is_turned_away() {
-    let (ours, theirs) = (Ca::create(now()), Ca::create(now()));
+    let ours = Ca::create(now());
+    let theirs = Ca::create(now());
     let door = tls(&ours, &server(1));
     let stranger = credentials_of(&theirs, &node("a"), Validity::from(now(), DAY), ours.bundle());
     let stranger = Tls::new(stranger).unwrap();
@@ -28,7 +29,8 @@ async fn a_client_with_a_certificate_of_another_cluster_is_turned_away() {
 
 #[tokio::test]
 async fn a_client_speaks_with_servers_of_its_own_cluster_only() {
-    let (ours, theirs) = (Ca::create(now()), Ca::create(now()));
+    let ours = Ca::create(now());
+    let theirs = Ca::create(now());
     let client = tls(&ours, &node("a"));
     let (_, answered) = meet(tls(&theirs, &server(1)).server_config(), client.client_config()).await;
     assert!(answered.is_err(), "a server of another cluster");
@@ -51,9 +53,11 @@ async fn an_expired_certificate_is_not_shown_so_that_its_bearer_can_ask_to_come_
 #[tokio::test]
 async fn a_renewed_certificate_counts_from_the_next_connection_on() {
     let ca = Ca::create(now());
-    let (door, client) = (tls(&ca, &server(1)), tls(&ca, &node("before")));
+    let door = tls(&ca, &server(1));
+    let client = tls(&ca, &node("before"));
     // Created once and reused, as servers and channels do.
-    let (accepts, dials) = (door.server_config(), client.client_config());
+    let accepts = door.server_config();
+    let dials = client.client_config();
     assert_eq!(
         meet(accepts.clone(), dials.clone()).await.0.unwrap(),
         Some(node("before"))

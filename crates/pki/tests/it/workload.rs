@@ -39,7 +39,8 @@ fn a_certificate_names_the_service_account_and_no_user() {
 
 #[tokio::test]
 async fn workloads_accept_unexpired_certificates_of_their_cluster() {
-    let (ca, today) = (Ca::create(now()), Validity::from(now(), DAY));
+    let ca = Ca::create(now());
+    let today = Validity::from(now(), DAY);
     let own = workload(&ca, today, &ca.bundle());
     for (case, issuer, validity, is_accepted) in [
         ("valid", &ca, today, true),
@@ -58,10 +59,8 @@ async fn workloads_accept_unexpired_certificates_of_their_cluster() {
 async fn workloads_and_machines_do_not_pass_for_each_other() {
     let ca = Ca::create(now());
     let workload = workload(&ca, Validity::from(now(), DAY), &ca.bundle());
-    let (agent, api) = (
-        tls(&ca, &node("a")).client_config(),
-        tls(&ca, &server(1)).server_config(),
-    );
+    let agent = tls(&ca, &node("a")).client_config();
+    let api = tls(&ca, &server(1)).server_config();
     let presenting = |verifying: &ClientConfig, owner: &ClientConfig| {
         let mut client = verifying.clone();
         client.client_auth_cert_resolver = Arc::clone(&owner.client_auth_cert_resolver);

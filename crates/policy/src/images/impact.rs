@@ -46,7 +46,8 @@ pub fn warnings(state: &State, policy: &ImagePolicy, now: Time) -> Vec<String> {
             .map(|pod| format!("existing pod {pod}")),
     );
     if pods.len() > WARNINGS_MAX {
-        let (more, name) = (pods.len() - WARNINGS_MAX, &policy.metadata.name);
+        let more = pods.len() - WARNINGS_MAX;
+        let name = &policy.metadata.name;
         warnings.push(format!("and {more} more: see `skep describe imagepolicy {name}`"));
     }
     if !pods.is_empty() && policy.spec.is_enforced() {

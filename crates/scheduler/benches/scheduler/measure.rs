@@ -25,14 +25,17 @@ pub(crate) fn measure(workload: Workload, nodes: usize, pods: usize, batch: usiz
     workload.nodes(nodes).iter().for_each(|node| scheduler.node(node));
     workload.placed(nodes).iter().for_each(|pod| scheduler.pod(pod));
     let batch = if workload == Workload::OneByOne { 1 } else { batch };
-    let (mut spent, mut on_cpu, mut as_wanted) = (Duration::ZERO, 0.0, 0);
+    let mut spent = Duration::ZERO;
+    let mut on_cpu = 0.0;
+    let mut as_wanted = 0;
     let mut made: Vec<Pod> = Vec::new();
     for first in (0..pods).step_by(batch) {
         let of_batch = first..(first + batch).min(pods);
         made.clear();
         made.extend(of_batch.map(|index| workload.pod(index)));
         let pending: Vec<&Pod> = made.iter().collect();
-        let (cpu_before, before) = (cpu_secs(), Instant::now());
+        let cpu_before = cpu_secs();
+        let before = Instant::now();
         let decisions = scheduler.schedule(&pending);
         spent += before.elapsed();
         on_cpu += cpu_secs() - cpu_before;

@@ -324,7 +324,8 @@ impl Choices {
 
     /// Nodes with pods on any of them: they may be older than the constraints.
     pub(crate) fn world(&mut self) -> World {
-        let (nodes, namespaces) = (self.nodes(), self.namespaces());
+        let nodes = self.nodes();
+        let namespaces = self.namespaces();
         let mut placed = self.pods("old", 8);
         for pod in &mut placed {
             pod.spec.node_name = nodes[usize::from(self.below(5)) % nodes.len()]

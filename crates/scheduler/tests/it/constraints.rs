@@ -158,7 +158,8 @@ fn lines(scheduler: &mut Scheduler, pods: &[&Pod]) -> String {
 /// Feeds events in random order, some repeatedly, that result in `world`.
 fn wander(choices: &mut Choices, world: &World) -> Scheduler {
     let mut scheduler = Scheduler::new();
-    let (others, strangers) = (choices.world(), choices.pods("stranger", 6));
+    let others = choices.world();
+    let strangers = choices.pods("stranger", 6);
     others.nodes.iter().for_each(|node| scheduler.node(node));
     others.placed.iter().for_each(|pod| scheduler.pod(pod));
     scheduler.schedule(&strangers.iter().collect::<Vec<_>>());
@@ -212,7 +213,8 @@ proptest! {
 
     #[test]
     fn the_node_with_the_best_marks_is_taken_and_of_equals_the_first(mut choices in choices()) {
-        let (world, pending) = (choices.world(), choices.pods("new", 10));
+        let world = choices.world();
+        let pending = choices.pods("new", 10);
         let ordered = in_order(&pending);
         let mut alone = scheduler(&world);
         for (pod, decision) in ordered.iter().zip(scheduler(&world).schedule(&ordered)) {
@@ -229,7 +231,8 @@ proptest! {
 
     #[test]
     fn batch_is_decided_as_if_one_by_one_under_all_constraints(mut choices in choices()) {
-        let (world, pending) = (choices.world(), choices.pods("new", 14));
+        let world = choices.world();
+        let pending = choices.pods("new", 14);
         let ordered = in_order(&pending);
         let mut alone = scheduler(&world);
         let one_by_one: String = ordered.iter().map(|pod| lines(&mut alone, &[pod])).collect();
@@ -238,7 +241,8 @@ proptest! {
 
     #[test]
     fn tables_that_were_changed_are_as_good_as_new_ones(mut choices in choices()) {
-        let (world, pending) = (choices.world(), choices.pods("new", 10));
+        let world = choices.world();
+        let pending = choices.pods("new", 10);
         let ordered = in_order(&pending);
         let mut wandered = wander(&mut choices, &world);
         prop_assert_eq!(lines(&mut wandered, &ordered), lines(&mut scheduler(&world), &ordered));
@@ -246,7 +250,8 @@ proptest! {
 
     #[test]
     fn trying_and_asking_change_nothing(mut choices in choices()) {
-        let (world, pending) = (choices.world(), choices.pods("new", 8));
+        let world = choices.world();
+        let pending = choices.pods("new", 8);
         let ordered = in_order(&pending);
         let mut asked = scheduler(&world);
         asked.what_if(&ordered);

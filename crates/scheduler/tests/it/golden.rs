@@ -37,7 +37,8 @@ fn decided(scheduler: &mut Scheduler, pending: &[Pod]) -> String {
 /// Many small clusters with all kinds of constraints.
 fn small(seed: u64) -> String {
     let mut choices = Choices::from(Numbers(seed).take(1200).collect::<Vec<_>>());
-    let (world, pending) = (choices.world(), choices.pods("new", 14));
+    let world = choices.world();
+    let pending = choices.pods("new", 14);
     let mut scheduler = Scheduler::new();
     for (name, labels) in &world.namespaces {
         scheduler.namespace(name, labels);

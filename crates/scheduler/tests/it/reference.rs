@@ -288,7 +288,8 @@ impl World {
 fn counted(pod: &Pod, one: &TopologySpreadConstraint, other: &Pod) -> bool {
     let none = LabelSelector::default();
     let keys = one.match_label_keys.iter();
-    let (mine, its) = (&pod.metadata.labels, &other.metadata.labels);
+    let mine = &pod.metadata.labels;
+    let its = &other.metadata.labels;
     one.label_selector.is_some()
         && pod.metadata.namespace == other.metadata.namespace
         && !other.metadata.is_deleting()
@@ -326,7 +327,8 @@ fn requests(pod: &Pod) -> BTreeMap<String, Quantity> {
         .chain([&spec.resources]);
     let names = lists.flat_map(|resources| resources.requests.keys().chain(resources.limits.keys()));
     let amount = |name: &String| {
-        let (mut sidecars, mut most) = (Quantity::default(), Quantity::default());
+        let mut sidecars = Quantity::default();
+        let mut most = Quantity::default();
         for init in &spec.init_containers {
             if init.restart_policy == Some(ContainerRestartPolicy::Always) {
                 sidecars += of(init, name);
@@ -445,7 +447,8 @@ fn any_term(selector: &NodeSelector, node: &Node) -> bool {
 
 fn requirement(one: &NodeSelectorRequirement, value: Option<&String>) -> bool {
     let number = |text: &String| text.parse::<i64>().ok();
-    let (value_number, bound) = (value.and_then(number), one.values.first().and_then(number));
+    let value_number = value.and_then(number);
+    let bound = one.values.first().and_then(number);
     match one.operator {
         NodeSelectorOperator::In => value.is_some_and(|value| one.values.contains(value)),
         NodeSelectorOperator::NotIn => !value.is_some_and(|value| one.values.contains(value)),

@@ -254,10 +254,8 @@ fn pools_are_packed_or_spread_as_is_wished() {
         pools: BTreeMap::from([("batch".to_owned(), Scoring::Pack)]),
         ..SchedulerSettings::default()
     });
-    let (packed, marks) = (
-        scheduler.what_if(&[&web]),
-        ["a", "b"].map(|node| scheduler.score_of(&web, node)),
-    );
+    let packed = scheduler.what_if(&[&web]);
+    let marks = ["a", "b"].map(|node| scheduler.score_of(&web, node));
     assert_eq!(
         (spread[0].outcome.bound_to(), packed[0].outcome.bound_to()),
         (Some("a"), Some("b"))

@@ -88,7 +88,8 @@ pub async fn order(
     records.remove().await;
     drop(locks);
     authorized?;
-    let (server, mut order) = (server.clone(), ordering.order);
+    let server = server.clone();
+    let mut order = ordering.order;
     order.finalize_csr(csr).await.map_err(failure)?;
     Ok(Signing { server, order })
 }
@@ -188,7 +189,8 @@ impl<'a> Ordering<'a> {
             let state = authorization.refresh().await.ok()?;
             for challenge in &state.challenges {
                 let Some(problem) = &challenge.error else { continue };
-                let (host, why) = (state.identifier().to_string(), told(problem));
+                let host = state.identifier().to_string();
+                let why = told(problem);
                 return Some(match challenge.r#type {
                     ChallengeType::Dns01 => AcmeError::UnconfirmedRecord { host, why },
                     _ => AcmeError::Unconfirmed { host, why },

@@ -36,7 +36,8 @@ pub(crate) struct Bind {
 impl Bind {
     /// The primary and the public server. Transfers come up to a second after an update, or never without `notifies`.
     pub(crate) async fn pair(notifies: bool) -> (Self, Self) {
-        let (primary, public) = (free_port(), free_port());
+        let primary = free_port();
+        let public = free_port();
         let key = |name: &str, algorithm: &str| {
             format!("key {name} {{ algorithm hmac-{algorithm}; secret \"{SECRET}\"; }};\n")
         };

@@ -77,7 +77,8 @@ async fn a_hook_writes_the_records_and_orders_for_one_domain_take_turns() {
 #[tokio::test]
 async fn cnames_are_followed_where_the_solver_says_so() {
     let world = World::new().await;
-    let (server, hook) = (world.rfc2136("md5", ""), nsupdate(&world));
+    let server = world.rfc2136("md5", "");
+    let hook = nsupdate(&world);
     let following = |provider: &str| format!("cnameStrategy: Follow, {provider}");
     assert_eq!(
         world.order(&following(&server), "'*.alias.test'").await,
@@ -195,7 +196,8 @@ async fn the_resolvers_are_asked_if_no_name_server_of_the_zone_answers_or_a_flag
 
 #[tokio::test]
 async fn an_acme_server_that_sees_another_zone_says_so() {
-    let (mut world, other) = (World::new().await, World::new().await);
+    let mut world = World::new().await;
+    let other = World::new().await;
     let World {
         pebble,
         account,

@@ -90,10 +90,13 @@ fn channel(service: &ExternalGrpc) -> Result<Channel, AnyError> {
         return Ok(endpoint.connect_lazy());
     };
     let host = endpoint.uri().host().unwrap_or_default().trim_matches(['[', ']']);
-    let (name, tls) = (ServerName::try_from(host.to_owned())?, connector(files)?);
+    let name = ServerName::try_from(host.to_owned())?;
+    let tls = connector(files)?;
     let endpoint = endpoint.origin(format!("https://{address}").parse()?);
     Ok(endpoint.connect_with_connector_lazy(tower::service_fn(move |_| {
-        let (address, name, tls) = (address.clone(), name.clone(), tls.clone());
+        let address = address.clone();
+        let name = name.clone();
+        let tls = tls.clone();
         async move {
             tls.connect(name, TcpStream::connect(address).await?)
                 .await

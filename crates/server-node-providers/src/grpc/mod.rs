@@ -22,7 +22,9 @@ pub(crate) async fn sync(
     service: &ExternalGrpc,
     pool: &NodePool,
 ) -> Result<(), ProviderError> {
-    let (client, cluster, provider) = (Client::new(service)?, provisioner.cluster, provisioner.name);
+    let client = Client::new(service)?;
+    let cluster = provisioner.cluster;
+    let provider = provisioner.name;
     client.call::<()>("Refresh", ()).await?;
     let offered: NodeGroups = client.call("NodeGroups", ()).await?;
     for zone in zones(pool, provider) {
@@ -73,7 +75,8 @@ fn group_id<'a>(
         .iter()
         .find(|group| group.id == *id)
         .ok_or_else(|| format!("the service has no node group {id}"))?;
-    let (min, max) = (group.min_size, group.max_size);
+    let min = group.min_size;
+    let max = group.max_size;
     if pool.spec.min_per_zone < min || pool.spec.max_per_zone > Some(max) {
         return Err(format!(
             "node group {id} has {min} to {max} nodes: keep minPerZone and maxPerZone within that"
@@ -147,7 +150,8 @@ async fn delete(
         if group.is_withdrawn(&machine) && surplus == 0 && is_backing_off {
             continue;
         }
-        let (instance, id) = (group.instance(&machine), group.id.to_owned());
+        let instance = group.instance(&machine);
+        let id = group.id.to_owned();
         let meta = provisioner
             .cluster
             .node(&machine.node)

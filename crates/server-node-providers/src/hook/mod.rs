@@ -31,7 +31,8 @@ pub(crate) async fn sync(
     pool: &NodePool,
 ) -> Result<(), ProviderError> {
     let listed = list(hook, pool).await?;
-    let (provider, now) = (provisioner.name, provisioner.cluster.now());
+    let provider = provisioner.name;
+    let now = provisioner.cluster.now();
     let request = |status: &mut NodePoolStatus| {
         // A machine that has the name before it was requested is somebody else's.
         status

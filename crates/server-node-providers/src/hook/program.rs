@@ -63,7 +63,8 @@ impl<'a> Request<'a> {
                 "the machine's name or zone {problem}"
             )));
         }
-        let (action, limit) = (self.action, hook.timeout.0);
+        let action = self.action;
+        let limit = hook.timeout.0;
         let output = timeout(limit, self.output(hook))
             .await
             .map_err(|_| {
@@ -117,7 +118,8 @@ impl<'a> Request<'a> {
                 .await
                 .ok();
         }
-        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+        let mut stdout = Vec::new();
+        let mut stderr = Vec::new();
         let status = {
             let reading = futures::future::join(
                 read(child.stdout.take(), &mut stdout),

@@ -123,15 +123,11 @@ fn acceptor(pem: &Path) -> TlsAcceptor {
 
 /// A group with the instance `old`, and the order `a` for which it was asked to grow.
 async fn ordered() -> (Fake, Arc<Mutex<Cloud>>) {
-    let (listener, pem) = (
-        TcpListener::bind("127.0.0.1:0").await.unwrap(),
-        tempfile::NamedTempFile::new().unwrap(),
-    );
-    let (address, path, tls) = (
-        listener.local_addr().unwrap(),
-        pem.path().display(),
-        acceptor(pem.path()),
-    );
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let pem = tempfile::NamedTempFile::new().unwrap();
+    let address = listener.local_addr().unwrap();
+    let path = pem.path().display();
+    let tls = acceptor(pem.path());
     let cluster = Fake::new(&format!(
         "{{externalGrpc: {{address: '{address}', nodeGroups: {{general: g}}, tls: {{caFile: {path}, certFile: {path}, keyFile: {path}}}}}}}"
     ));
@@ -144,10 +140,8 @@ async fn ordered() -> (Fake, Arc<Mutex<Cloud>>) {
     tokio::spawn(async move {
         let _pem = pem;
         loop {
-            let (stream, cloud) = (
-                tls.accept(listener.accept().await.unwrap().0).await.unwrap(),
-                served.clone(),
-            );
+            let stream = tls.accept(listener.accept().await.unwrap().0).await.unwrap();
+            let cloud = served.clone();
             let service = service_fn(move |request| respond(cloud.clone(), request));
             tokio::spawn(
                 auto::Builder::new(TokioExecutor::new())

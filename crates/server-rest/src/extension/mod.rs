@@ -56,7 +56,8 @@ pub(crate) fn in_effect(state: &State) -> impl Iterator<Item = &APIService> {
 /// The APIService in effect for the group and version of a path.
 pub(crate) fn serving(state: &State, path: &str) -> Option<APIService> {
     let mut segments = path.strip_prefix("/apis/")?.split('/');
-    let (group, version) = (segments.next()?, segments.next()?);
+    let group = segments.next()?;
+    let version = segments.next()?;
     let service = state.get::<APIService>(&ObjectKey::cluster(format!("{version}.{group}")))?;
     (service.spec.group == group && has_effect(service)).then(|| service.clone())
 }

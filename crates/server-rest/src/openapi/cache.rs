@@ -36,7 +36,8 @@ pub(super) fn get(
     media_type: &'static str,
     build: impl FnOnce() -> Option<Vec<u8>>,
 ) -> Option<Cached> {
-    let (key, fingerprint) = ((path.to_owned(), media_type), fingerprint(state));
+    let key = (path.to_owned(), media_type);
+    let fingerprint = fingerprint(state);
     let mut cache = CACHE.locked();
     if cache.fingerprint != fingerprint {
         *cache = Cache {

@@ -55,7 +55,8 @@ fn to_v2(schema: &Value) -> Value {
 }
 
 fn add_properties(schema: &Value, reduced: &mut Value) {
-    let (properties, additional) = (&schema["properties"], &schema["additionalProperties"]);
+    let properties = &schema["properties"];
+    let additional = &schema["additionalProperties"];
     if additional.is_object() {
         reduced["additionalProperties"] = to_v2(additional);
     } else if properties.is_object() && additional != true {

@@ -48,13 +48,15 @@ fn fields_are_merged_as_in_kubernetes() {
     // Types without a description are those of versions that are converted, and of reviews.
     let types = members(&document["definitions"])
         .filter(|(name, schema)| name.starts_with("io.k8s.") && schema["description"].is_string());
-    let (mut agreeing, mut differences) = (0, String::new());
+    let mut agreeing = 0;
+    let mut differences = String::new();
     for (name, schema) in types {
         let fields =
             members(&schema["properties"]).filter(|(_, field)| field["description"] != NOT_IMPLEMENTED);
         let fields = fields.map(|(field, schema)| (format!("{name}.{field}"), schema));
         for (place, schema) in fields.chain([(name.clone(), schema)]) {
-            let (ours, theirs) = (markers(schema), recorded.get(place.as_str()).unwrap_or(&""));
+            let ours = markers(schema);
+            let theirs = recorded.get(place.as_str()).unwrap_or(&"");
             if ours != *theirs {
                 differences += &format!("{place}: skep [{ours}], Kubernetes [{theirs}]\n");
             } else if !ours.is_empty() {

@@ -94,7 +94,8 @@ fn build(state: &State, path: &str) -> Option<Value> {
 }
 
 fn document(state: &State, resources: &[Resource], version: Version) -> Value {
-    let (mut definitions, mut paths) = (Definitions::new(version), Map::new());
+    let mut definitions = Definitions::new(version);
+    let mut paths = Map::new();
     for resource in resources {
         let schemas = definitions.add_resource(state, resource);
         paths::add(&mut paths, resource, &schemas, version);

@@ -93,7 +93,8 @@ fn operation(
     schemas: &Schemas,
     version: Version,
 ) -> Value {
-    let (any, is_custom) = (json!({}), resource.stored_kind().is_some_and(Kind::is_custom));
+    let any = json!({});
+    let is_custom = resource.stored_kind().is_some_and(Kind::is_custom);
     let request = match verb {
         "create" | "update" => Some((&[media::JSON, media::YAML][..], &schemas.object)),
         "patch" => Some((&PATCH_TYPES[usize::from(is_custom)..], &any)),

@@ -30,7 +30,8 @@ impl Presenter {
         if self.encoding == Encoding::Protobuf {
             return self.protobuf_list(&state, &metadata, &page.objects).await;
         }
-        let (media_type, gzip) = (self.encoding.media_type(), self.gzip);
+        let media_type = self.encoding.media_type();
+        let gzip = self.gzip;
         let mut chunks = Chunks::new(self, state, &metadata, page.objects);
         let first = chunks.next().unwrap_or_default();
         Ok(match chunks.buffer {

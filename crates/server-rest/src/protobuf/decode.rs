@@ -77,7 +77,8 @@ fn items(r#type: Type, raw: Raw<'_>, list: &mut Vec<Value>, depth: usize) -> Res
 }
 
 fn entry(r#type: Type, mut bytes: &[u8], depth: usize) -> Result<(String, Value), DecodeError> {
-    let (mut key, mut raw) = (String::new(), Raw::Bytes(&[]));
+    let mut key = String::new();
+    let mut raw = Raw::Bytes(&[]);
     while !bytes.is_empty() {
         match take_field(&mut bytes).ok_or_else(malformed)? {
             (1, found) => key = String::from_utf8_lossy(nested(found)?).into_owned(),

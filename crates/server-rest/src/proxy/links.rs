@@ -78,7 +78,8 @@ impl Links {
     }
 
     fn page(&self, page: &[u8]) -> Vec<u8> {
-        let (mut rewritten, mut copied) = (Vec::with_capacity(page.len()), 0);
+        let mut rewritten = Vec::with_capacity(page.len());
+        let mut copied = 0;
         let insertions = urls(page).filter_map(|start| Some(start + self.insertion(&page[start..])?));
         for at in insertions.take(PAGE_BYTES_MAX / self.prefix.len()) {
             // A host may look like an attribute, so that one URL begins within another.

@@ -71,13 +71,11 @@ impl Sender {
 }
 
 pub(super) async fn exec(transport: Transport, dialect: Dialect, command: Command) {
-    let (
-        Transport {
-            mut incoming,
-            outgoing,
-        },
-        Command { stdin, output },
-    ) = (transport, command);
+    let Transport {
+        mut incoming,
+        outgoing,
+    } = transport;
+    let Command { stdin, output } = command;
     let sender = Sender { outgoing, dialect };
     let is_piped = output.subresource == Subresource::Exec && output.stdio.stdin && !output.stdio.tty;
     let drains = is_piped && dialect.version < 5;
@@ -129,7 +127,8 @@ pub(super) async fn forward(transport: Transport, dialect: Dialect, ports: Ports
         outgoing,
     } = transport;
     let sender = Sender { outgoing, dialect };
-    let (mut stdins, mut outputs) = (Vec::new(), Vec::new());
+    let mut stdins = Vec::new();
+    let mut outputs = Vec::new();
     for (port, channel) in numbers.into_iter().zip((0..).step_by(2)) {
         sender.send(channel, &port.to_le_bytes()).await;
         sender.send(channel + 1, &port.to_le_bytes()).await;

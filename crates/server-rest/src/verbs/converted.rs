@@ -68,7 +68,8 @@ pub(super) async fn delete_selected(
     objects(call, &mut selected).await?;
     let mut deleted = Vec::new();
     for object in selected {
-        let (key, options) = (object.key(), options.clone());
+        let key = object.key();
+        let options = options.clone();
         match call.backend.delete(Delete { kind, key, options }).await {
             Err(error) if error.code == StatusCode::NOT_FOUND => {}
             other => deleted.push(other?),

@@ -63,7 +63,8 @@ pub(crate) async fn delete(call: &Call, kind: Kind) -> Result<Response> {
     };
     let mut deleted = call.backend.delete(request).await?;
     let response = if deleted.gone && !RETURNED.contains(&kind) {
-        let (resource, meta) = (&call.resource, deleted.object.meta());
+        let resource = &call.resource;
+        let meta = deleted.object.meta();
         let details =
             json!({"name": meta.name, "uid": meta.uid, "group": resource.group, "kind": resource.plural});
         success(StatusCode::OK, &details)

@@ -19,7 +19,8 @@ const PATCH_TYPES: [(&str, PatchType); 4] = [
 
 pub(crate) async fn create(call: &Call) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let ((mut document, duplicates), options) = (input::document(call)?, input::options(call)?);
+    let (mut document, duplicates) = input::document(call)?;
+    let options = input::options(call)?;
     if let Some(alias) = call.resource.alias {
         if let Some(conversion) = alias.conversion {
             (conversion.from_client)(&mut document);
@@ -35,7 +36,8 @@ pub(crate) async fn create(call: &Call) -> Result<Response> {
 
 pub(crate) async fn update(call: &Call, kind: Kind) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let ((mut document, duplicates), options) = (input::document(call)?, input::options(call)?);
+    let (mut document, duplicates) = input::document(call)?;
+    let options = input::options(call)?;
     let is_own_type = call.resource.alias.is_none() && call.part() != Some(Subresource::Scale);
     if is_own_type && body::encoding(&call.head.headers)? == Encoding::Protobuf {
         protobuf::restore_extensions(&mut document, &read::stored(call, None).await?.to_value());
@@ -55,7 +57,9 @@ pub(crate) async fn update(call: &Call, kind: Kind) -> Result<Response> {
 
 pub(crate) async fn patch(call: &Call, kind: Kind) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let (r#type, mut options, target) = (patch_type(call, kind)?, input::options(call)?, target(call, kind));
+    let r#type = patch_type(call, kind)?;
+    let mut options = input::options(call)?;
+    let target = target(call, kind);
     let mut encoding = Encoding::Json;
     let is_apply = matches!(r#type, PatchType::Apply { .. });
     if is_apply {
@@ -105,7 +109,8 @@ fn patch_type(call: &Call, kind: Kind) -> Result<PatchType> {
     let supported = PATCH_TYPES
         .into_iter()
         .filter(|(_, r#type)| has_merge_keys || *r#type != PatchType::Strategic);
-    let (essence, force) = (stated.essence(), call.query.flag("force"));
+    let essence = stated.essence();
+    let force = call.query.flag("force");
     match supported.clone().find(|(name, _)| *name == essence) {
         Some((_, PatchType::Apply { .. })) => Ok(PatchType::Apply { force }),
         Some(_) if force => Err(refuse("force", "is only for server-side apply")),

@@ -101,7 +101,8 @@ fn types_have_the_names_and_merge_keys_of_kubernetes() {
 
 #[test]
 fn a_new_definition_outdates_cached_documents() {
-    let (mut state, path) = (state(), "/openapi/v3/apis/example.com/v1");
+    let mut state = state();
+    let path = "/openapi/v3/apis/example.com/v1";
     let etag = get(&state, "/openapi/v2", &HeaderMap::new()).headers()[ETAG].clone();
     let known = HeaderMap::from_iter([(IF_NONE_MATCH, etag)]);
     assert_eq!(get(&state, "/openapi/v2", &known).status(), 304);

@@ -58,7 +58,8 @@ fn all_kinds_of_kubernetes_itself_have_an_encoding() {
 
 #[test]
 fn any_object_is_the_same_as_json_grpc_and_protobuf() {
-    let (mut runner, mut changed) = (TestRunner::deterministic(), BTreeSet::new());
+    let mut runner = TestRunner::deterministic();
+    let mut changed = BTreeSet::new();
     for kind in kinds() {
         let objects = objects(kind, false);
         for _ in 0..64 {
@@ -82,7 +83,8 @@ fn any_object_is_the_same_as_json_grpc_and_protobuf() {
 
 #[test]
 fn only_the_fields_that_skep_adds_need_restoring() {
-    let (mut runner, mut paths) = (TestRunner::deterministic(), BTreeSet::new());
+    let mut runner = TestRunner::deterministic();
+    let mut paths = BTreeSet::new();
     for kind in kinds() {
         let objects = objects(kind, true);
         for _ in 0..6 {

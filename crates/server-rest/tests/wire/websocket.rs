@@ -37,7 +37,8 @@ struct Pod {
 impl Client {
     /// The error is the message of a refusal.
     async fn open(subresource: Subresource, query: &str, protocols: &str) -> Result<Self, String> {
-        let ((near, far), (opened, pods)) = (tokio::io::duplex(1 << 16), mpsc::channel(8));
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let (opened, pods) = mpsc::channel(8);
         let connect: Connect = Arc::new(move |inputs| {
             let (outputs, receiver) = mpsc::channel(8);
             opened.try_send(Pod { inputs, outputs }).unwrap();
@@ -182,7 +183,8 @@ async fn a_lost_node_is_not_taken_for_success() {
 #[tokio::test]
 async fn each_forwarded_port_has_a_data_and_an_error_channel() {
     let mut client = Client::open(PortForward, "ports=80,81", V4).await.unwrap();
-    let ((closed, _), (mut open, _)) = (client.pod().await, client.pod().await);
+    let (closed, _) = client.pod().await;
+    let (mut open, _) = client.pod().await;
     closed
         .outputs
         .send(Err(Status::failed_precondition("refused")))

@@ -7,7 +7,8 @@ use super::*;
 
 /// The ExternalSecret is running.
 fn started() -> (State, Schedule, (Kind, ObjectKey)) {
-    let (mut state, mut schedule) = (state(), Schedule::default());
+    let mut state = state();
+    let mut schedule = Schedule::default();
     create(&mut state, &external("{path: db}"));
     schedule.follow(&state, day(0));
     let name = schedule.take(day(0)).unwrap();
@@ -45,7 +46,8 @@ fn a_change_during_a_run_gets_another_run() {
 
 #[test]
 fn a_reminder_is_due_90_days_after_the_last_change() {
-    let (mut state, mut schedule) = (state(), Schedule::default());
+    let mut state = state();
+    let mut schedule = Schedule::default();
     create(&mut state, &secret(""));
     schedule.follow(&state, day(0));
     assert_eq!(schedule.next_at(), Some(day(90)));

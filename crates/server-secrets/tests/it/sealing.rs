@@ -51,7 +51,8 @@ fn a_value_opens_only_unchanged_and_in_its_place() {
 
 #[test]
 fn a_backup_has_the_old_keys_and_the_current_one() {
-    let (mut ring, mut restored) = (KeyRing::of(&state()), KeyRing::of(&state()));
+    let mut ring = KeyRing::of(&state());
+    let mut restored = KeyRing::of(&state());
     let old_and_new = [(); 2].map(|()| sealed("shop", "db", "password", &seal_with_new_key(&mut ring)));
     assert_fails(restored.open(&old_and_new[0]), "does not have");
     for wrong in ["", &ring.current().unwrap().to_pem(), &ring.export()[..3000]] {

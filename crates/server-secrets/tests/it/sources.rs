@@ -113,7 +113,8 @@ async fn errors_name_the_entry_and_quote_no_content() {
 #[tokio::test]
 async fn a_source_reaches_only_what_was_allowed() {
     let directory = tempdir().unwrap();
-    let (root, allowed) = (directory.path(), directory.path().join("allowed"));
+    let root = directory.path();
+    let allowed = directory.path().join("allowed");
     fs::create_dir(&allowed).unwrap();
     fs::write(root.join("db"), "A=1").unwrap();
     symlink("../db", allowed.join("db")).unwrap();

@@ -41,7 +41,8 @@ fn an_existing_secret_has_to_be_handed_over() {
 
 #[test]
 fn keys_of_the_cluster_tokens_and_invalid_secrets_are_not_generated() {
-    let (mut state, manifest) = (state(), external("{path: db}"));
+    let mut state = state();
+    let manifest = external("{path: db}");
     let reserved = manifest.replace("db, namespace: shop", "skep-sealing-keys, namespace: kube-system");
     let owner = create(&mut state, &reserved);
     assert_fails(sync(&mut state, &owner, "a"), "is reserved");

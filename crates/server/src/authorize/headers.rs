@@ -62,10 +62,8 @@ fn asked_user(headers: &HeaderMap) -> Option<User> {
         let Some(field) = name.as_str().strip_prefix("impersonate-") else {
             continue;
         };
-        let (user, value) = (
-            asked.get_or_insert_default(),
-            String::from_utf8_lossy(value.as_bytes()).into_owned(),
-        );
+        let user = asked.get_or_insert_default();
+        let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
         match field {
             "user" => user.name = value,
             "uid" => user.uid = value,

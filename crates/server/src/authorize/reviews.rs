@@ -115,7 +115,9 @@ async fn token_status(authorizer: &Authorizer, spec: TokenSpec) -> Result<Value,
     if asked.len() > AUDIENCES_MAX {
         return Err(bad(format!("spec.audiences: may have {AUDIENCES_MAX} entries")));
     }
-    let (mut user, mut audiences, mut error) = (None, Vec::new(), String::new());
+    let mut user = None;
+    let mut audiences = Vec::new();
+    let mut error = String::new();
     for audience in asked {
         match holder(authorizer, &spec.token, &audience).await {
             Ok(caller) => {

@@ -118,7 +118,9 @@ pub(crate) fn issue(state: &State, request: &IssueTokenRequest) -> Result<Issued
     let account = state
         .object(Kind::ServiceAccount, &key)
         .ok_or(Failure::NotFound(Kind::ServiceAccount, key))?;
-    let (bound, audiences, now) = (bound_object(state, request)?, audiences(request), now());
+    let bound = bound_object(state, request)?;
+    let audiences = audiences(request);
+    let now = now();
     let pod = bound.and_then(Pod::from_object);
     let node = pod.and_then(|pod| state.object(Kind::Node, &ObjectKey::cluster(&pod.spec.node_name)));
     let binding = Binding::new(account.meta(), bound).on_node(node.map(|node| node.meta()));

@@ -64,7 +64,8 @@ pub(super) async fn answer(
 impl Query<'_> {
     /// A long poll: the revision, once it differs from `after`. Browsers allow too few connections for a watch per kind.
     async fn revision(&self) -> Result<Value, Failure> {
-        let (after, mut revisions) = (self.number("after")?, self.dashboard.replica.revisions());
+        let after = self.number("after")?;
+        let mut revisions = self.dashboard.replica.revisions();
         let changed = async { revisions.wait_for(|revision| *revision != after).await.is_ok() };
         self.dashboard
             .replica
@@ -124,7 +125,8 @@ impl Query<'_> {
             self.text("labelSelector"),
             self.text("fieldSelector"),
         )?;
-        let (objects, window) = (filter.select(&state, None), self.dashboard.usage.window());
+        let objects = filter.select(&state, None);
+        let window = self.dashboard.usage.window();
         let points = if kind == Node::KIND {
             window.node_series(objects.map(|node| node.meta().name.as_str()), now())
         } else {

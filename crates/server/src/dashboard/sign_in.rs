@@ -50,7 +50,8 @@ impl dashboard_server::Dashboard for DashboardService {
         &self,
         request: Request<CreateLinkRequest>,
     ) -> Result<Response<CreateLinkResponse>, Status> {
-        let (dashboard, caller) = (&self.0, caller(request.extensions()));
+        let dashboard = &self.0;
+        let caller = caller(request.extensions());
         let seconds = request.get_ref().session_seconds;
         if !SESSION_SECONDS.contains(&seconds) {
             return Err(Failure::BadRequest(format!(

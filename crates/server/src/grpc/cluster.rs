@@ -141,7 +141,8 @@ impl Cluster for ClusterService {
     }
 
     async fn list(&self, request: Request<ListRequest>) -> Answer<ListResponse> {
-        let (caller, mut request) = (caller(request.extensions()), request.into_inner());
+        let caller = caller(request.extensions());
+        let mut request = request.into_inner();
         let kind = self.pin_kind(&mut request.kind).await?;
         let needed = of_list("list", kind, &request.namespace, &request.field_selector);
         self.authorizer.authorize(&caller, &needed)?;
@@ -149,7 +150,8 @@ impl Cluster for ClusterService {
     }
 
     async fn table(&self, request: Request<ListRequest>) -> Answer<TableResponse> {
-        let (caller, mut request) = (caller(request.extensions()), request.into_inner());
+        let caller = caller(request.extensions());
+        let mut request = request.into_inner();
         let kind = self.pin_kind(&mut request.kind).await?;
         let needed = of_table(kind, &request.namespace, &request.field_selector);
         self.authorizer.authorize(&caller, &needed)?;
@@ -157,7 +159,8 @@ impl Cluster for ClusterService {
     }
 
     async fn watch(&self, request: Request<WatchRequest>) -> Answer<Self::WatchStream> {
-        let (caller, mut request) = (caller(request.extensions()), request.into_inner());
+        let caller = caller(request.extensions());
+        let mut request = request.into_inner();
         let kind = self.pin_kind(&mut request.kind).await?;
         self.authorizer.authorize(
             &caller,
@@ -188,14 +191,16 @@ impl Cluster for ClusterService {
     }
 
     async fn logs(&self, request: Request<LogsRequest>) -> Answer<Self::LogsStream> {
-        let (caller, request) = (caller(request.extensions()), request.into_inner());
+        let caller = caller(request.extensions());
+        let request = request.into_inner();
         self.authorizer
             .authorize(&caller, &of_pod("get", "log", &request.namespace, &request.pod))?;
         streams::logs(&self.streams, request).await.map(Response::new)
     }
 
     async fn exec(&self, request: Request<Streaming<ExecInput>>) -> Answer<Self::ExecStream> {
-        let (caller, mut rest) = (caller(request.extensions()), request.into_inner());
+        let caller = caller(request.extensions());
+        let mut rest = request.into_inner();
         let first = rest.message().await?.unwrap_or_default();
         // `streams::exec` refuses a first message that opens nothing.
         if let Some(input) = &first.input

@@ -55,7 +55,9 @@ impl Mesh for MeshService {
         self.authorizer
             .authorize(&caller(request.extensions()), &attributes)?;
         let flows = long(|| {
-            let (state, window, now) = (self.authorizer.replica.view(), self.usage.window(), now());
+            let state = self.authorizer.replica.view();
+            let window = self.usage.window();
+            let now = now();
             let pods = state.list::<Pod>(Some(namespace).filter(|name| !name.is_empty()));
             flows::by_workload(
                 pods.filter_map(|pod| window.pod_usage(pod, now))

@@ -68,7 +68,8 @@ impl Peer for PeerService {
 
     async fn dismiss(&self, request: Request<DismissRequest>) -> Result<Response<DismissResponse>, Status> {
         let caller = self.caller(&request)?;
-        let (DismissRequest { id, lineage }, store) = (request.into_inner(), &self.replica.store);
+        let DismissRequest { id, lineage } = request.into_inner();
+        let store = &self.replica.store;
         // Older servers do not send their cluster's lineage.
         let ours = lineage.is_empty() || lineage == store.lineage();
         if id == store.server_id()

@@ -34,7 +34,8 @@ pub(crate) async fn connection(
             .map_err(io::Error::other),
     );
     let (writer, written) = tokio::io::duplex(BUFFER_BYTES);
-    let (service, stream) = (service.clone(), Box::new(tokio::io::join(reader, writer)));
+    let service = service.clone();
+    let stream = Box::new(tokio::io::join(reader, writer));
     let shutdown = service.sessions.replica.shutdown.clone().cancelled_owned();
     tokio::spawn(async move {
         let queued = service.tunneled.sender.send((Stream::Other(stream), peer));

@@ -34,7 +34,8 @@ impl Raft for RaftService {
         &self,
         request: Request<Streaming<PeerMessage>>,
     ) -> Result<Response<Self::ConverseStream>, Status> {
-        let (service, caller) = (self.clone(), server_id(&request));
+        let service = self.clone();
+        let caller = server_id(&request);
         let over = self.0.shutdown.clone().cancelled_owned();
         let answers = request
             .into_inner()

@@ -31,7 +31,8 @@ impl SealingKeysService {
 
     /// An older server would show the keys to everybody who may read Secrets.
     async fn ring(&self) -> Result<KeyRing, Failure> {
-        let (state, needed) = (self.replica.read(false).await?, Kind::SealedSecret.since());
+        let state = self.replica.read(false).await?;
+        let needed = Kind::SealedSecret.since();
         if state.format() < needed {
             return Err(Failure::BadRequest(format!(
                 "sealed secrets need all servers at format {needed}: upgrade them first"

@@ -28,7 +28,8 @@ impl Upgrades for UpgradesService {
     ) -> Result<Response<Self::FollowStream>, Status> {
         let name = &request.get_ref().node_name;
         check_own_node(request.extensions().get::<Identity>(), name)?;
-        let (id, mut sent) = (Role::Node.id(name), None);
+        let id = Role::Node.id(name);
+        let mut sent = None;
         let orders = WatchStream::new(self.0.published.subscribe()).filter_map(move |upgrade| {
             let order = order_for(upgrade.as_ref(), &id);
             let is_new = sent.replace(order.clone()).as_ref() != Some(&order);

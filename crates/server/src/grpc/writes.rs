@@ -217,7 +217,8 @@ fn visible(replica: &Replica, caller: &Caller, object: &Object) -> Option<Struct
     if skep_access::allows(&replica.view(), &caller.user, &get) {
         return Some(convert::to_struct(object));
     }
-    let (kind, metadata) = (object.kind(), object.meta().clone().identity());
+    let kind = object.kind();
+    let metadata = object.meta().clone().identity();
     convert::struct_from_value(
         json!({ "apiVersion": kind.api_version(), "kind": kind.as_str(), "metadata": metadata }),
     )

@@ -138,7 +138,8 @@ impl History {
             )
         })?;
         let archive = self.with_journal(retention, |journal| {
-            let (state, now) = (self.replica.view(), now());
+            let state = self.replica.view();
+            let now = now();
             if let Err(error) = journal.record(&state, now) {
                 tracing::debug!(%error, "a query finds a gap at the end of the history");
             }

@@ -57,10 +57,8 @@ pub(super) fn certify(directory: &Path, sealer: &Sealer, record: &Record) -> Res
         id: *id,
         name: name.clone(),
     };
-    let (names, validity) = (
-        identity::server_names(name, address),
-        Validity::from(now(), identity::MACHINE_LIFETIME),
-    );
+    let names = identity::server_names(name, address);
+    let validity = Validity::from(now(), identity::MACHINE_LIFETIME);
     let certificate = ca.issue(&key.csr(), &identity, &names, validity).map_err(trust)?;
     let credentials = Credentials::new(key, &certificate, ca.bundle()).map_err(trust)?;
     credentials_in(directory, sealer.clone())
@@ -223,10 +221,8 @@ mod tests {
     /// The home directory of server 2, called `b`, which has not entered the cluster of this CA yet.
     fn home(ca: &Ca) -> (tempfile::TempDir, SealedDirectory, Record) {
         let directory = tempfile::tempdir().unwrap();
-        let (key, validity) = (
-            KeyPairFile::generate(),
-            Validity::from(now(), identity::MACHINE_LIFETIME),
-        );
+        let key = KeyPairFile::generate();
+        let validity = Validity::from(now(), identity::MACHINE_LIFETIME);
         let identity = Identity::Server {
             id: 2,
             name: "b".to_owned(),
@@ -266,7 +262,8 @@ mod tests {
 
     #[test]
     fn who_was_not_let_in_goes_on_where_that_leads_somewhere() {
-        let (ca, other) = (Ca::create(now()), Ca::create(now()));
+        let ca = Ca::create(now());
+        let other = Ca::create(now());
         let (_directory, sealed, record) = home(&ca);
         let waiting = |name: &str, begin| {
             let kept = waiting(record.clone(), &sealed, &config(name, begin)).unwrap();

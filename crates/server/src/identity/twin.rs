@@ -68,10 +68,8 @@ impl ServerIdentity {
         } = &self.record;
         let mut silent: Vec<&String> = self.former_address.iter().chain([address]).collect();
         silent.dedup();
-        let (channels, end) = (
-            Channels::new(self.tls.clone(), wire.clone()),
-            Instant::now() + SEARCH_TIME,
-        );
+        let channels = Channels::new(self.tls.clone(), wire.clone());
+        let end = Instant::now() + SEARCH_TIME;
         while !silent.is_empty() && Instant::now() < end {
             for address in std::mem::take(&mut silent) {
                 match ask(&channels, address, *id, self.instance).await {

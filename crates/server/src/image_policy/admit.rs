@@ -108,7 +108,8 @@ async fn check(
         signatures: carried_over(unchanged, spec),
         ..Admitted::default()
     };
-    let (mut refusals, deadline) = (Vec::new(), Instant::now() + LOOKUP_TIMEOUT);
+    let mut refusals = Vec::new();
+    let deadline = Instant::now() + LOOKUP_TIMEOUT;
     for (field, image) in new_images(spec, unchanged) {
         let source = sources.of(image).await;
         let lookup = source.as_ref().map(|source| Lookup { source, deadline });
@@ -140,7 +141,8 @@ fn new_images<'a>(spec: &'a PodSpec, unchanged: Option<&Object>) -> Vec<(String,
         ("containers", &spec.containers),
         ("ephemeralContainers", &spec.ephemeral_containers),
     ];
-    let (mut images, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut images = Vec::new();
+    let mut seen = BTreeSet::new();
     for (list, containers) in lists {
         for (index, container) in containers.iter().enumerate() {
             if !pins::has_same_image(unchanged, container) && seen.insert(&container.image) {

@@ -102,16 +102,15 @@ impl Backend for Server {
     }
 
     fn members(&self) -> Vec<Member> {
-        let (state, server) = (
-            self.0.replica.view(),
-            self.0
-                .streams
-                .agents
-                .membership
-                .identity
-                .as_ref()
-                .map(|home| home.member().name),
-        );
+        let state = self.0.replica.view();
+        let server = self
+            .0
+            .streams
+            .agents
+            .membership
+            .identity
+            .as_ref()
+            .map(|home| home.member().name);
         let member = |node: &Node| {
             let name = &node.metadata.name;
             let is_old = older_format(&state, name).is_some_and(|format| format < FORMAT);

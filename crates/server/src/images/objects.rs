@@ -37,9 +37,11 @@ pub(crate) fn entries(state: &State) -> Vec<ImageEntry> {
 
 /// The images that objects name, as a bundle would find them. Includes old ReplicaSets and the kept releases of applications, which a rollback needs.
 pub(super) fn in_use(state: &State) -> BTreeSet<Reference> {
-    let (mut named, mut names) = (NamedImages::default(), BTreeSet::new());
+    let mut named = NamedImages::default();
+    let mut names = BTreeSet::new();
     for object in state.all_objects() {
-        let (meta, spec) = (object.meta(), object.pod_spec());
+        let meta = object.meta();
+        let spec = object.pod_spec();
         let containers = spec.into_iter().flat_map(|(spec, _)| spec.all_containers());
         names.extend(containers.map(|container| &container.image));
         // The many pods of controllers repeat the variables and arguments of their templates.

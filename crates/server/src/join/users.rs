@@ -56,7 +56,8 @@ pub(crate) fn sign_request(state: &State, ca: &Ca, request: &CertificateSigningR
 }
 
 fn certificate_for(state: &State, ca: &Ca, request: &CertificateSigningRequest) -> Result<String, String> {
-    let (pem, usages) = (request.pem(), &request.spec.usages);
+    let pem = request.pem();
+    let usages = &request.spec.usages;
     if !usages.iter().any(|usage| usage == CLIENT_AUTH)
         || usages.iter().any(|usage| !USAGES.contains(&usage.as_str()))
     {

@@ -72,10 +72,8 @@ impl Gateway {
         client: Client,
         address: Option<IpAddr>,
     ) -> Arc<Self> {
-        let (phase, anonymous_calls) = (
-            watch::Sender::new(Phase::Silent),
-            Semaphore::new(ANONYMOUS_CALLS_MAX),
-        );
+        let phase = watch::Sender::new(Phase::Silent);
+        let anonymous_calls = Semaphore::new(ANONYMOUS_CALLS_MAX);
         Arc::new(Self {
             handlers,
             routes,

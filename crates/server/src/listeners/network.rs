@@ -233,7 +233,8 @@ impl NetworkListener {
             _ => false,
         };
         if is_in {
-            let (handlers, certificate) = (handlers.clone(), certificate.clone());
+            let handlers = handlers.clone();
+            let certificate = certificate.clone();
             tokio::spawn(async move { join::arrived(&handlers.replica, &certificate).await });
         }
     }

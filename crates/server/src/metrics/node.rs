@@ -25,11 +25,9 @@ type Families = fn(&mut Exposition<'_>, &[NodeReading<'_>]);
 
 /// Authorizes and answers a request that was sent to a node's own address, by the subresources that a kubelet asks for.
 pub(crate) fn serve_at(monitor: &Monitor, address: IpAddr, request: &Parts) -> Result<Response, ApiError> {
-    let (state, caller, path) = (
-        monitor.replica.view(),
-        caller(&request.extensions),
-        request.uri.path(),
-    );
+    let state = monitor.replica.view();
+    let caller = caller(&request.extensions);
+    let path = request.uri.path();
     let has_address = |node: &&Node| {
         node.status
             .addresses

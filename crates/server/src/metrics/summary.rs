@@ -12,7 +12,8 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) async fn summary(usage: &Usage) -> Summary {
     let store = store_health(&usage.replica).await;
-    let (state, now) = (usage.replica.view(), now());
+    let state = usage.replica.view();
+    let now = now();
     long(|| {
         let mut summary = Summary::of(&state, &usage.window(), now);
         summary.store = Some(store);

@@ -66,7 +66,8 @@ impl Feed {
     /// Takes in a state; true where agents have to be told.
     pub(super) fn follow(&mut self, state: &State) -> bool {
         let before = self.last;
-        let (mut names, mut plans) = (BTreeSet::new(), BTreeSet::new());
+        let mut names = BTreeSet::new();
+        let mut plans = BTreeSet::new();
         match state.changes_since(self.revision) {
             Ok(events) => {
                 for event in events {
@@ -298,7 +299,9 @@ mod tests {
 
     #[test]
     fn agents_are_told_what_the_network_needs_and_what_changed_of_it() {
-        let (mut state, mut feed, mut agent) = (state(), Feed::default(), Agent::default());
+        let mut state = state();
+        let mut feed = Feed::default();
+        let mut agent = Agent::default();
         apply(&mut state, Change::create(config_map("settings")));
         assert!(feed.follow(&state));
         assert_eq!(agent.listen(&feed), "all: Namespace/default");
@@ -337,7 +340,9 @@ mod tests {
 
     #[test]
     fn of_secrets_agents_get_those_that_served_ingresses_name() {
-        let (mut state, mut feed, mut agent) = (state(), Feed::default(), Agent::default());
+        let mut state = state();
+        let mut feed = Feed::default();
+        let mut agent = Agent::default();
         for name in ["one", "two", "other"] {
             apply(&mut state, Change::create(tls(name)));
         }
@@ -381,7 +386,8 @@ mod tests {
 
     #[test]
     fn of_a_secret_with_passwords_agents_get_only_these() {
-        let (mut state, mut feed) = (state(), Feed::default());
+        let mut state = state();
+        let mut feed = Feed::default();
         // `$2y$`, `token` and `bob:x`.
         let users = secret("users")
             .data("ann", "JDJ5JA==")
@@ -408,7 +414,9 @@ mod tests {
 
     #[test]
     fn an_agent_that_missed_more_removals_than_are_remembered_is_told_everything() {
-        let (mut state, mut feed, mut agent) = (state(), Feed::default(), Agent::default());
+        let mut state = state();
+        let mut feed = Feed::default();
+        let mut agent = Agent::default();
         feed.follow(&state);
         agent.listen(&feed);
         for _ in 0..=REMOVALS_MAX {
@@ -428,7 +436,9 @@ mod tests {
         fn an_agent_that_listens_now_and_then_has_what_one_has_that_is_told_all_at_once(
             steps in prop::collection::vec((0..4_u8, 0..5_u8, any::<bool>(), any::<bool>()), 1..60),
         ) {
-            let (mut state, mut feed, mut agent) = (state(), Feed::default(), Agent::default());
+            let mut state = state();
+            let mut feed = Feed::default();
+            let mut agent = Agent::default();
             for (step, (kind, number, follows, listens)) in steps.into_iter().enumerate() {
                 let name = format!("n{number}");
                 let (kind, object): (_, Object) = match kind {
@@ -450,7 +460,8 @@ mod tests {
             }
             feed.follow(&state);
             agent.listen(&feed);
-            let (mut fresh, mut all) = (Feed::default(), Agent::default());
+            let mut fresh = Feed::default();
+            let mut all = Agent::default();
             fresh.follow(&state);
             all.listen(&fresh);
             prop_assert_eq!(agent.has, all.has);

@@ -34,7 +34,8 @@ pub(super) async fn follow(network: &Network) {
 
 async fn follow_one(network: &Network, member: &Member) {
     let progress = &network.progress;
-    let (mut published, follower) = (progress.published(), progress.enter_server());
+    let mut published = progress.published();
+    let follower = progress.enter_server();
     let mut known = 0;
     loop {
         let wanted = *published.borrow_and_update();

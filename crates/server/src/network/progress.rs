@@ -124,7 +124,8 @@ impl Progress {
     /// Waits until the nodes that are connected here have a revision; the revision that they have then. It may be less where that
     /// takes long.
     pub(crate) async fn reached_here(&self, wanted: u64) -> u64 {
-        let (mut happened, begun) = (self.0.happened.subscribe(), Instant::now());
+        let mut happened = self.0.happened.subscribe();
+        let begun = Instant::now();
         loop {
             happened.borrow_and_update();
             let floor = {
@@ -269,7 +270,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_revision_is_settled_once_every_node_has_it() {
         let progress = running();
-        let (a, b) = (progress.enter_node(), progress.enter_node());
+        let a = progress.enter_node();
+        let b = progress.enter_node();
         news(&progress, 10);
         a.applied(10);
         assert_eq!(settled(&progress).await, 0);
@@ -291,7 +293,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_silent_node_is_waited_for_once_and_counts_again_when_it_has_caught_up() {
         let progress = running();
-        let (a, b) = (progress.enter_node(), progress.enter_node());
+        let a = progress.enter_node();
+        let b = progress.enter_node();
         news(&progress, 10);
         a.applied(10);
         b.applied(10);
@@ -314,7 +317,8 @@ mod tests {
     async fn another_server_is_told_once_the_nodes_here_have_a_revision() {
         let progress = running();
         assert_eq!(progress.reached_here(7).await, 7, "there are none");
-        let (node, _server) = (progress.enter_node(), progress.enter_server());
+        let node = progress.enter_node();
+        let _server = progress.enter_server();
         news(&progress, 10);
         node.applied(10);
         let asking = progress.clone();

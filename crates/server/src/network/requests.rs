@@ -185,7 +185,8 @@ mod tests {
         let format = Change::new(Verb::Raise(Format { number: 3, program }));
         apply(&mut state, vec![format, Change::create(namespace("default"))]);
         apply(&mut state, vec![Change::create(ingress("1"))]);
-        let (requests, key) = (Requests::default(), ObjectKey::new("default", "shop"));
+        let requests = Requests::default();
+        let key = ObjectKey::new("default", "shop");
         let sum = || {
             requests
                 .of(&key)

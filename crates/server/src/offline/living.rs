@@ -22,7 +22,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// # Errors
 /// If the file cannot be decrypted or is damaged.
 pub async fn survey(file: &Path, opener: &Opener) -> Result<(Kept, Vec<(String, String)>), ServerError> {
-    let (file, vault) = (file.to_owned(), opener.vault());
+    let file = file.to_owned();
+    let vault = opener.vault();
     let loaded = spawn_blocking(move || skep_store::load(&file, vault)).await;
     let (summary, state) = loaded.expect("a file is read without a panic")?;
     let Some(ca) = ca_in(&state) else {

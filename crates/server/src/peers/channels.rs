@@ -91,9 +91,13 @@ impl Channels {
             .keep_alive_while_idle(false)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-        let (tls, wire, address) = (self.tls.clone(), self.wire.clone(), address.to_owned());
+        let tls = self.tls.clone();
+        let wire = self.wire.clone();
+        let address = address.to_owned();
         let connector = tower::service_fn(move |_: Uri| {
-            let (tls, wire, address) = (tls.clone(), wire.clone(), address.clone());
+            let tls = tls.clone();
+            let wire = wire.clone();
+            let address = address.clone();
             async move {
                 let connecting = Connector::new(tls.client_config()).over(&wire);
                 match tokio::time::timeout(CONNECT_TIMEOUT, connecting.connect(&address)).await {

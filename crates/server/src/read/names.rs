@@ -19,7 +19,8 @@ pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Resul
     if request.name.is_empty() {
         return Err(Failure::BadRequest("name: say which name to look up".to_owned()));
     }
-    let (state, settings) = (replica.view(), settings(replica));
+    let state = replica.view();
+    let settings = settings(replica);
     let pod = client(&state, request)?;
     let conf = conf(&state, &pod, &settings);
     let kinds = [

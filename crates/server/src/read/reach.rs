@@ -38,7 +38,8 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
         .map_err(|error| Failure::BadRequest(format!("from: {error}")))?;
     let (to, target) = Destination::parse_with_target(&request.to, namespace)
         .map_err(|error| Failure::BadRequest(format!("to: {error}")))?;
-    let (state, settings) = (replica.view(), names::settings(replica));
+    let state = replica.view();
+    let settings = names::settings(replica);
     let client = match &from {
         Client::Pod(key) => state.get::<Pod>(key).cloned(),
         _ => None,

@@ -42,7 +42,8 @@ pub(crate) async fn watch(
         bookmarks: request.bookmarks,
         documents: reader.documents.clone(),
     };
-    let (version, streams) = (filter.kind.version(), reader.streams.clone());
+    let version = filter.kind.version();
+    let streams = reader.streams.clone();
     let after = starting_point(&request.resource_version)?;
     let watcher = Watcher::new(
         reader.authorizer.clone(),

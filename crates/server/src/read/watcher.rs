@@ -118,7 +118,8 @@ impl Watcher {
     }
 
     fn changes(&mut self) -> Result<Vec<WatchItem>, Failure> {
-        let (state, kind) = (self.authorizer.replica.view(), self.filter.kind);
+        let state = self.authorizer.replica.view();
+        let kind = self.filter.kind;
         let events = state
             .changes_since(self.seen)
             .map_err(|compacted| Failure::Expired(compacted.to_string()))?;

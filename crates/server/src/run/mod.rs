@@ -398,7 +398,8 @@ impl Server<'_> {
             monitor.telemetry.clone().run(metrics::scraper(monitor.clone())),
         ));
         parts.spawn(part("history", history::record(self.handles.history.clone())));
-        let (directory, wire) = (self.config.data_dir.clone(), self.config.wire.clone());
+        let directory = self.config.data_dir.clone();
+        let wire = self.config.wire.clone();
         parts.spawn(part("clock", keep_time(membership.clone(), directory, wire)));
         if let Some(host) = self.config.host.clone() {
             parts.spawn(part("upgrade", upgrade::run(self.handles.upgrader.clone(), host)));
@@ -444,7 +445,8 @@ impl Server<'_> {
             tracing::info!(voter, "is a server of the cluster");
         }
         // A server that is alone records its new address at once, and configs that are written next should have it.
-        let (mut members, own) = (self.handles.replica.store.peers(), home.member());
+        let mut members = self.handles.replica.store.peers();
+        let own = home.member();
         let recorded = members.wait_for(|members| members.len() > 1 || members.contains(&own));
         drop(tokio::time::timeout(ADDRESS_TIMEOUT, recorded).await);
         self.handles.sessions.greeting.refresh(&self.handles.membership);

@@ -116,7 +116,8 @@ impl Seal for Waiting {
                 "the last passphrase did not fit: try again in {seconds} s"
             )));
         }
-        let (locked, passphrase) = (self.locked.clone(), request.into_inner().passphrase);
+        let locked = self.locked.clone();
+        let passphrase = request.into_inner().passphrase;
         let unlocked = tokio::task::spawn_blocking(move || locked.unlock(&passphrase)).await;
         match unlocked.map_err(|error| Status::internal(error.to_string()))? {
             Ok(keys) => {

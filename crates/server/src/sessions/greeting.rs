@@ -81,7 +81,8 @@ fn welcome(membership: &Membership) -> Welcome {
 
 /// Passes changes of the policies, the exports and the cluster's addresses on until the server ends.
 pub(crate) async fn follow_policies(sessions: Arc<Sessions>) {
-    let (mut revisions, mut known) = (sessions.replica.revisions(), (Vec::new(), None, None));
+    let mut revisions = sessions.replica.revisions();
+    let mut known = (Vec::new(), None, None);
     let follow = async {
         loop {
             let versions = sessions

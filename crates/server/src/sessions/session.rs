@@ -152,11 +152,9 @@ struct Session {
 impl Session {
     async fn run(self, up: Streaming<AgentMessage>, place: Place) {
         let (acks, acked) = watch::channel(0);
-        let (sessions, down, name) = (
-            self.sessions.clone(),
-            self.down.clone(),
-            self.node.metadata.name.clone(),
-        );
+        let sessions = self.sessions.clone();
+        let down = self.down.clone();
+        let name = self.node.metadata.name.clone();
         let heard = place.heard.clone();
         let network = self
             .follower

@@ -85,7 +85,8 @@ mod tests {
             r#"{{"wireguard": {{"1": {{"key": "{}=", "port": 7446}}}}}}"#,
             "A".repeat(43)
         );
-        let (mut owner, mut thief) = (sent(Some(&report)), sent(Some(&report)));
+        let mut owner = sent(Some(&report));
+        let mut thief = sent(Some(&report));
         owner.metadata.name = "owner".to_owned();
         let stored = [owner.clone()];
         drop_foreign_keys(stored.iter(), &mut owner);
@@ -96,7 +97,8 @@ mod tests {
 
     #[test]
     fn an_upgraded_agent_has_no_report_before_its_tunnels_are_changed() {
-        let (stored, starting) = (Node::default(), sent(Some("")));
+        let stored = Node::default();
+        let starting = sent(Some(""));
         assert_eq!(annotation(Some(&stored), &starting), None);
         assert_eq!(annotation(None, &starting).as_deref(), Some("{}"));
     }

@@ -104,7 +104,8 @@ impl Sleepers {
                     Some(Object::Pod(pod)) => Some(pod.spec.node_name.clone()),
                     _ => None,
                 };
-                let (before, after) = (node(&event.before), node(&event.after));
+                let before = node(&event.before);
+                let after = node(&event.after);
                 after.iter().for_each(|node| self.ring_node(node, event));
                 let left = before.filter(|before| Some(before) != after.as_ref());
                 left.iter().for_each(|node| self.ring_node(node, event));
@@ -310,7 +311,8 @@ mod tests {
     #[test]
     fn a_session_is_woken_for_its_own_node_and_the_pods_on_it() {
         let mut scene = Scene::new();
-        let (a, b) = (scene.wakes.enter("a"), scene.wakes.enter("b"));
+        let a = scene.wakes.enter("a");
+        let b = scene.wakes.enter("b");
         scene.apply(Change::create(node("a").build()));
         assert!(is_woken(&a) && !is_woken(&b));
         scene.apply(Change::create(pod("web").node("b").build()));
@@ -322,7 +324,8 @@ mod tests {
     #[test]
     fn what_pods_name_wakes_those_that_listen_for_it() {
         let mut scene = Scene::new();
-        let (mut a, b) = (scene.wakes.enter("a"), scene.wakes.enter("b"));
+        let mut a = scene.wakes.enter("a");
+        let b = scene.wakes.enter("b");
         let settings = BTreeSet::from([(Kind::ConfigMap, ObjectKey::new("default", "settings"))]);
         assert_eq!(a.listen_for(settings.clone()), News::Of(settings.clone()));
         assert!(a.listen_for(settings.clone()).is_none(), "nothing new");

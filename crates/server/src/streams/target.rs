@@ -25,7 +25,8 @@ pub(crate) fn for_logs(state: &State, key: &Named<'_>, previous: bool) -> Result
     match why_silent(status, previous) {
         None => Ok(target),
         Some(why) => {
-            let (container, pod) = (&target.container, &target.pod);
+            let container = &target.container;
+            let pod = &target.pod;
             Err(Failure::BadRequest(
                 why.replace("{container}", container).replace("{pod}", pod),
             ))
@@ -58,7 +59,8 @@ pub(crate) fn running(state: &State, key: &Named<'_>) -> Result<Target, Failure>
         .container(&target.container)
         .is_some_and(|status| status.state.running.is_some());
     if !running {
-        let (container, pod) = (&target.container, &target.pod);
+        let container = &target.container;
+        let pod = &target.pod;
         return Err(Failure::BadRequest(format!(
             "container \"{container}\" in pod \"{pod}\" is not running"
         )));
@@ -108,7 +110,8 @@ fn target(pod: &Pod, container: &str) -> Result<Target, Failure> {
 }
 
 fn container_name<'a>(pod: &'a Pod, wanted: &'a str) -> Result<&'a str, Failure> {
-    let (pod_name, spec) = (&pod.metadata.name, &pod.spec);
+    let pod_name = &pod.metadata.name;
+    let spec = &pod.spec;
     let names =
         |containers: &'a [skep_api::Container]| containers.iter().map(|container| container.name.as_str());
     let known = |name: &str| spec.container(name).is_some();

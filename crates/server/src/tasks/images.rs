@@ -55,7 +55,8 @@ impl Task for ImageCopies {
     }
 
     async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
-        let (hub, state) = (hub(&self.images), self.images.replica.view());
+        let hub = hub(&self.images);
+        let state = self.images.replica.view();
         if state.count(Kind::Image) == 0 {
             *self.last.locked() = None;
             return Ok(Again::OnChange);

@@ -220,10 +220,8 @@ impl Line {
     /// Calls `use_step` with the step.
     pub(super) fn with_step<T>(&self, use_step: impl FnOnce(Step<'_>) -> T) -> T {
         let mut fields = self.0.trim_end_matches('\n').splitn(4, '\t');
-        let (task, kind) = (
-            fields.next().unwrap_or_default(),
-            fields.next().and_then(Kind::from_name),
-        );
+        let task = fields.next().unwrap_or_default();
+        let kind = fields.next().and_then(Kind::from_name);
         let key = fields.next().zip(fields.next());
         let key = key.map(|(namespace, name)| ObjectKey::new(namespace, name));
         use_step(Step {
@@ -319,7 +317,8 @@ mod tests {
     fn an_abandoned_pass_writes_nothing() {
         let directory = tempfile::tempdir().unwrap();
         let journal = Journal::open(directory.path()).unwrap();
-        let (abandoned, _) = (journal.begin_pass(true), journal.begin_pass(true));
+        let abandoned = journal.begin_pass(true);
+        let _ = journal.begin_pass(true);
         journal.begin_step(abandoned, Step::whole("late"));
         assert_eq!(journal.running(), (0, Line::default()));
     }

@@ -104,7 +104,8 @@ impl Leader {
     }
 
     async fn run_tasks(&self) -> Infallible {
-        let (runner, replica) = (&self.runner, &self.membership.replica);
+        let runner = &self.runner;
+        let replica = &self.membership.replica;
         let tasks: [BoxFuture<'_, Infallible>; _] = [
             Box::pin(async {
                 let certificates = Certificates::start(self.network.clone(), self.dns01.clone()).await;

@@ -89,7 +89,8 @@ impl<F: WakeFilter> Queue for KeyedQueue<F> {
     }
 
     fn take(&mut self) -> Option<F::Key> {
-        let (instant, time) = (Instant::now(), now());
+        let instant = Instant::now();
+        let time = now();
         let due = self
             .timers
             .extract_if(.., |_, timer| timer.left(instant, time).is_zero());
@@ -102,7 +103,8 @@ impl<F: WakeFilter> Queue for KeyedQueue<F> {
     }
 
     fn next_in(&self) -> Option<Duration> {
-        let (instant, time) = (Instant::now(), now());
+        let instant = Instant::now();
+        let time = now();
         self.timers.values().map(|timer| timer.left(instant, time)).min()
     }
 

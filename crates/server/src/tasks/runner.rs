@@ -132,7 +132,8 @@ impl Runner {
 
     async fn drive<T: Task>(self: &Arc<Self>, task: Arc<T>) -> Infallible {
         let mut revisions = self.replica.revisions();
-        let (mut queue, mut running) = (task.queue(), JoinSet::new());
+        let mut queue = task.queue();
+        let mut running = JoinSet::new();
         loop {
             revisions.mark_unchanged();
             queue.follow(&self.replica.view());

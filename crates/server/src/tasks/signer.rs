@@ -56,10 +56,8 @@ impl Task for Signer {
 
 fn pending(state: &State) -> Result<Vec<Change>, Failure> {
     let authorities = Authorities::load(state)?;
-    let (ca, bundle) = (
-        &authorities.active,
-        STANDARD.encode(authorities.trusted(now())?.to_pem()),
-    );
+    let ca = &authorities.active;
+    let bundle = STANDARD.encode(authorities.trusted(now())?.to_pem());
     let requests = state
         .list(None)
         .filter_map(|request| join::sign_request(state, ca, request));

@@ -27,7 +27,8 @@ pub(super) fn changes(state: &State, ranges: &ServiceRanges) -> Vec<Change> {
 }
 
 fn outdated<'a>(state: &'a State, ranges: &ServiceRanges) -> Vec<&'a Object> {
-    let (api, family) = (Service::api_key(), state.primary_family().family());
+    let api = Service::api_key();
+    let family = state.primary_family().family();
     let find = |kind, key: &ObjectKey| state.object(kind, key).map(AsRef::as_ref);
     let has_other_family = |object: &&Object| matches!(object, Object::Service(service) if service.spec.selector.is_empty() && service.families()[0] != family);
     let mut found =

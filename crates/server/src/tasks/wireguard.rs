@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn plain_text_is_refused_only_when_no_node_sends_it() {
-        let (switching, done) = (setting(Some(OLD), None), node(&[OLD], Some(OLD)));
+        let switching = setting(Some(OLD), None);
+        let done = node(&[OLD], Some(OLD));
         for behind in [node(&[OLD], None), node(&[], None), Node::default()] {
             assert_eq!(after(&switching, &[done.clone(), behind], OLD), None);
         }
@@ -128,7 +129,8 @@ mod tests {
 
     #[test]
     fn a_rotation_waits_for_the_nodes_that_use_the_old_keys() {
-        let (rotating, done) = (setting(Some(NEW), Some(OLD)), node(&[OLD, NEW], Some(NEW)));
+        let rotating = setting(Some(NEW), Some(OLD));
+        let done = node(&[OLD, NEW], Some(NEW));
         assert_eq!(
             after(&rotating, &[done.clone(), node(&[OLD, NEW], Some(OLD))], NEW),
             None

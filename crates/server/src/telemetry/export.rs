@@ -146,12 +146,11 @@ impl Export {
 
     /// The status of each signal that is sent, or still has a queue.
     pub(super) fn statuses(&self) -> Vec<(Signal, OutletStatus)> {
-        let (spec, all) = (
-            self.spec(),
-            self.outlets
-                .iter()
-                .map(|(signal, outlet)| (*signal, outlet.status())),
-        );
+        let spec = self.spec();
+        let all = self
+            .outlets
+            .iter()
+            .map(|(signal, outlet)| (*signal, outlet.status()));
         all.filter(|(signal, status)| spec.has(*signal) || status.queued_bytes > 0)
             .collect()
     }
@@ -192,7 +191,8 @@ impl Export {
 
     /// This server's deliveries, and those of the other members.
     fn merged(&self, recorded: &[Delivery]) -> Vec<Delivery> {
-        let (server, members) = (self.server(), self.handles.replica.store.peers().borrow().clone());
+        let server = self.server();
+        let members = self.handles.replica.store.peers().borrow().clone();
         let is_other = |name: &String| {
             !server.is_empty() && *name != server && members.iter().any(|member| member.name == *name)
         };
@@ -239,10 +239,8 @@ impl Export {
         if spec.headers_secret_name.is_empty() {
             return Ok(request);
         }
-        let (state, key) = (
-            self.handles.replica.view(),
-            ObjectKey::new(SYSTEM_NAMESPACE, &spec.headers_secret_name),
-        );
+        let state = self.handles.replica.view();
+        let key = ObjectKey::new(SYSTEM_NAMESPACE, &spec.headers_secret_name);
         let secret = state
             .get::<Secret>(&key)
             .filter(|secret| !crate::join::is_own(secret));
@@ -264,7 +262,8 @@ impl Export {
 
 impl Receiver for Link {
     async fn send(&self, batch: &Batch) -> Verdict {
-        let (export, spec) = (&self.0, self.0.spec());
+        let export = &self.0;
+        let spec = self.0.spec();
         let request = match export.request(&spec, self.1, batch) {
             Ok(request) => request,
             Err(why) => return Verdict::Later(why, Duration::ZERO),

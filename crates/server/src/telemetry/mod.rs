@@ -61,7 +61,8 @@ impl Telemetry {
     /// Starts and ends the exports as their objects come and go, until the server ends.
     pub(crate) async fn run(self: Arc<Self>, scraper: Scraper) {
         let replica = &self.handles.replica;
-        let (mut revisions, mut running) = (replica.revisions(), JoinSet::new());
+        let mut revisions = replica.revisions();
+        let mut running = JoinSet::new();
         let follow = async {
             let mut has_leftovers = self.directory.exists();
             loop {
@@ -88,7 +89,8 @@ impl Telemetry {
 
     /// Returns once the lines are sent or on disk, for each export that wants them.
     pub(crate) async fn ship(&self, request: &ShipLogsRequest) -> Result<(), Failure> {
-        let (state, exports) = (self.handles.replica.view(), self.exports.locked().clone());
+        let state = self.handles.replica.view();
+        let exports = self.exports.locked().clone();
         if state
             .list::<TelemetryExport>(None)
             .any(|object| !exports.contains_key(&object.metadata.uid))

@@ -25,7 +25,8 @@ impl Export {
                 continue;
             }
             last = Some(Instant::now());
-            let (replica, server) = (&self.handles.replica, self.server());
+            let replica = &self.handles.replica;
+            let server = self.server();
             // The cluster's series go on under a new leader.
             let of_cluster = replica
                 .leads()
@@ -35,10 +36,8 @@ impl Export {
                 if server.is_empty() { "server" } else { &server },
             );
             for (families, instance) in [of_server].into_iter().chain(of_cluster) {
-                let (scraper, mut converter) = (
-                    scraper.clone(),
-                    Converter::new(&self.attributes(), instance, &spec.metrics, now()),
-                );
+                let scraper = scraper.clone();
+                let mut converter = Converter::new(&self.attributes(), instance, &spec.metrics, now());
                 let batches =
                     blocking::spawn(move || scraper(families, &mut converter).map(|()| converter.finish()));
                 self.submit(
@@ -53,10 +52,14 @@ impl Export {
     /// A follower only tracks the revision, from which it goes on if it becomes the leader.
     pub(super) async fn send_events(self: &Arc<Self>) {
         let replica = &self.handles.replica;
-        let (mut seen, mut has_led, mut goes_on) = (replica.view().revision(), replica.leads(), true);
+        let mut seen = replica.view().revision();
+        let mut has_led = replica.leads();
+        let mut goes_on = true;
         while goes_on {
             goes_on = self.pause(BATCH_DELAY).await;
-            let (state, spec, leads) = (replica.view(), self.spec(), replica.leads());
+            let state = replica.view();
+            let spec = self.spec();
+            let leads = replica.leads();
             let since = std::mem::replace(&mut seen, state.revision());
             // A leader that has handed over since the last round still sends the events of its term.
             if (std::mem::replace(&mut has_led, leads) || leads) && since < seen && spec.has(Signal::Events) {
@@ -83,7 +86,8 @@ impl Export {
         let Some(audit) = &self.handles.authorizer.audit else {
             return;
         };
-        let (tap, mut goes_on) = (audit.tap(), true);
+        let tap = audit.tap();
+        let mut goes_on = true;
         while goes_on {
             goes_on = self.pause(BATCH_DELAY).await;
             let lines = tap.take();
@@ -97,7 +101,9 @@ impl Export {
     /// Lines under the uid of another node's pod are dropped. Any other uid counts, since the last lines of a pod come after it is gone:
     /// only `k8s.node.name` is proven by the node's certificate.
     pub(super) async fn ship(self: &Arc<Self>, request: &ShipLogsRequest) {
-        let (state, spec, node) = (self.handles.replica.view(), self.spec(), &request.node_name);
+        let state = self.handles.replica.view();
+        let spec = self.spec();
+        let node = &request.node_name;
         let is_wanted = |log: &&ContainerLog| {
             let pod = state.get::<Pod>(&ObjectKey::new(&log.namespace, &log.pod));
             let is_own = pod.is_none_or(|pod| pod.metadata.uid != log.pod_uid || pod.spec.node_name == *node);

@@ -55,7 +55,8 @@ pub(crate) fn take_report(usage: &Usage, node: &str, report: UsageReport) -> Res
 }
 
 fn record(usage: &Usage, node: &str, report: UsageReport) {
-    let (state, window) = (usage.replica.view(), &usage.window);
+    let state = usage.replica.view();
+    let window = &usage.window;
     // Waiting for a reader must not hold up the other tasks of this thread.
     window
         .try_write()

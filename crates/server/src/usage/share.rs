@@ -42,7 +42,8 @@ impl Queue {
 
     fn take(&self) -> Vec<SharedUsage> {
         let reports = std::mem::take(&mut *self.reports.locked());
-        let (mut messages, mut bytes) = (Vec::<SharedUsage>::new(), 0);
+        let mut messages = Vec::<SharedUsage>::new();
+        let mut bytes = 0;
         for (node, report) in reports {
             let report = NodeReport {
                 node,
@@ -66,7 +67,8 @@ impl Queue {
 
 /// Shares the reports of this server's agents until it ends.
 pub(crate) async fn share_usage(usage: Arc<Usage>) {
-    let (queue, mut calls) = (&usage.unshared, JoinSet::new());
+    let queue = &usage.unshared;
+    let mut calls = JoinSet::new();
     let share = async {
         loop {
             queue.filled.notified().await;

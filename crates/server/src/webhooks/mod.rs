@@ -93,7 +93,8 @@ impl<'a> Chain<'a> {
 
     /// Calls the mutating webhooks in turn; true if they have changed the object.
     pub(crate) async fn mutate(&mut self, object: &mut Value) -> Result<bool, Failure> {
-        let (mut changes, mut again) = (0, Vec::new());
+        let mut changes = 0;
+        let mut again = Vec::new();
         for hook in std::mem::take(&mut self.mutating) {
             changes += u32::from(self.mutate_by(&hook, object).await?);
             if hook.webhook.reinvocation_policy == Some(ReinvocationPolicy::IfNeeded) {

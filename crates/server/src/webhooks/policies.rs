@@ -248,11 +248,9 @@ impl Bound {
     }
 
     fn act(&self, request: &Request<'_>, violations: &[Violation]) -> Result<Vec<String>, Failure> {
-        let (policy, binding, actions) = (
-            &self.policy.metadata.name,
-            &self.binding.metadata.name,
-            &self.binding.spec.validation_actions,
-        );
+        let policy = &self.policy.metadata.name;
+        let binding = &self.binding.metadata.name;
+        let actions = &self.binding.spec.validation_actions;
         let Some(first) = violations.first() else {
             return Ok(Vec::new());
         };
@@ -268,12 +266,11 @@ impl Bound {
                 &entries.collect::<Value>().to_string(),
             );
         }
-        let (subject, printable) = (
-            format!("ValidatingAdmissionPolicy '{policy}' with binding '{binding}'"),
-            super::review::message,
-        );
+        let subject = format!("ValidatingAdmissionPolicy '{policy}' with binding '{binding}'");
+        let printable = super::review::message;
         if actions.contains(&ValidationAction::Deny) {
-            let (resource, name) = (request.kind.qualified(), &request.key.name);
+            let resource = request.kind.qualified();
+            let name = &request.key.name;
             let message = format!(
                 "{resource} \"{name}\" is forbidden: {subject} denied request: {}",
                 printable(&first.message)

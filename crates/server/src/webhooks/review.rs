@@ -42,10 +42,8 @@ pub(super) async fn call(
     object: &Value,
     old: &Value,
 ) -> Result<Verdict, String> {
-    let (mut review, state) = (
-        admission_review(hook, request, object, old),
-        streams.replica.view(),
-    );
+    let mut review = admission_review(hook, request, object, old);
+    let state = streams.replica.view();
     let Some(converter) = Converter::of(streams, &state, request.kind) else {
         return post(streams, hook, &review).await;
     };

@@ -80,7 +80,8 @@ pub(super) fn complete_new(
     settings: &Settings,
     object: &mut Object,
 ) -> Result<Vec<String>, Failure> {
-    let (kind, key) = (object.kind(), object.key());
+    let kind = object.kind();
+    let key = object.key();
     if let Object::Pod(pod) = object {
         super::pod::check_new(pod)?;
     }

@@ -54,7 +54,8 @@ impl<'a> Attempt<'a> {
         edit: &'a Edit,
         converted: Option<&'a Converted<'a>>,
     ) -> Result<Self, Failure> {
-        let (kind, key) = (target.kind, &target.key);
+        let kind = target.kind;
+        let key = &target.key;
         if let Some(subresource) = target.subresource {
             check_subresource(state, kind, subresource)?;
         }
@@ -113,7 +114,8 @@ impl<'a> Attempt<'a> {
             self.editor.validation
         };
         let decoded = self.decode(document, validation).await?;
-        let (mut new, mut warnings) = (decoded.object, warnings.unwrap_or(decoded.warnings));
+        let mut new = decoded.object;
+        let mut warnings = warnings.unwrap_or(decoded.warnings);
         if let Some(live) = self
             .view
             .live
@@ -165,7 +167,8 @@ impl<'a> Attempt<'a> {
         if self.view.state.format() < managed::SINCE {
             return Ok(Vec::new());
         }
-        let (before, after) = (self.view.before.as_ref(), self.view.document(new));
+        let before = self.view.before.as_ref();
+        let after = self.view.document(new);
         let entries = match ownership {
             Ownership::Update(entries) => self.manager().update(entries, before, &after),
             Ownership::Apply(apply, force) => apply.finish(before, &after, force).map_err(|conflicts| {
@@ -181,7 +184,8 @@ impl<'a> Attempt<'a> {
         let Some(webhooks) = &mut self.webhooks else {
             return Ok(Vec::new());
         };
-        let (mut shown, settings) = (new.clone(), &self.editor.writer.replica.settings);
+        let mut shown = new.clone();
+        let settings = &self.editor.writer.replica.settings;
         // Sidecar injectors look for what the cluster's own rules add. Violations count only after the webhooks.
         if self.view.live.is_none()
             && admission::complete_new(self.view.state, self.editor.caller, settings, &mut shown).is_err()
@@ -202,7 +206,8 @@ impl<'a> Attempt<'a> {
 
     /// Image policies come last: a request that is refused anyway asks no registry.
     async fn apply_policies(&self, new: &mut Object) -> Result<Vec<String>, Failure> {
-        let (View { state, live, .. }, Editor { writer, caller, .. }) = (&self.view, self.editor);
+        let View { state, live, .. } = &self.view;
+        let Editor { writer, caller, .. } = self.editor;
         mesh::check_namespace(state, new)
             .map_err(|why| Failure::Forbidden(Kind::Namespace, new.key(), why))?;
         image_policy::keep_pins(state, *live, new);

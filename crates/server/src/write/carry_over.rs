@@ -6,7 +6,8 @@ use skep_state::State;
 
 /// Copies server-set fields from the live object to the new one.
 pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
-    let (old, meta) = (live.meta(), new.meta_mut());
+    let old = live.meta();
+    let meta = new.meta_mut();
     meta.uid.clone_from(&old.uid);
     meta.resource_version.clone_from(&old.resource_version);
     meta.generation = old.generation;

@@ -37,7 +37,8 @@ pub(super) fn planned<'a>(
         return (Vec::new(), false);
     }
     let kinds = [Namespace::KIND, NetworkPolicy::KIND, EgressPolicy::KIND];
-    let (old, new) = (facts_of(before, &kinds), facts_of(after, &kinds));
+    let old = facts_of(before, &kinds);
+    let new = facts_of(after, &kinds);
     if !has_policies(&new) {
         return (Vec::new(), false);
     }

@@ -108,7 +108,8 @@ impl<'a> Deleter<'a> {
 
     async fn delete(&self, state: &State, object: &Object) -> Result<Deleted, Failure> {
         reserved::check_delete(object)?;
-        let (kind, key) = (object.kind(), object.key());
+        let kind = object.kind();
+        let key = object.key();
         let review = Request {
             trail: self.caller.trail.as_deref(),
             dry_run: self.commit.dry_run,

@@ -117,7 +117,8 @@ fn three_way<'a>(
     let kind = view.target.kind;
     view.check_preconditions(&manifest)?;
     managed::take_stated(&mut manifest);
-    let (mut document, mut warnings) = (manifest.clone(), None);
+    let mut document = manifest.clone();
+    let mut warnings = None;
     if let Some(live) = &view.before {
         let last = last_applied::of(live);
         // The manifest of a custom object may lack required fields that a webhook fills in.

@@ -97,10 +97,8 @@ pub(crate) async fn patch(writer: &Arc<Writer>, caller: &Caller, request: Patch)
 /// A controller's new pod after the admission that a client's would get. Nothing is written.
 pub(crate) async fn admit_pod(writer: &Arc<Writer>, caller: &Caller, pod: &Pod) -> Result<Pod, Failure> {
     let editor = Editor::new(writer, caller, WriteOptions::default())?;
-    let (target, edit) = (
-        Target::new(Kind::Pod, pod.key()),
-        Edit::Create(pod.clone().into_object().to_value()),
-    );
+    let target = Target::new(Kind::Pod, pod.key());
+    let edit = Edit::Create(pod.clone().into_object().to_value());
     let admitted = match editor
         .prepare(&writer.replica.view(), &target, &edit)
         .await?
@@ -234,7 +232,8 @@ fn explained(rejected: Rejected, state: &State, target: &Target) -> Failure {
             .object(kind, key)
             .is_some_and(|object| object.meta().is_deleting())
     };
-    let (kind, key) = (target.kind, target.key.clone());
+    let kind = target.kind;
+    let key = target.key.clone();
     match rejected {
         Rejected::Refused(Refusal::AlreadyExists { .. }) if is_deleting(kind, &target.key) => {
             Failure::StillExists(kind, key)

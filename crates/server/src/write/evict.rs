@@ -24,7 +24,8 @@ use crate::{
 };
 
 pub(crate) async fn evict(writer: &Arc<Writer>, caller: &Caller, request: Evict) -> Result<Deleted, Failure> {
-    let (key, stated) = (request.pod.clone(), &request.options);
+    let key = request.pod.clone();
+    let stated = &request.options;
     let commit = Commit::new(caller, String::new(), &stated.request_id, stated.dry_run)?;
     let change = Change {
         only_if: precondition(&stated.uid, &stated.resource_version)?,

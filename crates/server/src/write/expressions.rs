@@ -22,7 +22,8 @@ pub(super) fn admit(view: &View<'_>, new: &Object) -> Result<Vec<String>, Failur
         Some(schema) => rules::violations(schema, &view.document(new), view.before.as_ref()),
         None => Vec::new(),
     };
-    let (mut found, mut warnings) = (faults(new), Vec::new());
+    let mut found = faults(new);
+    let mut warnings = Vec::new();
     if let Some(live) = view.live.filter(|_| !found.is_empty()) {
         // Servers before format 8 stored definitions without reading their rules.
         let known = faults(live);

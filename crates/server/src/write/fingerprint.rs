@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn a_value_shows_that_it_changes_and_tells_no_guess_from_another() {
-        let (ours, theirs) = (Fingerprints([1; 32]), Fingerprints([2; 32]));
+        let ours = Fingerprints([1; 32]);
+        let theirs = Fingerprints([2; 32]);
         assert_eq!(ours.hide("hunter2"), ours.hide("hunter2"));
         assert_ne!(ours.hide("hunter2"), ours.hide("hunter3"));
         assert_ne!(ours.hide("hunter2"), theirs.hide("hunter2"));

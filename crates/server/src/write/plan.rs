@@ -102,14 +102,16 @@ struct Planned {
 
 impl Planned {
     async fn of(editor: &Editor<'_>, manifests: &[Value], state: State) -> Result<Self, Failure> {
-        let (mut planned, mut after) = (Self::default(), state.clone());
+        let mut planned = Self::default();
+        let mut after = state.clone();
         for manifest in manifests {
             if let Err(failure) = planned.add(editor, manifest, &mut after).await {
                 planned.fail(manifest, failure);
             }
             tokio::task::yield_now().await;
         }
-        let (settings, caller) = (editor.writer.replica.settings.clone(), editor.caller.clone());
+        let settings = editor.writer.replica.settings.clone();
+        let caller = editor.caller.clone();
         // Planning for a large cluster takes a while, so it runs on a blocking thread.
         blocking::spawn(move || {
             planned.foresee(&state, after, &settings);

@@ -43,7 +43,8 @@ pub(super) fn check_still_owned(state: &State, proposed: &Pod, admitted: &Pod) -
 /// The live pod with the ephemeral containers that `wanted` adds. Other changes are ignored, as in Kubernetes.
 pub(super) fn with_ephemeral_containers(state: &State, live: &Pod, wanted: &Pod) -> Result<Pod, Failure> {
     check_debuggable(state, live)?;
-    let (before, after) = (&live.spec.ephemeral_containers, &wanted.spec.ephemeral_containers);
+    let before = &live.spec.ephemeral_containers;
+    let after = &wanted.spec.ephemeral_containers;
     if let Some(changed) = before.iter().find(|one| !after.contains(one)) {
         let message = format!(
             "`{}` may not be changed or removed: add one with another name",
@@ -73,7 +74,8 @@ fn check_debuggable(state: &State, pod: &Pod) -> Result<(), Failure> {
 
 /// The pod with the status that a client has written. Its node's agent restores the parts that it reports, unless the pod has ended.
 pub(super) fn with_status(live: &Pod, mut pod: Pod) -> Result<Pod, Failure> {
-    let (before, status) = (&live.status, &mut pod.status);
+    let before = &live.status;
+    let status = &mut pod.status;
     status.qos_class = status.qos_class.or(before.qos_class);
     if before
         .qos_class

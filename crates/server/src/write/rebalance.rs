@@ -9,7 +9,8 @@ use crate::{blocking, clock::now, failure::Failure, replica::Replica};
 
 /// Which pods the rebalancer would move now, and what holds others back.
 pub(crate) async fn plan_rebalance(replica: &Replica) -> Result<PlanRebalanceResponse, Failure> {
-    let (state, settings) = (replica.read(false).await?, replica.settings.clone());
+    let state = replica.read(false).await?;
+    let settings = replica.settings.clone();
     // Planning for a large cluster takes a while, so it runs on a blocking thread.
     let plan = blocking::spawn(move || rebalance_plan(&state, &settings, now()));
     plan.await.map(response)

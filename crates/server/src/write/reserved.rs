@@ -17,7 +17,8 @@ pub(crate) const SYSTEM_NAMESPACES: [&str; 4] = [
 
 /// Refuses to delete required objects.
 pub(super) fn check_delete(object: &Object) -> Result<(), Failure> {
-    let (kind, key) = (object.kind(), object.key());
+    let kind = object.kind();
+    let key = object.key();
     let why = match (kind, own_secret(object).map(|secret| secret.r#type.as_str())) {
         (Kind::Namespace, _) if SYSTEM_NAMESPACES.contains(&key.name.as_str()) => {
             "this namespace may not be deleted"

@@ -155,7 +155,8 @@ impl<'a> View<'a> {
             (Object::Pod(live), Object::Pod(new)) => pod::with_status(live, *new)?.into(),
             (_, object) => object,
         };
-        let (mut annotated, mut warnings) = (before.clone(), decoded.warnings);
+        let mut annotated = before.clone();
+        let mut warnings = decoded.warnings;
         if strategy::copy_metadata_of_status(live.kind(), written, &mut annotated) {
             let admitted = self.admit(self.without_status(annotated), validation)?;
             *object.meta_mut() = carried_over(live, admitted.object).meta().clone();
@@ -167,7 +168,8 @@ impl<'a> View<'a> {
     /// The result is sure to be the object that was authorized, whatever patches and webhooks have done.
     fn admit(&self, document: Value, validation: Validation) -> Result<Decoded, Failure> {
         let decoded = admission::admit(self.state, document, self.live, validation)?;
-        let (meta, key) = (decoded.object.meta(), &self.target.key);
+        let meta = decoded.object.meta();
+        let key = &self.target.key;
         let field = if decoded.object.kind() != self.target.kind {
             "kind"
         } else if meta.namespace != key.namespace {

@@ -116,7 +116,8 @@ impl Cluster {
         let mut manager = Manager::new(&self.state);
         for _ in 0..PASSES {
             self.now = self.now.plus(Duration::from_secs(1));
-            let (at, lease) = (self.now.since(start()), Lease { renewed: self.now });
+            let at = self.now.since(start());
+            let lease = Lease { renewed: self.now };
             manager.follow(&self.state, at, |_| {});
             let draft = manager.decide(&Moment {
                 state: &self.state,

@@ -53,7 +53,9 @@ fn check_admitted(stories: &[Vec<Value>]) {
 
 #[test]
 fn no_admitted_document_stops_a_server_an_agent_or_the_proxy() {
-    let (stories, watchdog, proxy) = (stories(), Watchdog::start(), Proxy::new());
+    let stories = stories();
+    let watchdog = Watchdog::start();
+    let proxy = Proxy::new();
     check_admitted(&stories);
     for seed in seeds(stories.len()) {
         let mood = Mood::ALL[seed / stories.len() % Mood::ALL.len()];
@@ -125,7 +127,8 @@ fn one_wide_cell_does_not_pad_all_lines_of_a_description() {
         "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "wide" },
         "spec": { "containers": [{ "name": "main", "image": "app", "env": env }] },
     });
-    let (pod, state) = (Object::from_value(pod).unwrap(), Cluster::new().state);
+    let pod = Object::from_value(pod).unwrap();
+    let state = Cluster::new().state;
     let (_, description) =
         skep_observe_render::render(&Settings::default(), &state, &pod, skep_test_kit::start());
     assert!(description.len() < 100_000, "{} bytes", description.len());

@@ -252,7 +252,8 @@ fn continued(mut items: Vec<Value>) -> Option<Value> {
     let last = items.last().filter(|last| last.to_string().len() < 100)?.clone();
     let name_at =
         |items: &[Value], back: usize| Some(items.iter().rev().nth(back)?["name"].as_str()?.to_owned());
-    let (name, referred) = (name_at(&items, 0), name_at(&items, 1));
+    let name = name_at(&items, 0);
+    let referred = name_at(&items, 1);
     while items.len() < LIST_ITEMS {
         let mut item = last.clone();
         if let Some((referred, previous)) = referred.as_ref().zip(name_at(&items, 0)) {

@@ -39,7 +39,8 @@ pub(crate) fn specify_containers(state: &State) {
             .collect(),
         ..Facts::default()
     };
-    let (image, dns) = (ImageInfo::default(), Dns::default());
+    let image = ImageInfo::default();
+    let dns = Dns::default();
     for pod in state.list::<Pod>(None) {
         for container in pod.spec.init_containers.iter().chain(&pod.spec.containers) {
             let Ok(env) = spec::env::resolve(pod, container, &Stored(state), &facts) else {

@@ -108,7 +108,8 @@ async fn ask(address: SocketAddr, host: &str) {
     let request = format!(
         "GET /shop/cart HTTP/1.1\r\nhost: {host}\r\norigin: http://{host}\r\nconnection: close\r\n\r\n"
     );
-    let (mut stream, mut answer) = (TcpStream::connect(address).await.unwrap(), Vec::new());
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let mut answer = Vec::new();
     stream.write_all(request.as_bytes()).await.unwrap();
     stream.read_to_end(&mut answer).await.unwrap();
     assert!(
@@ -120,7 +121,8 @@ async fn ask(address: SocketAddr, host: &str) {
 /// The backend: answers the head of each request.
 async fn answer(listener: TcpListener) {
     while let Ok((stream, _)) = listener.accept().await {
-        let (mut stream, mut line) = (BufReader::new(stream), Vec::new());
+        let mut stream = BufReader::new(stream);
+        let mut line = Vec::new();
         while stream
             .read_until(b'\n', &mut line)
             .await

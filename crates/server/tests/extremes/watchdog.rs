@@ -33,7 +33,8 @@ pub(crate) struct Watchdog(Arc<Mutex<Case>>);
 impl Watchdog {
     pub(crate) fn start() -> Self {
         let case = Arc::<Mutex<Case>>::default();
-        let (hooked, watched) = (Arc::clone(&case), Arc::clone(&case));
+        let hooked = Arc::clone(&case);
+        let watched = Arc::clone(&case);
         panic::set_hook(Box::new(move |panic| fail(&hooked, &panic.to_string())));
         thread::spawn(move || {
             loop {

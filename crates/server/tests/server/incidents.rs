@@ -27,7 +27,8 @@ async fn after_two_crashes(server: Server, step: &str) -> Server {
 
 async fn after_a_crash(server: Server, step: &str) -> Server {
     let directory = server.stop().await;
-    let (path, step) = (directory.path().join("reconciling"), step.as_bytes());
+    let path = directory.path().join("reconciling");
+    let step = step.as_bytes();
     let mut journal = fs::read(&path).unwrap();
     journal[..step.len()].copy_from_slice(step);
     fs::write(path, journal).unwrap();
@@ -82,7 +83,8 @@ async fn the_scheduler_passes_over_the_pods_of_a_replica_set_that_crashed_it() {
         pod["metadata"]["name"] = name.into();
         pod
     };
-    let (mut replica, mut other) = (pod("web-1"), pod("zone"));
+    let mut replica = pod("web-1");
+    let mut other = pod("zone");
     other["metadata"]["labels"] = json!({});
     let client = server.client();
     client.create_doc(set).await.unwrap();

@@ -54,7 +54,8 @@ impl First {
         let mut trust = TrustClient::new(self.server.channel.clone());
         let made = trust.create_token(request).await.unwrap().into_inner();
         let token: Token = made.token.parse().unwrap();
-        let (key, servers) = (KeyPairFile::generate(), [self.address.clone()]);
+        let key = KeyPairFile::generate();
+        let servers = [self.address.clone()];
         let joined = within(join(&Wire::default(), &servers, &token, &key, name, address)).await;
         let joined = joined.map_err(|error| error.to_string())?;
         Ok((joined.server_id, joined.credentials))

@@ -85,7 +85,8 @@ async fn a_service_keeps_its_address_and_has_node_ports_while_its_type_asks_for_
 async fn agents_learn_where_traffic_goes_and_when_all_of_them_know() {
     let server = Server::start().await;
     let client = server.client();
-    let (mut a, mut b) = (networked(&server, "a").await, networked(&server, "b").await);
+    let mut a = networked(&server, "a").await;
+    let mut b = networked(&server, "b").await;
     let seen = a.until(|seen| !seen.assigned.is_empty()).await;
     assert!(
         seen.network.contains_key("Namespace//default"),
@@ -101,7 +102,8 @@ async fn agents_learn_where_traffic_goes_and_when_all_of_them_know() {
     let own = if bound["spec"]["nodeName"] == "a" { &a } else { &b };
     own.report(&bound, ready_status(&bound)).await;
     let is_ready = |seen: &Seen| endpoint(seen).is_some_and(|one| one["conditions"]["ready"] == true);
-    let (at_a, at_b) = (a.until(is_ready).await, b.until(is_ready).await);
+    let at_a = a.until(is_ready).await;
+    let at_b = b.until(is_ready).await;
     assert_eq!(endpoint(&at_a).unwrap()["addresses"], json!(["10.244.0.9"]));
     assert!(at_a.settled < at_a.revision);
     applied(&a, at_a.revision).await;

@@ -84,7 +84,8 @@ async fn heartbeats_are_acknowledged_and_never_written() {
 async fn secrets_go_only_to_the_node_whose_pod_names_them() {
     let server = Server::start().await;
     let client = server.client();
-    let (mut a, mut b) = (watching(&server, "a").await, watching(&server, "b").await);
+    let mut a = watching(&server, "a").await;
+    let mut b = watching(&server, "b").await;
     for name in ["for-a", "for-nobody"] {
         let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name }, "stringData": { "k": "v" } });
         client.create_doc(secret).await.unwrap();
@@ -124,7 +125,8 @@ async fn secrets_go_only_to_the_node_whose_pod_names_them() {
 async fn only_the_node_of_a_pod_may_say_how_it_is() {
     let server = Server::start().await;
     let client = server.client();
-    let (a, mut b) = (watching(&server, "a").await, watching(&server, "b").await);
+    let a = watching(&server, "a").await;
+    let mut b = watching(&server, "b").await;
     let mut web = pod("web", "1");
     web["spec"]["nodeSelector"] = json!({ "kubernetes.io/hostname": "a" });
     client.create_doc(web).await.unwrap();

@@ -108,7 +108,8 @@ async fn a_token_is_good_for_its_uses_and_until_it_is_revoked() {
 #[tokio::test]
 async fn who_was_let_in_and_did_not_hear_of_it_comes_in_by_the_same_use() {
     let cluster = Cluster::start().await;
-    let (once, key) = (cluster.token(JoinRole::Agent, 1).await, KeyPairFile::generate());
+    let once = cluster.token(JoinRole::Agent, 1).await;
+    let key = KeyPairFile::generate();
     for _ in 0..2 {
         cluster.join_by(&key, &once, "a").await.unwrap();
     }
@@ -204,7 +205,8 @@ async fn a_server_that_would_not_be_let_in_spends_no_token() {
 
 #[tokio::test]
 async fn a_token_of_another_cluster_is_told_at_once() {
-    let (cluster, other) = (Cluster::start().await, Cluster::start().await);
+    let cluster = Cluster::start().await;
+    let other = Cluster::start().await;
     let token = other.token(JoinRole::Agent, 0).await;
     let error = cluster.join(&token, "a").await.unwrap_err();
     assert!(matches!(error, EnrollError::Stranger(_)), "{error}");

@@ -150,7 +150,8 @@ async fn rows_come_with_their_columns_once() {
         },
     )
     .await;
-    let (first, second) = (next(&mut events).await, next(&mut events).await);
+    let first = next(&mut events).await;
+    let second = next(&mut events).await;
     assert_eq!(first.columns.len(), first.row.unwrap().cells.len());
     assert!(first.object.is_none() && second.columns.is_empty());
     assert_eq!(second.row.unwrap().cells[0], "b");

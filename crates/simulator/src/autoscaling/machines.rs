@@ -36,7 +36,8 @@ fn is_at_rest(state: &State) -> bool {
 }
 
 fn pass<T>(simulation: &Simulation, step: impl FnOnce(NodeAutoscaler<'_>) -> T) -> T {
-    let (state, settings) = (&simulation.state, &simulation.settings);
+    let state = &simulation.state;
+    let settings = &simulation.settings;
     step(NodeAutoscaler {
         state,
         settings,

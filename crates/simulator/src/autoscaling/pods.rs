@@ -35,7 +35,9 @@ fn evaluate(
     autoscaler: &HorizontalPodAutoscaler,
     history: &mut History,
 ) -> Transaction {
-    let (state, at, now) = (&simulation.state, simulation.now, simulation.wall());
+    let state = &simulation.state;
+    let at = simulation.now;
+    let now = simulation.wall();
     let target = Target::of(state, autoscaler);
     let ready: Vec<&Pod> = target
         .iter()

@@ -57,10 +57,8 @@ impl ScalingReport {
         let hours = span.as_secs_f64() / 3600.0;
         self.hours += hours;
         for autoscaler in state.list::<HorizontalPodAutoscaler>(None) {
-            let (report, status) = (
-                self.autoscalers.entry(autoscaler.key().to_string()).or_default(),
-                &autoscaler.status,
-            );
+            let report = self.autoscalers.entry(autoscaler.key().to_string()).or_default();
+            let status = &autoscaler.status;
             if report.sizes.last() != Some(&status.desired_replicas) {
                 report.sizes.push(status.desired_replicas);
             }
@@ -76,7 +74,8 @@ impl ScalingReport {
             .list::<NodePool>(None)
             .filter(|pool| pool.spec.price_per_hour.is_some() || pool.spec.autoscaling.is_some())
         {
-            let (nodes, price) = (paid_for(pool), pool.spec.price_per_hour.map_or(0.0, units));
+            let nodes = paid_for(pool);
+            let price = pool.spec.price_per_hour.map_or(0.0, units);
             let report = self.costs.entry(pool.metadata.name.clone()).or_default();
             report.peak_nodes = report.peak_nodes.max(nodes);
             report.node_hours += nodes as f64 * hours;

@@ -46,7 +46,8 @@ fn evict(simulation: &mut Simulation, pod: &Pod) -> Result<(), String> {
     if pod.metadata.is_deleting() {
         return Err("it is still terminating".to_owned());
     }
-    let (state, now) = (simulation.state.clone(), simulation.wall());
+    let state = simulation.state.clone();
+    let now = simulation.wall();
     if let Some(set) = replaceable(&state, pod) {
         simulation.write(keep_up(pod, now).into_iter().collect());
         if let Replacement::Awaited(missing) = replacement(&state, &set, pod, now) {

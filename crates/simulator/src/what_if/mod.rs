@@ -122,7 +122,8 @@ impl WhatIf {
                 ));
             }
             if state.object(target.kind, &target.key).is_none() {
-                let (kind, key) = (target.kind, &target.key);
+                let kind = target.kind;
+                let key = &target.key;
                 return Err(format!(
                     "there is no {} {key}: `skep get {} -A` lists them",
                     kind.singular(),

@@ -55,10 +55,8 @@ fn refused(text: &str, why: &Expect) {
 #[test]
 fn a_box_that_falls_silent_loses_its_pods_to_the_others() {
     let (report, timeline) = played(EDGE, None);
-    let (camera, collector) = (
-        &report.workloads["default/camera"],
-        &report.workloads["default/collector"],
-    );
+    let camera = &report.workloads["default/camera"];
+    let collector = &report.workloads["default/collector"];
     assert_eq!((camera.wanted, camera.ready, camera.nodes), (9, 9, 3));
     assert_eq!((collector.wanted, collector.ready), (1, 1));
     assert!(report.pending.is_empty(), "{report}");
@@ -87,7 +85,8 @@ fn large_clusters_that_lose_nodes_and_grow_have_all_their_pods_in_the_end() {
         for (name, workload) in &report.workloads {
             assert_eq!(workload.ready, workload.wanted, "{name}: {report}");
             if name.starts_with("default/web") {
-                let (most, least) = (workload.zones.values().max(), workload.zones.values().min());
+                let most = workload.zones.values().max();
+                let least = workload.zones.values().min();
                 assert!(
                     most.unwrap() - least.unwrap() <= 1 && workload.zones.len() == 3,
                     "{name}: {report}"

@@ -12,7 +12,8 @@ pub(super) fn fixing(standard: Standard, meta: &ObjectMeta, spec: &PodSpec, poin
         ephemeral_containers: Vec::new(),
         ..spec.clone()
     };
-    let (mut annotations, mut fixed) = (meta.annotations.clone(), spec.clone());
+    let mut annotations = meta.annotations.clone();
+    let mut fixed = spec.clone();
     annotations.retain(|name, value| !(name.starts_with(APPARMOR_ANNOTATION) && value == "unconfined"));
     standard.fix(&mut fixed);
     let document = |annotations, spec| json!({ "metadata": { "annotations": annotations }, "spec": spec });

@@ -8,7 +8,8 @@ use crate::{standard, state};
 
 #[test]
 fn the_worst_comes_first_and_ended_pods_do_not_count() {
-    let (mut shares, mut privileged) = (pod("a").build(), pod("z").namespace("shop").build());
+    let mut shares = pod("a").build();
+    let mut privileged = pod("z").namespace("shop").build();
     shares.spec.host_pid = true;
     privileged.spec.containers[0]
         .security_context

@@ -11,7 +11,8 @@ pub(crate) fn create(
     only_if: &Precondition,
     now: Time,
 ) -> Result<Step, Refusal> {
-    let (kind, key) = (object.kind(), object.key());
+    let kind = object.kind();
+    let key = object.key();
     well_named(&object)?;
     if kind.namespaced() {
         open_namespace(state, &key.namespace)?;
@@ -52,7 +53,9 @@ fn inherit_labels(job: &mut Job) {
 }
 
 fn well_named(object: &Object) -> Result<(), Refusal> {
-    let (kind, key, meta) = (object.kind(), object.key(), object.meta());
+    let kind = object.kind();
+    let key = object.key();
+    let meta = object.meta();
     let why = if meta.name.is_empty() {
         "metadata.name: is missing"
     } else if [&key.namespace, &key.name]

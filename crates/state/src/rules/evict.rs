@@ -77,7 +77,8 @@ fn taken_from(
         return Err(refused("is still being processed by the server".to_owned()));
     }
     if status.disruptions_allowed <= 0 || status.disrupted_pods.len() >= DISRUPTED_PODS_MAX {
-        let (needed, have) = (status.desired_healthy, status.current_healthy);
+        let needed = status.desired_healthy;
+        let have = status.current_healthy;
         return Err(refused(format!(
             "needs {needed} healthy pods and has {have} currently"
         )));

@@ -26,7 +26,8 @@ pub(crate) fn update(current: &Arc<Object>, wanted: Object, format: u32) -> Resu
 }
 
 fn allowed(current: &Object, wanted: &Object) -> Result<(), Refusal> {
-    let (meta, new) = (current.meta(), wanted.meta());
+    let meta = current.meta();
+    let new = wanted.meta();
     if !new.uid.is_empty() && new.uid != meta.uid {
         return Err(conflict(
             current,

@@ -33,7 +33,8 @@ fn copies_of_a_pod_are_said_once_and_are_pods_like_any_other() {
     let folded = fold_copies(changes.to_vec());
     assert!(matches!(folded[0].verb, Verb::Create(_)));
     assert!(matches!(&folded[2].verb, Verb::CreateLike { name, .. } if name == "c"));
-    let (mut state, mut other) = (state(), state());
+    let mut other = state();
+    let mut state = state();
     assert_eq!(state.apply(&entry(folded)), other.apply(&entry(changes)));
     assert!(state == other);
     let labels = |name| object(&state, Kind::Pod, name).meta().labels.clone();

@@ -436,7 +436,8 @@ fn check_event(event: &StateEvent) {
     let (Some(before), Some(after)) = (&event.before, &event.after) else {
         return;
     };
-    let (old, new) = (before.meta(), after.meta());
+    let old = before.meta();
+    let new = after.meta();
     assert_eq!(
         (&old.uid, old.creation_timestamp),
         (&new.uid, new.creation_timestamp)
@@ -502,7 +503,9 @@ proptest! {
     #[test]
     fn every_history_keeps_the_laws(wishes in wishes(), middle in any::<prop::sample::Index>()) {
         let mut state = State::default();
-        let (mut entries, mut outcomes, mut earlier) = (Vec::new(), Vec::new(), State::default());
+        let mut entries = Vec::new();
+        let mut outcomes = Vec::new();
+        let mut earlier = State::default();
         for (step, wish) in wishes.iter().enumerate() {
             let entry = wish.entry(&state, step);
             let before = state.clone();
@@ -541,7 +544,8 @@ proptest! {
 
     #[test]
     fn a_restored_state_goes_on_like_the_original(wishes in wishes(), middle in any::<prop::sample::Index>()) {
-        let (mut state, mut copy) = (State::default(), None);
+        let mut state = State::default();
+        let mut copy = None;
         for (step, wish) in wishes.iter().enumerate() {
             let entry = wish.entry(&state, step);
             let answer = state.apply(&entry);
@@ -583,7 +587,8 @@ proptest! {
 
     #[test]
     fn copies_that_are_said_once_come_to_the_same(wishes in wishes(), size in 1usize..9) {
-        let (mut state, mut folding) = (State::default(), State::default());
+        let mut state = State::default();
+        let mut folding = State::default();
         for (number, wishes) in wishes.chunks(size).enumerate() {
             let changes = wishes.iter().enumerate();
             let changes = changes.filter_map(|(place, wish)| wish.change(&state, number * size + place));

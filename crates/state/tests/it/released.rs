@@ -95,7 +95,8 @@ fn entry(step: u64, changes: Vec<Change>) -> Entry {
 
 /// Generates a log with every verb, for existing and missing objects.
 fn record(format: u32) -> String {
-    let (mut state, mut dice) = (at_format(format), Dice(7));
+    let mut state = at_format(format);
+    let mut dice = Dice(7);
     let mut lines = String::new();
     for step in 0..ENTRIES {
         let count = 1 + dice.roll(2);
@@ -216,7 +217,8 @@ impl Dice {
     }
 
     fn fresh(&mut self, step: u64) -> Object {
-        let (name, uid) = (self.one_of(&["a", "b", "c"]), format!("u{step}"));
+        let name = self.one_of(&["a", "b", "c"]);
+        let uid = format!("u{step}");
         let metadata = ObjectMeta {
             name: name.to_owned(),
             namespace: "default".to_owned(),

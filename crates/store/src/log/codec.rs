@@ -238,7 +238,8 @@ mod tests {
 
     #[test]
     fn a_record_is_opened_at_its_place_alone() {
-        let (seal, here) = (keyed(1), log_id(2, 7));
+        let seal = keyed(1);
+        let here = log_id(2, 7);
         let bytes = written(normal(b"word"), &seal, here);
         assert!(!bytes.windows(4).any(|window| window == b"word"));
         assert_eq!(read(&bytes, &seal, here).unwrap(), b"word");
@@ -252,7 +253,8 @@ mod tests {
 
     #[test]
     fn what_is_not_sealed_is_refused_where_all_else_is() {
-        let (seal, here) = (keyed(1), log_id(2, 7));
+        let seal = keyed(1);
+        let here = log_id(2, 7);
         let bytes = written(normal(b"word"), &Seal::default(), here);
         assert_eq!(read(&bytes, &Seal::default(), here).unwrap(), b"word");
         assert!(read(&bytes, &seal, here).is_err());
@@ -261,7 +263,8 @@ mod tests {
 
     #[test]
     fn entries_without_a_command_are_sealed_as_well() {
-        let (seal, here) = (keyed(1), log_id(2, 7));
+        let seal = keyed(1);
+        let here = log_id(2, 7);
         let bytes = written(EntryPayload::Blank, &seal, here);
         assert!(bytes.len() > 9, "it carries its seal");
         let opened = PayloadRecord::decode(&bytes[..])
@@ -274,7 +277,8 @@ mod tests {
     proptest! {
         #[test]
         fn a_changed_byte_is_refused_and_never_read(at in any::<prop::sample::Index>(), flip in 1u8..) {
-            let (seal, here) = (keyed(1), log_id(2, 7));
+            let seal = keyed(1);
+            let here = log_id(2, 7);
             let mut bytes = written(normal(&[7; 300]), &seal, here);
             let at = at.index(bytes.len());
             bytes[at] ^= flip;

@@ -321,7 +321,8 @@ impl RaftLogReader<Types> for Log {
 
     async fn limited_get_log_entries(&mut self, from: u64, to: u64) -> io::Result<Vec<LogEntry>> {
         self.with(|file| {
-            let (mut entries, mut bytes) = (Vec::new(), 0);
+            let mut entries = Vec::new();
+            let mut bytes = 0;
             for read in file.read(from, to) {
                 let (id, payload) = read?;
                 bytes += payload.len();
@@ -345,7 +346,8 @@ impl RaftLogStorage<Types> for Log {
     async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         self.with(|file| {
             let state = file.log_state();
-            let (purged, last) = (state.purged().map(|id| id.0), state.last().map(|id| id.0));
+            let purged = state.purged().map(|id| id.0);
+            let last = state.last().map(|id| id.0);
             Ok(LogState {
                 last_purged_log_id: purged,
                 last_log_id: last.or(purged),
@@ -367,7 +369,8 @@ impl RaftLogStorage<Types> for Log {
         I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let (mut count, mut bytes) = (0, 0);
+        let mut count = 0;
+        let mut bytes = 0;
         let records = entries.into_iter().map(|entry| {
             let id = entry.log_id();
             let payload = PayloadRecord::new(entry.payload, &self.seal, id);

@@ -119,7 +119,8 @@ impl Inner {
             return Err("it has not joined yet".to_owned());
         }
         if self.identity.origin().is_none() {
-            let (identity, theirs) = (self.identity.clone(), theirs.clone());
+            let identity = self.identity.clone();
+            let theirs = theirs.clone();
             let adopted = blocking(move || identity.adopt(&theirs)).await;
             adopted
                 .map_err(|error| error.to_string())?
@@ -155,7 +156,8 @@ async fn take_chunk(raft: &Raft, incoming: &Incoming, chunk: Chunk) -> Result<Ch
         Progress::Complete(snapshot) => *snapshot,
     };
     let (head, _) = snapshot.contents.as_deref().ok_or("the snapshot was not read")?;
-    let (meta, path) = (head.meta.clone(), snapshot.path.clone());
+    let meta = head.meta.clone();
+    let path = snapshot.path.clone();
     let installed = raft
         .install_full_snapshot(vote, Snapshot { meta, snapshot })
         .await;

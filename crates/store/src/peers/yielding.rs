@@ -48,14 +48,16 @@ mod tests {
     /// What a stream observes if several tasks change a value one after the other.
     async fn seen(wrap: impl FnOnce(BoxStream<'static, u32>) -> BoxStream<'static, u32>) -> Option<u32> {
         let [first, second, third] = [(); 3].map(|()| watch::Sender::new(0));
-        let (change, latest) = (first.subscribe(), third.subscribe());
+        let change = first.subscribe();
+        let latest = third.subscribe();
         let news = stream::unfold((change, latest), |(mut change, latest)| async move {
             change.changed().await.ok()?;
             let told = *latest.borrow();
             Some((told, (change, latest)))
         });
         for (from, to) in [(&first, &second), (&second, &third)] {
-            let (mut from, to) = (from.subscribe(), to.clone());
+            let mut from = from.subscribe();
+            let to = to.clone();
             tokio::spawn(async move {
                 from.changed().await.expect("the sender is there");
                 to.send_replace(1);

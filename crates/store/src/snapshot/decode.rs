@@ -68,7 +68,8 @@ pub(super) fn for_each_record(
         .map_or(1, NonZero::get)
         .min(THREADS_MAX);
     thread::scope(|scope| {
-        let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
+        let mut inputs = Vec::new();
+        let mut outputs = Vec::new();
         for _ in 0..threads {
             let (lane, work) = lane();
             inputs.push(lane.batches);

@@ -221,7 +221,8 @@ impl<R: Read> SealedReader<R> {
         let mut len = [0; 4];
         self.input.read_exact(&mut len)?;
         let len = u32::from_be_bytes(len);
-        let (last, len) = (len & LAST != 0, (len & !LAST) as usize);
+        let last = len & LAST != 0;
+        let len = (len & !LAST) as usize;
         if len > SEALED_BYTES_MAX {
             return Err(damaged("the length of a piece is damaged"));
         }
@@ -326,7 +327,8 @@ mod tests {
         let seal = keyed(1);
         let label = seal.label().unwrap();
         let bytes = vec![7; 3 * PIECE_BYTES];
-        let (file, other) = (written(&bytes, &seal), written(&bytes, &seal));
+        let file = written(&bytes, &seal);
+        let other = written(&bytes, &seal);
         let at = pieces(&file, &label);
         let piece = |number: usize| &file[at[number].0..at[number].1];
         let head = &file[..at[0].0];

@@ -26,7 +26,8 @@ async fn what_was_proposed_is_there_after_a_restart_with_the_same_revision_and_c
         [Change::create(config_map("a")), Change::create(config_map("b"))],
     )
     .await;
-    let (before, cluster) = (store.read().await.unwrap(), store.cluster_id().to_owned());
+    let before = store.read().await.unwrap();
+    let cluster = store.cluster_id().to_owned();
     store.shutdown().await;
 
     let store = open(StoreConfig::new(dir.path())).await;

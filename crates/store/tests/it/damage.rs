@@ -210,7 +210,8 @@ async fn a_directory_without_its_identity_is_not_taken_for_an_empty_one() {
 #[tokio::test]
 async fn an_emptied_log_is_noticed_and_its_loss_taken_only_knowingly() {
     let dir = used_directory().await;
-    let (log, config) = (dir.path().join("log"), StoreConfig::new(dir.path()));
+    let log = dir.path().join("log");
+    let config = StoreConfig::new(dir.path());
     let emptied = |error: OpenError| {
         assert!(matches!(error, OpenError::Emptied { .. }), "{error}");
         assert!(error.to_string().contains("skep server recover"), "{error}");

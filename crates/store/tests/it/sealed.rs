@@ -297,7 +297,8 @@ struct ReadOnly(PathBuf);
 
 impl ReadOnly {
     fn new(dir: PathBuf) -> Self {
-        let (none, bind) = (None::<&str>, MsFlags::MS_BIND);
+        let none = None::<&str>;
+        let bind = MsFlags::MS_BIND;
         mount(Some(&dir), &dir, none, bind, none).expect("a bind mount needs root");
         let read_only = bind | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY;
         mount(none, &dir, none, read_only, none).expect("it was just mounted");
@@ -382,7 +383,8 @@ async fn a_sealed_directory_is_recovered_and_its_backup_is_restored_with_another
 
     let backup = files_in(&dir.path().join("backups")).pop().unwrap();
     assert_eq!(label_of(&backup).unwrap(), Some(ring(&[1]).label()));
-    let (new, member) = (directory(), Member::new(5, "", ""));
+    let new = directory();
+    let member = Member::new(5, "", "");
     let config = sealed(new.path(), &[7]).member(member);
     assert!(matches!(
         restore(&backup, None, &config, Successor::SameCluster),

@@ -111,7 +111,8 @@ impl Agents {
         note!("agent {node} starts");
         let wire = Wire::through(self.wires.begin(node));
         let config = AgentConfig { wire, ..config };
-        let (alive, shutdown) = (Alive::default(), CancellationToken::new());
+        let alive = Alive::default();
+        let shutdown = CancellationToken::new();
         let door = Door {
             engine: machine.engine.clone(),
             alive: alive.clone(),
@@ -137,7 +138,8 @@ impl Agents {
         }
         note!("agent {node} starts without its data");
         let wire = Wire::through(self.wires.begin(node));
-        let (alive, shutdown) = (Alive::default(), CancellationToken::new());
+        let alive = Alive::default();
+        let shutdown = CancellationToken::new();
         let door = Door {
             engine: machine.engine.clone(),
             alive: alive.clone(),

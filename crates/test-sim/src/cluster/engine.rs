@@ -138,7 +138,8 @@ impl Engine {
         drop(containers);
         self.tell(&container, ContainerEventKind::Started);
         if let Some((_, secs)) = container.image.split_once(WORK) {
-            let (engine, time) = (self.clone(), Duration::from_secs(secs.parse().unwrap()));
+            let engine = self.clone();
+            let time = Duration::from_secs(secs.parse().unwrap());
             tokio::spawn(async move {
                 sleep(time).await;
                 engine.exit(&container.id, 0);
@@ -326,7 +327,8 @@ impl Runtime for Door {
         labels: &BTreeMap<String, String>,
     ) -> Result<BoxStream<'static, ContainerEvent>, RuntimeError> {
         self.check()?;
-        let (alive, labels) = (self.alive.clone(), labels.clone());
+        let alive = self.alive.clone();
+        let labels = labels.clone();
         let events = BroadcastStream::new(self.engine.events.subscribe());
         let ours = events.filter_map(move |event| {
             let ours = event

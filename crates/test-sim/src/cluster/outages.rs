@@ -49,7 +49,8 @@ pub(super) fn clocks_right() {
 
 /// Cuts all nodes off from all servers, for longer than a node's lease; sometimes also the servers from each other.
 pub(super) async fn blackout(cluster: &mut Cluster) -> &'static str {
-    let (nodes, servers) = (cluster.agents.all(), cluster.servers.all());
+    let nodes = cluster.agents.all();
+    let servers = cluster.servers.all();
     let among_servers = random::permille(300);
     note!("all nodes are cut off, and the servers from each other: {among_servers}");
     for (index, server) in servers.iter().enumerate() {

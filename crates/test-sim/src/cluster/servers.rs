@@ -114,7 +114,8 @@ impl Servers {
     pub(super) async fn start_without(&mut self, name: &str, part: &str) {
         note!("server {name} starts without its {part}");
         let directory = self.directory(name);
-        let (lost, aside) = (directory.join(part), directory.join("elsewhere"));
+        let lost = directory.join(part);
+        let aside = directory.join("elsewhere");
         file::rename(&lost, &aside, Durability::Cached).unwrap();
         let server = &self.servers[name];
         self.refuse(name, name, &address(server.number, server.moves), &directory)
@@ -128,7 +129,8 @@ impl Servers {
     /// # Panics
     /// If the copy becomes ready: it would replace the server.
     pub(super) async fn start_copy(&mut self, name: &str) {
-        let (host, directory) = (format!("copy-of-{name}"), self.root.join("copy"));
+        let host = format!("copy-of-{name}");
+        let directory = self.root.join("copy");
         note!("a copy of server {name} starts");
         copy(&self.directory(name), &directory);
         let elsewhere = format!("10.9.9.{}:7443", self.servers[name].number);

@@ -58,9 +58,11 @@ impl User {
 
     /// A channel to the server with this socket.
     async fn channel(&self, socket: &str) -> Result<Channel, Status> {
-        let (wire, socket) = (Wire::through(self.network.clone()), socket.to_owned());
+        let wire = Wire::through(self.network.clone());
+        let socket = socket.to_owned();
         let connector = tower::service_fn(move |_: Uri| {
-            let (wire, socket) = (wire.clone(), socket.clone());
+            let wire = wire.clone();
+            let socket = socket.clone();
             async move {
                 let stream: Stream = wire.connect(&socket).await?;
                 io::Result::Ok(hyper_util::rt::TokioIo::new(stream))

@@ -258,7 +258,9 @@ struct Seat {
 
 impl Network for Seat {
     fn connect(&self, address: &str) -> Connecting {
-        let (wires, me, address) = (self.wires.clone(), self.me.clone(), address.to_owned());
+        let wires = self.wires.clone();
+        let me = self.me.clone();
+        let address = address.to_owned();
         Box::pin(async move {
             let stream = wires.connect(me, address).await?;
             Ok(Box::new(stream) as Box<dyn Io>)

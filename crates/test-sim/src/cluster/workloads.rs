@@ -59,10 +59,12 @@ pub(crate) async fn run(root: &Path) -> String {
         versions: 0,
     };
     let mut availability = Availability::new(ROLLED.map(|(_, name, least)| (name, least)));
-    let (mut chaos, mut jobs) = (Chaos::default(), 0);
+    let mut chaos = Chaos::default();
+    let mut jobs = 0;
     let pods_seen = history::follow::<Pod>(&watcher, &sockets, |pods, pod, is_removed| {
         let meta = &pod.metadata;
-        let (is_ready, is_deleting) = (pod.is_ready(), meta.is_deleting());
+        let is_ready = pod.is_ready();
+        let is_deleting = meta.is_deleting();
         note!(
             "pod {} at {}: ready {is_ready}, deleting {is_deleting}",
             meta.name,
@@ -137,7 +139,8 @@ impl Operator {
     /// Rolls a good version out everywhere, and waits for that and for the job.
     async fn roll_all(&mut self, when: &str) {
         self.versions += 1;
-        let (image, began) = (format!("web:v{}", self.versions), Instant::now());
+        let image = format!("web:v{}", self.versions);
+        let began = Instant::now();
         loop {
             // Repeated, as a request from the time of the failures may still arrive.
             for (kind, name, _) in ROLLED {

@@ -79,9 +79,11 @@ impl Pair {
         if a.link != Link::Waiting || b.link != Link::Waiting {
             return;
         }
-        let (devices, sides) = ([a, b], &self.sides);
+        let devices = [a, b];
+        let sides = &self.sides;
         let rank = |index: usize| {
-            let (side, has_diverged) = (&sides[index], sides.iter().all(|side| side.is_ahead));
+            let side = &sides[index];
+            let has_diverged = sides.iter().all(|side| side.is_ahead);
             let is_dirty = side.is_dirty && !has_diverged;
             (
                 !side.is_inconsistent,

@@ -32,7 +32,8 @@ fn long_runs_of_faults_lose_no_write_and_heal() {
             .chain([Event::Deliver(0); 4]),
     );
     for seed in 0..3000 {
-        let (mut world, mut trace) = (World::new(None), Vec::new());
+        let mut world = World::new(None);
+        let mut trace = Vec::new();
         for step in 0..400 {
             trace.extend(random_event(&world, seed, step).inspect(|event| world.apply(*event)));
             assert_eq!(world.violation(), None, "seed {seed}:{}", replay(&trace));
@@ -92,7 +93,8 @@ fn a_node_that_registers_again_gets_a_new_copy_from_a_live_primary() {
 
 /// Visits every state that up to `count` of the faults lead to; returns their number, or the first violation.
 fn search(start: World, faults: &[Event], count: u32) -> Result<usize, String> {
-    let (mut visited, mut open) = (HashSet::new(), VecDeque::from([(start, count)]));
+    let mut visited = HashSet::new();
+    let mut open = VecDeque::from([(start, count)]);
     while let Some((world, count)) = open.pop_front() {
         let progress = world.progress().into_iter().map(|event| (event, count));
         let failures = faults
@@ -128,7 +130,8 @@ fn random_event(world: &World, seed: u64, step: u64) -> Option<Event> {
 
 /// The events that have changed something, each with its result.
 fn replay(trace: &[Event]) -> String {
-    let (mut world, mut text) = (World::new(None), String::new());
+    let mut world = World::new(None);
+    let mut text = String::new();
     for event in trace {
         let before = world.clone();
         world.apply(*event);

@@ -263,7 +263,8 @@ impl World {
     /// The arbiter ignores them, as a test of its own shows.
     fn drop_late_reports(&mut self) {
         let epoch = self.log().epoch;
-        let (bug, is_late) = (self.bug, |report: &Report| report.epoch < epoch);
+        let bug = self.bug;
+        let is_late = |report: &Report| report.epoch < epoch;
         self.reports.retain(|(_, report)| match (bug, &report.request) {
             (Some(Bug::LateRequestsCount), Some(Request::Synced)) => true,
             (Some(Bug::OutdatedCopyMayClaim), Some(Request::Claim(_))) => true,
@@ -272,7 +273,8 @@ impl World {
     }
 
     fn deliver(&mut self, index: usize) {
-        let ((node, mut report), bug) = (self.reports.remove(index), self.bug);
+        let (node, mut report) = self.reports.remove(index);
+        let bug = self.bug;
         self.change(|log| {
             match (bug, &report.request) {
                 (Some(Bug::LateRequestsCount), _) => report.epoch = log.epoch,

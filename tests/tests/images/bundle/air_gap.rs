@@ -194,7 +194,8 @@ impl Site {
             pause(rng.between(200, 1500));
             machine.mend();
         }
-        let (status, log) = (upgrade.wait().unwrap(), self.desk.ok("cat upgrade.log"));
+        let status = upgrade.wait().unwrap();
+        let log = self.desk.ok("cat upgrade.log");
         assert!(status.success(), "{log}");
         assert_has(
             &log,
@@ -267,7 +268,8 @@ fn create_bundles(desk: &Desk) {
     ));
     desk.write("root/www/catalog", noise(0, 8 << 20));
     for (number, since) in [(1, ""), (2, "--since v1.bundle")] {
-        let (version, image) = (format!("v{number}"), format!("registry.internal/shop:v{number}"));
+        let version = format!("v{number}");
+        let image = format!("registry.internal/shop:v{number}");
         desk.write("root/www/version", &version);
         desk.write("root/www/offers", noise(number, 450 << 10));
         desk.write("app/tills.yaml", MANIFESTS.replace("VERSION", &version));

@@ -363,13 +363,12 @@ fn a_stack_keeps_its_variables_and_goes_back_and_its_images_stay_in_use() {
 
 #[tokio::test]
 async fn a_rollback_moves_a_tag_back_to_the_image_that_pruning_has_spared() {
-    let (cluster, registry) = (Cluster::start(), Registry::start());
+    let cluster = Cluster::start();
+    let registry = Registry::start();
     let desk = Desk::with_config(&cluster.path("config"));
-    let (store, name, mut digests) = (
-        Store::new(desk.path("store")),
-        "registry.internal/moving:1",
-        Vec::new(),
-    );
+    let store = Store::new(desk.path("store"));
+    let name = "registry.internal/moving:1";
+    let mut digests = Vec::new();
     for version in ["1", "2"] {
         digests.push(small_image(&store, name, version.as_bytes()).await.digest.short());
         let image = registry.push(&store, &name.parse().unwrap()).await;

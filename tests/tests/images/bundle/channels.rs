@@ -57,7 +57,9 @@ impl Site for ControlPlane {
 
 impl Office {
     pub(super) fn open(host: &impl Host) -> Self {
-        let (desk, address, port) = (Desk::new(), host.address(), free_port());
+        let desk = Desk::new();
+        let address = host.address();
+        let port = free_port();
         desk.ok(&format!(
             "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out ca.crt -subj /CN=office \
              -addext subjectAltName=IP:{address}; skep fleet enroll shop a; skep fleet enroll shop a --remove"
@@ -207,11 +209,10 @@ fn a_site_that_cannot_apply_a_release_halts_it_and_a_second_cluster_of_its_name_
 
 /// A way to a port that breaks after 150 kB of each answer; returns its own port, and the count of these bytes.
 fn thin_link(port: u16) -> (u16, Arc<AtomicU64>) {
-    let (listener, count) = (
-        TcpListener::bind("127.0.0.1:0").unwrap(),
-        Arc::<AtomicU64>::default(),
-    );
-    let (own, counted) = (listener.local_addr().unwrap().port(), count.clone());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let count = Arc::<AtomicU64>::default();
+    let own = listener.local_addr().unwrap().port();
+    let counted = count.clone();
     thread::spawn(move || {
         for site in listener.incoming().flatten() {
             let office = TcpStream::connect(("127.0.0.1", port)).unwrap();
@@ -257,10 +258,8 @@ fn a_download_resumes_a_delta_brings_its_base_and_a_replaced_token_is_refused() 
     );
     office.awaits("is healthy on all 1 sites");
     assert_eq!(office.at(&site, MAPS), "a=2 own=north");
-    let (sent, size) = (
-        bytes.load(Relaxed),
-        office.desk.path("shop-1.bundle").metadata().unwrap().len(),
-    );
+    let sent = bytes.load(Relaxed);
+    let size = office.desk.path("shop-1.bundle").metadata().unwrap().len();
     assert!(
         size < sent && sent < size * 3 / 2,
         "{sent} bytes for a bundle of {size}"
@@ -287,7 +286,8 @@ fn a_download_resumes_a_delta_brings_its_base_and_a_replaced_token_is_refused() 
 #[test]
 fn a_stick_brings_the_release_and_takes_the_report_back() {
     let office = Office::open(&Loopback);
-    let (desk, stick) = (&office.desk, Disk::new(&office.desk.path("stick"), 16));
+    let desk = &office.desk;
+    let stick = Disk::new(&office.desk.path("stick"), 16);
     office.bundle("shop-1", &release("1", 0), "");
     office.bundle("shop-2", &release("2", 0), "--since shop-1.bundle");
     let site = office.site(

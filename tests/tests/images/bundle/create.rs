@@ -10,8 +10,11 @@ use super::Desk;
 
 #[tokio::test]
 async fn skopeo_docker_and_cosign_read_a_bundle() {
-    let (desk, registry, engine) = (Desk::new(), Registry::start(), Engine::empty("bundle", 30));
-    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let desk = Desk::new();
+    let registry = Registry::start();
+    let engine = Engine::empty("bundle", 30);
+    let store = Store::new(desk.path("store"));
+    let name = "registry.internal/shop:1";
     let digest = multi_platform_image(&store, name, b"goods").await.digest;
     let image = registry.push(&store, &name.parse().unwrap()).await;
     let pod = manifest::pod("shop", &format!("{{name: main, image: '{image}'}}"), "");
@@ -48,7 +51,8 @@ async fn skopeo_docker_and_cosign_read_a_bundle() {
 
 #[test]
 fn mistakes_show_before_anything_is_written() {
-    let (desk, registry) = (Desk::new(), Registry::start());
+    let desk = Desk::new();
+    let registry = Registry::start();
     let missing = format!("{}/missing:1", registry.address());
     desk.write(
         "missing.yaml",

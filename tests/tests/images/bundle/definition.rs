@@ -18,9 +18,13 @@ const VALIDATE: &str = "repository/target/python/bin/python -c 'from cyclonedx.s
 
 #[tokio::test]
 async fn a_definition_gives_a_bundle_in_parts_with_remote_charts_a_stack_and_an_sbom() {
-    let (cluster, registry, port) = (ControlPlane::on_loopback(1), Registry::start(), free_port());
-    let (desk, address) = (Desk::with_config(&cluster.config()), registry.address());
-    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let cluster = ControlPlane::on_loopback(1);
+    let registry = Registry::start();
+    let port = free_port();
+    let desk = Desk::with_config(&cluster.config());
+    let address = registry.address();
+    let store = Store::new(desk.path("store"));
+    let name = "registry.internal/shop:1";
     small_image(&store, name, &noise(1, 2_500_000)).await;
     let image = registry.push(&store, &name.parse().unwrap()).await;
     for version in ["1.4.0", "1.5.0-rc-1", "2.0.0"] {

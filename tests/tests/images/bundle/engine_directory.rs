@@ -23,9 +23,11 @@ tar -C first -cf linked.tar .; tar -C second -rf linked.tar ./linked/file; docke
 
 #[test]
 fn layers_from_the_directory_are_those_of_an_export_and_a_damaged_one_is_refused() {
-    let (desk, engine) = (Desk::new(), Engine::own("folder", 63));
+    let desk = Desk::new();
+    let engine = Engine::own("folder", 63);
     let root = engine.root().unwrap().join("data/overlay2");
-    let (root, host) = (root.display(), engine.host());
+    let root = root.display();
+    let host = engine.host();
     let on_engine = |script: &str| format!("export DOCKER_HOST={host}; {script}");
     let create = format!("skep bundle create --no-programs --image odd:2,odd:1,{WEB_V1}");
     let digests = |file: &str| {

@@ -33,14 +33,16 @@ fn one_refused_manifest_keeps_all_from_being_applied() {
 
 #[tokio::test]
 async fn disk_without_room_is_named_before_the_upload() {
-    let (lan, registry) = (Lan::new(), Registry::start());
+    let lan = Lan::new();
+    let registry = Registry::start();
     let machine = lan.empty_machine(0);
     let mut cluster = ControlPlane::in_lan(&lan);
     cluster.add_server(&machine, &[]);
     let _disk = Disk::new(&cluster.data_dir_of_next_agent().join("images"), 16);
     cluster.add_agent(&machine, &machine.engine.host(), &[]);
     let desk = Desk::with_config(&cluster.config());
-    let (store, name) = (Store::new(desk.path("store")), "registry.internal/large:1");
+    let store = Store::new(desk.path("store"));
+    let name = "registry.internal/large:1";
     small_image(&store, name, &noise(1, 17 << 20)).await;
     let image = registry.push(&store, &name.parse().unwrap()).await;
     desk.ok(&format!(
@@ -59,8 +61,10 @@ async fn disk_without_room_is_named_before_the_upload() {
 #[tokio::test]
 async fn signatures_travel_along_and_satisfy_an_image_policy() {
     let cluster = Cluster::start_on(Engine::with_containerd_store("bundle", 30));
-    let (desk, registry) = (Desk::with_config(&cluster.path("config")), Registry::start());
-    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let desk = Desk::with_config(&cluster.path("config"));
+    let registry = Registry::start();
+    let store = Store::new(desk.path("store"));
+    let name = "registry.internal/shop:1";
     let digest = multi_platform_image(&store, name, b"goods").await.digest;
     let image = registry.push(&store, &name.parse().unwrap()).await;
     let containers = [
@@ -109,12 +113,14 @@ async fn signatures_travel_along_and_satisfy_an_image_policy() {
 
 #[tokio::test]
 async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
-    let (mut cluster, registry) = (ControlPlane::on_loopback(1), Registry::start());
+    let mut cluster = ControlPlane::on_loopback(1);
+    let registry = Registry::start();
     for _ in 0..2 {
         cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
     }
     let desk = Desk::with_config(&cluster.config());
-    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let store = Store::new(desk.path("store"));
+    let name = "registry.internal/shop:1";
     let mut versions = Vec::new();
     for file in ["old", "new"] {
         versions.push(small_image(&store, name, file.as_bytes()).await);
@@ -145,10 +151,12 @@ async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
 
 #[tokio::test]
 async fn pruning_keeps_the_images_that_an_installed_bundle_needs() {
-    let (mut cluster, registry) = (ControlPlane::on_loopback(1), Registry::start());
+    let mut cluster = ControlPlane::on_loopback(1);
+    let registry = Registry::start();
     cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
     let desk = Desk::with_config(&cluster.config());
-    let (store, mut images) = (Store::new(desk.path("store")), Vec::new());
+    let store = Store::new(desk.path("store"));
+    let mut images = Vec::new();
     for role in ["hook", "operator", "operand", "sidecar", "spare"] {
         let name = format!("registry.internal/{role}:1");
         small_image(&store, &name, role.as_bytes()).await;
@@ -160,7 +168,8 @@ async fn pruning_keeps_the_images_that_an_installed_bundle_needs() {
     let container = json!({
         "name": "main", "image": operator, "args": [format!("--sidecar-image={sidecar}")], "env": [{"name": "RELATED_IMAGE_DB", "value": operand}],
     });
-    let (labels, pod) = (json!({"app": "operator"}), json!({"containers": [container]}));
+    let labels = json!({"app": "operator"});
+    let pod = json!({"containers": [container]});
     let spec = json!({"replicas": 0, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}});
     desk.write("operator.json", json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "operator"}, "spec": spec}).to_string());
     desk.write("app/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}");

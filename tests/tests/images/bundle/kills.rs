@@ -24,10 +24,8 @@ fn log_bytes(data_dir: &Path) -> u64 {
 /// Runs a command through a relay that withholds the answer after the server's log has grown `writes` times, and then kills it.
 /// False if the command has ended before.
 fn is_killed(cluster: &ControlPlane, desk: &Desk, command: &str, writes: usize) -> bool {
-    let (relay, data_dir) = (
-        TcpListener::bind("127.0.0.1:0").unwrap(),
-        cluster.servers[0].data_dir(),
-    );
+    let relay = TcpListener::bind("127.0.0.1:0").unwrap();
+    let data_dir = cluster.servers[0].data_dir();
     let config = fs::read_to_string(cluster.config()).unwrap();
     desk.write(
         "relayed",
@@ -41,7 +39,9 @@ fn is_killed(cluster: &ControlPlane, desk: &Desk, command: &str, writes: usize) 
     relay.set_nonblocking(true).unwrap();
     let (client, _) = as_soon_as("the command connects", WITHIN, || relay.accept().ok());
     let server = TcpStream::connect(&cluster.addresses[0]).unwrap();
-    let (mut seen, mut length, mut buffer) = (0, log_bytes(&data_dir), vec![0; 1 << 16]);
+    let mut seen = 0;
+    let mut length = log_bytes(&data_dir);
+    let mut buffer = vec![0; 1 << 16];
     thread::scope(|scope| {
         scope.spawn(|| {
             io::copy(&mut &client, &mut &server).ok();

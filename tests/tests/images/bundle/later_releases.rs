@@ -177,7 +177,8 @@ fn an_interrupted_upgrade_leaves_the_way_back_open() {
     const STUCK: &str = "{apiVersion: v1, kind: Pod, metadata: {name: stuck}, spec: {containers: [{name: main, image: absent}]} }";
     for helm in HELMS {
         let site = Site::new(helm);
-        let (desk, cluster) = (&site.desk, &site.cluster);
+        let desk = &site.desk;
+        let cluster = &site.cluster;
         site.bundle("1.0.0", "--set site=any");
         desk.write("app/templates/stuck.yaml", STUCK);
         site.bundle("2.0.0", "--set site=any --exclude-image absent");

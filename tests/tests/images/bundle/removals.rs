@@ -39,10 +39,8 @@ fn a_reader_sees_the_status_of_a_chart_that_a_refused_removal_has_not_changed() 
 fn a_removal_takes_its_account_out_of_a_binding_that_has_other_subjects_too() {
     let (_cluster, desk) = site();
     desk.bundle("shop-1", &map("a", "1"), "");
-    let (binding, other) = (
-        "clusterrolebinding/skep-app:default:shop",
-        r#"{"kind": "User", "name": "auditor"}"#,
-    );
+    let binding = "clusterrolebinding/skep-app:default:shop";
+    let other = r#"{"kind": "User", "name": "auditor"}"#;
     desk.ok(&format!(
         r#"skep app add shop --folder $PWD --key $(dirname $SKEP_CONFIG)/bundle.pub --cluster-admin
         skep patch {binding} --type json -p '[{{"op": "add", "path": "/subjects/-", "value": {other}}}]'"#

@@ -44,7 +44,9 @@ impl<S: Site> Rotation<'_, S> {
 
     /// Publishes a bundle, and rotates until the channel's status `holds`.
     fn roll_out(&mut self, bundle: &str, rotations_min: usize, holds: impl Fn(&Value) -> bool) -> Value {
-        let (office, mut rotations, mut switched) = (self.office, 0, Instant::now());
+        let office = self.office;
+        let mut rotations = 0;
+        let mut switched = Instant::now();
         office.desk.ok(&format!(
             "skep fleet publish shop {bundle}.bundle --min-healthy 1s"
         ));
@@ -121,7 +123,8 @@ fn release(version: &str, rest: &str) -> String {
 /// Each site is a network namespace with an empty engine, which gets the image from the bundles.
 #[test]
 fn twenty_machines_of_which_a_third_is_off_keep_their_data_through_three_releases() {
-    let (lan, _builder) = (Lan::new(), Engine::shared());
+    let lan = Lan::new();
+    let _builder = Engine::shared();
     let office = Office::open(&lan);
     for (name, version, rest) in [
         ("shop-1", "1", "exec /start"),
@@ -135,10 +138,8 @@ fn twenty_machines_of_which_a_third_is_off_keep_their_data_through_three_release
         office.url
     );
     let mut sites = Vec::from_iter((0..20).map(|number| {
-        let (site, name) = (
-            Cluster::start_on(lan.empty_machine(number).engine),
-            format!("site-{number}"),
-        );
+        let site = Cluster::start_on(lan.empty_machine(number).engine);
+        let name = format!("site-{number}");
         office.enroll(&name);
         office.follow(&site, &name, &flags);
         site

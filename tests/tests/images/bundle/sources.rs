@@ -34,14 +34,16 @@ fn isolated_desk() -> Desk {
 
 /// Returns the image, and the layer with the payload.
 async fn publish(desk: &Desk, registry: &Registry, payload: &[u8]) -> (Reference, Descriptor) {
-    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let store = Store::new(desk.path("store"));
+    let name = "registry.internal/shop:1";
     let layer = small_image(&store, name, payload).await.layers[1].clone();
     (registry.push(&store, &name.parse().unwrap()).await, layer)
 }
 
 #[tokio::test]
 async fn a_registry_is_reached_through_the_proxy() {
-    let (desk, plain) = (isolated_desk(), Registry::start());
+    let desk = isolated_desk();
+    let plain = Registry::start();
     publish(&desk, &plain, b"goods").await;
     desk.ok(
         "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt \
@@ -80,7 +82,8 @@ async fn a_registry_is_reached_through_the_proxy() {
 
 #[tokio::test]
 async fn a_killed_download_from_a_registry_without_tls_resumes() {
-    let (desk, registry) = (isolated_desk(), Registry::start_on(ADDRESS));
+    let desk = isolated_desk();
+    let registry = Registry::start_on(ADDRESS);
     let (image, layer) = publish(&desk, &registry, &noise(1, 8 << 20)).await;
     let create = format!("{CREATE} --pull --image {image} -o a.bundle");
     desk.refuses(&create, "TLS failed");
@@ -111,7 +114,8 @@ async fn a_killed_download_from_a_registry_without_tls_resumes() {
 
 #[test]
 fn a_delta_exports_only_the_images_that_have_changed() {
-    let (desk, engine) = (Desk::new(), Engine::own("exports", 30));
+    let desk = Desk::new();
+    let engine = Engine::own("exports", 30);
     let on_engine = |script: String| format!("export DOCKER_HOST={}; {script}", engine.host());
     let create = format!("{CREATE} --image shop:1,till:1");
     let images = |file: &str| {
@@ -146,7 +150,8 @@ fn a_delta_exports_only_the_images_that_have_changed() {
 
 #[tokio::test]
 async fn images_of_a_namespace_are_added() {
-    let (cluster, registry) = (ControlPlane::on_loopback(1), Registry::start());
+    let cluster = ControlPlane::on_loopback(1);
+    let registry = Registry::start();
     let desk = Desk::with_config(&cluster.config());
     let (image, _) = publish(&desk, &registry, b"goods").await;
     let create = format!("{CREATE} --pull --images-of default -o a.bundle");

@@ -21,7 +21,8 @@ const STORE: &str = "data/agent/images";
 
 #[tokio::test]
 async fn public_images_are_cached_until_they_are_pruned() {
-    let (scene, registry) = (start(), Registry::start());
+    let scene = start();
+    let registry = Registry::start();
     let (image, old) = publish(&scene, &registry, "one").await;
     scene.start("one", &image, "");
     scene.prints("one", "one");
@@ -58,7 +59,8 @@ async fn public_images_are_cached_until_they_are_pruned() {
 
 #[tokio::test]
 async fn private_images_need_a_pull_secret_or_a_credential_helper() {
-    let (scene, registry) = (start(), Registry::start_private());
+    let scene = start();
+    let registry = Registry::start_private();
     let (image, _) = publish(&scene, &registry, "private").await;
     let server = registry.address();
     scene.ok(&format!("create secret docker-registry key --docker-server {server} --docker-username {USER} --docker-password {PASSWORD}"));
@@ -81,7 +83,8 @@ async fn private_images_need_a_pull_secret_or_a_credential_helper() {
 
 #[tokio::test]
 async fn a_full_disk_costs_the_cache_but_no_pushed_image() {
-    let (scene, registry) = (start(), Registry::start());
+    let scene = start();
+    let registry = Registry::start();
     let disk = Disk::new(&scene.cluster.path(STORE), 32);
     let (image, pushed) = publish(&scene, &registry, "pushed").await;
     scene.ok(&format!("image push {image} --from registry --name kept:1"));
@@ -155,10 +158,8 @@ async fn publish(scene: &Scene, registry: &Registry, payload: &str) -> (String, 
 }
 
 fn install_helper(scene: &Scene, server: &str, password: &str) {
-    let (helper, answer) = (
-        scene.cluster.path("docker-credential-test"),
-        json!({"Username": USER, "Secret": password}),
-    );
+    let helper = scene.cluster.path("docker-credential-test");
+    let answer = json!({"Username": USER, "Secret": password});
     fs::write(
         &helper,
         format!("#!/bin/sh\n[ \"$1 $(cat)\" = 'get {server}' ] && echo '{answer}'\n"),

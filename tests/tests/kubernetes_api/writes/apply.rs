@@ -21,10 +21,8 @@ fn clients_share_objects() {
 }
 
 fn client_side_applies_take_turns(cluster: &Cluster) {
-    let (both, one) = (
-        config_map("turns", &json!({ "a": "<&>", "b": "2" })),
-        config_map("turns", &json!({ "a": "1" })),
-    );
+    let both = config_map("turns", &json!({ "a": "<&>", "b": "2" }));
+    let one = config_map("turns", &json!({ "a": "1" }));
     cluster.apply(&both);
     says(cluster, "kubectl apply -f -", &both, "unchanged");
     ok(cluster, "kubectl annotate cm turns note=kept", "");

@@ -98,10 +98,8 @@ pub(super) fn configure(cluster: &Cluster, sort: &str, hooks: &[Value]) {
 
 #[test]
 fn webhooks_at_a_url_review_the_writes_of_both_doors() {
-    let (cluster, local) = (
-        Cluster::start_listening(&[]),
-        Local::start(&authority("127.0.0.1")),
-    );
+    let cluster = Cluster::start_listening(&[]);
+    let local = Local::start(&authority("127.0.0.1"));
     mutations_are_stored(&cluster, &local);
     every_operation_is_reviewed(&cluster, &local);
     configure(&cluster, "Validating", &[]);
@@ -192,7 +190,8 @@ fn every_operation_is_reviewed(cluster: &Cluster, local: &Local) {
 fn failures_follow_the_policy(cluster: &Cluster, local: &Local) {
     let mut old = authority("127.0.0.1");
     old.not_after = rcgen::date_time_ymd(2001, 1, 1);
-    let (expired, misnamed) = (Local::start(&old), Local::start(&authority("other.example.com")));
+    let expired = Local::start(&old);
+    let misnamed = Local::start(&authority("other.example.com"));
     let other_ca = json!({ "clientConfig": { "caBundle": STANDARD.encode(&misnamed.ca) } });
     let create = "skep create configmap c --dry-run=server";
     for (hook, why) in [

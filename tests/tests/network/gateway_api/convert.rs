@@ -36,7 +36,8 @@ const REQUESTS: [(&str, u16); 17] = [
 #[test]
 fn converted_ingresses_answer_as_before() {
     let lan = Lan::new();
-    let (machine, backends) = (lan.empty_machine(0), Backends::start(&lan));
+    let machine = lan.empty_machine(0);
+    let backends = Backends::start(&lan);
     let mut cluster = ControlPlane::in_lan(&lan);
     cluster.add_server(&machine, &[]);
     cluster.add_agent(&machine, &machine.engine.host(), &[]);

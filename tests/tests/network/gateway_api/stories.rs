@@ -25,8 +25,10 @@ const TRAEFIK: &str = "{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayC
 
 #[test]
 fn gateways_do_what_the_stories_say() {
-    let (lan, stories) = (Lan::new(), Mutex::new(stories()));
-    let (machine, backends) = (lan.empty_machine(0), Backends::start(&lan));
+    let lan = Lan::new();
+    let stories = Mutex::new(stories());
+    let machine = lan.empty_machine(0);
+    let backends = Backends::start(&lan);
     let mut cluster = ControlPlane::in_lan(&lan);
     cluster.add_server(&machine, &[]);
     cluster.add_agent(&machine, &machine.engine.host(), &[]);
@@ -60,7 +62,8 @@ fn gateways_do_what_the_stories_say() {
 #[ignore = "needs Traefik: ./dev soak"]
 fn traefik_answers_as_the_stories_say() {
     let lan = Lan::new();
-    let (backends, mut cluster) = (Backends::start(&lan), ControlPlane::in_lan(&lan));
+    let backends = Backends::start(&lan);
+    let mut cluster = ControlPlane::in_lan(&lan);
     cluster.add_server(&lan, &[]);
     cluster.apply(TRAEFIK);
     let mut traefik = lan.command(&in_repository("target/traefik/bin/traefik"));

@@ -56,10 +56,8 @@ fn request(site: &Site, node: usize, path: &str) -> Result<WorkloadTls, Code> {
         .unwrap()
         .unwrap();
     let connector = Connector::new(Tls::new(credentials).unwrap().client_config());
-    let (server, key) = (
-        endpoint(&site.cluster.addresses[0]).unwrap(),
-        KeyPairFile::generate(),
-    );
+    let server = endpoint(&site.cluster.addresses[0]).unwrap();
+    let key = KeyPairFile::generate();
     let request = MeshCertificateRequest {
         node: site.cluster.agents[node].name.clone(),
         spiffe_id: format!("spiffe://cluster.local/{path}"),

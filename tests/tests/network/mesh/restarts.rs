@@ -66,10 +66,15 @@ fn start_agent(site: &mut Site, node: usize) {
 }
 
 pub(crate) fn nothing_is_lost_when_agents_end_and_start(site: &mut Site) {
-    let (service, resolver, address) = (site.service, site.resolver, service_address(site));
-    let (client, web) = (site.client.clone(), site.web.clone());
+    let service = site.service;
+    let resolver = site.resolver;
+    let address = service_address(site);
+    let client = site.client.clone();
+    let web = site.web.clone();
     let mut open = client.echo(service).unwrap();
-    let (rounds, lost, is_done) = (AtomicU32::new(0), AtomicU32::new(0), AtomicBool::new(false));
+    let rounds = AtomicU32::new(0);
+    let lost = AtomicU32::new(0);
+    let is_done = AtomicBool::new(false);
     thread::scope(|scope| {
         let _done = SetOnDrop(&is_done);
         scope.spawn(|| {

@@ -32,7 +32,8 @@ pub(crate) fn serve(lan: &Lan, address_of: fn(&str) -> Ipv4Addr) {
 
 /// The question again, with one address if it asks for some.
 fn answer(question: &[u8], address_of: fn(&str) -> Ipv4Addr) -> Vec<u8> {
-    let (mut labels, mut at) = (Vec::new(), HEADER);
+    let mut labels = Vec::new();
+    let mut at = HEADER;
     while question[at] != 0 {
         let end = at + 1 + usize::from(question[at]);
         labels.push(String::from_utf8_lossy(&question[at + 1..end]).to_lowercase());

@@ -94,10 +94,8 @@ impl Member {
 }
 
 fn listen(port: u16) -> (u16, TcpListener, UdpSocket) {
-    let (tcp, udp) = (
-        TcpListener::bind(("0.0.0.0", port)).unwrap(),
-        UdpSocket::bind(("0.0.0.0", port)).unwrap(),
-    );
+    let tcp = TcpListener::bind(("0.0.0.0", port)).unwrap();
+    let udp = UdpSocket::bind(("0.0.0.0", port)).unwrap();
     tcp.set_nonblocking(true).unwrap();
     udp.set_nonblocking(true).unwrap();
     (port, tcp, udp)
@@ -173,7 +171,8 @@ fn check(cluster: &ControlPlane, namespaces: &[Namespace], members: &[Member], s
 }
 
 fn wait_for(members: &[Member], world: &World<'_>, what: &str) {
-    let (expected, start) = (defined(members, world), Instant::now());
+    let expected = defined(members, world);
+    let start = Instant::now();
     loop {
         let wrong = &observed(members) ^ &expected;
         if wrong.is_empty() {
@@ -203,7 +202,8 @@ fn check_on_three_machines(specs: impl IntoIterator<Item = &'static str>) {
     for machine in &machines {
         cluster.add_agent(machine, &machine.engine.host(), &[]);
     }
-    let (mut namespaces, mut members) = (Vec::new(), Vec::new());
+    let mut namespaces = Vec::new();
+    let mut members = Vec::new();
     for name in NAMESPACES {
         let labels = json!({"ns": name, "kubernetes.io/metadata.name": name});
         cluster.apply(

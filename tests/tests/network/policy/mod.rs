@@ -45,7 +45,8 @@ spec:
 fn edge(from: &str, to: &str) -> String {
     let selects = |app: &str| format!("podSelector: {{matchLabels: {{app: {app}}}}}");
     let ports = "ports: [{port: http}, {port: 9000}]";
-    let (client, server) = (selects(from), selects(to));
+    let client = selects(from);
+    let server = selects(to);
     format!(
         "---
 apiVersion: networking.k8s.io/v1
@@ -136,7 +137,9 @@ fn policies_hold_from_the_first_process_on_and_cut_what_they_no_longer_allow() {
         });
         change();
         eventually("nothing comes any more", SOON, || {
-            let (first, _, last) = (received(), received(), received());
+            let first = received();
+            let _ = received();
+            let last = received();
             (first == last).then_some(())
         });
         drop(sender.kill());

@@ -69,7 +69,9 @@ fn clocks_that_jump_by_an_hour_are_not_noticed() {
     let site = Site::new();
     let before = site.present();
     let load = Load::start(&site.cluster, 1);
-    let (leader, follower, agent) = (before.0, (before.0 + 1) % 3, 3);
+    let leader = before.0;
+    let follower = (before.0 + 1) % 3;
+    let agent = 3;
     for (who, seconds) in [
         (leader, HOUR),
         (leader, -HOUR),

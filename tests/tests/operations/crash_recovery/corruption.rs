@@ -134,7 +134,8 @@ fn wipe_and_rejoin(cluster: &mut ControlPlane, expected: usize) {
     };
     let before = id(cluster);
     fs::remove_dir_all(cluster.servers[VICTIM].data_dir()).expect("its directory");
-    let (token, known) = (cluster.token("server"), cluster.addresses[0].clone());
+    let token = cluster.token("server");
+    let known = cluster.addresses[0].clone();
     cluster.start_server_with(VICTIM, &Loopback, &["--join", &known, "--token", &token]);
     eventually("the wiped server has a new number", SOON, || {
         let now = id(cluster);

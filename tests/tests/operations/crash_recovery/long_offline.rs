@@ -22,7 +22,8 @@ impl Site {
     fn new(servers: usize) -> Self {
         let mut cluster = ControlPlane::new();
         let clock = |name: usize| Clock::new(cluster.path(&format!("clock-{name}")));
-        let (agent, servers): (_, Vec<_>) = (clock(servers), (0..servers).map(clock).collect());
+        let agent = clock(servers);
+        let servers: Vec<_> = (0..servers).map(clock).collect();
         for clock in &servers {
             cluster.add_server(clock, &[]);
         }

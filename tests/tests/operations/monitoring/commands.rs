@@ -33,9 +33,11 @@ fn a_running_workload_is_measured_pinged_and_advised() {
 }
 
 fn usage_is_shown(cluster: &Cluster, pod: &str) {
-    let (top, kubectl) = (words("top pods --containers -l app=web"), cluster.tool("kubectl"));
+    let top = words("top pods --containers -l app=web");
+    let kubectl = cluster.tool("kubectl");
     let is_true = |table: &str| {
-        let (cpu, memory) = (amount(table, "spin", "m")?, amount(table, "main", "Mi")?);
+        let cpu = amount(table, "spin", "m")?;
+        let memory = amount(table, "main", "Mi")?;
         ((10..=60).contains(&cpu) && (32..=56).contains(&memory)).then_some(())
     };
     eventually("skep shows the load", SOON, || is_true(&cluster.ok(&top)));

@@ -11,10 +11,8 @@ use super::{SOON, Site};
 #[test]
 fn the_log_has_users_results_and_documents_but_no_secrets() {
     let directory = tempfile::tempdir().unwrap();
-    let (log, policy) = (
-        directory.path().join("audit.log"),
-        directory.path().join("policy.yaml"),
-    );
+    let log = directory.path().join("audit.log");
+    let policy = directory.path().join("policy.yaml");
     fs::write(
         &policy,
         "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: RequestResponse}]}",

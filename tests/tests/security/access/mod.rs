@@ -74,10 +74,8 @@ impl Site {
     /// The verdict on a command line, which `skep` and `kubectl` must agree on.
     #[track_caller]
     fn verdict(&self, config: &Path, line: &str) -> &'static str {
-        let (grpc, rest) = (
-            self.skep(config, line),
-            Tool::new("kubectl", config).run(&words(line)),
-        );
+        let grpc = self.skep(config, line);
+        let rest = Tool::new("kubectl", config).run(&words(line));
         assert_eq!(
             verdict(&grpc),
             verdict(&rest),

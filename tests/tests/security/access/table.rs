@@ -64,11 +64,9 @@ pub(crate) fn pod_token(site: &Site) -> PathBuf {
 
 pub(crate) fn node_credentials(site: &Site) -> Credentials {
     skep_pki::install_crypto();
-    let (wire, token, key) = (
-        Wire::default(),
-        site.0.token("agent").parse().unwrap(),
-        KeyPairFile::generate(),
-    );
+    let wire = Wire::default();
+    let token = site.0.token("agent").parse().unwrap();
+    let key = KeyPairFile::generate();
     let joined = skep_pki::join(&wire, &site.0.addresses, &token, &key, "worker", "");
     Runtime::new().unwrap().block_on(joined).unwrap().credentials
 }

@@ -103,17 +103,16 @@ fn few_methods_answer_an_empty_request_of_a_node_or_a_reader() {
             .unwrap()
             .block_on(answering_methods(config, &site.0.addresses[0]))
     };
-    let (node, reader) = (
-        answering(&node_config(&site)),
-        answering(&site.user("reader", "--role view")),
-    );
+    let node = answering(&node_config(&site));
+    let reader = answering(&site.user("reader", "--role view"));
     expect![[r#"
         node: Cluster/ApiResources Cluster/Info Images/Configure Images/List Images/Survey Join/Clock SealingKeys/Current
         reader: Cluster/ApiResources Cluster/Info Join/Clock SealingKeys/Current"#]].assert_eq(&format!("node: {node}\nreader: {reader}"));
 }
 
 async fn answering_methods(config: &Path, address: &str) -> String {
-    let (client, mut answering) = (Rest::new(config, address), Vec::new());
+    let client = Rest::new(config, address);
+    let mut answering = Vec::new();
     let files = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).unwrap().file;
     for service in files.iter().flat_map(|file| &file.service) {
         for method in &service.method {
@@ -140,7 +139,8 @@ async fn answering_methods(config: &Path, address: &str) -> String {
 #[test]
 fn a_servers_disk_opens_by_itself_unless_it_has_a_passphrase() {
     let mut site = shop();
-    let (directory, passphrase) = (site.0.servers[0].data_dir(), site.0.path("passphrase"));
+    let directory = site.0.servers[0].data_dir();
+    let passphrase = site.0.path("passphrase");
     site.0.servers[0].kill();
     let found = Command::new("grep")
         .args([
@@ -192,13 +192,16 @@ fn a_servers_disk_opens_by_itself_unless_it_has_a_passphrase() {
 
 #[test]
 fn the_network_shows_no_secret_and_cannot_pose_as_a_server() {
-    let (site, runtime) = (shop(), Runtime::new().unwrap());
+    let site = shop();
+    let runtime = Runtime::new().unwrap();
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
-    let (tap, seen) = (listener.local_addr().unwrap().to_string(), Arc::default());
+    let tap = listener.local_addr().unwrap().to_string();
+    let seen = Arc::default();
     runtime.spawn(relay(listener, site.0.addresses[0].clone(), Arc::clone(&seen)));
     let token = site.0.token("agent");
     let join = |address: &String| {
-        let (wire, key) = (skep_pki::Wire::default(), skep_pki::KeyPairFile::generate());
+        let wire = skep_pki::Wire::default();
+        let key = skep_pki::KeyPairFile::generate();
         runtime.block_on(skep_pki::join(
             &wire,
             std::slice::from_ref(address),
@@ -242,7 +245,8 @@ fn the_network_shows_no_secret_and_cannot_pose_as_a_server() {
 /// Forwards connections to the server, and records both directions.
 async fn relay(listener: TcpListener, server: String, seen: Arc<Mutex<Vec<u8>>>) {
     while let Ok((client, _)) = listener.accept().await {
-        let (mut server, seen) = (TcpStream::connect(&server).await.unwrap(), Arc::clone(&seen));
+        let mut server = TcpStream::connect(&server).await.unwrap();
+        let seen = Arc::clone(&seen);
         let record = move |bytes: &[u8]| seen.lock().unwrap().extend_from_slice(bytes);
         let mut client = InspectWriter::new(InspectReader::new(client, record.clone()), record);
         tokio::spawn(async move { io::copy_bidirectional(&mut client, &mut server).await });

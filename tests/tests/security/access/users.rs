@@ -12,7 +12,8 @@ use super::{SOON, Site, verdict};
 #[test]
 fn a_single_server_has_kubeconfigs_that_survive_a_restart_until_the_user_is_removed() {
     let mut cluster = Cluster::start_listening(&[]);
-    let (merged, own) = (cluster.path("merged"), cluster.path("deployer"));
+    let merged = cluster.path("merged");
+    let own = cluster.path("deployer");
     let merge = format!("config kubectl --kubeconfig {}", merged.display());
     cluster.ok(&words(&merge));
     cluster.ok(&words(&format!(
@@ -26,7 +27,8 @@ fn a_single_server_has_kubeconfigs_that_survive_a_restart_until_the_user_is_remo
             .unwrap()
             .contains("unix://")
     );
-    let (admin, deployer) = (Tool::new("kubectl", &merged), Tool::new("kubectl", &own));
+    let admin = Tool::new("kubectl", &merged);
+    let deployer = Tool::new("kubectl", &own);
     assert!(admin.ok(&words("get nodes")).contains(cluster.node()));
     cluster.ok(&words(&merge));
     assert_eq!(admin.ok(&words("config get-contexts -o name")), "skep\n");
@@ -86,10 +88,8 @@ fn the_token_in_a_secret_works_on_every_server_and_after_a_rotation_of_the_ca() 
 #[test]
 fn an_approved_request_gets_a_certificate_but_never_an_administrators() {
     let site = Site::start(&[]);
-    let (kubectl, key) = (
-        Tool::new("kubectl", &site.0.config()),
-        KeyPair::generate().unwrap(),
-    );
+    let kubectl = Tool::new("kubectl", &site.0.config());
+    let key = KeyPair::generate().unwrap();
     for (name, group) in [("reader", "readers"), ("master", "system:masters")] {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);

@@ -80,8 +80,10 @@ fn every_way_to_name_an_image_is_checked() {
 
 #[test]
 fn a_tag_is_resolved_once_and_outlasts_its_registry() {
-    let (site, mut publisher) = (Site::start(), Publisher::new(Registry::start()));
-    let (image, unseen) = (publisher.push("1", "signed"), publisher.push("2", "unseen"));
+    let site = Site::start();
+    let mut publisher = Publisher::new(Registry::start());
+    let image = publisher.push("1", "signed");
+    let unseen = publisher.push("2", "unseen");
     publisher.sign(&image, "release", Form::Bundle);
     passes(site.apply(&deployment("older", &image.name)));
     assert_scales_with(&site, "older", 0, "");
@@ -109,7 +111,8 @@ fn a_tag_is_resolved_once_and_outlasts_its_registry() {
 
 #[test]
 fn a_silent_registry_holds_up_no_other_workload() {
-    let (site, silent) = (Site::start(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let site = Site::start();
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     passes(site.apply(&deployment(
         "stuck",
         &format!("{}/web:1", silent.local_addr().unwrap()),

@@ -24,8 +24,9 @@ struct PulledImages {
 
 impl Node {
     fn start() -> Self {
-        let (mut site, publisher, engine) =
-            (Site::start(), Publisher::new(Registry::start()), Engine::shared());
+        let mut site = Site::start();
+        let publisher = Publisher::new(Registry::start());
+        let engine = Engine::shared();
         site.0.add_agent(&Loopback, &engine.host(), &[]);
         let registry = format!("{}/", publisher.address());
         Self {
@@ -89,12 +90,11 @@ impl Drop for PulledImages {
 #[test]
 fn a_node_without_server_and_registry_restarts_only_signed_images() {
     let mut node = Node::start();
-    let (signed, unsigned) = (node.publisher.push("1", "good"), node.publisher.push("2", "bad"));
+    let signed = node.publisher.push("1", "good");
+    let unsigned = node.publisher.push("2", "bad");
     node.publisher.sign(&signed, "release", Form::Tag);
-    let (older, refused) = (
-        node.deploy("older", &signed.name),
-        node.deploy("refused", &unsigned.name),
-    );
+    let older = node.deploy("older", &signed.name);
+    let refused = node.deploy("refused", &unsigned.name);
     let admitted = node.enforce(&node.publisher.signed_by("release"), &signed.name);
 
     // The pod carries no signature, so the node looks it up. The engine's own tag does not count.

@@ -56,10 +56,8 @@ impl Publisher {
 
     /// Pushes `shop/web:TAG` for two platforms. It prints `text`, and is unlike the images of other tests.
     pub(crate) fn push(&self, tag: &str, text: &str) -> Image {
-        let (store, name) = (
-            Store::new(self.path("store")),
-            format!("{}/shop/web:{tag}", self.address()),
-        );
+        let store = Store::new(self.path("store"));
+        let name = format!("{}/shop/web:{tag}", self.address());
         self.runtime.block_on(async {
             let index =
                 registry::multi_platform_image(&store, &name, format!("{text} {name}\n").as_bytes()).await;

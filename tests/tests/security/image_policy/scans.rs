@@ -7,8 +7,10 @@ use super::{Site, passes, publisher::Publisher};
 
 #[test]
 fn an_image_needs_a_recent_scan_without_severe_findings() {
-    let (site, publisher) = (Site::start(), Publisher::new(Registry::start()));
-    let (image, other) = (publisher.push("1", "scanned"), publisher.push("2", "other"));
+    let site = Site::start();
+    let publisher = Publisher::new(Registry::start());
+    let image = publisher.push("1", "scanned");
+    let other = publisher.push("2", "other");
     let upload = |severity, days_ago| site.with_file("image report", &image.scan(severity, days_ago));
     let verify = || site.skep(&format!("image verify {}", image.name));
     passes(site.policy(&json!({"scan": {"maxAge": "7d"}})));

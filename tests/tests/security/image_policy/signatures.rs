@@ -18,7 +18,8 @@ use super::{
 
 #[test]
 fn only_the_keys_signature_of_the_very_image_counts() {
-    let (site, publisher) = (Site::start(), Publisher::new(Registry::start()));
+    let site = Site::start();
+    let publisher = Publisher::new(Registry::start());
     passes(site.policy(&publisher.signed_by("release")));
     let verify = |image: &Image| {
         site.skep(&format!(
@@ -50,11 +51,13 @@ fn only_the_keys_signature_of_the_very_image_counts() {
 
 #[test]
 fn altered_payloads_attestations_and_copied_annotations_prove_nothing() {
-    let (site, publisher) = (Site::start(), Publisher::new(Registry::start()));
+    let site = Site::start();
+    let publisher = Publisher::new(Registry::start());
     publisher.run("openssl", "genrsa -out rsa.pem 2048");
     publisher.cosign("import-key-pair --key rsa.pem --output-key-prefix rsa");
     passes(site.policy(&publisher.signed_by("rsa")));
-    let (good, bad) = (publisher.push("1", "good"), publisher.push("2", "bad"));
+    let good = publisher.push("1", "good");
+    let bad = publisher.push("2", "bad");
     publisher.sign(&good, "rsa", Form::Tag);
     passes(site.apply(&deployment("web", &good.name)));
 
@@ -82,7 +85,8 @@ fn altered_payloads_attestations_and_copied_annotations_prove_nothing() {
 }
 
 async fn copy_with_altered_payload(signed: &Image, other: &Image) -> skep_image_registry::Result<()> {
-    let (remote, name) = (Remote::new(Auth::Anonymous), signed.reference());
+    let remote = Remote::new(Auth::Anonymous);
+    let name = signed.reference();
     let manifest = fetch_manifest(&remote, &attachment(&name, signed.digest, ".sig")).await?;
     let layer = &manifest.layers[0];
     let payload = read_blob(&remote, &name, layer, 4096).await?;
@@ -102,7 +106,8 @@ async fn copy_with_altered_payload(signed: &Image, other: &Image) -> skep_image_
 
 #[test]
 fn a_private_registry_is_read_with_the_pull_secrets_of_the_account() {
-    let (site, publisher) = (Site::start(), Publisher::new(Registry::start_private()));
+    let site = Site::start();
+    let publisher = Publisher::new(Registry::start_private());
     let image = publisher.push("1", "private");
     publisher.sign(&image, "release", Form::Bundle);
     passes(site.policy(&publisher.signed_by("release")));

@@ -52,7 +52,8 @@ fn webhook() -> (String, mpsc::Receiver<(String, Value)>) {
     let (sender, requests) = mpsc::channel();
     thread::spawn(move || {
         for (index, stream) in listener.incoming().enumerate() {
-            let (mut stream, mut head) = (BufReader::new(stream.unwrap()), String::new());
+            let mut stream = BufReader::new(stream.unwrap());
+            let mut head = String::new();
             while stream.read_line(&mut head).unwrap() > 2 {}
             let length = head
                 .lines()
@@ -128,7 +129,8 @@ fn every_rule_fires_and_ordinary_or_exempt_pods_stay_quiet() {
 
 #[test]
 fn falcos_alerts_reach_a_webhook_that_fails_at_first() {
-    let (cluster, (url, requests)) = (&start(), webhook());
+    let cluster = &start();
+    let (url, requests) = webhook();
     cluster.apply(&pod("suspect", ""));
     assert_says(&falco(cluster, &falco_line("host")), 1, "no AlertPolicy");
     run(

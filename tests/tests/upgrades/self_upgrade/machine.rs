@@ -23,7 +23,8 @@ fn restart(cluster: &mut Cluster, meanwhile: impl FnOnce(&Cluster)) {
 #[test]
 fn broken_releases_leave_the_last_one_that_worked_and_a_later_package_wins() {
     let mut cluster = Cluster::start();
-    let (config, data) = (cluster.path("config"), cluster.path("data"));
+    let config = cluster.path("config");
+    let data = cluster.path("data");
     cluster.apply(&manifest::sleepers("web", 1));
     cluster.ok(WAIT_FOR_WEB);
     let containers = cluster.running_containers();
@@ -104,7 +105,8 @@ fn a_restored_backup_does_not_start_the_upgrade_again() {
 #[test]
 fn bad_requests_change_nothing_and_a_server_with_a_passphrase_is_not_restarted() {
     let cluster = Cluster::start();
-    let (data, next) = (cluster.path("data"), bundle(&cluster.path("config"), "next", ""));
+    let data = cluster.path("data");
+    let next = bundle(&cluster.path("config"), "next", "");
     assert_contains(
         &cluster.skep(&["upgrade", &next, "--pools=typo"]).stderr,
         "no node is in the pool `typo`",

@@ -21,7 +21,8 @@ fn shell(cluster: &Cluster) -> impl Fn(&str) -> Outcome {
 #[test]
 fn a_site_upgrades_itself_and_reports_a_program_that_crashes() {
     let cluster = Cluster::start();
-    let (skep, config) = (shell(&cluster), cluster.path("config"));
+    let skep = shell(&cluster);
+    let config = cluster.path("config");
     let bundles = [
         bundle(&config, "good", ""),
         bundle(&config, "crashing", "[ $1 = up ] && exit 3"),
@@ -51,7 +52,8 @@ fn a_site_upgrades_itself_and_reports_a_program_that_crashes() {
 #[test]
 fn a_sync_waits_for_the_upgrade_and_leaves_a_later_build_of_the_administrator() {
     let cluster = Cluster::start();
-    let (skep, config) = (shell(&cluster), cluster.path("config"));
+    let skep = shell(&cluster);
+    let config = cluster.path("config");
     let runs = || running(&cluster.path("data"));
     fs::copy(
         bundle(&config, "offered", ""),

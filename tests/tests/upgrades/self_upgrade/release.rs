@@ -8,7 +8,8 @@ use skep_tests::released;
 /// Bundles the release `name` beside the client's `config`. Its program runs the shell code `prelude` at every start, also
 /// for `--version`.
 pub(crate) fn bundle(config: &Path, name: &str, prelude: &str) -> String {
-    let (skep, script) = (released::under_test(), config.with_file_name(name));
+    let skep = released::under_test();
+    let script = config.with_file_name(name);
     fs::write(
         &script,
         format!(

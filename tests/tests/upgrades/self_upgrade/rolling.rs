@@ -104,7 +104,8 @@ fn machines_that_are_server_and_node_restart_once_and_go_back_together() {
 
 #[test]
 fn a_site_that_is_off_shows_what_waits_and_follows_when_it_is_back() {
-    let (mut cluster, engine) = (ControlPlane::on_loopback(1), Engine::shared().host());
+    let mut cluster = ControlPlane::on_loopback(1);
+    let engine = Engine::shared().host();
     cluster.add_agent(&Loopback, &engine, &["--zone", "office"]);
     let far = cluster.add_agent(&Loopback, &engine, &["--zone", "harbour"]);
     cluster.agents[far].kill();
@@ -147,7 +148,8 @@ fn a_site_that_is_off_shows_what_waits_and_follows_when_it_is_back() {
 #[test]
 #[cfg(target_arch = "x86_64")]
 fn machines_of_the_first_release_are_named_with_the_command_to_run_there() {
-    let (mut cluster, engine) = (ControlPlane::new(), Engine::shared().host());
+    let mut cluster = ControlPlane::new();
+    let engine = Engine::shared().host();
     cluster.set_program(Some(&skep_tests::released::program(1)));
     cluster.add_server(&Loopback, &[]);
     let old = cluster.add_agent(&Loopback, &engine, &[]);

@@ -60,9 +60,12 @@ impl Drop for Cloud {
 
 impl Site {
     fn new() -> Self {
-        let (lan, cloud) = (Lan::new(), Cloud(tempfile::tempdir().unwrap()));
-        let (rack, cluster) = (lan.machine(0), ControlPlane::in_lan(&lan));
-        let (dir, skep) = (cloud.0.path().display().to_string(), skep_tests::skep_binary());
+        let lan = Lan::new();
+        let cloud = Cloud(tempfile::tempdir().unwrap());
+        let rack = lan.machine(0);
+        let cluster = ControlPlane::in_lan(&lan);
+        let dir = cloud.0.path().display().to_string();
+        let skep = skep_tests::skep_binary();
         rack.engine
             .docker_lines(&["save", "-o", &format!("{dir}/images"), SLEEPER]);
         let settings = format!(
@@ -167,7 +170,8 @@ spec:
             setns(namespace, CloneFlags::CLONE_NEWNET).unwrap();
             UdpSocket::bind("0.0.0.0:9").unwrap()
         };
-        let (card, mut packet) = (thread::spawn(bind).join().unwrap(), [0; 200]);
+        let card = thread::spawn(bind).join().unwrap();
+        let mut packet = [0; 200];
         card.set_read_timeout(Some(SOON)).unwrap();
         let length = card.recv(&mut packet).unwrap();
         assert_eq!(packet[..length], [vec![0xff; 6], mac.repeat(16)].concat());

@@ -36,7 +36,8 @@ fn prometheus() -> String {
 
 fn start() -> Cluster {
     let mut cluster = Cluster::prepare(Engine::shared());
-    let (config, header) = (cluster.path("autoscaling.yaml"), cluster.path("header"));
+    let config = cluster.path("autoscaling.yaml");
+    let header = cluster.path("header");
     fs::write(&header, "Bearer sesame\n").unwrap();
     fs::write(
         &config,

@@ -73,7 +73,8 @@ fn symlinks_in_a_path_are_resolved_within_the_container() {
         "volumes: [{name: db, secret: {secretName: db}}]",
     );
     wait_for(&cluster, "box", "Ready");
-    let (word, twin) = (local(&cluster, "word"), local(&cluster, "twin"));
+    let word = local(&cluster, "word");
+    let twin = local(&cluster, "twin");
     cluster.ok(&["cp", "box:/db/word", &word]);
     assert_eq!(fs::read_to_string(&word).unwrap(), "honey");
 

@@ -167,7 +167,8 @@ fn a_sub_path_is_made_of_variables_and_stays_within_its_volume() {
 #[test]
 fn a_later_mount_of_the_node_appears_only_with_host_to_container() {
     let cluster = Cluster::start();
-    let (shared, none) = (cluster.path("shared"), None::<&str>);
+    let shared = cluster.path("shared");
+    let none = None::<&str>;
     fs::create_dir(&shared).unwrap();
     mount(Some("tmpfs"), &shared, Some("tmpfs"), MsFlags::empty(), none).unwrap();
     mount(none, &shared, none, MsFlags::MS_SHARED, none).unwrap();

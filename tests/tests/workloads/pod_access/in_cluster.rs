@@ -91,10 +91,8 @@ fn a_pod_reaches_a_server_on_loopback_with_the_rights_of_its_account() {
     let own = shell(&cluster, "client", "/kubectl get --raw /metrics");
     assert!(own.contains("apiserver_request_total") && !own.contains("machine_cpu_cores"));
 
-    let (ca, containers) = (
-        shell(&cluster, "client", &format!("cat {DIRECTORY}/ca.crt")),
-        cluster.running_containers(),
-    );
+    let ca = shell(&cluster, "client", &format!("cat {DIRECTORY}/ca.crt"));
+    let containers = cluster.running_containers();
     cluster.ok(&words(
         "delete service/kubernetes configmap/kube-root-ca.crt --wait=false",
     ));

@@ -69,10 +69,8 @@ fn exec(kubectl: &Tool) {
 
 fn copy(cluster: &Cluster, kubectl: &Tool, name: &str) {
     let content: Vec<u8> = (0..1_000_000_u32).flat_map(u32::to_le_bytes).collect();
-    let (local, remote) = (
-        cluster.path("copied").display().to_string(),
-        format!("web:/tmp/{name}"),
-    );
+    let local = cluster.path("copied").display().to_string();
+    let remote = format!("web:/tmp/{name}");
     fs::write(&local, &content).expect("room for the file");
     kubectl.ok(&["cp", &local, &remote]);
     fs::remove_file(&local).expect("the file is there");

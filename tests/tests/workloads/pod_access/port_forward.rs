@@ -34,7 +34,8 @@ fn connect(port: u16) -> TcpStream {
 
 /// `None` if the connection ends without an answer.
 pub(crate) fn ask(port: u16, request: &[u8]) -> Option<String> {
-    let (mut stream, mut answer) = (connect(port), String::new());
+    let mut stream = connect(port);
+    let mut answer = String::new();
     stream
         .write_all(request)
         .and_then(|()| stream.shutdown(Shutdown::Write))

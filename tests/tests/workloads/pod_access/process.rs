@@ -38,7 +38,8 @@ impl Process {
             .stderr(end())
             .spawn()
             .expect("skep is built");
-        let (terminal, (sender, output)) = (File::from(pty.master), mpsc::channel());
+        let terminal = File::from(pty.master);
+        let (sender, output) = mpsc::channel();
         let mut reader = terminal.try_clone().expect("a descriptor");
         thread::spawn(move || {
             let mut buffer = [0; 4096];

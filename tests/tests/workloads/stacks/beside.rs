@@ -148,7 +148,8 @@ fn a_service_without_a_node_stops_nothing(adopted: Project<'_>, theirs: Project<
 #[test]
 fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
     let cluster = &Cluster::start_on(Engine::own("beside", 52));
-    let (engine, recipe) = (&cluster.engine, cluster.path("image"));
+    let engine = &cluster.engine;
+    let recipe = cluster.path("image");
     fs::create_dir(&recipe).unwrap();
     fs::write(recipe.join("Dockerfile"), IMAGE.replace("WEB", WEB_V1)).unwrap();
     engine.docker_lines(&[
@@ -163,7 +164,8 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
         name,
         is_skeps,
     };
-    let (ours, theirs) = (project("ours", true).create(), project("theirs", false).create());
+    let ours = project("ours", true).create();
+    let theirs = project("theirs", false).create();
 
     let (seen, expected) = std::thread::scope(|scope| {
         let expected = scope.spawn(|| theirs.observe());

@@ -140,7 +140,8 @@ fn the_daily_verbs_do_what_those_of_compose_do() {
         name,
         is_skeps,
     };
-    let (ours, theirs) = (project("ours", true), project("theirs", false));
+    let ours = project("ours", true);
+    let theirs = project("theirs", false);
     let (seen, expected) = std::thread::scope(|scope| {
         let expected = scope.spawn(|| observe(theirs));
         (observe(ours), expected.join().unwrap())

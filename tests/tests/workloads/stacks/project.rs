@@ -25,7 +25,8 @@ pub(super) struct Project<'a> {
 impl Project<'_> {
     /// The program, on the node's machine and in the directory.
     fn command(self) -> Command {
-        let (engine, skep) = (&self.cluster.engine, self.cluster.command(&[]));
+        let engine = &self.cluster.engine;
+        let skep = self.cluster.command(&[]);
         let mut command = engine.command(if self.is_skeps {
             skep.get_program()
         } else {

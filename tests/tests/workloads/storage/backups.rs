@@ -138,7 +138,8 @@ fn states(table: &str) -> Vec<&str> {
 #[test]
 fn a_site_is_saved_to_a_directory_and_restored_in_a_new_cluster() {
     let cluster = Cluster::start();
-    let (directory, now) = (cluster.path("repository"), words("backup now nightly"));
+    let directory = cluster.path("repository");
+    let now = words("backup now nightly");
     start_shop(&cluster, 8);
     cluster.ok(&words("create configmap owner"));
     let uid = cluster.object("configmap/owner")["metadata"]["uid"].take();
@@ -159,7 +160,8 @@ fn a_site_is_saved_to_a_directory_and_restored_in_a_new_cluster() {
         assert_eq!(sh(&cluster, "db-0", script).code, 0);
         cluster.ok(&now);
     }
-    let (saved, last) = (content(&cluster), last_success(&cluster));
+    let saved = content(&cluster);
+    let last = last_success(&cluster);
     assert!(last["bytes"].as_i64() < Some(1 << 20), "{last}");
     let by_hand = without_skep(&directory, last["backup"].as_str().unwrap());
     assert_eq!(content_of(by_hand.path()), saved);
@@ -238,7 +240,8 @@ fn a_misspelt_namespace_displaces_no_backup(cluster: &Cluster) {
 #[test]
 fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
     let cluster = Cluster::start();
-    let (address, disk) = (format!("127.0.0.1:{}", free_port()), cluster.path("s3"));
+    let address = format!("127.0.0.1:{}", free_port());
+    let disk = cluster.path("s3");
     let mut minio = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../target/minio/bin/minio"));
     minio
         .args(["server", "--address", &address])
@@ -271,7 +274,8 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
     );
 
     // Nothing was pruned yet, so the largest pack has only data of the claim.
-    let (saved, restore) = (content(&cluster), words("backup restore nightly -n default"));
+    let saved = content(&cluster);
+    let restore = words("backup restore nightly -n default");
     cluster.ok(&words("delete sts/db secret/key pvc/data-db-0"));
     let hidden = cluster.path("hidden");
     let largest = restic(
@@ -304,11 +308,9 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
 #[test]
 fn no_pod_is_paused_for_a_full_repository_and_a_new_volume_gets_a_new_base() {
     let mut cluster = Cluster::start();
-    let (directory, full, now) = (
-        cluster.path("repository"),
-        cluster.path("full"),
-        words("backup now nightly"),
-    );
+    let directory = cluster.path("repository");
+    let full = cluster.path("full");
+    let now = words("backup now nightly");
     [&directory, &full]
         .into_iter()
         .try_for_each(fs::create_dir)
@@ -388,7 +390,8 @@ fn damage_stays_reported_until_it_is_repaired_and_a_deleted_claim_in_use_is_save
 #[test]
 fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
     let mut cluster = Cluster::start();
-    let (directory, bin) = (cluster.path("repository"), cluster.path("bin"));
+    let directory = cluster.path("repository");
+    let bin = cluster.path("bin");
     [&directory, &bin]
         .into_iter()
         .try_for_each(fs::create_dir)

@@ -98,10 +98,8 @@ fn a_driver_gets_the_calls_of_a_kubelet() {
         .env("PATH", path)
         .output()
         .unwrap();
-    let (seen, errors) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let seen = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{seen}{errors}");
     let recorded = include_str!("../../../csi/kubelet.txt");
     for (seen, recorded) in seen.lines().zip(recorded.lines()) {
@@ -232,7 +230,8 @@ fn a_reset_unmounts_the_volumes_of_a_driver_and_erases_none() {
     assert_eq!(sh(&driven.0, "db", "echo kept >/data/file").code, 0);
     assert_eq!(driven.mounts(), 2, "staged and published");
     driven.0.kill();
-    let (engine, data) = (driven.0.engine.host(), driven.path("data"));
+    let engine = driven.0.engine.host();
+    let data = driven.path("data");
     driven
         .0
         .ok(&["reset", "--yes", "--docker-host", &engine, "--data-dir", &data]);

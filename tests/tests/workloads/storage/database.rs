@@ -147,10 +147,8 @@ fn no_committed_row_is_lost() {
         assert_eq!(cluster.object("pod/db-0")["spec"]["nodeName"], **node);
     }
 
-    let (saved, backup) = (
-        committed(&cluster),
-        cluster.path("db.tar.gz").display().to_string(),
-    );
+    let saved = committed(&cluster);
+    let backup = cluster.path("db.tar.gz").display().to_string();
     cluster.ok(&["volume", "backup", "data-db-0", &backup]);
     machines[1].cut();
     cluster.ok(&["node", "remove", &second, "--yes"]);

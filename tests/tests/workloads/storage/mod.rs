@@ -201,7 +201,8 @@ fn missing_data_stops_a_pod_and_neither_force_nor_reset_erases_any() {
     cluster.apply(&[claim("data", "local", ""), user("writer", &["data"])].join("\n---\n"));
     sh(&cluster, "writer", "echo kept >/data/word");
     cluster.ok(&["delete", "pod", "writer"]);
-    let (directory, aside) = (directory_of(&cluster, "data"), cluster.path("aside"));
+    let directory = directory_of(&cluster, "data");
+    let aside = cluster.path("aside");
     file::rename(&directory, &aside, Durability::Cached).unwrap();
     cluster.apply(&user("writer", &["data"]));
     shows(&cluster, &["describe", "pod", "writer"], "the data is missing");

@@ -32,10 +32,8 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
         "disk",
         &format!("parameters: {{path: {}}}", disk.display()),
     ));
-    let (old, moving) = (
-        volume_of(&cluster, "data-db-0"),
-        ["--as=dev", "volume", "move", "data-db-0"],
-    );
+    let old = volume_of(&cluster, "data-db-0");
+    let moving = ["--as=dev", "volume", "move", "data-db-0"];
     let fails = |args: &[&str], why: &str| assert_fails(&cluster.skep(args), why);
     fails(
         &["volume", "move", "data-db-0", "--class=replicated"],
@@ -107,7 +105,8 @@ fn a_move_that_is_undone_meanwhile_says_so_and_stops_no_pod() {
     let nowhere = "allowedTopologies: [{matchLabelExpressions: [{key: disk, values: [fast]}]}]";
     cluster.apply(&class("fast", nowhere));
     let uid = || cluster.object("pod/db-0")["metadata"]["uid"].take();
-    let (pod, volume) = (uid(), volume_of(&cluster, "data-db-0"));
+    let pod = uid();
+    let volume = volume_of(&cluster, "data-db-0");
     thread::scope(|scope| {
         let waiting = scope.spawn(|| cluster.skep(&words("--as=dev volume move data-db-0 --class=fast")));
         shows(

@@ -70,7 +70,8 @@ impl Sweeper {
 }
 
 async fn sweep(handles: &Handles, bytes_to_free: u64) -> Result<Swept> {
-    let (node, store) = (&handles.exchange, handles.exchange.store());
+    let node = &handles.exchange;
+    let store = handles.exchange.store();
     let ask = async { Ok::<_, Error>((node.cluster()?.list().await?, node.kept().await?)) };
     let (entries, kept) = timeout(SERVER_TIMEOUT, ask)
         .await
@@ -83,7 +84,8 @@ async fn sweep(handles: &Handles, bytes_to_free: u64) -> Result<Swept> {
         .iter()
         .filter_map(|entry| entry.digest.parse().ok())
         .collect();
-    let (listed, writer) = (store.reachable(roots.clone()).await?, store.clone());
+    let listed = store.reachable(roots.clone()).await?;
+    let writer = store.clone();
     let is_listed = move |name: &Reference| {
         catalog.contains(name)
             || name

@@ -63,7 +63,8 @@ pub(crate) async fn collect(
         uses: Uses::default(),
         in_use,
     };
-    let (mut sweeper, exchange) = (Sweeper::default(), collector.handles.exchange.clone());
+    let mut sweeper = Sweeper::default();
+    let exchange = collector.handles.exchange.clone();
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -108,7 +109,8 @@ impl Collector {
         let mut used = self.in_use.borrow().clone();
         let now = clock::now();
         self.uses.see(&images, &used, now);
-        let (pulled, engine) = (Arc::clone(&handles.images.pulled), engine.to_owned());
+        let pulled = Arc::clone(&handles.images.pulled);
+        let engine = engine.to_owned();
         let mut ours = blocking(move || {
             pulled.keep_only(&engine, &images);
             pulled.ours(&engine, &images)

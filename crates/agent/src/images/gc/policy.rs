@@ -177,7 +177,8 @@ mod tests {
     #[test]
     fn what_was_there_before_the_agent_may_go_at_once() {
         let images = [image("sha256:1", "old:v1", 1)];
-        let (used, mut uses) = (BTreeSet::new(), Uses::default());
+        let used = BTreeSet::new();
+        let mut uses = Uses::default();
         uses.see(&images, &used, at(1000));
         let free = uses.candidates(&images, &used, &ImageGcThresholds::default(), at(1000));
         assert_eq!(free.len(), 1);

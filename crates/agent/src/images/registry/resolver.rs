@@ -149,7 +149,8 @@ impl Resolver {
     }
 
     async fn forget(&self, image: &Reference) -> Result<()> {
-        let (store, name) = (self.node.store().clone(), image.key());
+        let store = self.node.store().clone();
+        let name = image.key();
         blocking(move || store.update_names(|names| names.retain(|known, _| *known != name))).await
     }
 }

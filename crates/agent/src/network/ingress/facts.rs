@@ -233,7 +233,8 @@ mod tests {
 
     #[test]
     fn a_proxy_is_wanted_and_told_while_there_is_something_to_serve() {
-        let (service, other) = (object("Service", "v1", "web"), object("Service", "v1", "db"));
+        let service = object("Service", "v1", "web");
+        let other = object("Service", "v1", "db");
         let ingress = object("Ingress", "networking.k8s.io/v1", "front");
         let mut site = Site {
             facts: Facts::default(),

@@ -71,8 +71,10 @@ impl NetworkManager {
     pub(super) async fn apply_ipv6(&mut self, is_fresh: bool) {
         let network = &self.handles.network;
         let (wanted, is_only, state) = {
-            let (planner, primary) = (network.planner(), self.ipv6.primary);
-            let (facts, prefix) = (planner.facts(), planner.ipv6());
+            let planner = network.planner();
+            let primary = self.ipv6.primary;
+            let facts = planner.facts();
+            let prefix = planner.ipv6();
             let is_dual = prefix.is_some() && !primary.is_ipv6();
             let state = Ipv6 {
                 prefix,

@@ -87,7 +87,8 @@ impl Wireguard {
             return;
         }
         let planner = handles.network.planner();
-        let (encryption, pending) = (planner.encryption(), planner.pending());
+        let encryption = planner.encryption();
+        let pending = planner.pending();
         drop(planner);
         let stall = self.stall(&pending);
         let problem = self.failure.clone().or(stall);
@@ -132,7 +133,8 @@ impl Wireguard {
 
     /// Names the nodes whose handshakes are overdue.
     fn stall(&mut self, pending: &[Pending]) -> Option<String> {
-        let (before, now) = (std::mem::take(&mut self.awaited), Instant::now());
+        let before = std::mem::take(&mut self.awaited);
+        let now = Instant::now();
         let nodes = pending
             .iter()
             .filter(|one| one.lacks_handshake)
@@ -235,7 +237,8 @@ async fn load(handles: &Handles) -> BTreeMap<Slot, Key> {
 }
 
 async fn save(handles: &Handles, key: &Key, slot: Slot) -> Result<(), Error> {
-    let (config, key) = (Arc::clone(&handles.config), key.clone());
+    let config = Arc::clone(&handles.config);
+    let key = key.clone();
     let saved = blocking(move || key.save(&config.data_dir, slot)).await;
     saved.map_err(file_error("save the WireGuard key"))
 }

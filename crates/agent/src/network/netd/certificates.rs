@@ -58,11 +58,13 @@ struct Current {
 /// Runs for ever; without certificates, it sets no timer.
 pub(crate) async fn renew_certificates(handles: Arc<Handles>) {
     let netd = &handles.network.netd;
-    let (certificates, mut upstream) = (&netd.certificates, handles.link.upstream());
+    let certificates = &netd.certificates;
+    let mut upstream = handles.link.upstream();
     certificates.restore(&handles.checkpoint.take_mesh());
     let publish = || netd.send(&Order::Certificates(certificates.stored()));
     publish();
-    let (mut retry, mut pruned) = (Backoff::new(RETRY_MIN, RETRY_MAX), Instant::now());
+    let mut retry = Backoff::new(RETRY_MIN, RETRY_MAX);
+    let mut pruned = Instant::now();
     loop {
         let session = upstream.borrow_and_update().clone();
         let renewed = renew_due(certificates, &handles.config.node_name, session).await;
@@ -172,7 +174,8 @@ impl Slot {
     }
 
     async fn renew(&self, connection: Connection, node: &str, cas: Arc<str>) -> Result<(), Status> {
-        let (key, mut client) = (KeyPairFile::generate(), MeshClient::new(connection));
+        let key = KeyPairFile::generate();
+        let mut client = MeshClient::new(connection);
         let request = MeshCertificateRequest {
             node: node.to_owned(),
             spiffe_id: self.id.to_string(),

@@ -111,7 +111,8 @@ impl Netd {
     /// # Errors
     /// In words, if the server cannot listen for it.
     pub(super) async fn serve(&self, member: &Member) -> Result<(), String> {
-        let (pod, interface) = (&member.pod, &member.interface);
+        let pod = &member.pod;
+        let interface = &member.interface;
         let Some(process) = Process::of(interface.pid) else {
             return Ok(());
         };

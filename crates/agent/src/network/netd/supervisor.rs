@@ -116,7 +116,8 @@ impl Supervisor<'_> {
 
     /// Returns how the process has failed.
     async fn follow(&mut self, mut running: Running) -> String {
-        let (mut renewed, mut told) = (self.tls.changes(), None);
+        let mut renewed = self.tls.changes();
+        let mut told = None;
         let mut tick = interval(STANDING_EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let how = loop {
@@ -179,7 +180,8 @@ impl Supervisor<'_> {
                 addresses,
                 keep,
             } => {
-                let (network, (reply, done)) = (Arc::clone(&self.handles.network), oneshot::channel());
+                let network = Arc::clone(&self.handles.network);
+                let (reply, done) = oneshot::channel();
                 self.allowing.spawn(async move {
                     network
                         .command(Command::Resolved {

@@ -348,7 +348,8 @@ mod tests {
     fn another_engine_is_only_taken_without_pods_or_by_its_code() {
         let dir = tempfile::tempdir().unwrap();
         let identity = identity(&dir, "a");
-        let (one, two) = (engine("e", "/one"), engine("e", "/two"));
+        let one = engine("e", "/one");
+        let two = engine("e", "/two");
         identity.check_engine(&one, true, None).unwrap();
         let refusal = identity.check_engine(&two, true, None).unwrap_err();
         assert!(

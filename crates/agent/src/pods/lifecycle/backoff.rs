@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn a_clock_that_was_set_back_ends_the_wait() {
-        let (wait, at) = (Duration::from_secs(10), Time::from_secs(5000));
+        let wait = Duration::from_secs(10);
+        let at = Time::from_secs(5000);
         assert_eq!(until(at, wait, Time::from_secs(5001)), Time::from_secs(5010));
         assert_eq!(until(at, wait, Time::from_secs(1400)), Time::from_secs(1400));
     }

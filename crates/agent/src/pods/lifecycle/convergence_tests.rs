@@ -68,7 +68,8 @@ impl World {
             pod,
             ..Desired::default()
         };
-        let (observed, engine) = (Observed::default(), BTreeMap::new());
+        let observed = Observed::default();
+        let engine = BTreeMap::new();
         Self {
             desired,
             observed,

@@ -18,7 +18,9 @@ pub(super) fn status(
     now: Time,
     plan: &mut Plan<'_>,
 ) -> PodStatus {
-    let (mut inits, mut apps, mut ephemeral) = (Vec::new(), Vec::new(), Vec::new());
+    let mut inits = Vec::new();
+    let mut apps = Vec::new();
+    let mut ephemeral = Vec::new();
     for (container, role) in desired.containers() {
         let status = container_status(desired, observed, container, role, goal, now, plan);
         match role {

@@ -254,7 +254,8 @@ impl Manager {
 
 /// Whether nothing has changed that is of interest to the pod's task.
 fn same_metadata(old: &Pod, new: &Pod) -> bool {
-    let (old, new) = (&old.metadata, &new.metadata);
+    let old = &old.metadata;
+    let new = &new.metadata;
     old.labels == new.labels
         && old.annotations == new.annotations
         && old.deletion_timestamp == new.deletion_timestamp

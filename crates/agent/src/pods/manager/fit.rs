@@ -44,7 +44,8 @@ impl Room<'_> {
 
     /// Why a pod that has `granted` cannot have the requests of `wanted`: never, or not now.
     pub(super) fn resize_obstacle(&self, granted: &Pod, wanted: &Pod) -> Option<Obstacle> {
-        let (before, after) = (granted.requests(), wanted.requests());
+        let before = granted.requests();
+        let after = wanted.requests();
         let grows = |name: &str| after.get(name) > before.get(name);
         let obstacle = |reason: &str, (_, message)| Obstacle {
             reason: reason.to_owned(),

@@ -148,7 +148,8 @@ impl Loop {
         let now = clock::steady();
         for watched in self.watched.values_mut() {
             for (kind, probe) in watched.schedule.take_due(now) {
-                let (target, permits) = (watched.watch.target.clone(), Arc::clone(permits));
+                let target = watched.watch.target.clone();
+                let permits = Arc::clone(permits);
                 let stop = watched.stop.clone();
                 self.asked.spawn(async move {
                     stop.run_until_cancelled_owned(ask(target, kind, probe, permits))

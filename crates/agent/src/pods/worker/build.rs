@@ -125,7 +125,8 @@ async fn with_name_files(
     place: Place,
     kind: ContainerKind,
 ) -> Result<ContainerSpec, String> {
-    let (pod, address) = (Arc::clone(&job.desired.pod), job.address);
+    let pod = Arc::clone(&job.desired.pod);
+    let address = job.address;
     let directory = job.executor.volumes.name_files(&pod.metadata.uid);
     let directory = directory.map_err(|error| error.to_string())?;
     let is_holder = kind == ContainerKind::Holder;
@@ -209,7 +210,8 @@ fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Containe
 }
 
 async fn mounts(job: &Job, container: skep_api::Container, attempt: u32) -> Result<Vec<Mount>, String> {
-    let (executor, pod) = (Arc::clone(&job.executor), Arc::clone(&job.desired.pod));
+    let executor = Arc::clone(&job.executor);
+    let pod = Arc::clone(&job.desired.pod);
     let mounts = blocking(move || executor.volumes.mounts(&pod, &container, attempt));
     mounts.await.map_err(|error| error.to_string())
 }
@@ -260,8 +262,10 @@ struct Place {
 
 impl Place {
     fn of(job: &Job) -> Self {
-        let (executor, pod) = (&job.executor, &job.desired.pod);
-        let (own, machine) = (executor.config.connects_pods(), executor.machine.facts());
+        let executor = &job.executor;
+        let pod = &job.desired.pod;
+        let own = executor.config.connects_pods();
+        let machine = executor.machine.facts();
         Self {
             bridge: executor.addresses.bridge_name(),
             own: own.then(|| executor.network.names(pod, &machine.resolv_conf)),

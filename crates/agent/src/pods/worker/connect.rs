@@ -35,7 +35,8 @@ pub(crate) struct Connector {
 /// # Errors
 /// [`RuntimeError::Invalid`] where the command cannot be executed.
 pub(super) async fn begin(job: &Job, id: &str) -> Result<(), RuntimeError> {
-    let (connector, pod) = (&job.executor.connector, &job.desired.pod);
+    let connector = &job.executor.connector;
+    let pod = &job.desired.pod;
     let found = connector.runtime.container(id).await?;
     let container =
         found.ok_or_else(|| RuntimeError::Engine(format!("container {id} is gone right after its start")))?;

@@ -84,7 +84,9 @@ async fn termination_message(
     name: &str,
     run: &Run,
 ) -> String {
-    let (owned, uid, attempt) = (volumes.clone(), uid.to_owned(), run.attempt);
+    let owned = volumes.clone();
+    let uid = uid.to_owned();
+    let attempt = run.attempt;
     let file_of = name.to_owned();
     let words = blocking(move || owned.termination_message(&uid, &file_of, attempt)).await;
     let from_log = container.is_some_and(|container| {

@@ -198,8 +198,10 @@ impl Job {
         }
         self.renew_tokens().await;
         let tokens = Arc::clone(&self.tokens);
-        let (executor, pod) = (Arc::clone(&self.executor), Arc::clone(&self.desired.pod));
-        let (facts, refresh) = (self.facts(), self.volumes_ready);
+        let executor = Arc::clone(&self.executor);
+        let pod = Arc::clone(&self.desired.pod);
+        let facts = self.facts();
+        let refresh = self.volumes_ready;
         let result = blocking(move || {
             let sources = PodSources {
                 objects: &executor.objects,
@@ -239,7 +241,8 @@ impl Job {
         in_use::check(self)
             .await
             .map_err(|problem| (Vec::new(), problem))?;
-        let (executor, uid) = (Arc::clone(&self.executor), self.desired.pod.metadata.uid.clone());
+        let executor = Arc::clone(&self.executor);
+        let uid = self.desired.pod.metadata.uid.clone();
         // An empty cgroup is no reason to keep the pod.
         if let Err(error) = executor.runtime.remove_cgroup(&uid).await {
             tracing::warn!(pod = %self.desired.pod.metadata.key(), %error, "cannot remove the pod's cgroup");

@@ -31,7 +31,8 @@ pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> Done {
 
 /// Checks the container's image against the policies, and pulls it if necessary.
 pub(super) async fn obtain(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
-    let (name, verdict) = (&container.name, image_policy::check(job, container).await?);
+    let name = &container.name;
+    let verdict = image_policy::check(job, container).await?;
     let container = &Container {
         image: verdict.pinned(&container.image),
         ..container.clone()
@@ -112,7 +113,8 @@ pub(super) fn lacks_tag(info: &ImageInfo, image: &str) -> bool {
 }
 
 async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
-    let (name, image) = (&container.name, &container.image);
+    let name = &container.name;
+    let image = &container.image;
     job.note(name, false, "Pulling", format!("Pulling image \"{image}\""));
     let begin = Instant::now();
     match pull_as_any(job, image).await {

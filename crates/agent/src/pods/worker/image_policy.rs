@@ -25,7 +25,8 @@ struct Assigned<'a> {
 
 /// Asks a registry only for a pod that is older than a policy or a key.
 pub(super) async fn check(job: &Job, container: &Container) -> Result<Verdict, Problem> {
-    let (assigned, image) = (Assigned::of(job), &container.image);
+    let assigned = Assigned::of(job);
+    let image = &container.image;
     let policies = assigned.policies(image);
     if policies.is_empty() {
         return Ok(Verdict::default());

@@ -11,11 +11,9 @@ use crate::{blocking::blocking, storage::StorageError, volumes::Volumes};
 pub(super) async fn set_up(job: &Job) -> Result<(), StorageError> {
     for volume in &job.desired.pod.spec.volumes {
         let Some(source) = &volume.image else { continue };
-        let (volumes, pod, own) = (
-            job.executor.volumes.clone(),
-            Arc::clone(&job.desired.pod),
-            volume.clone(),
-        );
+        let volumes = job.executor.volumes.clone();
+        let pod = Arc::clone(&job.desired.pod);
+        let own = volume.clone();
         let Some(draft) = blocking(move || volumes.begin_image(&pod, &own)).await? else {
             continue;
         };

@@ -21,7 +21,8 @@ pub(super) async fn link(executor: &Executor, pod: &Arc<Pod>, container: &str, r
         id: run.id.clone(),
         file,
     };
-    let (volumes, linked) = (executor.volumes.clone(), Arc::clone(pod));
+    let volumes = executor.volumes.clone();
+    let linked = Arc::clone(pod);
     if let Err(error) = blocking(move || volumes.link_log(&root, &linked, &log)).await {
         tracing::warn!(pod = %pod.metadata.key(), %error, "log shippers will not find the log; see --pod-log-dir");
     }
@@ -29,7 +30,9 @@ pub(super) async fn link(executor: &Executor, pod: &Arc<Pod>, container: &str, r
 
 /// Removes the links of a run that is gone.
 pub(super) async fn unlink(executor: &Executor, pod: &Pod, id: &str) {
-    let (volumes, uid, id) = (executor.volumes.clone(), pod.metadata.uid.clone(), id.to_owned());
+    let volumes = executor.volumes.clone();
+    let uid = pod.metadata.uid.clone();
+    let id = id.to_owned();
     if let Err(error) = blocking(move || volumes.unlink_log(&uid, &id)).await {
         tracing::warn!(pod = %pod.metadata.key(), %error, "cannot remove the links to a log");
     }

@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn each_run_gets_fresh_files() {
         let directory = tempfile::tempdir().unwrap();
-        let (path, dns) = (directory.path(), ResolvConf::parse("nameserver 10.96.0.10"));
+        let path = directory.path();
+        let dns = ResolvConf::parse("nameserver 10.96.0.10");
         fs::write(path.join(HOSTS), "changed by the previous run").unwrap();
         let mut spec = ContainerSpec {
             read_only_root: true,
@@ -101,7 +102,8 @@ mod tests {
     #[test]
     fn a_containers_own_mount_wins_in_that_container() {
         let directory = tempfile::tempdir().unwrap();
-        let (mut spec, mut joining) = (ContainerSpec::default(), ContainerSpec::default());
+        let mut spec = ContainerSpec::default();
+        let mut joining = ContainerSpec::default();
         spec.mounts.push(Mount {
             source: "/own".into(),
             target: "/etc//hosts".to_owned(),

@@ -27,7 +27,8 @@ impl Worker {
             self.observed
                 .images
                 .retain(|name, _| before.get(name) == desired.hashes.get(name));
-            let (told, own) = (&desired.pod.status, &mut self.observed.status);
+            let told = &desired.pod.status;
+            let own = &mut self.observed.status;
             if desired.pod.is_terminal() && !matches!(own.phase, PodPhase::Succeeded | PodPhase::Failed) {
                 // A client has ended the pod.
                 (own.phase, own.reason, own.message) =
@@ -109,7 +110,8 @@ impl Worker {
         let handles = Arc::clone(&self.handles);
         self.tasks.spawn(async move {
             let _weighing = measuring;
-            let (owned, measured) = (handles.volumes.clone(), Arc::clone(&pod));
+            let owned = handles.volumes.clone();
+            let measured = Arc::clone(&pod);
             let mut exceeded = blocking(move || owned.exceeded(&measured))
                 .await
                 .map_err(|error| error.to_string());
@@ -132,7 +134,8 @@ impl Worker {
             return;
         }
         self.looking.insert(id.clone(), false);
-        let (handles, desired) = (Arc::clone(&self.handles), self.desired.clone());
+        let handles = Arc::clone(&self.handles);
+        let desired = self.desired.clone();
         self.tasks.spawn(async move {
             let seen = examine::look(&handles.connector, &desired, &id).await;
             let seen = seen.map(|seen| vec![seen]);

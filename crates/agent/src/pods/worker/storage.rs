@@ -56,7 +56,8 @@ pub(super) async fn exceeded(
     let Some(all) = limit_of_all(pod) else {
         return Ok(None);
     };
-    let (owned, measured) = (volumes.clone(), Arc::clone(pod));
+    let owned = volumes.clone();
+    let measured = Arc::clone(pod);
     let volumes = blocking(move || owned.usage(&measured)).await;
     let used = used.saturating_add(volumes.unwrap_or_default());
     Ok((used > bytes(all))

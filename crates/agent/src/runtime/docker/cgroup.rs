@@ -25,7 +25,8 @@ pub(super) async fn ensure(client: &Client, pod_uid: &str, spec: CgroupSpec) -> 
     let components = client.version().await.map_err(error::from)?.components;
     let mut components = components.iter().flatten();
     let is_curved = components.any(|one| has_weight_curve(&one.name, &one.version));
-    let (limits, name) = (Limits::of(spec, is_curved), name(pod_uid));
+    let limits = Limits::of(spec, is_curved);
+    let name = name(pod_uid);
     let made = match client.info().await.map_err(error::from)?.cgroup_driver {
         Some(Driver::SYSTEMD) => make_slice(&name, &limits).await,
         Some(Driver::CGROUPFS) => make_directories(Path::new(CGROUPS), &name, &limits),
@@ -201,7 +202,8 @@ fn remove_directories(name: &str) -> io::Result<()> {
 }
 
 fn set(directory: &Path, file: &str, value: impl std::fmt::Display) -> io::Result<()> {
-    let (path, text) = (directory.join(file), format!("{value}"));
+    let path = directory.join(file);
+    let text = format!("{value}");
     let opened = fs::File::options().write(true).open(&path);
     let written = opened.and_then(|mut file| io::Write::write_all(&mut file, text.as_bytes()));
     written.map_err(|failure| io::Error::new(failure.kind(), format!("{}: {failure}", path.display())))

@@ -102,7 +102,8 @@ pub(super) fn quota(limit_millis: i64) -> Option<i64> {
 }
 
 fn host_config(spec: &ContainerSpec) -> HostConfig {
-    let (memory, quota) = (memory(spec.memory_limit_bytes), quota(spec.cpu_limit_millis));
+    let memory = memory(spec.memory_limit_bytes);
+    let quota = quota(spec.cpu_limit_millis);
     HostConfig {
         cpu_shares: Some(spec.cpu_shares).filter(|shares| *shares > 0),
         cpu_period: quota.map(|_| CPU_PERIOD),

@@ -61,7 +61,8 @@ mod tests {
     use super::*;
 
     fn decoded(mut frames: Frames, pieces: &[&[u8]]) -> Vec<Output> {
-        let (mut bytes, mut outputs) = (BytesMut::new(), Vec::new());
+        let mut bytes = BytesMut::new();
+        let mut outputs = Vec::new();
         for piece in pieces {
             bytes.extend_from_slice(piece);
             while let Some(output) = frames.decode(&mut bytes).expect("it is read") {

@@ -35,10 +35,8 @@ pub(super) async fn pull(
 
 /// The engine takes a refresh token in a field of its own only.
 fn for_engine(credentials: &Credentials) -> DockerCredentials {
-    let (secret, is_token) = (
-        Some(credentials.password.clone()),
-        credentials.username == skep_image_registry::IDENTITY_TOKEN,
-    );
+    let secret = Some(credentials.password.clone());
+    let is_token = credentials.username == skep_image_registry::IDENTITY_TOKEN;
     let (identitytoken, password) = if is_token { (secret, None) } else { (None, secret) };
     DockerCredentials {
         username: (!is_token).then(|| credentials.username.clone()),

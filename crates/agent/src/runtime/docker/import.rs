@@ -32,7 +32,8 @@ struct SingleImage {
 #[async_trait]
 impl EngineImport for Docker {
     async fn import(&self, store: &Store, manifest: &Manifest, name: &Reference) -> Result<(), RuntimeError> {
-        let (client, name) = (self.client().await?, engine_name(name));
+        let client = self.client().await?;
+        let name = engine_name(name);
         match pull(client, store, manifest, &name).await {
             // A remote or rootless engine has another loopback.
             Err(RuntimeError::Engine(message)) if message.contains("connection refused") => {

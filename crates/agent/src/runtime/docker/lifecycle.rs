@@ -90,10 +90,8 @@ pub(super) async fn set_cpus(client: &Client, id: &str, cpus: &str) -> Result<()
 }
 
 pub(super) async fn resize(client: &Client, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
-    let (memory, quota) = (
-        create::memory(spec.memory_limit_bytes),
-        create::quota(spec.cpu_limit_millis),
-    );
+    let memory = create::memory(spec.memory_limit_bytes);
+    let quota = create::quota(spec.cpu_limit_millis);
     let update = ContainerUpdateBody {
         cpu_shares: Some(spec.cpu_shares),
         cpu_period: quota.map(|_| create::CPU_PERIOD),

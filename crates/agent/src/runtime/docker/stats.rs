@@ -19,7 +19,8 @@ impl EngineStats for Docker {
 }
 
 fn convert(stats: ContainerStatsResponse) -> Option<Stats> {
-    let (cpu, memory) = (stats.cpu_stats?, stats.memory_stats.unwrap_or_default());
+    let cpu = stats.cpu_stats?;
+    let memory = stats.memory_stats.unwrap_or_default();
     let throttling = cpu.throttling_data.unwrap_or_default();
     let part = |keys: [&str; 2]| {
         keys.into_iter()

@@ -111,7 +111,8 @@ impl EngineStorage for Docker {
     }
 
     async fn unpack_image(&self, image: &str, directory: &Path) -> Result<(), RuntimeError> {
-        let (client, directory) = (self.client().await?, directory.to_owned());
+        let client = self.client().await?;
+        let directory = directory.to_owned();
         let id = self.create_idle(image, Vec::new()).await?;
         let export = client.export_container(&id).map_err(io::Error::other).boxed();
         let export = SyncIoBridge::new(StreamReader::new(export));

@@ -60,19 +60,15 @@ fn variables_end_at_the_limits_of_the_kernel() {
 
 #[test]
 fn commands_arguments_and_sub_paths_end_at_the_limits_of_the_kernel() {
-    let (env, image, dns) = (
-        [("V".to_owned(), "x".repeat(100_000))],
-        ImageInfo::default(),
-        Dns::default(),
-    );
+    let env = [("V".to_owned(), "x".repeat(100_000))];
+    let image = ImageInfo::default();
+    let dns = Dns::default();
     let built = |fields| {
-        let (pod, inputs) = (
-            pod_of(fields),
-            Inputs {
-                env: &env,
-                ..super::inputs(&image, &dns)
-            },
-        );
+        let pod = pod_of(fields);
+        let inputs = Inputs {
+            env: &env,
+            ..super::inputs(&image, &dns)
+        };
         expand_sub_paths(&pod.spec.containers[0], &env)?;
         spec::container(&pod, &pod.spec.containers[0], &inputs).map(drop)
     };

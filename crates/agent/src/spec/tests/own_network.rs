@@ -18,7 +18,8 @@ fn build(
     conf: &str,
     is_holder: bool,
 ) -> Result<ContainerSpec, SpecError> {
-    let (dns, conf) = (Dns::default(), ResolvConf::parse(conf));
+    let dns = Dns::default();
+    let conf = ResolvConf::parse(conf);
     let own = OwnNetwork {
         gate: Path::new("/gate"),
         dns: &conf,

@@ -88,7 +88,8 @@ impl Listing {
 
     /// True if the entry is unchanged with all that it contains; it then has one line for all.
     fn compare(&self, entry: &Entry, unchanged: &mut Unchanged) -> io::Result<bool> {
-        let (mut is_whole, start) = (self.has(entry), unchanged.lines().len());
+        let mut is_whole = self.has(entry);
+        let start = unchanged.lines().len();
         entry.for_each_child(|child| {
             is_whole &= self.compare(&child, unchanged)?;
             Ok(())

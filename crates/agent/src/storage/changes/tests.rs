@@ -167,10 +167,8 @@ async fn deep_directories_sparse_files_and_pipes_come_back() {
 #[tokio::test]
 async fn changes_reach_nothing_outside_the_volume() {
     let outside = Volume::with("echo secret >file");
-    let (linking, plain) = (
-        Volume::with("mkdir in; echo 1 >in/file"),
-        Volume::with("mkdir out; echo 2 >out/file"),
-    );
+    let linking = Volume::with("mkdir in; echo 1 >in/file");
+    let plain = Volume::with("mkdir out; echo 2 >out/file");
     symlink(&outside.data, linking.data.join("out")).unwrap();
     let swapped = Volume::with("");
     symlink(&outside.data, swapped.data.join("in")).unwrap();

@@ -39,7 +39,8 @@ pub(in crate::storage) async fn apply(
 ) -> Result<()> {
     let mut changes = pin!(changes);
     let (unchanged, first) = Unchanged::read(&mut changes).await?;
-    let (directory, aside) = (data.to_owned(), data.with_file_name("unchanged"));
+    let directory = data.to_owned();
+    let aside = data.with_file_name("unchanged");
     let (unchanged, directory, aside) = blocking(move || {
         unchanged.set_aside(&directory, &aside)?;
         Ok::<_, StorageError>((unchanged, directory, aside))
@@ -122,7 +123,8 @@ fn in_parent(root: &File, path: &Path, change: impl FnOnce(&Path) -> io::Result<
         .zip(path.file_name())
         .ok_or(io::ErrorKind::InvalidFilename)?;
     let parent = walk::open_below(root, parent)?;
-    let (entry, parent) = (walk::at(&parent, name), File::from(parent));
+    let entry = walk::at(&parent, name);
+    let parent = File::from(parent);
     let modified = parent.metadata()?.modified()?;
     change(&entry)?;
     parent.set_modified(modified)

@@ -66,11 +66,9 @@ fn share(root: &Path) -> Result<()> {
 
 /// The staging path and the target path.
 pub(super) fn paths(root: &Path, wanted: &Wanted) -> (PathBuf, PathBuf) {
-    let (volumes, name, uid) = (
-        root.join(VOLUMES),
-        wanted.directory_name(),
-        &wanted.pod.metadata.uid,
-    );
+    let volumes = root.join(VOLUMES);
+    let name = wanted.directory_name();
+    let uid = &wanted.pod.metadata.uid;
     if wanted.is_block() {
         let devices = volumes.join("volumeDevices");
         return (

@@ -186,7 +186,8 @@ async fn save(storage: &Arc<Storage>, name: &str, record: &Use, publication: &Pu
     if storage.csi.publication(&slot).as_ref() == Some(publication) {
         return Ok(());
     }
-    let (storage, publication) = (Arc::clone(storage), publication.clone());
+    let storage = Arc::clone(storage);
+    let publication = publication.clone();
     let record = Use {
         csi: Some(publication.clone()),
         ..record.clone()

@@ -52,11 +52,9 @@ pub(in crate::storage) async fn publish(
     publication.needs_attachment = calls.needs_attachment();
     save(storage, &wanted.name, record, &publication).await?;
     let context = wait(storage, || calls.publish_context()).await?;
-    let (planned, described, node) = (
-        publication.clone(),
-        wanted.clone(),
-        storage.config.node_name.clone(),
-    );
+    let planned = publication.clone();
+    let described = wanted.clone();
+    let node = storage.config.node_name.clone();
     blocking(move || directory::create_for(&planned, &described, &node)).await?;
     if let Some(path) = publication.staging.clone() {
         let request = calls.stage_request(&publication, context.clone())?;
@@ -84,7 +82,8 @@ pub(in crate::storage) async fn publish(
             calls.socket.publish(request),
         )
         .await?;
-    let (placed, is_inline) = (publication.clone(), wanted.bound.is_none());
+    let placed = publication.clone();
+    let is_inline = wanted.bound.is_none();
     blocking(move || directory::check_published(&placed, is_inline)).await?;
     if upkeep::awaits_expansion(wanted) {
         // The failure is in the claim's status, and keeps no pod from its data.
@@ -98,7 +97,8 @@ pub(in crate::storage) async fn publish(
 
 /// Anyone who may create a pod chooses the attributes of an inline volume, so a driver has to declare that it expects those.
 fn check_lifecycle(wanted: &Wanted) -> Result<()> {
-    let (mode, driver) = (wanted.lifecycle(), &wanted.source.driver);
+    let mode = wanted.lifecycle();
+    let driver = &wanted.source.driver;
     if wanted.spec.volume_lifecycle_modes.contains(&mode) {
         return Ok(());
     }
@@ -143,7 +143,8 @@ impl<'a> Calls<'a> {
         if !self.needs_attachment() {
             return Ok(Map::new());
         }
-        let (storage, source) = (self.storage, &self.wanted.source);
+        let storage = self.storage;
+        let source = &self.wanted.source;
         let object = storage.objects.csi(
             Kind::VolumeAttachment,
             source.attachment(&storage.config.node_name),

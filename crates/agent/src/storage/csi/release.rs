@@ -32,7 +32,8 @@ pub(crate) async fn release_pod(storage: &Arc<Storage>, uid: &str) -> Result<()>
         return Ok(());
     }
     // Two volumes of the pod may be one at the driver.
-    let (volumes, unmounted) = (storage.volumes.clone(), slots.clone());
+    let volumes = storage.volumes.clone();
+    let unmounted = slots.clone();
     blocking(move || {
         unmounted
             .iter()
@@ -58,7 +59,8 @@ pub(crate) fn unmount_all(data_dir: &Path) {
 }
 
 async fn release(storage: &Arc<Storage>, slot: &Slot) -> Result<()> {
-    let (data_dir, (uid, name)) = (storage.data_dir.clone(), slot.clone());
+    let data_dir = storage.data_dir.clone();
+    let (uid, name) = slot.clone();
     let record = blocking(move || Use::read(&data_dir, &uid, &name)).await?;
     // A backup may be reading the target.
     let _no_reader = storage.lock_shared(&record.unwrap_or_default().volume_id).await;
@@ -88,7 +90,8 @@ async fn release(storage: &Arc<Storage>, slot: &Slot) -> Result<()> {
         }
         remove(&publication, path).await?;
     }
-    let (storage, slot) = (Arc::clone(storage), slot.clone());
+    let storage = Arc::clone(storage);
+    let slot = slot.clone();
     blocking(move || {
         Use::remove(&storage.data_dir, &slot.0, &slot.1)?;
         storage.csi.update(|state| drop(state.publications.remove(&slot)));
@@ -126,6 +129,7 @@ fn undone(publication: &Publication, answer: std::result::Result<(), CallError>)
 }
 
 async fn remove(publication: &Publication, path: &Path) -> Result<()> {
-    let (driver, path) = (publication.driver.clone(), path.to_owned());
+    let driver = publication.driver.clone();
+    let path = path.to_owned();
     blocking(move || directory::remove(&path, &driver)).await
 }

@@ -48,7 +48,9 @@ enum Call {
 
 /// Runs for ever, with a task for each publication: a driver that hangs holds up no other volume.
 pub(super) async fn run(storage: &Arc<Storage>) {
-    let (mut news, mut running, mut tasks) = (storage.csi.news.subscribe(), BTreeSet::new(), JoinSet::new());
+    let mut news = storage.csi.news.subscribe();
+    let mut running = BTreeSet::new();
+    let mut tasks = JoinSet::new();
     loop {
         let slots = Vec::from_iter(storage.csi.state.locked().publications.keys().cloned());
         for slot in slots.into_iter().filter(|slot| running.insert(slot.clone())) {
@@ -79,7 +81,8 @@ pub(super) fn awaits_expansion(wanted: &Wanted) -> bool {
 
 /// Grows the file system to the volume's size, and reports the result.
 pub(super) async fn expand(calls: &Calls<'_>, publication: &Publication) -> Result<()> {
-    let (storage, wanted) = (calls.storage, calls.wanted);
+    let storage = calls.storage;
+    let wanted = calls.wanted;
     let Some((_, volume)) = &wanted.bound else {
         return Ok(());
     };
@@ -216,7 +219,8 @@ impl Upkeep {
 
     /// An error comes with the reason of its event.
     async fn look(&mut self) -> std::result::Result<(), (&'static str, StorageError)> {
-        let (storage, (uid, name)) = (Arc::clone(&self.storage), self.slot.clone());
+        let storage = Arc::clone(&self.storage);
+        let (uid, name) = self.slot.clone();
         if storage.has_ended(&uid) {
             return release_if_stopped(&storage, &uid)
                 .await
@@ -231,7 +235,8 @@ impl Upkeep {
         else {
             return Ok(());
         };
-        let (mut grown, mut republished) = (Ok(()), Ok(()));
+        let mut grown = Ok(());
+        let mut republished = Ok(());
         if self.grows(&wanted) {
             grown = call(&storage, &wanted, volume, Call::Expand).await;
             let size = wanted.bound.as_ref().map(|(_, volume)| volume.size());

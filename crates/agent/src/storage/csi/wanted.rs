@@ -119,7 +119,8 @@ impl Wanted {
 
     /// The volume's attributes, with the pod's identity and tokens if the driver asks for them.
     pub(super) async fn context_for_pod(&self, storage: &Storage) -> Result<Map> {
-        let (meta, mut context) = (&self.pod.metadata, self.source.volume_attributes.clone());
+        let meta = &self.pod.metadata;
+        let mut context = self.source.volume_attributes.clone();
         let identity = [
             ("pod.name", meta.name.as_str()),
             ("pod.namespace", &meta.namespace),

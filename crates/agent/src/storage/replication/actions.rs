@@ -47,7 +47,8 @@ impl Target {
             (Action::Demote, Some(slot)) => self.unmount(slot, false).await?,
             _ => {}
         }
-        let (target, local) = (self.clone(), local.clone());
+        let target = self.clone();
+        let local = local.clone();
         blocking(move || match (action, local.slot.zip(local.status)) {
             (Action::Create, _) => target.create(),
             (Action::Up, _) => target.up(),
@@ -75,7 +76,8 @@ impl Target {
     }
 
     pub(super) async fn enlarge(&self) -> Result<()> {
-        let (directory, bytes) = (self.directory.clone(), size_bytes(&self.volume));
+        let directory = self.directory.clone();
+        let bytes = size_bytes(&self.volume);
         blocking(move || files::enlarge(&directory.place()?.path, bytes)).await
     }
 

@@ -80,10 +80,8 @@ impl LocalCopy {
 
     /// Runs until the node has no copy and no device any more; returns the volume's uid.
     pub(super) async fn run(mut self, mut statuses: watch::Receiver<Statuses>) -> String {
-        let (mut assigned, uid) = (
-            self.handles.storage.assigned.subscribe(),
-            self.volume.metadata.uid.clone(),
-        );
+        let mut assigned = self.handles.storage.assigned.subscribe();
+        let uid = self.volume.metadata.uid.clone();
         let find =
             |all: &Vec<Arc<PersistentVolume>>| all.iter().find(|volume| volume.metadata.uid == uid).cloned();
         loop {

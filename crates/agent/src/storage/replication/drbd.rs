@@ -68,7 +68,8 @@ pub(super) fn up(slot: Slot, place: &Path) -> Result<()> {
         setup(&["down", &slot.resource()])?;
     }
     let loops = files::Loops::attach(place)?;
-    let (resource, minor) = (slot.resource(), slot.to_string());
+    let resource = slot.resource();
+    let minor = slot.to_string();
     setup(&["new-resource", &resource])?;
     setup(&["new-minor", &resource, &minor, "0"])?;
     setup(

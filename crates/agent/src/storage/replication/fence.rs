@@ -22,7 +22,8 @@ const MAJOR: u32 = 147;
 /// When a frozen device is given up, DRBD reports success for the writes that had reached its own disk, which the other copy may lack.
 /// No process may live to pass that on. The engine cannot ensure this: it signals only a container's first process, and then waits.
 pub(super) async fn kill_users(storage: &Storage, id: &str) -> Result<()> {
-    let (data_dir, id) = (storage.data_dir.clone(), id.to_owned());
+    let data_dir = storage.data_dir.clone();
+    let id = id.to_owned();
     let uses = blocking(move || users::of(&data_dir, &id)).await?;
     let containers = pause::containers(storage, uses).await?;
     let ids: Vec<String> = containers.into_iter().map(|container| container.id).collect();

@@ -43,7 +43,8 @@ pub(super) struct Loop(pub(super) String);
 
 /// Makes the image in a new directory a copy.
 pub(in crate::storage) fn add_metadata(place: &Path, bytes: u64, content: Content) -> Result<()> {
-    let (metadata, epoch) = (place.join(METADATA), place.join(EPOCH));
+    let metadata = place.join(METADATA);
+    let epoch = place.join(EPOCH);
     loop_file::reserve(&metadata, metadata_bytes(bytes))?;
     drbdmeta(place, &["create-md"])?;
     if content == Content::Data {
@@ -81,10 +82,8 @@ pub(super) fn load(place: &Path) -> Option<Stored> {
 }
 
 pub(super) fn store(place: &Path, stored: Stored) -> Result<()> {
-    let (path, text) = (
-        place.join(EPOCH),
-        serde_json::to_string(&stored).expect("a number and flags"),
-    );
+    let path = place.join(EPOCH);
+    let text = serde_json::to_string(&stored).expect("a number and flags");
     let file = File::options().write(true).open(&path).at("open", &path)?;
     let written = file.write_all_at(format!("{text:EPOCH_BYTES$}").as_bytes(), 0);
     written.and_then(|()| file.sync_data()).at("write", &path)

@@ -27,7 +27,8 @@ const SCRIPT: &str = include_str!("helper.sh");
 /// Idempotent.
 pub(super) fn install(data_dir: &Path) -> Result<()> {
     static ALONE: Mutex<()> = Mutex::new(());
-    let (_alone, script) = (ALONE.locked(), script(data_dir));
+    let _alone = ALONE.locked();
+    let script = script(data_dir);
     if script.as_os_str().len() > PATH_BYTES_MAX {
         return Err(StorageError::NotNow(format!(
             "DRBD takes a path of at most {PATH_BYTES_MAX} bytes for {}: give the agent a shorter --data-dir",

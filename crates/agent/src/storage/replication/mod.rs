@@ -45,11 +45,10 @@ pub(crate) struct Handles {
 
 /// Starts a task for each copy of this node, and wakes it when its device changes. Runs for ever.
 pub(crate) async fn supervise(handles: Arc<Handles>) {
-    let (mut assigned, statuses) = (
-        handles.storage.assigned.subscribe(),
-        watch::Sender::<Statuses>::default(),
-    );
-    let (mut tasks, mut running) = (JoinSet::new(), BTreeSet::new());
+    let mut assigned = handles.storage.assigned.subscribe();
+    let statuses = watch::Sender::<Statuses>::default();
+    let mut tasks = JoinSet::new();
+    let mut running = BTreeSet::new();
     loop {
         for volume in assigned.borrow_and_update().iter() {
             let has_copy = volume

@@ -32,7 +32,8 @@ pub(super) fn read() -> Result<Statuses> {
 }
 
 fn parse(text: &str) -> Statuses {
-    let (mut all, mut minor) = (Statuses::new(), None);
+    let mut all = Statuses::new();
+    let mut minor = None;
     for line in text.lines() {
         if let Some((number, state)) = line.split_once(": cs:") {
             minor = number.trim().parse().ok();

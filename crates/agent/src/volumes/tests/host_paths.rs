@@ -21,11 +21,9 @@ fn check(path: &Path, r#type: &str) -> Result<(), String> {
 #[test]
 fn each_type_takes_what_it_is_and_refuses_all_else() {
     let place = tempfile::tempdir().expect("a directory");
-    let (dir, file, socket) = (
-        place.path().join("dir"),
-        place.path().join("file"),
-        place.path().join("socket"),
-    );
+    let dir = place.path().join("dir");
+    let file = place.path().join("file");
+    let socket = place.path().join("socket");
     fs::create_dir(&dir).expect("a directory");
     fs::write(&file, "").expect("a file");
     let _listener = UnixListener::bind(&socket).expect("a socket");

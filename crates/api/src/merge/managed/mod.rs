@@ -142,7 +142,8 @@ pub fn take_stated(document: &mut Value) -> Option<Vec<ManagedFieldsEntry>> {
 
 /// Makes `new` equal to `live` if only the times of their entries differ, so that repeating a write changes nothing.
 pub fn keep_times(live: &Object, new: &mut Object) {
-    let (before, after) = (&live.meta().managed_fields, &mut new.meta_mut().managed_fields);
+    let before = &live.meta().managed_fields;
+    let after = &mut new.meta_mut().managed_fields;
     let mut pairs = before.iter().zip(after.iter());
     if before.len() == after.len()
         && pairs.all(|(a, b)| a.identity() == b.identity() && a.fields_v1 == b.fields_v1)

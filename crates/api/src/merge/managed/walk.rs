@@ -38,7 +38,8 @@ fn changed_part(
         return FieldSet::new(true, []);
     }
     let old = old.filter(|old| at.is_granular(old));
-    let (before, after) = (old.map(|old| at.parts(old)).unwrap_or_default(), at.parts(new));
+    let before = old.map(|old| at.parts(old)).unwrap_or_default();
+    let after = at.parts(new);
     let counts = members == Members::All || is_item || (after.is_empty() && new.is_object());
     let children = after.into_iter().map(|(step, (part, below))| {
         let old = before.get(&step).map(|(part, _)| *part);
@@ -96,7 +97,8 @@ fn merged_items(
     path: &Path<'_>,
 ) -> Result<Value, FieldError> {
     let steps = unique_steps(stated, at, path)?;
-    let (mut places, mut shared) = (Vec::new(), BTreeMap::new());
+    let mut places = Vec::new();
+    let mut shared = BTreeMap::new();
     for item in live {
         let step = at.step(&item);
         if !steps.contains(&step) {
@@ -105,7 +107,9 @@ fn merged_items(
             places.push(None);
         }
     }
-    let (mut places, mut items, mut pending) = (places.into_iter(), Vec::new(), Vec::new());
+    let mut places = places.into_iter();
+    let mut items = Vec::new();
+    let mut pending = Vec::new();
     for (index, item) in stated.iter().enumerate() {
         let before = shared.remove(&at.step(item));
         let has_place = before.is_some();
@@ -147,15 +151,18 @@ pub(super) fn prune(value: &mut Value, released: &FieldSet, kept: &FieldSet, at:
     }
     match value {
         Value::Object(fields) => fields.retain(|name, field| {
-            let (step, below) = (field_step(name), at.field(name));
-            let (released, kept) = (released.child(&step), kept.child(&step));
+            let step = field_step(name);
+            let below = at.field(name);
+            let released = released.child(&step);
+            let kept = kept.child(&step);
             prune(field, released, kept, below);
             let holds_others = below.is_shared() && below.is_granular(field) && !is_empty(field);
             released.is_empty() || !kept.is_empty() || holds_others
         }),
         Value::Array(items) => items.retain_mut(|item| {
             let step = at.step(item);
-            let (released, kept) = (released.child(&step), kept.child(&step));
+            let released = released.child(&step);
+            let kept = kept.child(&step);
             prune(item, released, kept, at.item());
             !released.is_member() || kept.is_member()
         }),

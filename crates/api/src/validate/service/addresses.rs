@@ -28,7 +28,8 @@ pub(super) fn check(service: &Service, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn cluster_ip(service: &Service, path: &Path<'_>, errors: &mut Errors) {
-    let (ip, kind) = (&service.spec.cluster_ip, service.spec.r#type);
+    let ip = &service.spec.cluster_ip;
+    let kind = service.spec.r#type;
     if service.is_headless() {
         if kind != ServiceType::ClusterIP {
             let message = format!("may not be None where the type is {kind:?}, which needs an address");
@@ -63,7 +64,8 @@ fn cluster_ips(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
 
 /// The rules that depend on the cluster or on the stored Service are those of the allocation.
 fn families(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
-    let (list, addresses) = (path.field("ipFamilies"), path.field("clusterIPs"));
+    let list = path.field("ipFamilies");
+    let addresses = path.field("clusterIPs");
     for (index, family) in spec.ip_families.iter().enumerate() {
         let address = spec
             .cluster_ips

@@ -122,7 +122,8 @@ fn load_balancer(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
 /// Checks immutable fields.
 pub(crate) fn update(old: &Service, new: &Service, path: &Path<'_>, errors: &mut Errors) {
     let both = |is: fn(&Service) -> bool| is(old) && is(new);
-    let (before, after) = (&old.spec, &new.spec);
+    let before = &old.spec;
+    let after = &new.spec;
     let has_address = both(|service| service.spec.r#type != ServiceType::ExternalName);
     if has_address && !before.cluster_ip.is_empty() && before.cluster_ip != after.cluster_ip {
         let message = format!(
@@ -138,7 +139,8 @@ pub(crate) fn update(old: &Service, new: &Service, path: &Path<'_>, errors: &mut
             "may not change while the type is LoadBalancer",
         );
     }
-    let (was, is) = (before.health_check_node_port, after.health_check_node_port);
+    let was = before.health_check_node_port;
+    let is = after.health_check_node_port;
     if both(Service::needs_health_check_port) && was != 0 && was != is {
         errors.immutable(
             &path.field("healthCheckNodePort"),

@@ -12,7 +12,9 @@ pub(super) fn check(service: &Service, path: &Path<'_>, errors: &mut Errors) {
     if spec.ports.is_empty() && !service.is_headless() && spec.r#type != ServiceType::ExternalName {
         errors.required(path, "is missing; write for example `- port: 80`");
     }
-    let (mut names, mut numbers, mut node_ports) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut numbers = BTreeSet::new();
+    let mut node_ports = BTreeSet::new();
     for (index, port) in spec.ports.iter().enumerate() {
         let path = path.index(index);
         if port.name.is_empty() && spec.ports.len() > 1 {

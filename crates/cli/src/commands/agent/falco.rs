@@ -17,7 +17,9 @@ const LINE_BYTES_MAX: usize = 256 << 10;
 /// If standard input cannot be read.
 pub(super) async fn run(here: &HereArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut input = BufReader::new(io::stdin());
-    let (mut number, mut is_new_line, mut code) = (0_u64, true, ExitCode::SUCCESS);
+    let mut number = 0_u64;
+    let mut is_new_line = true;
+    let mut code = ExitCode::SUCCESS;
     loop {
         let mut line = Vec::new();
         if (&mut input)

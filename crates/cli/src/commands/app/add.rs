@@ -129,10 +129,8 @@ pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
             .flatten()
             .is_some();
     if let Some(Document { id, value, .. }) = documents.last().filter(|_| !args.replace) {
-        let (live, new) = (
-            reads::find(ctx, id).await?.unwrap_or_default(),
-            &value["spec"]["source"],
-        );
+        let live = reads::find(ctx, id).await?.unwrap_or_default();
+        let new = &value["spec"]["source"];
         let stated = live["spec"]["source"]
             .as_object()
             .into_iter()
@@ -184,7 +182,8 @@ pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
 impl AddArgs {
     /// The Application is last.
     fn manifests(&self, namespace: &str) -> anyhow::Result<Vec<Value>> {
-        let (source, name) = (self.source()?, &self.name);
+        let source = self.source()?;
+        let name = &self.name;
         let object = |version: &str, kind: &str, name: &str| json!({ "apiVersion": version, "kind": kind, "metadata": { "name": name, "namespace": namespace } });
         let mut app = object("skep.io/v1", "Application", name);
         app["spec"] = json!({ "source": source });
@@ -215,10 +214,8 @@ impl AddArgs {
     }
 
     fn source(&self) -> anyhow::Result<ApplicationSource> {
-        let (text, pruning) = (
-            |text: &Option<String>| text.clone().unwrap_or_default(),
-            self.prune.pruning(),
-        );
+        let text = |text: &Option<String>| text.clone().unwrap_or_default();
+        let pruning = self.prune.pruning();
         Ok(ApplicationSource {
             git: self.git.clone().map(|url| GitSource {
                 url,

@@ -114,10 +114,8 @@ impl WaitArgs {
 }
 
 pub(super) async fn sync(args: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
-    let (app, options) = (
-        app::get(ctx, &args.name).await?,
-        args.wait.options(&args.prune, args.dry_run),
-    );
+    let app = app::get(ctx, &args.name).await?;
+    let options = args.wait.options(&args.prune, args.dry_run);
     if app.spec.source.is_none() {
         return app::sync(ctx, &app, &options).await;
     }
@@ -142,7 +140,8 @@ pub(super) async fn roll_back(
 }
 
 pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<()> {
-    let (app, pruning) = (app::get(ctx, &args.name).await?, args.data.pruning());
+    let app = app::get(ctx, &args.name).await?;
+    let pruning = args.data.pruning();
     if args.dry_run {
         return ctx
             .print(&(app::removal_text(ctx, &app, pruning).await? + "Nothing was changed (dry run)\n"));

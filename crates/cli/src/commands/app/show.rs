@@ -74,10 +74,8 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
 }
 
 pub(super) async fn status(args: &NameArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let (mut app, id) = (
-        app::get(ctx, &args.name).await?,
-        ResourceId::new(Kind::Application, ctx.namespace(), &args.name),
-    );
+    let mut app = app::get(ctx, &args.name).await?;
+    let id = ResourceId::new(Kind::Application, ctx.namespace(), &args.name);
     let judged = live::follow(ctx, &id, async |document: Option<&Value>| {
         let found = document.cloned().map(live::typed::<Application>).transpose()?;
         Ok(found.filter(|found| found.health().is_some()))

@@ -62,10 +62,8 @@ pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> 
         patches: args.patches,
         reset_values: args.reset_values,
     };
-    let (request, confirmation) = (
-        bundle::request(&bundle, &site)?,
-        confirm(!args.yes && !args.dry_run),
-    );
+    let request = bundle::request(&bundle, &site)?;
+    let confirmation = confirm(!args.yes && !args.dry_run);
     bundle::install(ctx, (&bundle, request), (&options, &args.nodes), confirmation).await
 }
 

@@ -104,7 +104,8 @@ fn default_public_key(ctx: &Context) -> PathBuf {
 }
 
 fn generate(private: &Path) -> anyhow::Result<()> {
-    let (key, public) = (SigningKey::generate()?, private.with_file_name(PUBLIC));
+    let key = SigningKey::generate()?;
+    let public = private.with_file_name(PUBLIC);
     ensure!(
         !public.exists(),
         "{} belongs to another key: name a private key with --key; \

@@ -29,7 +29,8 @@ pub(super) fn run(args: &SbomArgs) -> anyhow::Result<()> {
         return output::write_data(&String::from_utf8(bundle.file(SBOM)?)?);
     };
     let extract = |name: &str| {
-        let (path, content) = (directory.join(name), bundle.file(name)?);
+        let path = directory.join(name);
+        let content = bundle.file(name)?;
         let written = fs::create_dir_all(path.with_file_name("")).and_then(|()| fs::write(&path, content));
         written.with_context(|| format!("cannot write {}", path.display()))?;
         output::write(&format!("{}\n", path.display()))

@@ -33,7 +33,8 @@ pub(crate) async fn renew(ctx: &Context) -> anyhow::Result<Option<String>> {
     let Some(context) = chosen(&config, ctx) else {
         return Ok(None);
     };
-    let (cluster, user) = (config.cluster(&context.cluster), config.user(&context.user));
+    let cluster = config.cluster(&context.cluster);
+    let user = config.user(&context.user);
     let (Some(cluster), Some(user)) = (cluster, user) else {
         return Ok(None);
     };
@@ -59,7 +60,8 @@ pub(crate) async fn renew(ctx: &Context) -> anyhow::Result<Option<String>> {
     if ctx.options().server.is_some() && !descends(&issued, present.bundle())? {
         bail!("the server that was asked is of another cluster than the context: choose one with --context");
     }
-    let (mut cluster, mut user) = (cluster.clone(), user.clone());
+    let mut cluster = cluster.clone();
+    let mut user = user.clone();
     cluster.certificate_authority_data = STANDARD.encode(&issued.ca_bundle_pem);
     user.client_certificate_data = STANDARD.encode(&issued.certificate_pem);
     user.client_key_data = STANDARD.encode(key.pem().as_bytes());
@@ -105,7 +107,8 @@ mod tests {
     #[test]
     fn a_certificate_of_another_cluster_is_not_taken() {
         let now = Time::from(jiff::Timestamp::now());
-        let (first, other) = (Ca::create(now), Ca::create(now));
+        let first = Ca::create(now);
+        let other = Ca::create(now);
         let second = first.successor(now).unwrap();
         let issued = |ca: &Ca| {
             let validity = Validity::from(now, std::time::Duration::from_secs(3600));

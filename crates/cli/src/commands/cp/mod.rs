@@ -75,7 +75,8 @@ pub(crate) async fn run(args: CpArgs, ctx: &Context) -> anyhow::Result<ExitCode>
 }
 
 async fn copy(args: &CpArgs, ctx: &Context) -> anyhow::Result<()> {
-    let (container, preserve) = (args.container.as_deref(), !args.no_preserve);
+    let container = args.container.as_deref();
+    let preserve = !args.no_preserve;
     match (Remote::parse(&args.source), Remote::parse(&args.destination)) {
         (Some(source), None) => {
             let destination = Destination {

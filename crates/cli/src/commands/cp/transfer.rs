@@ -18,7 +18,8 @@ use crate::output::progress;
 pub(super) async fn upload(ctx: &Context, source: PathBuf, start: CopyStart) -> anyhow::Result<()> {
     let (PodStream { sender, mut answers }, _) = PodStream::connect(ctx, Input::Copy(start)).await?;
     let send = async {
-        let (mut packed, bar) = (archive::pack(Root::LOCAL, source), progress(0));
+        let mut packed = archive::pack(Root::LOCAL, source);
+        let bar = progress(0);
         while let Some(message) = packed.recv().await {
             match message? {
                 Packed::Size(bytes) => bar.set_length(bytes),

@@ -34,7 +34,8 @@ impl DataArgs {
     /// # Errors
     /// If a file cannot be read, or a key is invalid or duplicate.
     pub(super) fn config_map(&self) -> anyhow::Result<Value> {
-        let (mut texts, mut binaries) = (Map::new(), Map::new());
+        let mut texts = Map::new();
+        let mut binaries = Map::new();
         for (key, bytes) in self.read()? {
             match String::from_utf8(bytes) {
                 Ok(text) => texts.insert(key, text.into()),

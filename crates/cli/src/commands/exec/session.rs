@@ -33,7 +33,8 @@ pub(super) enum Ended {
 pub(super) async fn run(stream: PodStream, console: Console) -> anyhow::Result<Ended> {
     let upward = up(stream.sender, console.stdin, console.tty)?;
     let downward = down(stream.answers, tokio::io::stdout(), tokio::io::stderr());
-    let (mut hangup, mut terminate) = (signal(SignalKind::hangup())?, signal(SignalKind::terminate())?);
+    let mut hangup = signal(SignalKind::hangup())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     tokio::select! {
         code = downward => code.map(Ended::Command),
         never = upward => match never {},
@@ -137,7 +138,8 @@ mod tests {
             output(Output::ExitCode(3)),
             output(Output::Stdout(b"late".to_vec())),
         ]);
-        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut err = Vec::new();
         assert_eq!(down(answers, &mut out, &mut err).await.unwrap(), 3);
         assert_eq!((out.as_slice(), err.as_slice()), (&b"out"[..], &b"err"[..]));
     }

@@ -71,7 +71,8 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
     if args.dry_run {
         return Ok(ExitCode::SUCCESS);
     }
-    let (unreachable, untouched) = (members.len() - reachable.len(), reachable.len() - ready - failed);
+    let unreachable = members.len() - reachable.len();
+    let untouched = reachable.len() - ready - failed;
     say(&format!(
         "{ready} ready, {failed} failed, {unreachable} unreachable, {untouched} not started"
     ));

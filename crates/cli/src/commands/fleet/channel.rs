@@ -92,7 +92,8 @@ pub(super) fn enroll(
         Channel::open(channel)?.remove(site)?;
         return output::write(&format!("site {site} removed\n"));
     }
-    let (channel, token) = (Channel::create(channel)?, token::make());
+    let channel = Channel::create(channel)?;
+    let token = token::make();
     channel.enroll(site, &token)?;
     eprintln!(
         "This token replaces any earlier one of {site}. With it in the file `password`, run there:\n  \
@@ -123,7 +124,8 @@ pub(super) async fn publish(args: PublishArgs, ctx: &Context) -> anyhow::Result<
             channel.name()
         ));
     }
-    let (revision, directory) = (pull::short(&bundle.revision()), args.channel.display());
+    let revision = pull::short(&bundle.revision());
+    let directory = args.channel.display();
     output::write(&format!(
         "{revision} is published: `skep fleet status --channel {directory}` shows its progress\n"
     ))
@@ -158,10 +160,8 @@ pub(super) async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
     let listener = TcpListener::bind(args.listen)
         .await
         .with_context(|| format!("--listen {}", args.listen))?;
-    let (scheme, address) = (
-        if tls.is_some() { "https" } else { "http" },
-        listener.local_addr()?,
-    );
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let address = listener.local_addr()?;
     output::write(&String::from_iter(
         names
             .iter()

@@ -45,7 +45,8 @@ impl MemberArgs {
         );
         let mut members = Vec::new();
         for named in contexts {
-            let (labels, name) = (labels_of(&named.context), named.name);
+            let labels = labels_of(&named.context);
+            let name = named.name;
             if selector.matches(&labels) && options.context.as_ref().is_none_or(|only| *only == name) {
                 let ctx = ctx.with_context(&name)?;
                 members.push(Member { name, labels, ctx });

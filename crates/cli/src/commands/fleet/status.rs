@@ -134,10 +134,8 @@ fn table(rows: &[Row<'_>]) -> String {
             .iter()
             .map(|(key, value)| format!("{key}={value}"))
             .collect();
-        let (status, version) = (
-            format!("{:?}", row.status),
-            row.version.clone().unwrap_or_default(),
-        );
+        let status = format!("{:?}", row.status);
+        let version = row.version.clone().unwrap_or_default();
         let cells = [
             row.name.to_owned(),
             status,

@@ -61,10 +61,12 @@ fn rank(value: &Value) -> u8 {
 
 fn natural(mut left: &str, mut right: &str) -> Ordering {
     loop {
-        let (left_number, right_number) = (digits(left), digits(right));
+        let left_number = digits(left);
+        let right_number = digits(right);
         if !left_number.is_empty() && !right_number.is_empty() {
             let value = |text: &str| text.trim_start_matches('0').to_owned();
-            let (a, b) = (value(left_number), value(right_number));
+            let a = value(left_number);
+            let b = value(right_number);
             let order = a.len().cmp(&b.len()).then_with(|| a.cmp(&b));
             if order.is_ne() {
                 return order;
@@ -72,7 +74,8 @@ fn natural(mut left: &str, mut right: &str) -> Ordering {
             (left, right) = (&left[left_number.len()..], &right[right_number.len()..]);
             continue;
         }
-        let (mut left_rest, mut right_rest) = (left.chars(), right.chars());
+        let mut left_rest = left.chars();
+        let mut right_rest = right.chars();
         match (left_rest.next(), right_rest.next()) {
             (None, None) => return Ordering::Equal,
             (a, b) if a != b => return a.cmp(&b),

@@ -63,10 +63,8 @@ struct Target {
 impl Push {
     pub(super) async fn run(self, ctx: &Context, cluster: &Cluster) -> anyhow::Result<()> {
         self.target.check(self.images.len())?;
-        let (engine, remote) = (
-            Engine::from_env(),
-            Remote::new(Auth::Machine).insecure(self.plain_http),
-        );
+        let engine = Engine::from_env();
+        let remote = Remote::new(Auth::Machine).insecure(self.plain_http);
         for image in &self.images {
             let name = image.familiar();
             if self.is_in_engine(&engine, image).await? {
@@ -183,11 +181,10 @@ impl Target {
             Plan::read(source, image, &options),
         )
         .await?;
-        let (name, sink) = (
-            self.name.as_ref().unwrap_or(image),
-            cluster.clone().with_origin(origin),
-        );
-        let (progress, bar) = (Progress::default(), output::progress(plan.size()));
+        let name = self.name.as_ref().unwrap_or(image);
+        let sink = cluster.clone().with_origin(origin);
+        let progress = Progress::default();
+        let bar = output::progress(plan.size());
         let mut copy = pin!(plan.copy(source, &sink, name, &progress));
         let copied = loop {
             match tokio::time::timeout(REDRAW, &mut copy).await {
@@ -197,7 +194,8 @@ impl Target {
         };
         bar.finish_and_clear();
         copied?;
-        let (size, sent) = (output::size(plan.size()), output::size(progress.transferred()));
+        let size = output::size(plan.size());
+        let sent = output::size(progress.transferred());
         output::write(&format!(
             "{} stored ({size}, {sent} sent)\n",
             name.with_digest(plan.root.digest).familiar()

@@ -116,7 +116,8 @@ async fn upload(report: ScanReport, ctx: &Context) -> anyhow::Result<()> {
     let id = ResourceId::new(Kind::ScanReport, "", &report.metadata.name);
     let [critical, high] =
         [VulnerabilitySeverity::Critical, VulnerabilitySeverity::High].map(|severity| report.count(severity));
-    let (scanned_at, document) = (report.spec.scanned_at, report.into_object().to_value());
+    let scanned_at = report.spec.scanned_at;
+    let document = report.into_object().to_value();
     if reads::find(ctx, &id).await?.is_none() {
         writes::create(
             ctx,

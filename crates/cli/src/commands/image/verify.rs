@@ -75,7 +75,8 @@ fn read_key(path: &Path) -> anyhow::Result<PublicKey> {
 
 async fn check_policies(image: &Reference, ctx: &Context) -> anyhow::Result<ExitCode> {
     let name = image.familiar();
-    let (policies, source) = (policies_for(&name, ctx).await?, source_of(image, ctx).await?);
+    let policies = policies_for(&name, ctx).await?;
+    let source = source_of(image, ctx).await?;
     let needs_report = policies.iter().any(|policy| policy.spec.scan.is_some());
     let checker = Checker {
         policies: &Vec::from_iter(&policies),

@@ -90,7 +90,8 @@ mod tests {
 
     #[test]
     fn pods_that_nobody_would_make_elsewhere_stay() {
-        let (db, log) = (stateful_set("db", 1).build(), daemon_set("log").build());
+        let db = stateful_set("db", 1).build();
+        let log = daemon_set("log").build();
         assert!(starts_elsewhere(&pod("db-0").owned_by(&db).build()));
         assert!(!starts_elsewhere(&pod("log-x").owned_by(&log).build()));
         assert!(!starts_elsewhere(&pod("alone").build()));

@@ -32,7 +32,8 @@ pub(super) struct Forwarder<'a> {
 impl<'a> Forwarder<'a> {
     /// Waits until the object has a running pod.
     pub(super) async fn new(ctx: &'a Context, id: ResourceId, timeout: Duration) -> anyhow::Result<Self> {
-        let (since, mut found) = (Instant::now(), Backend::find(ctx, &id).await?);
+        let since = Instant::now();
+        let mut found = Backend::find(ctx, &id).await?;
         if found.is_none() {
             eprintln!("Waiting for a running pod of {id}");
         }

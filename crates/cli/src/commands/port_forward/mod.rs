@@ -58,7 +58,8 @@ pub(crate) async fn run(args: PortForwardArgs, ctx: &Context) -> anyhow::Result<
     let (kind, name) = args::parse_target(&args.target, Kind::Pod)?;
     let id = ResourceId::new(kind, ctx.namespace(), name);
     let forwarder = &Forwarder::new(ctx, id, args.pod_running_timeout).await?;
-    let (mut incoming, mut lines) = (Vec::new(), String::new());
+    let mut incoming = Vec::new();
+    let mut lines = String::new();
     for Mapping { local, remote } in &args.ports {
         let ports = forwarder.backend().ports(remote)?;
         for listener in listen(&args.address, local.unwrap_or(ports.exposed)).await? {
@@ -79,7 +80,8 @@ pub(crate) async fn run(args: PortForwardArgs, ctx: &Context) -> anyhow::Result<
 
 /// Listens on the same port of each address; 0 chooses a free one.
 async fn listen(addresses: &[String], mut port: u16) -> anyhow::Result<Vec<TcpListener>> {
-    let (mut listeners, is_given) = (Vec::new(), port != 0);
+    let mut listeners = Vec::new();
+    let is_given = port != 0;
     for text in addresses {
         let ip: IpAddr = match text.as_str() {
             "localhost" => Ipv4Addr::LOCALHOST.into(),

@@ -59,7 +59,8 @@ impl Progress {
 
     /// Shows the workload's pods until dropped. Errors are left to the watch of the workload, which meets them too.
     pub(super) async fn show_pods(&self, ctx: &Context, id: &ResourceId) -> Infallible {
-        let (mut shown, mut pause) = (Vec::new(), POLL);
+        let mut shown = Vec::new();
+        let mut pause = POLL;
         loop {
             tokio::time::sleep(pause).await;
             let Ok(mut lines) = lines(ctx, id).await else {

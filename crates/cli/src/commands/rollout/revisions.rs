@@ -63,7 +63,8 @@ pub(super) fn stored_as(kind: Kind) -> Kind {
 /// # Errors
 /// If the server cannot be reached.
 pub(super) async fn list(ctx: &Context, workload: &Workload) -> anyhow::Result<Vec<Revision>> {
-    let (meta, selector) = (workload.meta(), workload.selector.to_string());
+    let meta = workload.meta();
+    let selector = workload.selector.to_string();
     if stored_as(workload.kind()) == Kind::ReplicaSet {
         let sets = live::list_as::<ReplicaSet>(ctx, &meta.namespace, &selector).await?;
         return Ok(of_sets(meta, sets));
@@ -106,7 +107,8 @@ mod tests {
 
     #[test]
     fn revisions_are_the_numbered_replica_sets_of_the_deployment() {
-        let (web, other) = (deployment("web", 1).build(), deployment("other", 1).build());
+        let web = deployment("web", 1).build();
+        let other = deployment("other", 1).build();
         let set = |name: &str, number: &str| {
             let set = replica_set(name, 0)
                 .owned_by(&web)

@@ -26,7 +26,8 @@ pub(super) async fn run(args: &RunArgs, config_path: &Path) -> anyhow::Result<Ex
         host,
         ..config(args, &directory)
     };
-    let (name, init) = (server_name(args), args.init);
+    let name = server_name(args);
+    let init = args.init;
     if init {
         networks::check(&config, &config.data_dir)?;
     }

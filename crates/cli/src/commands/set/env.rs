@@ -74,7 +74,8 @@ pub(super) async fn run(args: &EnvArgs, ctx: &Context) -> anyhow::Result<ExitCod
 
 /// Words with `=` set variables, words that end in `-` remove them, others select resources.
 fn split(words: &[String]) -> anyhow::Result<(Vec<String>, Vec<Change>)> {
-    let (mut resources, mut changes) = (Vec::new(), Vec::new());
+    let mut resources = Vec::new();
+    let mut changes = Vec::new();
     for word in words {
         match (word.split_once('='), word.strip_suffix('-')) {
             (Some(("", _)), _) | (None, Some("")) => bail!("`{word}` names no variable"),

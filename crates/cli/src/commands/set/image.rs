@@ -30,7 +30,8 @@ type Image = (String, String);
 
 /// Words without `=` select resources, others set images.
 fn split(words: &[String]) -> anyhow::Result<(Vec<String>, Vec<Image>)> {
-    let (mut resources, mut images) = (Vec::new(), Vec::new());
+    let mut resources = Vec::new();
+    let mut images = Vec::new();
     for word in words {
         match word.split_once('=') {
             None => resources.push(word.clone()),

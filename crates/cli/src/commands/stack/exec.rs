@@ -104,7 +104,8 @@ pub(super) async fn exec(args: ExecArgs, ctx: &Context) -> anyhow::Result<ExitCo
 
 pub(super) async fn run(args: RunArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let Target { stack, service, .. } = &args.target;
-    let (console, container) = (args.target.console(), member_name(service));
+    let console = args.target.console();
+    let container = member_name(service);
     let one_off = args.one_off(console)?;
     let pod = Services::read(ctx, stack).await?.run(service, &one_off).await?;
     if args.detach {

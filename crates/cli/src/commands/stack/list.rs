@@ -89,7 +89,8 @@ pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
 }
 
 fn pod_row(service: &status::Service, pod: &Item) -> [String; 8] {
-    let (spec, status) = (&pod.object["spec"], &pod.object["status"]);
+    let spec = &pod.object["spec"];
+    let status = &pod.object["status"];
     let now = Time::from(jiff::Timestamp::now());
     let created = text(&pod.object["metadata"]["creationTimestamp"])
         .parse()

@@ -69,10 +69,8 @@ pub(super) async fn run(args: LogsArgs, ctx: &Context) -> anyhow::Result<ExitCod
 
 /// The flags that select the containers. Those of one-off pods are left out.
 async fn selection(args: &LogsArgs, ctx: &Context) -> anyhow::Result<Vec<String>> {
-    let (services, stack) = (
-        Services::read(ctx, &args.stack).await?,
-        inventory::selector(&args.stack),
-    );
+    let services = Services::read(ctx, &args.stack).await?;
+    let stack = inventory::selector(&args.stack);
     let named: Vec<&Service> = args
         .services
         .iter()

@@ -167,7 +167,8 @@ impl Unloaded {
     pub(super) fn load(self, site_variables: &str) -> anyhow::Result<Loaded> {
         let Self { mut input, directory } = self;
         if !site_variables.is_empty() {
-            let (name, content) = ("the site's variables".to_owned(), site_variables.into());
+            let name = "the site's variables".to_owned();
+            let content = site_variables.into();
             input.variables = variables_in(&directory.0, &input.variables, &[Source { name, content }])?;
         }
         let project = reported(|report| skep_deploy_compose::load(&input, &directory, report))?;
@@ -238,7 +239,8 @@ fn variables_in(
     env_files: &[Source],
 ) -> anyhow::Result<Variables> {
     // Warnings are printed when the project is loaded.
-    let (files, mut report) = (Directory(directory.to_owned(), None), Report::default());
+    let files = Directory(directory.to_owned(), None);
+    let mut report = Report::default();
     let variables = skep_deploy_compose::variables(environment, env_files, &files, &mut report);
     variables.filter(|_| !report.failed()).with_context(|| {
         eprint!("{report}");
@@ -281,7 +283,8 @@ fn preferred(directory: &Path, names: [&str; 4]) -> Option<PathBuf> {
     let mut existing = paths.filter(|path| path.exists());
     let first = existing.next()?;
     for other in existing {
-        let (other, first) = (other.display(), first.display());
+        let other = other.display();
+        let first = first.display();
         eprintln!("{other}: warning: not read, as there is {first} too: remove one of them");
     }
     Some(first)

@@ -16,7 +16,8 @@ use skep_deploy_compose::Upload;
 pub(super) async fn run(ctx: &Context, stack: &str, directory: &str, upload: &Upload) -> anyhow::Result<()> {
     let Upload { source, claim } = upload;
     eprintln!("copying {source} into claim {claim}");
-    let (path, archive) = (Path::new(directory).join(source), tempfile::NamedTempFile::new()?);
+    let path = Path::new(directory).join(source);
+    let archive = tempfile::NamedTempFile::new()?;
     let file = archive.reopen()?;
     let packed = tokio::task::spawn_blocking(move || pack(path, file)).await?;
     packed.with_context(|| format!("cannot copy {source}: mend that, and deploy again with --copy-files"))?;

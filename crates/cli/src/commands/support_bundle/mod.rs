@@ -117,14 +117,12 @@ pub(crate) async fn run(args: SupportBundleArgs, ctx: &Context) -> anyhow::Resul
 
 impl Archive {
     async fn add_cluster(&mut self, ctx: &Context, with_logs: bool) -> anyhow::Result<()> {
-        let (mut lists, namespace) = (
-            Vec::new(),
-            if ctx.namespace_is_given() {
-                ctx.namespace()
-            } else {
-                ""
-            },
-        );
+        let mut lists = Vec::new();
+        let namespace = if ctx.namespace_is_given() {
+            ctx.namespace()
+        } else {
+            ""
+        };
         ctx.note("reading the objects");
         // The journal is about all namespaces.
         if !namespace.is_empty() {
@@ -175,10 +173,8 @@ impl Archive {
             )?;
         }
         for kind in [Kind::Node, Kind::Pod] {
-            let (name, listing) = (
-                format!("{}.txt", kind.plural()),
-                Listing::new(kind, if kind.namespaced() { namespace } else { "" }),
-            );
+            let name = format!("{}.txt", kind.plural());
+            let listing = Listing::new(kind, if kind.namespaced() { namespace } else { "" });
             if let Some(answer) = self.attempt(&name, listing.table(ctx)).await {
                 let mut table = Table::new(answer.columns.into_iter().map(|column| column.name));
                 answer.rows.into_iter().for_each(|row| table.push(row.cells));
@@ -298,7 +294,8 @@ fn log_name(request: &LogsRequest) -> String {
 
 /// Whole lines only: half of a secret would not be recognized.
 async fn log(ctx: &Context, request: LogsRequest) -> anyhow::Result<String> {
-    let (mut chunks, mut bytes) = (ctx.client().await?.logs(request).await?.into_inner(), Vec::new());
+    let mut chunks = ctx.client().await?.logs(request).await?.into_inner();
+    let mut bytes = Vec::new();
     while let Some(chunk) = chunks.message().await? {
         bytes.extend_from_slice(&chunk.data);
         if bytes.len() > LOG_BYTES_MAX {

@@ -203,7 +203,8 @@ impl Redactor {
 
     /// Masks the known secrets, and cuts each URL down to its scheme and host.
     pub(super) fn text(&self, text: &str) -> String {
-        let (mut masked, mut rest) = (String::new(), text);
+        let mut masked = String::new();
+        let mut rest = text;
         while let Some(first) = rest.chars().next() {
             let candidates = rest
                 .as_bytes()

@@ -95,10 +95,8 @@ fn basic(flow: &Flow) -> [String; BASIC.len()] {
         [namespace, workload, _] => format!("{namespace}/{workload}"),
     };
     let total = flow.total.clone().unwrap_or_default();
-    let (requests, errors) = (
-        rate(flow, FlowCounters::response_count),
-        rate(flow, |recent| recent.server_errors),
-    );
+    let requests = rate(flow, FlowCounters::response_count);
+    let errors = rate(flow, |recent| recent.server_errors);
     let quantile = |quantile| or_dash(latency_millis(flow, quantile).map(|millis| format!("{millis:.1}ms")));
     [
         workload(&flow.client),

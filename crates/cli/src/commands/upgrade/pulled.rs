@@ -25,14 +25,10 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
     else {
         return chain.last().map_or(Ok(None), check_left_out);
     };
-    let (programs, version) = (
-        Plan::read(bundle, &artifact, &CopyOptions::default()).await?,
-        &bundle.contents().skep_version,
-    );
-    let (mut upgrade, latest) = (
-        start::upgrade(&programs, version, UpgradeSpec::default()),
-        find(ctx).await?,
-    );
+    let programs = Plan::read(bundle, &artifact, &CopyOptions::default()).await?;
+    let version = &bundle.contents().skep_version;
+    let mut upgrade = start::upgrade(&programs, version, UpgradeSpec::default());
+    let latest = find(ctx).await?;
     let waits = |why: &str| Some(Outcome::Upgrading(format!("{why}: see `skep upgrade status`")));
     let is_under_way = waits(&format!("skep is being upgraded to {version} first"));
     if let Some(latest) = latest
@@ -87,7 +83,8 @@ fn check_left_out(delta: &Bundle) -> anyhow::Result<Option<Outcome>> {
     let Some(base) = delta.base_with_programs() else {
         return Ok(None);
     };
-    let (version, own) = (&delta.contents().skep_version, env!("CARGO_PKG_VERSION"));
+    let version = &delta.contents().skep_version;
+    let own = env!("CARGO_PKG_VERSION");
     Ok((Version::parse(version)? > Version::parse(own)?).then(|| {
         Outcome::Rejected(format!(
             "it needs skep {version} in place of {own}, and leaves the programs out, as they are those of {base}: offer a complete bundle"

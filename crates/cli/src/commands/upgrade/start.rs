@@ -134,7 +134,8 @@ fn seconds(text: &str) -> Result<i32, String> {
 }
 
 pub(super) async fn check_formats(ctx: &Context, of_bundle: u32) -> anyhow::Result<()> {
-    let (of_cluster, needed) = (info(ctx).await?.format, Kind::Upgrade.since());
+    let of_cluster = info(ctx).await?.format;
+    let needed = Kind::Upgrade.since();
     ensure!(
         of_bundle >= of_cluster,
         "the cluster is at format {of_cluster}, and the bundle's programs know formats up to {of_bundle}: take a newer bundle"
@@ -204,7 +205,8 @@ fn repeats(latest: &Upgrade, new: &Upgrade, nodes: &[Node]) -> anyhow::Result<bo
 /// The order of the upgrade, and the nodes that cannot take part now.
 fn outline(upgrade: &Upgrade, nodes: &[Node]) -> String {
     let spec = &upgrade.spec;
-    let (mut pools, mut exceptions) = (BTreeMap::<_, usize>::new(), Vec::new());
+    let mut pools = BTreeMap::<_, usize>::new();
+    let mut exceptions = Vec::new();
     for node in progress::machines(upgrade, nodes) {
         if node.step == UpgradeStep::Manual {
             exceptions.push(format!("  {}: {}\n", node.id, node.message));
@@ -234,7 +236,8 @@ fn outline(upgrade: &Upgrade, nodes: &[Node]) -> String {
 
 pub(super) async fn push(ctx: &Context, bundle: &Bundle, programs: &Plan) -> anyhow::Result<()> {
     let cluster = skep_image_transfer::Cluster::new(ctx.connection().await?).with_origin("skep upgrade");
-    let (progress, bar) = (Progress::default(), output::progress(programs.size()));
+    let progress = Progress::default();
+    let bar = output::progress(programs.size());
     let mut copying = pin!(programs.copy(bundle, &cluster, &programs.image, &progress));
     let copied = loop {
         match tokio::time::timeout(Duration::from_millis(200), &mut copying).await {

@@ -31,7 +31,8 @@ pub(super) async fn run(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> 
 }
 
 async fn save(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
-    let (id, path) = (claim_id(ctx, &args.claim), &args.file);
+    let id = claim_id(ctx, &args.claim);
+    let path = &args.file;
     let claim = live::get_as::<PersistentVolumeClaim>(ctx, &id).await?;
     let cannot_write = || format!("cannot write {}", path.display());
     let is_piped = path == Path::new("-");

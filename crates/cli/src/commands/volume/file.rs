@@ -54,13 +54,11 @@ fn read(file: impl Read) -> io::Result<Content> {
     let request = unpacked
         .header()
         .and_then(|header| serde_json::from_slice(header.comment()?).ok());
-    let (mut content, mut archive) = (
-        Content {
-            request,
-            ..Content::default()
-        },
-        tar::Archive::new(unpacked),
-    );
+    let mut content = Content {
+        request,
+        ..Content::default()
+    };
+    let mut archive = tar::Archive::new(unpacked);
     for entry in archive.entries()? {
         let entry = entry?;
         content.files += u64::from(!entry.header().entry_type().is_dir());

@@ -57,7 +57,8 @@ impl ListArgs {
 }
 
 pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
-    let (volumes, users) = (volumes(ctx).await?, users(ctx, args.namespace(ctx)).await?);
+    let volumes = volumes(ctx).await?;
+    let users = users(ctx, args.namespace(ctx)).await?;
     let mut table = Table::new([
         "CLAIM", "STATUS", "CLASS", "SIZE", "LIMIT", "NODE", "USED BY", "NOTE",
     ]);
@@ -70,10 +71,8 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
             .get(&claim.key())
             .map(|pods| pods.join(","))
             .unwrap_or_default();
-        let (phase, note) = (
-            format!("{:?}", claim.status.phase),
-            claim.waits_for().unwrap_or_default().to_owned(),
-        );
+        let phase = format!("{:?}", claim.status.phase);
+        let note = claim.waits_for().unwrap_or_default().to_owned();
         table.push(
             [
                 args.name(claim.key()),
@@ -96,10 +95,8 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
             .holder()
             .filter(|(_, claim)| args.all_namespaces || claim.namespace == ctx.namespace())
         {
-            let ([size, limit, node], note) = (
-                cells(volume),
-                format!("pv/{}: {}", volume.metadata.name, volume.status.message),
-            );
+            let [size, limit, node] = cells(volume);
+            let note = format!("pv/{}: {}", volume.metadata.name, volume.status.message);
             let class = volume.spec.storage_class_name.clone();
             table.push(
                 [
@@ -120,7 +117,8 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
 }
 
 pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let (volumes, claims) = (volumes(ctx).await?, args.claims(ctx).await?);
+    let volumes = volumes(ctx).await?;
+    let claims = args.claims(ctx).await?;
     let is_measurable = |volume: &PersistentVolume| {
         volume.is_usable() && !matches!(volume.driver(), Some((StorageDriver::Docker, _)))
     };
@@ -135,7 +133,8 @@ pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<Exit
             (claim, volume, usage)
         }
     });
-    let (mut measured, mut failures) = (measured.buffered(PARALLEL), Failures::default());
+    let mut measured = measured.buffered(PARALLEL);
+    let mut failures = Failures::default();
     let mut table = Table::new(["CLAIM", "SIZE", "USED", "USE%", "FREE", "LIMIT", "NODE"]);
     while let Some((claim, volume, usage)) = measured.next().await {
         let usage = usage.and_then(|usage| {

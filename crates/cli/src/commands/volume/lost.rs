@@ -30,7 +30,8 @@ pub(super) struct LostArgs {
 
 pub(super) async fn run(args: &LostArgs, ctx: &Context) -> anyhow::Result<()> {
     let mut claim = live::get_as::<PersistentVolumeClaim>(ctx, &claim_id(ctx, &args.claim)).await?;
-    let (name, namespace) = (&claim.metadata.name, &claim.metadata.namespace);
+    let name = &claim.metadata.name;
+    let namespace = &claim.metadata.namespace;
     ensure!(
         !claim.spec.volume_name.is_empty(),
         "claim {name} has no volume that could be lost"
@@ -67,7 +68,8 @@ pub(super) async fn run(args: &LostArgs, ctx: &Context) -> anyhow::Result<()> {
 
 /// The annotation names the epoch, so that the decision lapses if the other node returns first.
 async fn use_copy(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> anyhow::Result<()> {
-    let (id, name) = (volume_id(claim), &claim.metadata.name);
+    let id = volume_id(claim);
+    let name = &claim.metadata.name;
     let volume = live::get_as::<PersistentVolume>(ctx, &id).await?;
     let record = volume
         .replication()

@@ -27,7 +27,8 @@ pub(super) fn of_ingress(state: &State, ingress: &Ingress) -> Vec<Privilege> {
 
 /// The name that a Service stands for, if an Ingress sends requests to it.
 pub(super) fn of_service(state: &State, service: &Service) -> Option<Privilege> {
-    let (namespace, key) = (&service.metadata.namespace, service.key());
+    let namespace = &service.metadata.namespace;
+    let key = service.key();
     let privilege = beyond(namespace, service.external_name()?, ALIAS_FIELD)?;
     let mut ingresses = state.list::<Ingress>(Some(namespace));
     ingresses

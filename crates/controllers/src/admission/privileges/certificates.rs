@@ -32,7 +32,8 @@ const PUBLIC_ACME_SERVERS: [&str; 2] = [
 ];
 
 pub(super) fn of_certificate(state: &State, hosts: &Hosts<'_>, certificate: &Certificate) -> Vec<Privilege> {
-    let (namespace, spec) = (&certificate.metadata.namespace, &certificate.spec);
+    let namespace = &certificate.metadata.namespace;
+    let spec = &certificate.spec;
     let issuer = AnyIssuer::of(state, certificate);
     let is_shared = spec.issuer_ref.kind == Kind::ClusterIssuer.as_str();
     let is_own_name = || is_shared && spec.issuer_ref.name == own_issuer().metadata.name;

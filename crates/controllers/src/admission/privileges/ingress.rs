@@ -16,7 +16,8 @@ pub(super) fn privileges(state: &State, hosts: &Hosts<'_>, ingress: &Ingress) ->
     };
     for certificate in Applicant::of_ingress(ingress).wanted(&mut Vec::new()).values() {
         for mut privilege in certificates::of_certificate(state, hosts, certificate) {
-            let (name, field) = (&certificate.metadata.name, &privilege.field);
+            let name = &certificate.metadata.name;
+            let field = &privilege.field;
             privilege.why = format!("{field} of its Certificate {name}: {}", privilege.why);
             "spec.tls".clone_into(&mut privilege.field);
             privileges.push(privilege);
@@ -26,7 +27,8 @@ pub(super) fn privileges(state: &State, hosts: &Hosts<'_>, ingress: &Ingress) ->
 }
 
 fn of_hosts(hosts: &Hosts<'_>, ingress: &Ingress) -> Vec<Privilege> {
-    let (namespace, spec) = (&ingress.metadata.namespace, &ingress.spec);
+    let namespace = &ingress.metadata.namespace;
+    let spec = &ingress.spec;
     let mut privileges = Vec::new();
     for (host, (index, uses)) in uses_by_host(ingress) {
         let privilege = hosts.for_rule(namespace, host, &format!("spec.rules[{index}].host"));

@@ -85,7 +85,8 @@ impl Privilege {
     }
 
     fn remedy(&self, namespace: &str) -> String {
-        let (value, annotation) = (self.value.escape_debug(), self.setting.annotation());
+        let value = self.value.escape_debug();
+        let annotation = self.setting.annotation();
         format!("{REMEDY} with `{value}` in the annotation {annotation} of namespace {namespace}")
     }
 }
@@ -123,7 +124,8 @@ pub fn check(
         }
         _ => Vec::new(),
     };
-    let (hosts, namespace) = (Hosts::new(state), &new.meta().namespace);
+    let hosts = Hosts::new(state);
+    let namespace = &new.meta().namespace;
     let held = live
         .map(|live| ungranted(state, &hosts, live))
         .unwrap_or_default();
@@ -169,10 +171,8 @@ fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege
         Object::Certificate(certificate) => certificates::of_certificate(state, hosts, certificate),
         Object::Issuer(issuer) => certificates::of_issuer(state, hosts, issuer),
         Object::Application(app) => Vec::from_iter(app.spec.source.iter().map(|source| {
-            let ((field, value), why) = (
-                source.location(),
-                "the servers would fetch it from their own machines".to_owned(),
-            );
+            let (field, value) = source.location();
+            let why = "the servers would fetch it from their own machines".to_owned();
             Privilege::new(Setting::Sources, value, &format!("spec.source.{field}"), why)
         })),
         Object::Custom(_) => gateway::privileges(state, hosts, object),

@@ -20,7 +20,8 @@ struct Spec {
 
 impl Spec {
     fn is_for(&self, pool: &CustomObject) -> bool {
-        let (names, selectors) = (&self.ip_address_pools, &self.ip_address_pool_selectors);
+        let names = &self.ip_address_pools;
+        let selectors = &self.ip_address_pool_selectors;
         names.is_empty() && selectors.is_empty()
             || names.contains(&pool.metadata.name)
             || selectors

@@ -55,12 +55,14 @@ impl Controller for MetallbPoolController {
     }
 
     fn reconcile(&self, ctx: &Context<'_>, _: &ObjectKey) -> Reconciled {
-        let (state, mut result) = (ctx.state, Reconciled::default());
+        let state = ctx.state;
+        let mut result = Reconciled::default();
         if state.format() < METALLB_SINCE {
             result.again_in = Some(FORMAT_POLL);
             return result;
         }
-        let (mut sources, advertisements) = (objects(state, POOLS), objects(state, ADVERTISEMENTS));
+        let mut sources = objects(state, POOLS);
+        let advertisements = objects(state, ADVERTISEMENTS);
         for object in sources.iter().chain(&advertisements) {
             let problems = metallb_warnings(state, object).into_iter();
             result

@@ -102,7 +102,8 @@ impl Controller for AttachmentController {
     }
 
     fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
-        let (state, mut result) = (ctx.state, Reconciled::default());
+        let state = ctx.state;
+        let mut result = Reconciled::default();
         let pods = state.pods_on(&key.name).filter(|pod| !pod.is_terminal());
         let needs = pods.flat_map(|pod| needs(state, pod));
         let needs = needs.filter(|need| driver_spec(state, &need.source.driver).attach_required);
@@ -130,7 +131,8 @@ impl Need<'_> {
         if is_shared(self.volume) {
             return None;
         }
-        let (name, node) = (&self.volume.metadata.name, &self.pod.spec.node_name);
+        let name = &self.volume.metadata.name;
+        let node = &self.pod.spec.node_name;
         let attached = state
             .attachments_of(&self.source.unique_name())
             .map(Attachment::node)
@@ -176,7 +178,8 @@ fn detach(state: &State, key: &ObjectKey, needs: &BTreeMap<ObjectKey, Need<'_>>)
             .flat_map(|node| &node.status.volumes_in_use)
             .map(String::as_str),
     );
-    let (mut changes, mut attached) = (Vec::new(), Vec::new());
+    let mut changes = Vec::new();
+    let mut attached = Vec::new();
     for one in state
         .attachments_on(&key.name)
         .filter(|one| !one.0.meta().is_deleting())

@@ -58,7 +58,8 @@ impl Controller for CsiNodeController {
         {
             return result;
         }
-        let (mut labelled, mut drivers) = (node.clone(), BTreeMap::new());
+        let mut labelled = node.clone();
+        let mut drivers = BTreeMap::new();
         for driver in &node.status.csi_drivers {
             if let Some(problem) = driver.problem(&labelled.metadata.labels) {
                 let message = format!("The CSI driver {:?} is not listed: {problem}", driver.name);

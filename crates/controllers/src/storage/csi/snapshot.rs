@@ -76,7 +76,8 @@ pub(in crate::storage) fn take(
             csi::SINCE
         )
     })?;
-    let (name, class) = (content_name(snapshot), class(state, snapshot, &source.driver)?);
+    let name = content_name(snapshot);
+    let class = class(state, snapshot, &source.driver)?;
     let metadata = ObjectMeta {
         annotations: secret(class, snapshot, &name)?.into_iter().collect(),
         finalizers: vec![CONTENT_PROTECTION.to_owned()],

@@ -237,7 +237,8 @@ fn a_limit_range_and_the_class_bound_the_size() {
 
 #[test]
 fn a_pod_with_a_local_volume_is_not_evicted_from_a_silent_node() {
-    let (store, mut sim) = (Store::new(), Sim::new());
+    let store = Store::new();
+    let mut sim = Sim::new();
     for class in store.led.state.list::<skep_api::StorageClass>(None) {
         sim.create(class.clone());
     }
@@ -299,10 +300,8 @@ fn a_condition_of_another_program_stays_on_a_claim() {
             .unwrap()
             .clone()
     };
-    let (mut data, own) = (
-        stored(&store),
-        Condition::new("BackedUp", ConditionStatus::True, "", ""),
-    );
+    let mut data = stored(&store);
+    let own = Condition::new("BackedUp", ConditionStatus::True, "", "");
     data.status.conditions.push(own.clone());
     store.led.apply(vec![Change::update_status(data)]);
     store.pod("user", "data", "");

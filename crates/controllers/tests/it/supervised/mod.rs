@@ -117,7 +117,8 @@ impl Web {
 
     /// A line for each of the next seconds in which the pods or the status change.
     fn follow(&mut self, secs: u64) -> String {
-        let (mut last, mut lines) = (String::new(), String::new());
+        let mut last = String::new();
+        let mut lines = String::new();
         for second in 1..=secs {
             let line = format!(
                 "{} | {:?} {}",

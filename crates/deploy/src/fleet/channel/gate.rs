@@ -147,11 +147,14 @@ impl Plan {
     pub fn progress(&self, sites: &Sites) -> Progress {
         let steps = Vec::from_iter(sites.values().map(|site| self.step(site)));
         let count = |wanted| steps.iter().filter(|step| **step == wanted).count();
-        let (healthy, failed) = (count(Step::Healthy), count(Step::Failed));
+        let healthy = count(Step::Healthy);
+        let failed = count(Step::Failed);
         let first = (!self.first(sites).is_empty()).then(|| WaveSize::Clusters(self.first(sites).len()));
         let sizes = Vec::from_iter(first.into_iter().chain(self.rollout.waves.iter().copied()));
-        let (waves, is_halted) = (waves::split(&steps, &sizes), failed > self.rollout.max_failures);
-        let (mut wave, mut places) = (0, 0);
+        let waves = waves::split(&steps, &sizes);
+        let is_halted = failed > self.rollout.max_failures;
+        let mut wave = 0;
+        let mut places = 0;
         // A halted rollout stays in the wave that has failed.
         while wave < waves.len() && places + usize::from(is_halted) <= healthy + failed {
             places += waves[wave].len();
@@ -170,7 +173,9 @@ impl Plan {
 
     /// The revision that a site is to run; empty if there is none for it yet. If it is the latest, the site has a place from now on.
     pub(super) fn offer<'a>(&'a self, sites: &'a Sites, name: &str) -> &'a str {
-        let (site, progress, first) = (&sites[name], self.progress(sites), self.first(sites));
+        let site = &sites[name];
+        let progress = self.progress(sites);
+        let first = self.first(sites);
         let is_its_turn =
             progress.free > 0 && (progress.wave > 1 || first.is_empty() || first.contains(&name));
         if !progress.is_halted && (is_its_turn || self.step(site) != Step::Waiting) {

@@ -110,7 +110,8 @@ impl Channel {
     /// # Errors
     /// If the name is invalid, or the channel is full.
     pub fn enroll(&self, name: &str, token: &str) -> anyhow::Result<()> {
-        let (path, _lock) = (self.site_file(name)?, self.lock()?);
+        let path = self.site_file(name)?;
+        let _lock = self.lock()?;
         let (_, mut sites) = self.read()?;
         let site = sites.remove(name).unwrap_or_default();
         ensure!(
@@ -156,10 +157,8 @@ impl Channel {
         };
         self.check(&release, &rollout)?;
         // A large file would hold up the reports.
-        let (incoming, path) = (
-            self.0.join(format!(".{}", bundle.id().hex())),
-            self.release_file(&release.revision),
-        );
+        let incoming = self.0.join(format!(".{}", bundle.id().hex()));
+        let path = self.release_file(&release.revision);
         if !path.exists() {
             bundle.copy_to(&incoming, None, meter)?;
         }
@@ -221,7 +220,8 @@ impl Channel {
         report
             .into_iter()
             .for_each(|report| site.record_report(report, now()));
-        let (offer, mut site) = (plan.offer(&sites, name), sites[name].clone());
+        let offer = plan.offer(&sites, name);
+        let mut site = sites[name].clone();
         if offer == plan.latest() {
             offer.clone_into(&mut site.admitted);
         }
@@ -231,7 +231,8 @@ impl Channel {
 
     /// Changes a site's record, without giving it a place.
     fn record(&self, name: &str, change: impl FnOnce(&mut Site)) -> anyhow::Result<()> {
-        let (path, _lock) = (self.site_file(name)?, self.lock()?);
+        let path = self.site_file(name)?;
+        let _lock = self.lock()?;
         let mut site = read(&path)?;
         change(&mut site);
         write(&path, &site)

@@ -131,7 +131,8 @@ fn release(channel: &Channel, id: Digest, request: &Request<Incoming>) -> Result
             .parse::<u64>()
             .ok()
     });
-    let (start, mut response) = (start.filter(|start| *start < length), Response::builder());
+    let start = start.filter(|start| *start < length);
+    let mut response = Response::builder();
     if let Some(start) = start {
         let range = format!("bytes {start}-{}/{length}", length - 1);
         response = response

@@ -52,9 +52,8 @@ impl Channel {
                 )),
             }
         }
-        let (mut written, on_stick) = (BTreeSet::new(), |revision: &str| {
-            directory.join(format!("{}.bundle", file_stem(revision)))
-        });
+        let mut written = BTreeSet::new();
+        let on_stick = |revision: &str| directory.join(format!("{}.bundle", file_stem(revision)));
         for site in sites {
             let revision = self.visit(site, None)?;
             for release in self
@@ -63,7 +62,8 @@ impl Channel {
                 .chain(&revision)
                 .filter(|release| written.insert(release.revision.clone()))
             {
-                let (name, path) = (pull::short(&release.revision), on_stick(&release.revision));
+                let name = pull::short(&release.revision);
+                let path = on_stick(&release.revision);
                 let found = Bundle::open(&path, Trust::Anyone)
                     .ok()
                     .filter(|found| found.revision() == release.revision);
@@ -100,7 +100,8 @@ impl Channel {
 
     /// Nobody waits at the site for a second report, so a healthy one passes the gate at once.
     fn collect(&self, directory: &Path, site: &str) -> anyhow::Result<()> {
-        let (path, mut json) = (report_file(directory, site), Vec::new());
+        let path = report_file(directory, site);
+        let mut json = Vec::new();
         File::open(&path)?
             .take(REPORT_BYTES_MAX as u64 + 1)
             .read_to_end(&mut json)?;

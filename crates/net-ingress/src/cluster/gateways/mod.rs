@@ -77,7 +77,9 @@ impl Gateways {
 
     /// Updates the tables after changes, and returns the problems of certificates.
     pub(super) fn settle(&mut self, services: &mut Services, router: &Router) -> Vec<Notice> {
-        let (mut notices, mut routes, mut has_new_tls) = (Vec::new(), BTreeMap::new(), false);
+        let mut notices = Vec::new();
+        let mut routes = BTreeMap::new();
+        let mut has_new_tls = false;
         for (name, plan) in mem::take(&mut self.changed) {
             match plan {
                 Some(Plan::Gateway(plan)) => has_new_tls |= self.put_gateway(name.key, plan, &mut notices),

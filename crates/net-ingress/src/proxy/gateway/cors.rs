@@ -64,7 +64,8 @@ pub(super) fn prepare(cors: &Cors, request: &Request<Upload>, edits: &mut Edits)
 
 /// A star in the host stands for one or more labels.
 fn allows(allowed: &str, origin: &str) -> bool {
-    let (allowed, origin) = (canonical(allowed), canonical(origin));
+    let allowed = canonical(allowed);
+    let origin = canonical(origin);
     match allowed.split_once('*') {
         None => allowed == origin,
         Some(("", "")) => true,

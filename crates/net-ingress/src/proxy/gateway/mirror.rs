@@ -44,7 +44,8 @@ impl Visit<'_> {
             if address(&mut copy, None, protocol).is_none() {
                 continue;
             }
-            let (worker, route) = (Arc::clone(self.worker), Arc::clone(route));
+            let worker = Arc::clone(self.worker);
+            let route = Arc::clone(route);
             tokio::spawn(async move {
                 let attempts = Attempts {
                     worker: &worker,

@@ -75,7 +75,8 @@ impl Visit<'_> {
         request: Request<Upload>,
         mut entry: Entry,
     ) -> Response<Reply> {
-        let (mut edits, mut is_preflight) = (Edits::default(), false);
+        let mut edits = Edits::default();
+        let mut is_preflight = false;
         for filter in chosen.filters() {
             match filter {
                 Filter::Cors(cors) => is_preflight = cors::prepare(cors, &request, &mut edits),
@@ -118,7 +119,8 @@ impl Visit<'_> {
         edits: &mut Edits,
         entry: &mut Entry,
     ) -> Result<Passed, Direct> {
-        let (mut changes, mut mirrors) = (Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut mirrors = Vec::new();
         if let Some(Filter::Fail(why)) = chosen.filters().find(|filter| matches!(filter, Filter::Fail(_))) {
             return Err(self.invalid_route(why));
         }

@@ -122,7 +122,8 @@ impl Question {
         } else {
             bytes.extend(&self.body);
         }
-        let ((mut reader, mut writer), mut answer) = (stream.split(), Vec::new());
+        let (mut reader, mut writer) = stream.split();
+        let mut answer = Vec::new();
         // A proxy may answer and close before it has read all.
         drop(tokio::join!(
             writer.write_all(&bytes),

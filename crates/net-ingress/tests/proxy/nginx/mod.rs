@@ -122,19 +122,16 @@ fn objects(routes: &Value, services: &Services) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_and_responses_are_those_of_nginx() {
-    let (routes, services) = (
-        yaml::documents(ROUTES).unwrap().remove(0),
-        Services::start().await,
-    );
-    let (ours, theirs) = (
-        Proxy::start(&objects(&routes, &services)).await,
-        Nginx::start(&routes, &services).await,
-    );
+    let routes = yaml::documents(ROUTES).unwrap().remove(0);
+    let services = Services::start().await;
+    let ours = Proxy::start(&objects(&routes, &services)).await;
+    let theirs = Nginx::start(&routes, &services).await;
     let known: Vec<&str> = DIFFERENCES
         .lines()
         .filter(|line| !line.starts_with('#'))
         .collect();
-    let (mut unused, mut unknown) = (BTreeSet::from_iter(known.clone()), Vec::new());
+    let mut unused = BTreeSet::from_iter(known.clone());
+    let mut unknown = Vec::new();
     let mut statuses = BTreeSet::new();
     for (host, route) in routes.as_object().unwrap() {
         for request in requests(host, route) {

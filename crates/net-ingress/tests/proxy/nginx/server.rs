@@ -110,7 +110,8 @@ fn configuration(routes: &Value, services: &Services, [http1, http2]: [SocketAdd
             .as_str()
             .map_or("/".to_owned(), |path| format!("~* \"^{path}\""));
         let host = route["host"].as_str().unwrap_or("$http_host");
-        let (server, location) = (directives(&route["server"]), directives(&route["location"]));
+        let server = directives(&route["server"]);
+        let location = directives(&route["location"]);
         let other_paths = if path == "/" {
             ""
         } else {

@@ -22,7 +22,8 @@ pub(super) struct Services(pub(super) BTreeMap<&'static str, Vec<SocketAddr>>);
 
 impl Services {
     pub(super) async fn start() -> Self {
-        let (web, broken) = (endpoint("web").await, endpoint("broken").await);
+        let web = endpoint("web").await;
+        let broken = endpoint("broken").await;
         Self(BTreeMap::from([
             ("web", vec![web]),
             ("pages", vec![endpoint("pages").await]),

@@ -83,7 +83,8 @@ impl Devices {
 
     /// Removes a device with its key and routes, if it exists.
     pub(crate) fn remove(&mut self, tag: &Tag, slot: Slot) -> Result<(), Error> {
-        let (mut socket, name) = (socket()?, tag.wireguard(slot));
+        let mut socket = socket()?;
+        let name = tag.wireguard(slot);
         let doing = format!("remove WireGuard device {name}");
         if let Some(link) = Link::find(&mut socket, &name).doing(&doing)? {
             gone_is_fine(socket.execute(remove_link(link.index))).doing(&doing)?;

@@ -106,7 +106,8 @@ impl Control {
 
     /// The public key, which the kernel derives, and the peers.
     pub(super) fn read(&mut self) -> Result<(WireguardKey, BTreeMap<WireguardKey, FoundPeer>), Refusal> {
-        let (family, index) = (self.family, self.index);
+        let family = self.family;
+        let index = self.index;
         let question = || {
             Messages::one(family, DUMP, &GET_DEVICE, |attributes| {
                 attributes.number(device::INDEX, index);

@@ -130,11 +130,10 @@ impl Site {
             });
             tcp.set_nonblocking(true).unwrap();
             udp.set_nonblocking(true).unwrap();
-            let (tcp, udp) = (
-                tokio::net::TcpListener::from_std(tcp).unwrap(),
-                tokio::net::UdpSocket::from_std(udp).unwrap(),
-            );
-            let (by_tcp, by_udp) = (arrivals.clone(), arrivals.clone());
+            let tcp = tokio::net::TcpListener::from_std(tcp).unwrap();
+            let udp = tokio::net::UdpSocket::from_std(udp).unwrap();
+            let by_tcp = arrivals.clone();
+            let by_udp = arrivals.clone();
             self.servers.spawn(async move {
                 while let Ok((_, from)) = tcp.accept().await {
                     if by_tcp.send((from.ip(), to, Protocol::Tcp, port)).is_err() {

@@ -23,7 +23,8 @@ pub(crate) fn ingress(state: &State, ingress: &Ingress, now: Time) -> Vec<String
         .into_iter()
         .filter(|key| key.namespace == ingress.metadata.namespace);
     for key in own {
-        let (name, service) = (&key.name, state.get::<Service>(&key));
+        let name = &key.name;
+        let service = state.get::<Service>(&key);
         let missing = service.map(|found| service::service(state, found, now));
         let missing = missing.into_iter().flatten();
         waits.extend(missing.map(|what| format!("service {name}, which waits for {what}")));

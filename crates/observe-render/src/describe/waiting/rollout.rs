@@ -16,14 +16,18 @@ const REASONS_MAX: usize = 5;
 
 /// What the deployment's rollout is waiting for; empty if it is complete.
 pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> Vec<String> {
-    let (meta, spec, status) = (&deployment.metadata, &deployment.spec, &deployment.status);
+    let meta = &deployment.metadata;
+    let spec = &deployment.spec;
+    let status = &deployment.status;
     if meta.is_deleting() {
         return vec!["its replica sets and pods to go".to_owned()];
     }
     if status.observed_generation < meta.generation {
         return vec!["the deployment controller to take up the newest change".to_owned()];
     }
-    let (desired, updated, available) = (spec.replicas, status.updated_replicas, status.available_replicas);
+    let desired = spec.replicas;
+    let updated = status.updated_replicas;
+    let available = status.available_replicas;
     if updated == desired && status.replicas == updated && available >= desired {
         return Vec::new();
     }
@@ -62,7 +66,8 @@ pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> V
 
 /// What the replica set is waiting for; empty if all its pods are available.
 pub(crate) fn replica_set(state: &State, replica_set: &ReplicaSet, now: Time) -> Vec<String> {
-    let (spec, status) = (&replica_set.spec, &replica_set.status);
+    let spec = &replica_set.spec;
+    let status = &replica_set.status;
     let mut waits = failures(&status.conditions);
     waits.extend(pods(state, &replica_set.metadata, spec.min_ready_seconds, now));
     match spec.replicas - status.replicas {

@@ -12,7 +12,9 @@ const WAITING_FOR_NODE: &str = "WaitingForNode";
 
 /// What the stateful set is waiting for; empty if all its pods are available and up to date.
 pub(crate) fn stateful_set(state: &State, set: &StatefulSet, now: Time) -> Vec<String> {
-    let (meta, spec, status) = (&set.metadata, &set.spec, &set.status);
+    let meta = &set.metadata;
+    let spec = &set.spec;
+    let status = &set.status;
     if meta.is_deleting() {
         return vec!["its pods to go".to_owned()];
     }
@@ -47,7 +49,9 @@ pub(crate) fn stateful_set(state: &State, set: &StatefulSet, now: Time) -> Vec<S
 
 /// What the daemon set is waiting for; empty if each of its nodes has an available pod of the current template.
 pub(crate) fn daemon_set(state: &State, set: &DaemonSet, now: Time) -> Vec<String> {
-    let (meta, spec, status) = (&set.metadata, &set.spec, &set.status);
+    let meta = &set.metadata;
+    let spec = &set.spec;
+    let status = &set.status;
     if meta.is_deleting() {
         return vec!["its pods to go".to_owned()];
     }

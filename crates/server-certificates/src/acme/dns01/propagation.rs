@@ -36,7 +36,8 @@ enum Source<'a> {
 impl<'a> Propagation<'a> {
     /// Finds the name servers for the record `name`, which is no alias.
     pub(super) async fn new(solver: &'a Solver, name: &'a str, text: &'a str) -> Result<Self, DnsError> {
-        let (lookup, settings) = (solver.lookup(), solver.settings());
+        let lookup = solver.lookup();
+        let settings = solver.settings();
         let mut pending = Vec::new();
         if !settings.resolvers_only {
             pending.extend(

@@ -109,7 +109,8 @@ impl Record {
     }
 
     async fn change(&self, change: TxtChange) -> Result<(), DnsError> {
-        let (name, text) = (&self.name, &self.text);
+        let name = &self.name;
+        let text = &self.text;
         match (&self.solver.provider, change) {
             (Provider::Rfc2136(primary), _) => primary.update(&self.zone, name, text, change).await,
             (Provider::Hook(hook), TxtChange::Add { .. }) => hook.run("present", name, text).await,

@@ -76,10 +76,8 @@ impl Forwarder {
     async fn open(&mut self, id: u32, headers: &BTreeMap<String, String>) -> Option<()> {
         self.connections
             .retain(|_, connection| !connection.task.is_finished());
-        let (request, port) = (
-            headers.get("requestid")?,
-            options::port(headers.get("port")?).ok()?,
-        );
+        let request = headers.get("requestid")?;
+        let port = options::port(headers.get("port")?).ok()?;
         match headers.get("streamtype")?.as_str() {
             "error" if self.unpaired.len() + self.connections.len() < CONNECTIONS_MAX => {
                 self.unpaired.insert(request.clone(), id);

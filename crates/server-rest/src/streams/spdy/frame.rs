@@ -76,7 +76,9 @@ impl Decoder {
     /// If a frame is malformed.
     pub fn pop(&mut self) -> Result<Option<Frame>, FrameError> {
         while let Some(mut head) = self.buffer.get(..8) {
-            let (word, flags, length) = (head.get_u32(), head.get_u8(), head.get_uint(3) as usize);
+            let word = head.get_u32();
+            let flags = head.get_u8();
+            let length = head.get_uint(3) as usize;
             if self.buffer.len() < 8 + length {
                 break;
             }

@@ -75,7 +75,9 @@ fn an_image_policy_goes_to_new_agents_and_withholds_pods_from_older_ones() {
         .annotations
         .insert(older_agents::ANNOTATION.to_owned(), "5".to_owned());
     apply(&mut state, Change::update(older));
-    let (mut told_a, mut told_b, without) = (Assignments::new("a"), Assignments::new("b"), state.clone());
+    let mut told_a = Assignments::new("a");
+    let mut told_b = Assignments::new("b");
+    let without = state.clone();
     told_a.next(&state, News::All);
     told_b.next(&state, News::All);
 
@@ -192,8 +194,10 @@ proptest! {
     fn an_agent_that_is_told_bit_by_bit_has_what_one_has_that_is_told_all_at_once(
         happenings in prop::collection::vec((happening(), any::<bool>()), 1..60),
     ) {
-        let (mut state, wakes) = (state(), Wakes::default());
-        let (mut sleeper, mut assignments) = (wakes.enter("a"), Assignments::new("a"));
+        let mut state = state();
+        let wakes = Wakes::default();
+        let mut sleeper = wakes.enter("a");
+        let mut assignments = Assignments::new("a");
         let mut agent = Told::default();
         for (step, (happening, looks)) in happenings.into_iter().enumerate() {
             let before = state.revision();
@@ -270,7 +274,8 @@ fn what_a_pod_names_is_sent_once_it_is_made() {
 
 #[test]
 fn the_secrets_of_a_csi_volume_go_only_to_a_node_whose_pod_claims_it() {
-    let (mut state, mut assignments) = (state(), Assignments::new("a"));
+    let mut state = state();
+    let mut assignments = Assignments::new("a");
     assignments.next(&state, News::All);
     let reference = |name| json!({ "namespace": "default", "name": name });
     let csi = json!({ "driver": "d.example.com", "volumeHandle": "h", "nodeStageSecretRef": reference("secret-of-b"), "controllerPublishSecretRef": reference("other") });
@@ -287,7 +292,8 @@ fn the_secrets_of_a_csi_volume_go_only_to_a_node_whose_pod_claims_it() {
     }
     assert_eq!(told(assignments.next(&state, News::All)), "nothing");
 
-    let (before, mut user) = (state.clone(), pod("user").node("a").build());
+    let before = state.clone();
+    let mut user = pod("user").node("a").build();
     user.spec.volumes =
         serde_json::from_value(json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "c" } }]))
             .unwrap();

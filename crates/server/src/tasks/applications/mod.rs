@@ -97,7 +97,8 @@ impl Task for Pulls {
 
 impl Pulls {
     async fn take_turn(&self, key: ObjectKey) -> Result<Again, Failure> {
-        let (state, memory) = (self.puller.replica.view(), self.memories.locked().remove(&key));
+        let state = self.puller.replica.view();
+        let memory = self.memories.locked().remove(&key);
         let app = state.get::<Application>(&key).cloned();
         drop(state);
         let mut memory = memory.unwrap_or_default();

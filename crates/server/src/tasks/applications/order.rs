@@ -14,7 +14,8 @@ use crate::replica::Replica;
 
 /// The order without its work.
 pub(super) fn of(replica: &Replica, app: &Application, source: &ApplicationSource) -> Result<Order, String> {
-    let (state, meta) = (&replica.view(), &app.metadata);
+    let state = &replica.view();
+    let meta = &app.metadata;
     let texts = |field: &str, name: &str| -> Result<Option<BTreeMap<String, String>>, String> {
         if name.is_empty() {
             return Ok(None);
@@ -71,7 +72,8 @@ pub(super) fn of(replica: &Replica, app: &Application, source: &ApplicationSourc
 
 /// A site's state for its channel. `Unreachable` is omitted: it is stale on delivery.
 fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
-    let (pulled, health) = (app.status.source.clone().unwrap_or_default(), app.health());
+    let pulled = app.status.source.clone().unwrap_or_default();
+    let health = app.health();
     let synced = Condition::find(&app.status.conditions, Application::SYNCED);
     let trouble = synced.filter(|synced| !matches!(&*synced.reason, "Synced" | "Absent" | "Unreachable"));
     let is_undone = pulled.failure.is_empty() && is_rolled_back(app, &pulled.revision);

@@ -63,7 +63,8 @@ pub(super) async fn work(
     order: &Order,
     work: Work,
 ) -> Result<(Outcome, Option<String>), String> {
-    let (source, limit) = (&order.source, FETCH_TIMEOUT + 2 * order.source.time_limit());
+    let source = &order.source;
+    let limit = FETCH_TIMEOUT + 2 * order.source.time_limit();
     let request = IssueTokenRequest {
         namespace: order.namespace.clone(),
         service_account: source.service_account_name.clone(),
@@ -126,7 +127,8 @@ pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Opti
         unreachable!("all three are piped");
     };
     let line = serde_json::to_string(order).map_err(|error| error.to_string())? + "\n";
-    let (mut output, mut stdout) = (Vec::new(), stdout.take(OUTPUT_BYTES_MAX));
+    let mut output = Vec::new();
+    let mut stdout = stdout.take(OUTPUT_BYTES_MAX);
     let conversation = async {
         let reading = async {
             let read = stdout.read_to_end(&mut output).await;
@@ -164,7 +166,8 @@ pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Opti
 
 /// The end of a stream as one line.
 async fn tail(mut stream: impl AsyncRead + Unpin) -> String {
-    let (mut kept, mut buffer) = (Vec::new(), vec![0; 4096]);
+    let mut kept = Vec::new();
+    let mut buffer = vec![0; 4096];
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
         kept.extend_from_slice(&buffer[..length]);
         kept.drain(..kept.len().saturating_sub(MESSAGE_BYTES_MAX));
@@ -191,10 +194,8 @@ async fn forward(listener: TcpListener, connections: &Connections) -> Infallible
 }
 
 async fn withdrawn(replica: &Replica, order: &Order) {
-    let (key, mut revisions) = (
-        skep_api::ObjectKey::new(&order.namespace, &order.name),
-        replica.revisions(),
-    );
+    let key = skep_api::ObjectKey::new(&order.namespace, &order.name);
+    let mut revisions = replica.revisions();
     let is_wanted = || {
         let state = replica.view();
         let source = state

@@ -78,7 +78,8 @@ impl Memory {
 
 impl Turn<'_> {
     pub(super) async fn run(mut self) -> Result<Again, Failure> {
-        let (source, mut status) = (self.source, self.app.status.source.clone().unwrap_or_default());
+        let source = self.source;
+        let mut status = self.app.status.source.clone().unwrap_or_default();
         status.observed = source.fingerprint();
         let request = self.annotation(ApplicationSource::SYNC).unwrap_or_default();
         let is_forced =
@@ -221,7 +222,8 @@ impl Turn<'_> {
     }
 
     async fn offered(&mut self, order: &Order, is_forced: bool) -> Result<String, Verdict> {
-        let (check, at) = (self.annotation(ApplicationSource::CHECK), Instant::now());
+        let check = self.annotation(ApplicationSource::CHECK);
+        let at = Instant::now();
         // Whoever has just written the source has often just pushed to it.
         let is_seen = self
             .app

@@ -44,7 +44,8 @@ impl WakeFilter for Wakes {
     }
 
     fn woken_by(&self, state: &State, event: &StateEvent) -> Vec<Self::Key> {
-        let (kind, key) = (event.kind, &*event.key);
+        let kind = event.kind;
+        let key = &*event.key;
         let mut woken = Vec::new();
         let [before, after] =
             [&event.before, &event.after].map(|object| Application::from_object(object.as_deref()?));

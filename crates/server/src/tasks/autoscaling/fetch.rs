@@ -45,7 +45,8 @@ struct Fetch<'a> {
 
 /// One answer for each of the autoscaler's metrics; an empty one for resources.
 pub(super) async fn all(autoscaling: &Arc<Autoscaling>, autoscaler: &HorizontalPodAutoscaler) -> Vec<Answer> {
-    let (sources, permits) = (Extensions::of(autoscaler).sources, &Semaphore::new(REQUESTS_MAX));
+    let sources = Extensions::of(autoscaler).sources;
+    let permits = &Semaphore::new(REQUESTS_MAX);
     let mut answers = Vec::new();
     for metric in autoscaler.spec.metrics.iter().filter_map(MetricSpec::metric) {
         let source = sources.get(metric.name).cloned();
@@ -91,7 +92,8 @@ impl Fetch<'_> {
     }
 
     async fn ask_pod(&self, pod: ObjectKey, port: u16) -> Answer {
-        let (base, name) = (format!("http://localhost:{port}"), pod.name.clone());
+        let base = format!("http://localhost:{port}");
+        let name = pod.name.clone();
         let peer = (Route::Pod(pod, port), Trust::Machine);
         match &self.source.path {
             Some(path) => self.number(Request::get(base + path), peer, Some(name)).await,
@@ -111,7 +113,8 @@ impl Fetch<'_> {
                 {namespace}; the annotation {METRICS} can name a Service instead"
                 )
             })?;
-        let (mut request, mut trust) = (Request::builder(), Trust::Machine);
+        let mut request = Request::builder();
+        let mut trust = Trust::Machine;
         if let Some(file) = &configured.ca_file {
             trust = Trust::of_bundle(read(file).await?);
         }

@@ -20,7 +20,8 @@ const ATTEMPTS: usize = 8;
 
 /// Runs until the autoscaler is deleted.
 pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) {
-    let (began, mut history) = (Instant::now(), History::default());
+    let began = Instant::now();
+    let mut history = History::default();
     let load = || {
         autoscaling
             .replica

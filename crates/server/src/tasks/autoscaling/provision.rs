@@ -32,7 +32,8 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String, provider: St
         uid,
         provider,
     };
-    let (autoscaling, name) = (&cluster.autoscaling, &cluster.provider);
+    let autoscaling = &cluster.autoscaling;
+    let name = &cluster.provider;
     let mut provisioner = Provisioner::new(&cluster, name, autoscaling.config.providers.get(name));
     let mut synced: Option<Instant> = None;
     loop {

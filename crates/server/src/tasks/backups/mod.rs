@@ -67,7 +67,8 @@ impl Backups {
     }
 
     fn check_server(&self, schedule: &BackupSchedule) -> Result<(), String> {
-        let (spec, members) = (&schedule.spec, members(&self.streams.replica));
+        let spec = &schedule.spec;
+        let members = members(&self.streams.replica);
         match &self.server {
             Some(own) if *own != spec.server => Err(format!(
                 "spec.server: there is no server {}, see `skep member list`",

@@ -39,7 +39,8 @@ pub(super) struct Order {
 
 impl Order {
     pub(super) fn new(certificate: &Certificate, key: PrivateKey, signing: Signing) -> Self {
-        let (spec, placed) = (certificate.spec.clone(), now());
+        let spec = certificate.spec.clone();
+        let placed = now();
         Self {
             key,
             signing,

@@ -74,7 +74,8 @@ mod tests {
             query: Some("a + b&c=#\r\n".to_owned()),
         };
         let pod = async {
-            let (mut theirs, mut line) = (BufReader::new(theirs), String::new());
+            let mut theirs = BufReader::new(theirs);
+            let mut line = String::new();
             theirs.read_line(&mut line).await.unwrap();
             theirs
                 .write_all(b"HTTP/1.1 302 Found\r\nLocation: /other\r\n\r\n")

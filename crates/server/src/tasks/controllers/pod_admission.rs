@@ -52,10 +52,8 @@ impl PodAdmission {
         let hooks = matching::hooks(moment.state, &request);
         let policies = policies::bound(moment.state, &request);
         let is_bound = |pod: &Pod| {
-            let (key, labelled) = (
-                pod.metadata.key(),
-                json!({ "metadata": { "labels": pod.metadata.labels } }),
-            );
+            let key = pod.metadata.key();
+            let labelled = json!({ "metadata": { "labels": pod.metadata.labels } });
             let request = Request { key: &key, ..request };
             policies
                 .iter()
@@ -78,12 +76,10 @@ impl PodAdmission {
                 {
                     pods.truncate(1);
                 }
-                let (writer, caller, permits, work) = (
-                    self.writer.clone(),
-                    self.caller.clone(),
-                    self.permits.clone(),
-                    work.clone(),
-                );
+                let writer = self.writer.clone();
+                let caller = self.caller.clone();
+                let permits = self.permits.clone();
+                let work = work.clone();
                 self.tasks.spawn(async move {
                     let _permit = permits.acquire().await;
                     (work, review(&writer, &caller, &pods).await)

@@ -32,7 +32,9 @@ struct Term {
 pub(crate) async fn run(controllers: &Arc<Controllers>, journal: &Arc<Journal>) -> Option<()> {
     let watchdog = Watchdog::new(journal.clone());
     let report = |step, cause| incident::record(&controllers.replica, step, cause);
-    let (state, observer, shared) = (controllers.replica.state(), watchdog.clone(), controllers.clone());
+    let state = controllers.replica.state();
+    let observer = watchdog.clone();
+    let shared = controllers.clone();
     controllers.agents.leases.grant(&state);
     let begin = move || Box::new(Term::new(shared, Manager::observed(&state, observer)));
     let mut term = watchdog.run(true, begin, report).await?;

@@ -45,14 +45,16 @@ impl Watchdog {
         work: impl FnOnce() -> T + Send + 'static,
         report: impl Fn(Line, Cause) -> F,
     ) -> Option<T> {
-        let (journal, pass) = (self.journal.clone(), self.journal.begin_pass(durable));
+        let journal = self.journal.clone();
+        let pass = self.journal.begin_pass(durable);
         self.pass.store(pass, Ordering::Relaxed);
         let mut work = pin!(offload(move || {
             let result = work();
             journal.end_pass(pass);
             result
         }));
-        let (mut watched, mut ticks) = (0, 0);
+        let mut watched = 0;
+        let mut ticks = 0;
         loop {
             tokio::select! {
                 biased;
@@ -97,7 +99,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut watchdog = Watchdog::new(Arc::new(Journal::open(directory.path()).unwrap()));
         Arc::get_mut(&mut watchdog).unwrap().tick = Duration::from_millis(1);
-        let (observer, (_release, released)) = (watchdog.clone(), mpsc::channel::<()>());
+        let observer = watchdog.clone();
+        let (_release, released) = mpsc::channel::<()>();
         let work = move || {
             observer.begin(Step {
                 key: Some(&ObjectKey::cluster("a")),

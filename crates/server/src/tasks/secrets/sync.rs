@@ -54,7 +54,8 @@ pub(super) async fn turn(
             Ok(done)
         }
         Some(Object::SealedSecret(sealed)) => {
-            let (ring, copy) = (KeyRing::of(&state), sealed.clone());
+            let ring = KeyRing::of(&state);
+            let copy = sealed.clone();
             let data = blocking::spawn(move || ring.open(&copy)).await?;
             sync(
                 replica,

@@ -48,11 +48,9 @@ async fn keep(upgrader: &Upgrader, host: &Host, orders: &watch::Sender<UpgradeOr
     while upgrader.replica.read(false).await.is_err() {
         sleep(PASS_EVERY).await;
     }
-    let (mut revisions, mut leadership, mut reports) = (
-        upgrader.replica.revisions(),
-        upgrader.replica.store.leadership(),
-        host.reports(),
-    );
+    let mut revisions = upgrader.replica.revisions();
+    let mut leadership = upgrader.replica.store.leadership();
+    let mut reports = host.reports();
     loop {
         let upgrade = find(&upgrader.replica.view()).cloned();
         publish(upgrader, upgrade.as_ref(), orders);

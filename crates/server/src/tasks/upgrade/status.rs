@@ -42,7 +42,8 @@ pub(super) async fn update(
 
 async fn plan(membership: &Membership, upgrade: &Upgrade) -> UpgradeStatus {
     let mut machines = servers(membership, upgrade).await;
-    let (state, now) = (membership.replica.view(), now());
+    let state = membership.replica.view();
+    let now = now();
     let has_own_process = |node: &&Node| !node.metadata.annotations.contains_key(SERVER_NAME_ANNOTATION);
     let nodes = state.list::<Node>(None).filter(has_own_process);
     machines.extend(nodes.map(|node| Machine::node(upgrade, node, now)));

@@ -87,10 +87,8 @@ async fn a_restored_cluster_keeps_its_id_and_never_mixes_with_the_old_one() {
         write(&servers.store(2), "old life", 10).await.is_ok()
     })
     .await;
-    let (new, old) = (
-        restored.read().await.unwrap(),
-        servers.store(2).read().await.unwrap(),
-    );
+    let new = restored.read().await.unwrap();
+    let old = servers.store(2).read().await.unwrap();
     assert!(has(&new, "new life") && !has(&new, "later") && !has(&new, "old life"));
     assert!(has(&old, "later") && has(&old, "old life") && !has(&old, "new life"));
     assert_eq!(restored.members().await.len(), 1);

@@ -82,7 +82,8 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing_and_answers_no_read() {
     let old = servers.leader().await;
     let others: Vec<u64> = servers.up().into_iter().filter(|id| *id != old).collect();
     servers.net.cut(&[old], &others);
-    let (cut_off, other) = (servers.store(old), servers.store(others[0]));
+    let cut_off = servers.store(old);
+    let other = servers.store(others[0]);
     let lonely = tokio::spawn({
         let store = cut_off.clone();
         async move { (write(&store, "lonely", 10).await, store.read().await.is_ok()) }

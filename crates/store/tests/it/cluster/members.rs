@@ -38,7 +38,8 @@ async fn all_servers_know_all_servers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_joins_while_writes_flow() {
     let mut servers = Servers::start(1, Net::new(2)).await;
-    let (store, stop) = (servers.store(1), Arc::new(AtomicBool::new(false)));
+    let store = servers.store(1);
+    let stop = Arc::new(AtomicBool::new(false));
     let writer = tokio::spawn({
         let stop = stop.clone();
         async move {
@@ -375,7 +376,8 @@ async fn a_server_that_was_removed_is_known_to_all_others() {
 fn copy(from: &Path, to: &Path) {
     for entry in std::fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
-        let (path, to) = (entry.path(), to.join(entry.file_name()));
+        let path = entry.path();
+        let to = to.join(entry.file_name());
         if path.is_dir() {
             std::fs::create_dir(&to).unwrap();
             copy(&path, &to);

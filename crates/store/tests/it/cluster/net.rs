@@ -161,7 +161,8 @@ impl Net {
         }
         self.travel(from, door.id).await?;
         if self.with(|shared| shared.luck.random_range(0..1000) < shared.weather.doubled) {
-            let (store, request) = (door.store.clone(), request.clone());
+            let store = door.store.clone();
+            let request = request.clone();
             door.handle.spawn(async move { store.serve(from, request).await });
         }
         let store = door.store.clone();
@@ -183,7 +184,9 @@ impl Transport for Wire {
         request: Bytes,
         limit: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (net, from, address) = (self.net.clone(), self.from, to.address.clone());
+        let net = self.net.clone();
+        let from = self.from;
+        let address = to.address.clone();
         async move {
             let carried = tokio::time::timeout(limit, net.carry(from, &address, lane, request)).await;
             carried.unwrap_or(Err(TransportError::TimedOut))

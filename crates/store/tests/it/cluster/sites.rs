@@ -14,9 +14,11 @@ use super::{
 
 /// Crashes the leader; returns the time until another server has taken a write.
 async fn fail_over(servers: &mut Servers) -> Duration {
-    let (leader, follower) = (servers.leader().await, servers.follower().await);
+    let leader = servers.leader().await;
+    let follower = servers.follower().await;
     servers.crash(leader);
-    let (store, start) = (servers.store(follower), Instant::now());
+    let store = servers.store(follower);
+    let start = Instant::now();
     until("a write succeeds", async || {
         write(&store, "after", 10).await.is_ok()
     })

@@ -34,7 +34,8 @@ impl Availability {
     /// # Panics
     /// If the change deletes a pod that was needed.
     pub(in crate::cluster) fn see(&mut self, before: &Objects<Pod>, pod: &Pod, is_removed: bool) {
-        let (uid, revision) = (&pod.metadata.uid, pod.metadata.revision());
+        let uid = &pod.metadata.uid;
+        let revision = pod.metadata.revision();
         let was_available = before.get(uid).is_some_and(is_available);
         if !was_available && is_available(pod) {
             self.recoveries.insert(uid.clone(), revision);

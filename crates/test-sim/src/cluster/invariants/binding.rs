@@ -13,7 +13,8 @@ impl Bindings {
     /// If a pod was bound to another node before.
     pub(in crate::cluster) fn see(&mut self, pods: &[Pod]) {
         for pod in pods.iter().filter(|pod| !pod.spec.node_name.is_empty()) {
-            let (uid, node) = (&pod.metadata.uid, &pod.spec.node_name);
+            let uid = &pod.metadata.uid;
+            let node = &pod.spec.node_name;
             let before = self.0.entry(uid.clone()).or_insert_with(|| node.clone());
             assert_eq!(
                 before, node,

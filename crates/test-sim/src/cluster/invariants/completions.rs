@@ -15,7 +15,8 @@ pub(in crate::cluster) fn see_job(before: &Objects<Job>, job: &Job) {
     if !job.spec.is_indexed() {
         return;
     }
-    let (name, now) = (&job.metadata.name, indexes(job));
+    let name = &job.metadata.name;
+    let now = indexes(job);
     assert_eq!(
         usize::try_from(job.status.succeeded),
         Ok(now.len()),

@@ -44,7 +44,8 @@ impl Whole {
                 || !node.spec.taints.is_empty()
         };
         if let Some(node) = self.nodes.iter().find(amiss) {
-            let (name, taints) = (&node.metadata.name, &node.spec.taints);
+            let name = &node.metadata.name;
+            let taints = &node.spec.taints;
             return Some(format!("node {name} is not ready: {taints:?}"));
         }
         let known: BTreeSet<&str> = self
@@ -67,7 +68,8 @@ impl Whole {
             return Some(format!("there is no deployment {missing}"));
         }
         found.values().find_map(|deployment| {
-            let (name, status) = (&deployment.metadata.name, &deployment.status);
+            let name = &deployment.metadata.name;
+            let status = &deployment.status;
             let replicas = wanted.get(name).copied().unwrap_or(0);
             let well = status.ready_replicas == replicas
                 && status.updated_replicas == replicas
@@ -126,7 +128,8 @@ impl Whole {
     fn addresses_amiss(&self) -> Option<String> {
         let mut seen = BTreeMap::new();
         for pod in &self.pods {
-            let (name, address) = (&pod.metadata.name, &pod.status.pod_ip);
+            let name = &pod.metadata.name;
+            let address = &pod.status.pod_ip;
             if let Some(other) = seen.insert(address, name) {
                 return Some(format!(
                     "pods {other} and {name} have the address {address:?} both"

@@ -91,7 +91,8 @@ mod tests {
     /// A running container with the volume `data` and a file.
     fn running() -> (Volumes, TempDir, PathBuf) {
         let directory = tempfile::tempdir().unwrap();
-        let (data, file) = (directory.path().join("data"), directory.path().join("hosts"));
+        let data = directory.path().join("data");
+        let file = directory.path().join("hosts");
         fs::create_dir(&data).unwrap();
         fs::write(&file, "").unwrap();
         let volumes = Volumes::default();

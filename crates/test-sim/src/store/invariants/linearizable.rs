@@ -124,9 +124,11 @@ mod tests {
     #[test]
     fn reads_during_a_write_may_see_it_but_not_go_back() {
         let write = (0, Some(100), true, 7);
-        let (old, new) = ((10, Some(20), false, 0), (30, Some(40), false, 7));
+        let old = (10, Some(20), false, 0);
+        let new = (30, Some(40), false, 7);
         assert!(is_linearizable(&steps(&[write, old, new])));
-        let (new, old) = ((10, Some(20), false, 7), (30, Some(40), false, 0));
+        let new = (10, Some(20), false, 7);
+        let old = (30, Some(40), false, 0);
         assert!(!is_linearizable(&steps(&[write, new, old])));
     }
 

@@ -120,7 +120,8 @@ impl Site {
 #[test]
 fn a_renamed_file_keeps_its_objects_and_only_a_new_patch_needs_a_target() {
     let site = Site::new(1);
-    let (desk, host) = (&site.desk, site.git_host());
+    let desk = &site.desk;
+    let host = site.git_host();
     site.commit(&[("a.yaml", &map("a", "1")), ("b.yaml", &map("b", "1"))]);
     desk.write("patches.yaml", map("b", "north"));
     desk.ok(&format!(
@@ -146,7 +147,8 @@ fn a_renamed_file_keeps_its_objects_and_only_a_new_patch_needs_a_target() {
 #[test]
 fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
     let site = Site::new(1);
-    let (desk, mut host) = (&site.desk, site.git_host());
+    let desk = &site.desk;
+    let mut host = site.git_host();
     let url = format!("{}/work/.git", host.https);
     site.commit(&[
         ("deploy/a.yaml", &map("a", "1")),
@@ -205,15 +207,13 @@ fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
         "the application shop in default has configmap/a in default already",
     );
     desk.ok("skep app rm rival; skep app rollback shop");
-    let (version, looks) = (
-        "skep get app shop -o jsonpath={.metadata.resourceVersion}",
-        || {
-            desk.ok("grep -c info/refs access.log")
-                .trim()
-                .parse::<u32>()
-                .unwrap()
-        },
-    );
+    let version = "skep get app shop -o jsonpath={.metadata.resourceVersion}";
+    let looks = || {
+        desk.ok("grep -c info/refs access.log")
+            .trim()
+            .parse::<u32>()
+            .unwrap()
+    };
     let await_looks = || {
         let before = looks();
         eventually("the source is looked at", WITHIN, || {
@@ -223,7 +223,8 @@ fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
     await_looks();
     // Git would follow each look with a POST.
     let runs_of_git = "grep -c '/git-upload-pack ' access.log";
-    let (before, runs) = (desk.ok(version), desk.ok(runs_of_git));
+    let before = desk.ok(version);
+    let runs = desk.ok(runs_of_git);
     await_looks();
     assert_eq!(desk.ok(runs_of_git), runs, "a look starts no git");
     assert_eq!(desk.ok(version), before, "an unchanged source causes no write");
@@ -243,7 +244,8 @@ fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
         "skep app add shop --git {}/work/.git --secret https --interval 1h --rollback-on-failure",
         host.https
     ));
-    let (leader, follower) = (site.cluster.leader(), (site.cluster.leader() + 1) % 3);
+    let leader = site.cluster.leader();
+    let follower = (site.cluster.leader() + 1) % 3;
     let hook = format!(
         "curl -sk --noproxy '*' -o /dev/null -w '%{{http_code}}' https://{}/hooks/applications/default/shop -d push",
         site.cluster.addresses[follower]
@@ -303,7 +305,8 @@ fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
 #[test]
 fn a_rollback_stops_a_pull_that_waits_for_its_workloads() {
     let site = Site::new(1);
-    let (desk, host) = (&site.desk, site.git_host());
+    let desk = &site.desk;
+    let host = site.git_host();
     site.commit(&[("a.yaml", &map("a", "1"))]);
     desk.ok(&format!(
         "skep app add shop --git {} --secret ssh --interval 1s --rollback-on-failure",
@@ -324,7 +327,8 @@ fn a_rollback_stops_a_pull_that_waits_for_its_workloads() {
 #[test]
 fn only_signed_commits_of_a_version_range_are_installed_over_ssh() {
     let site = Site::new(1);
-    let (desk, host) = (&site.desk, site.git_host());
+    let desk = &site.desk;
+    let host = site.git_host();
     desk.ok(
         "for key in trusted other; do ssh-keygen -q -t ed25519 -N '' -f $key; done; \
          gpg -q --batch --passphrase '' --quick-generate-key 'ci <ci@example.com>' ed25519; gpg -a --export >trusted.asc",
@@ -367,7 +371,8 @@ fn only_signed_commits_of_a_version_range_are_installed_over_ssh() {
 #[test]
 fn charts_kustomizations_and_compose_files_are_rendered_and_read_nothing_of_the_server() {
     let site = Site::new(1);
-    let (desk, host) = (&site.desk, site.git_host());
+    let desk = &site.desk;
+    let host = site.git_host();
     desk.chart(
         "work/chart",
         "1.0.0",
@@ -444,7 +449,8 @@ fn charts_kustomizations_and_compose_files_are_rendered_and_read_nothing_of_the_
 #[test]
 fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
     let site = Site::new(1);
-    let (desk, host) = (&site.desk, site.git_host());
+    let desk = &site.desk;
+    let host = site.git_host();
     let key = site.cluster.config().with_file_name("bundle.pub");
     for (name, maps) in [
         ("shop-1", map("a", "1") + &map("b", "1")),
@@ -492,8 +498,10 @@ fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
 
 #[test]
 fn a_chart_comes_from_a_registry_and_an_editor_needs_a_grant_for_it() {
-    let (site, registry) = (Site::new(1), Registry::start());
-    let (desk, address) = (&site.desk, registry.address());
+    let site = Site::new(1);
+    let registry = Registry::start();
+    let desk = &site.desk;
+    let address = registry.address();
     desk.chart("store", "1.0.0", &map("a", "1"));
     desk.ok(&format!(
         "helm package store; helm push --plain-http store-1.0.0.tgz oci://{address}/charts; export COSIGN_PASSWORD=; \
@@ -520,7 +528,8 @@ fn a_chart_comes_from_a_registry_and_an_editor_needs_a_grant_for_it() {
 
 #[test]
 fn a_private_registry_is_trusted_by_the_ca_in_the_secret() {
-    let (site, plain) = (Site::new(1), Registry::start());
+    let site = Site::new(1);
+    let plain = Registry::start();
     let desk = &site.desk;
     desk.chart("store", "1.0.0", &map("a", "1"));
     desk.ok(&format!(

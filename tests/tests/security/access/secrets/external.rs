@@ -21,7 +21,8 @@ fn set_credential(site: &Site, value: &str) {
 
 #[test]
 fn a_secret_follows_vault_and_outlasts_its_failures() {
-    let (site, vault) = (Site::start(&[]), Vault::start());
+    let site = Site::start(&[]);
+    let vault = Vault::start();
     site.0.apply(&source(&format!(
         "prefix: '{{namespace}}', vault: {{{}, tokenSecretRef: {CREDENTIAL}}}",
         vault.location
@@ -36,11 +37,9 @@ fn a_secret_follows_vault_and_outlasts_its_failures() {
     site.has_password("db", "first");
 
     let snapshot = |kinds: &str| site.ok(&format!("get {kinds} db -n shop -o yaml"));
-    let (secret, both, reads) = (
-        snapshot("secret"),
-        snapshot("secret,externalsecret"),
-        vault.state().reads,
-    );
+    let secret = snapshot("secret");
+    let both = snapshot("secret,externalsecret");
+    let reads = vault.state().reads;
     eventually("Vault is read again", SOON, || {
         (vault.state().reads > reads + 1).then_some(())
     });
@@ -82,7 +81,8 @@ fn a_secret_follows_vault_and_outlasts_its_failures() {
 
 #[test]
 fn an_app_role_logs_in_again_only_when_its_token_has_expired() {
-    let (site, vault) = (Site::start(&[]), Vault::start());
+    let site = Site::start(&[]);
+    let vault = Vault::start();
     let manifest = source(&format!(
         "vault: {{{}, appRole: {{roleId: skep, secretRef: {CREDENTIAL}}}}}",
         vault.location

@@ -9,7 +9,8 @@ const STATUS: &str = "get sealedsecrets -A -o wide";
 
 #[test]
 fn a_sealed_secret_opens_in_its_place_and_wherever_the_keys_are_restored() {
-    let (site, rebuilt) = (Site::start(&[]), Site::start(&[]));
+    let site = Site::start(&[]);
+    let rebuilt = Site::start(&[]);
     let sealed = site
         .skep(
             &site.user("reader", "--role view"),

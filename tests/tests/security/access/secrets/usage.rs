@@ -11,10 +11,8 @@ use crate::access::{SOON, Site};
 #[test]
 fn a_changed_file_rolls_the_pods_and_every_reader_is_audited() {
     let directory = tempfile::tempdir().unwrap();
-    let (path, log) = (
-        directory.path().to_str().unwrap(),
-        directory.path().join("audit.log"),
-    );
+    let path = directory.path().to_str().unwrap();
+    let log = directory.path().join("audit.log");
     let cluster = Cluster::start_listening(&[
         "--secret-directory",
         path,

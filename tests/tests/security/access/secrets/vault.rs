@@ -44,11 +44,10 @@ impl Vault {
         let tls = ServerConfig::builder()
             .with_no_client_auth()
             .with_single_cert(vec![identity.cert.der().clone()], key);
-        let (tls, listener) = (Arc::new(tls.unwrap()), TcpListener::bind("127.0.0.1:0").unwrap());
-        let (address, ca) = (
-            listener.local_addr().unwrap(),
-            STANDARD.encode(identity.cert.pem()),
-        );
+        let tls = Arc::new(tls.unwrap());
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let ca = STANDARD.encode(identity.cert.pem());
         let state = Arc::new(Mutex::new(State {
             versions: vec![Version::Password("first")],
             ..State::default()

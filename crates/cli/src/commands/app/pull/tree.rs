@@ -99,10 +99,8 @@ impl Pull<'_> {
     /// The Helm release has the application's name.
     async fn chart(&self, path: &Path) -> anyhow::Result<Content> {
         self.check_keys(&["values.yaml".to_owned()])?;
-        let (helm, order) = (
-            Helm::find(self.ctx, None).context("the server has no Helm")?,
-            self.order,
-        );
+        let helm = Helm::find(self.ctx, None).context("the server has no Helm")?;
+        let order = self.order;
         let mut chart = Packaged::read(
             &helm,
             &path.canonicalize()?,
@@ -134,7 +132,8 @@ impl Pull<'_> {
 
     /// A namespace has one stack, and a release would prune the services of another one.
     async fn check_stack_is_own(&self) -> anyhow::Result<()> {
-        let (name, namespace) = (&self.order.name, &self.order.namespace);
+        let name = &self.order.name;
+        let namespace = &self.order.namespace;
         let has_stack = |app: &Application| {
             app.spec
                 .releases
@@ -169,10 +168,8 @@ impl Pull<'_> {
     /// The stack is the application's namespace.
     async fn compose(&self, path: &Path, root: &Path, may_switch: bool) -> anyhow::Result<()> {
         self.check_keys(&["variables.env".to_owned()])?;
-        let (name, variables) = (
-            &self.order.namespace,
-            self.value("variables.env").unwrap_or_default(),
-        );
+        let name = &self.order.namespace;
+        let variables = self.value("variables.env").unwrap_or_default();
         let loaded = load_confined(path, root, name, &variables)?;
         ensure!(
             loaded.project.builds().is_empty(),
@@ -249,7 +246,8 @@ fn is_compose_file(path: &Path) -> bool {
 
 /// With subdirectories, except ignored and hidden ones such as `.github`. Extensions count in any case: the objects of a skipped file are pruned.
 fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
-    let (mut pending, mut files) = (vec![path.to_owned()], Vec::new());
+    let mut pending = vec![path.to_owned()];
+    let mut files = Vec::new();
     let mut ignored = Ignored::new(Path::new("."));
     while let Some(path) = pending.pop() {
         if !path.is_dir() {

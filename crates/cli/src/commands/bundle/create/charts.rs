@@ -63,10 +63,8 @@ impl ChartsArgs {
             .iter()
             .map(|release| release.chart.release.as_str())
             .collect();
-        let (values, set) = (
-            by_release("--values", &self.values, &names)?,
-            by_release("--set", &self.set, &names)?,
-        );
+        let values = by_release("--values", &self.values, &names)?;
+        let set = by_release("--set", &self.set, &names)?;
         for ((release, values), set) in releases.iter_mut().zip(values).zip(set) {
             let files = values
                 .into_iter()
@@ -96,7 +94,8 @@ async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> any
     let namespace = namespace
         .map(str::to_owned)
         .or_else(|| ctx.options().namespace.clone());
-    let (place, directory) = (place.unwrap_or(argument), tempfile::tempdir()?);
+    let place = place.unwrap_or(argument);
+    let directory = tempfile::tempdir()?;
     // An absolute path, which Helm cannot mistake for a flag or a repository.
     let path = match is_remote(place) {
         true => pull(place, helm, insecure, directory.path()).await?,

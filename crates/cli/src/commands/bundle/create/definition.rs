@@ -90,10 +90,8 @@ impl Definition {
     }
 
     fn add_chart(&self, chart: &Chart, args: &mut charts::ChartsArgs) {
-        let (release, namespace) = (
-            &chart.release,
-            String::from_iter(chart.namespace.iter().map(|name| format!("{name}/"))),
-        );
+        let release = &chart.release;
+        let namespace = String::from_iter(chart.namespace.iter().map(|name| format!("{name}/")));
         let place = match charts::is_remote(&chart.chart) {
             true => chart.chart.clone(),
             false => self.directory.join(&chart.chart).display().to_string(),

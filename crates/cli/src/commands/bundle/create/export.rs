@@ -29,7 +29,8 @@ pub(super) async fn export(
 ) -> Result<(Option<EngineFiles>, Vec<Archive>), Error> {
     let work = async {
         // A proxy in front of the engine's socket may refuse the question.
-        let (mut files, mut others) = (engine.files().await.ok().flatten(), Vec::new());
+        let mut files = engine.files().await.ok().flatten();
+        let mut others = Vec::new();
         for (name, image) in images {
             if let Some(files) = &mut files {
                 let Err(error) = files.add(&name, &image).await else {

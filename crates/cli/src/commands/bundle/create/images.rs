@@ -67,7 +67,8 @@ impl ImagesArgs {
         };
         let lookups = stream::iter(wanted.keys()).map(|name| find(name, &origins, &options));
         let results: Vec<_> = lookups.buffered(PARALLEL_LOOKUPS).collect().await;
-        let (mut found, mut failures) = (Vec::new(), Failures::default());
+        let mut found = Vec::new();
+        let mut failures = Failures::default();
         for ((name, certainty), result) in wanted.iter().zip(results) {
             match (result, certainty) {
                 (Ok(image), _) => found.push(image),
@@ -166,7 +167,8 @@ pub(super) async fn add(images: Vec<Found>, builder: &mut Builder) -> anyhow::Re
         },
     ) in (1..).zip(images)
     {
-        let (name, progress) = (plan.image.familiar(), Progress::default());
+        let name = plan.image.familiar();
+        let progress = Progress::default();
         eprintln!("Adding {name} ({number} of {count})");
         if !missing_platforms.is_empty() {
             eprintln!(

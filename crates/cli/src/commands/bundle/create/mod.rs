@@ -127,7 +127,8 @@ pub(super) async fn run(mut args: CreateArgs, ctx: &Context) -> anyhow::Result<(
     } else {
         String::new()
     };
-    let (summary, size) = (inspect::summary(&bundle)?, output::size(bundle.size()));
+    let summary = inspect::summary(&bundle)?;
+    let size = output::size(bundle.size());
     output::write(&format!("{summary}\nWrote {}: {size}{parts}\n", output.display()))
 }
 

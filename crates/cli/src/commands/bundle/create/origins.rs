@@ -91,7 +91,9 @@ pub(super) async fn of_engine(
     names: impl Iterator<Item = &Reference>,
     base: Option<&Bundle>,
 ) -> Result<Vec<Origin>, Error> {
-    let (engine, mut changed, mut unchanged) = (Engine::from_env(), Vec::new(), BTreeSet::new());
+    let engine = Engine::from_env();
+    let mut changed = Vec::new();
+    let mut unchanged = BTreeSet::new();
     for name in names {
         match (engine.inspect(name).await, base) {
             (Ok(None), _) => {}

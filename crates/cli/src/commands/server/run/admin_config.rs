@@ -109,7 +109,9 @@ mod tests {
 
     #[test]
     fn a_config_has_a_certificate_of_its_own_cluster_that_holds_for_a_while() {
-        let (own, other, key) = (Ca::create(now()), Ca::create(now()), KeyPairFile::generate());
+        let own = Ca::create(now());
+        let other = Ca::create(now());
+        let key = KeyPairFile::generate();
         let config = |life| {
             let mut config = Config::default();
             let (cluster, user) = entries(&issued_by(&own, &key, life), &key);
@@ -127,7 +129,9 @@ mod tests {
 
     #[test]
     fn the_entries_of_another_cluster_are_not_replaced() {
-        let (own, other, key) = (Ca::create(now()), Ca::create(now()), KeyPairFile::generate());
+        let own = Ca::create(now());
+        let other = Ca::create(now());
+        let key = KeyPairFile::generate();
         let mut config = Config::default();
         let (cluster, user) = entries(&issued_by(&own, &key, RENEW_BEFORE * 2), &key);
         config.set_entries(NAME, cluster, user);
