@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, env, fs, path::Path};
 use serde_json::json;
 use skep_api::{Object, format};
 
-/// The released formats, with their members in `formats/N.txt`.
+/// The released formats, with their differences from the one before in `formats/N.txt`: a line adds a member, or removes it after `- `.
 const RELEASED: [u32; 16] = [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17];
 
 /// The program's version when each format came. Members and upgrades tell programs apart by it.
@@ -88,20 +88,29 @@ fn older_formats_get_no_conditions_of_a_definition() {
 
 #[test]
 fn a_released_format_never_changes() {
+    let mut released = BTreeSet::new();
     for format in RELEASED {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/formats/{format}.txt"));
         let now = format::members(format);
         if format == format::NEWEST && env::var_os("UPDATE_FORMATS").is_some() {
-            let lines: String = now.iter().map(|member| format!("{member}\n")).collect();
+            let lines: String = now
+                .difference(&released)
+                .map(|member| format!("{member}\n"))
+                .collect();
             fs::write(&path, lines).expect("the directory takes files");
         }
-        let released = fs::read_to_string(&path).expect("a list");
-        let released: BTreeSet<String> = released.lines().map(str::to_owned).collect();
+        for line in fs::read_to_string(&path).expect("a list").lines() {
+            let has_changed = match line.strip_prefix("- ") {
+                Some(member) => released.remove(member),
+                None => released.insert(line.to_owned()),
+            };
+            assert!(has_changed, "format {format}: `{line}` is no difference");
+        }
         let new: Vec<_> = now.difference(&released).filter(|one| !is_widened(one)).collect();
         assert!(
             new.is_empty(),
             "format {format} is released and does not have {new:#?}\n\
-             Give a kind `.since(N)` in crates/api/src/kinds/mod.rs. Add the rest to SINCE in crates/api/src/format.rs: a field as \"Type.field\", a word as \"Type.field=word\"."
+             Give a kind `.since(N)` in crates/api/src/kinds/mod.rs. Add the rest to SINCE in crates/api/src/format/since.rs: a field as \"Type.field\", a word as \"Type.field=word\"."
         );
         let gone: Vec<_> = released.difference(&now).filter(|one| !is_widened(one)).collect();
         assert!(
