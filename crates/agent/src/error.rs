@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
+use skep_agent_runtime::RuntimeError;
 pub(crate) use skep_sys::with_causes;
-
-use crate::runtime::RuntimeError;
 
 /// Why an agent ended. An unavailable engine or server never ends it; the agent waits for them.
 #[derive(Debug, thiserror::Error)]

@@ -1,66 +1,58 @@
 //! The node agent: runs pods on the machine's Docker engine.
 //!
 //! A session with a server delivers assignments and takes status reports. A pure function, `step`, compares the desired and
-//! observed state of a pod and returns the next actions, which executors carry out through the trait [`runtime::Runtime`].
+//! observed state of a pod and returns the next actions, which executors carry out through the trait [`skep_agent_runtime::Runtime`].
 //! Observed state is rebuilt from container labels, so restarting the agent does not affect containers.
 //!
 //! The modules form levels, each of which imports only those below: `run` builds the parts and supervises their tasks;
-//! `session` and `local` serve the cluster and the machine; managers such as `pods`, `network`, `images` and `storage` own one
-//! subject each; `node` holds the state that they report to; `checkpoint`, `spec` and `runtime` are leaves. A task's `Handles`
-//! list the parts that it may use.
+//! `session` and `local` serve the cluster and the machine; managers such as `pods`, `network` and `images` own one subject
+//! each. The state that they report to is in `skep_agent_node`. A task's `Handles` list the parts that it may use.
 
 mod alerts;
 pub mod archive;
-mod blocking;
-mod checkpoint;
-mod clock;
-mod config;
 mod devices;
-mod documents;
 mod engine;
 mod error;
 mod eviction;
-mod gauges;
 mod images;
 mod local;
 mod lock;
 mod log_shipping;
 mod membership;
 mod network;
-mod node;
 mod pods;
 pub mod reset;
 mod run;
-pub mod runtime;
 mod session;
-pub mod spec;
 mod status;
-mod storage;
 mod streams;
 #[cfg(test)]
 mod testing;
 mod upgrade;
 mod usage;
-pub mod volumes;
 
 use std::sync::Arc;
 
-pub use checkpoint::check_checkpoint;
-pub use config::{
-    AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig,
-    ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles,
-    host_name, parse_grace_periods, parse_thresholds,
+use skep_agent_docker::Docker;
+pub use skep_agent_node::{
+    Uplink,
+    checkpoint::check_checkpoint,
+    config::{
+        AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig,
+        ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles,
+        host_name, parse_grace_periods, parse_thresholds,
+    },
+    identity::remembered_node_name,
 };
-pub use devices::{Gpu, parse_cpu_list};
-pub use error::AgentError;
-pub use node::{Uplink, identity::remembered_node_name};
-use runtime::Docker;
 pub use skep_net_dns::DomainServers;
 use tokio_util::sync::CancellationToken;
 
+pub use devices::{Gpu, parse_cpu_list};
+pub use error::AgentError;
+
 /// The Unix socket (mode 0600) on which an agent with this data directory serves `skep.v1.Local`.
 pub fn local_socket(data_dir: &std::path::Path) -> std::path::PathBuf {
-    config::local_socket(data_dir)
+    skep_agent_node::config::local_socket(data_dir)
 }
 
 /// Checks that an agent could start in its data directory, which is not created.
@@ -101,7 +93,7 @@ pub async fn run(config: AgentConfig, shutdown: CancellationToken) -> Result<(),
 /// As [`run`].
 pub async fn run_with(
     config: AgentConfig,
-    runtime: Arc<dyn runtime::Runtime>,
+    runtime: Arc<dyn skep_agent_runtime::Runtime>,
     dataplane: Arc<dyn skep_net_kernel::Dataplane>,
     shutdown: CancellationToken,
 ) -> Result<(), AgentError> {

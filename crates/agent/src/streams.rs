@@ -4,14 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream::BoxStream};
-use skep_proto::LogsRequest;
-
-use crate::{
-    clock,
-    node::NodeIdentity,
-    runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError},
+use skep_agent_node::{
+    NodeIdentity, clock,
     spec::{ContainerLabels, label},
 };
+use skep_agent_runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError};
+use skep_proto::LogsRequest;
 
 /// Finds the containers and logs of this node's pods.
 pub(crate) struct Streams {

@@ -2,6 +2,7 @@
 
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
+use skep_agent_node::{Connection, Link, NodeHealth, config::AgentConfig};
 use skep_api::{Object, Struct, convert};
 use skep_grpc::upgrades_client::UpgradesClient;
 use skep_image_registry::Source;
@@ -9,11 +10,6 @@ use skep_proto::{FollowUpgradeRequest, UpgradeOrder};
 use skep_upgrade::{Daemon, Host};
 use tokio::sync::watch;
 use tonic::Status;
-
-use crate::{
-    config::AgentConfig,
-    node::{Connection, Link, NodeHealth},
-};
 
 /// Delay after the stream of orders has ended within a session, as it does at once with an older server.
 const RETRY_AFTER: Duration = Duration::from_secs(300);

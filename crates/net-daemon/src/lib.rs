@@ -7,6 +7,7 @@
 mod balancer;
 mod handover;
 mod mesh;
+mod mtls;
 mod names;
 mod node;
 mod process;

@@ -6,6 +6,7 @@ mod boot;
 mod error;
 pub mod file;
 mod lock;
+pub mod mountinfo;
 
 pub use backoff::Backoff;
 pub use boot::boot_id;

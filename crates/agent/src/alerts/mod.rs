@@ -6,6 +6,8 @@ mod sources;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use skep_agent_node::{Inventory, NodeIdentity, Outbox, PodAddresses, Roster, clock, config::AgentConfig};
+use skep_agent_runtime::Runtime;
 use skep_api::{AlertPolicy, Cidr, Container, FromValue, Pod, convert};
 use skep_observe_alerts::{EVENT_REASON, Finding, Limiter, selects};
 use skep_proto::{AlertReport, AlertSettings, EventReport};
@@ -13,12 +15,6 @@ use skep_sys::Locked;
 use tokio::{sync::watch, time::Instant};
 
 pub(crate) use self::sources::{take_falco, watch};
-use crate::{
-    clock,
-    config::AgentConfig,
-    node::{Inventory, NodeIdentity, Outbox, PodAddresses, Roster},
-    runtime::Runtime,
-};
 
 /// Checks containers against the alert policies.
 pub(crate) struct AlertMonitor {

@@ -9,10 +9,9 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::clock;
 use skep_api::Container;
 use skep_observe_alerts::{Process, Socket, rules::volume_of};
-
-use crate::clock;
 
 /// Limits of one scan of one container.
 const PROCESSES_MAX: usize = 2048;

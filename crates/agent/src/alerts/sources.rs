@@ -3,6 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::StreamExt;
+use skep_agent_node::{Roster, spec::ContainerLabels};
+use skep_agent_runtime::{Activity, ActivityKind, blocking::blocking};
 use skep_api::{AlertRule, Cidr, Pod};
 use skep_observe_alerts::{
     falco::FalcoAlert,
@@ -13,12 +15,6 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::{AlertMonitor, Subject, procfs::ProcessTable, raise};
-use crate::{
-    blocking::blocking,
-    node::Roster,
-    runtime::{Activity, ActivityKind},
-    spec::ContainerLabels,
-};
 
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(4);
 const RECONNECT_AFTER: Duration = Duration::from_secs(2);

@@ -5,6 +5,10 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
+use skep_agent_node::{
+    config::{DeviceDeclaration, GPU, GpuConfig, shared_ids},
+    spec::Grant,
+};
 use skep_api::{Quantity, ResourceList};
 use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
@@ -16,10 +20,6 @@ use super::{
     ledger::Ledger,
     paths_there,
     pool::{CPU, Cpu, Device, Pool, cpu_list, whole},
-};
-use crate::{
-    config::{DeviceDeclaration, GPU, GpuConfig, shared_ids},
-    spec::Grant,
 };
 
 /// The node's devices and their allocation.

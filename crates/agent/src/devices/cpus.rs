@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
+use skep_agent_node::config::{AgentConfig, CpuManager};
 use skep_api::Quantity;
 
 use super::pool::Cpu;
-use crate::config::{AgentConfig, CpuManager};
 
 const CPU_DIRECTORY: &str = "sys/devices/system/cpu";
 

@@ -1,10 +1,11 @@
 //! Converts a container's allocated devices to the engine's options.
 
+use skep_agent_node::{config::GPU, spec::Grant};
+
 use super::{
     ids::{Ids, PodDevices},
     pool::{CPU, cpu_list, whole},
 };
-use crate::{config::GPU, spec::Grant};
 
 /// Prefix of the environment variables with a container's devices.
 const VARIABLE: &str = "SKEP_DEVICE_";

@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    NodeIdentity,
+    spec::{ContainerKind, ContainerLabels, label},
+};
+use skep_agent_runtime::{Container, ContainerId, RunState, Runtime, RuntimeError};
 use tokio::time::MissedTickBehavior;
 
 use super::Devices;
-use crate::{
-    node::NodeIdentity,
-    runtime::{Container, ContainerId, RunState, Runtime, RuntimeError},
-    spec::{ContainerKind, ContainerLabels, label},
-};
 
 /// Interval between checks of all containers.
 const EVERY: Duration = Duration::from_secs(10);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use serde_json::json;
+use skep_agent_node::config::{DeviceDeclaration, GpuConfig};
 use skep_api::Pod;
 
 use super::{
@@ -11,7 +12,6 @@ use super::{
     ledger::Ledger,
     pool::{Cpu, Device, Pool, cpu_list, whole},
 };
-use crate::config::{DeviceDeclaration, GpuConfig};
 
 fn pod(containers: &serde_json::Value, inits: &serde_json::Value) -> Pod {
     let document =

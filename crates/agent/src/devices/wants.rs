@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent_node::spec::qos_class;
 use skep_api::{Container, Pod, QosClass};
 
 use super::pool::CPU;
-use crate::spec::qos_class;
 
 /// A pod's requests for devices and exclusive CPUs, by container, in the order in which they run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,15 +8,12 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{Events, NodeHealth, config::AgentConfig};
+use skep_agent_runtime::EngineInfo;
 use tokio::{sync::watch, time::MissedTickBehavior};
 
 use super::{Devices, cpus, found};
-use crate::{
-    config::AgentConfig,
-    engine::EngineState,
-    node::{Events, NodeHealth},
-    runtime::EngineInfo,
-};
+use crate::engine::EngineState;
 
 const EVERY: Duration = Duration::from_secs(10);
 

@@ -9,14 +9,14 @@ use std::{
     sync::Arc,
 };
 
-use tokio::net::UnixStream;
-
-use crate::{
+use skep_agent_node::{
+    Events, NodeIdentity, PodAddresses,
     config::{AgentConfig, local_socket},
-    node::{Events, NodeIdentity, PodAddresses, ipam},
-    runtime::{Container, FoundNetwork, Network, RunState, Runtime, RuntimeError},
+    ipam,
     spec::{ContainerLabels, label, node_labels},
 };
+use skep_agent_runtime::{Container, FoundNetwork, Network, RunState, Runtime, RuntimeError};
+use tokio::net::UnixStream;
 
 /// Finds networks and containers that earlier clusters or node names left in the engine.
 pub(crate) struct Leftovers {

@@ -5,6 +5,11 @@ pub(crate) mod leftovers;
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt;
+use skep_agent_node::{
+    Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, spec::node_labels,
+    volumes::Volumes,
+};
+use skep_agent_runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError};
 use skep_api::Time;
 use skep_sys::Backoff;
 use tokio::{
@@ -13,14 +18,6 @@ use tokio::{
 };
 
 use self::leftovers::Leftovers;
-use crate::{
-    clock,
-    config::AgentConfig,
-    node::{Inventory, NodeHealth, NodeIdentity, Outbox, Roster},
-    runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError},
-    spec::node_labels,
-    volumes::Volumes,
-};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);

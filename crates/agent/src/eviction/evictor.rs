@@ -2,6 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    Events, NodeHealth, NodeIdentity, Roster, clock,
+    config::{AgentConfig, Signal},
+    volumes::Volumes,
+};
+use skep_agent_runtime::{EngineInfo, Runtime, RuntimeError, blocking::blocking};
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, MissedTickBehavior},
@@ -12,17 +18,7 @@ use super::{
     thresholds::{Shortage, Thresholds},
     usage::{self, OnDisk},
 };
-use crate::{
-    blocking::blocking,
-    clock,
-    config::{AgentConfig, Signal},
-    devices::Devices,
-    engine::EngineState,
-    images::gc,
-    node::{Events, NodeHealth, NodeIdentity, Roster},
-    runtime::{EngineInfo, Runtime, RuntimeError},
-    volumes::Volumes,
-};
+use crate::{devices::Devices, engine::EngineState, images::gc};
 
 /// The handles used by the evictor.
 pub(crate) struct Handles {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use crate::{
+use skep_agent_node::{
     config::Signal,
     gauges::{self, Disk},
 };

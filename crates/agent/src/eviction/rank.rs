@@ -1,7 +1,8 @@
 //! Ranks pods for eviction, by the kubelet's rules. Pure.
 
+use skep_agent_node::config::Signal;
+
 use super::thresholds::Shortage;
-use crate::config::Signal;
 
 /// Pods with this priority or a higher one are critical and never evicted.
 const CRITICAL: i32 = 2_000_000_000;
@@ -94,7 +95,7 @@ pub(super) fn message(pod: &PodUse, short: &Shortage) -> String {
             );
         }
     }
-    if signal.pressure() == crate::config::Pressure::Disk && pod.volume_bytes > 0 {
+    if signal.pressure() == skep_agent_node::config::Pressure::Disk && pod.volume_bytes > 0 {
         text += &format!(
             "Its volumes held {}. ",
             Signal::NodefsAvailable.shown(pod.volume_bytes)

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use skep_agent_node::config::{Amount, EvictionConfig, Pressure, Signal};
 use skep_api::Time;
 
 use super::{gains::Gains, levels::Levels};
-use crate::config::{Amount, EvictionConfig, Pressure, Signal};
 
 /// Remembers since when thresholds are crossed, and recent pressures.
 #[derive(Clone, Debug, Default)]
@@ -126,8 +126,10 @@ fn crossed(levels: &Levels, thresholds: impl Iterator<Item = (Signal, Amount)>) 
 
 #[cfg(test)]
 mod tests {
+    use skep_agent_node::config::SoftThreshold;
+
     use super::*;
-    use crate::{config::SoftThreshold, eviction::levels::Level};
+    use crate::eviction::levels::Level;
 
     fn levels(memory: u64, disk: u64) -> Levels {
         let level = |available| Level {

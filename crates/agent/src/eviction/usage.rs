@@ -2,17 +2,16 @@
 
 use std::{collections::BTreeMap, os::unix::fs::MetadataExt, path::Path, sync::Arc};
 
-use skep_api::{Pod, ResourceRequirements};
-
-use super::rank::{ContainerUse, PodUse};
-use crate::{
-    blocking::blocking,
+use skep_agent_node::{
+    NodeIdentity,
     config::{Pressure, Signal},
-    node::NodeIdentity,
-    runtime::{Container, RunState, Runtime, RuntimeError},
     spec::ContainerLabels,
     volumes::Volumes,
 };
+use skep_agent_runtime::{Container, RunState, Runtime, RuntimeError, blocking::blocking};
+use skep_api::{Pod, ResourceRequirements};
+
+use super::rank::{ContainerUse, PodUse};
 
 /// What is on the disk of a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

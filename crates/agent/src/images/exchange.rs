@@ -2,13 +2,10 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use skep_agent_node::{Link, Machine, config::AgentConfig};
 use skep_image_transfer::{Cluster, Peering, Uplink};
 
-use crate::{
-    config::AgentConfig,
-    membership::Membership,
-    node::{Link, Machine},
-};
+use crate::membership::Membership;
 
 /// The TCP port for blobs, at the node's address.
 const PORT: u16 = 7448;

@@ -15,16 +15,13 @@ use futures::{
     FutureExt,
     future::{BoxFuture, Shared, WeakShared},
 };
+use skep_agent_runtime::{Credentials, ImageInfo, Runtime, RuntimeError, blocking::blocking};
 use skep_sys::Locked;
 use tokio::time::Instant;
 
 use self::{
     gc::{Pulled, key_of},
     registry::Registry,
-};
-use crate::{
-    blocking::blocking,
-    runtime::{Credentials, ImageInfo, Runtime, RuntimeError},
 };
 
 /// How long a look-up is cached.

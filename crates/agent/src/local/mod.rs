@@ -5,15 +5,14 @@ mod socket;
 
 use std::{path::Path, sync::Arc};
 
+use skep_agent_node::{
+    Link, NodeIdentity, Outbox, Roster,
+    config::{AgentConfig, local_socket},
+};
 use skep_grpc::local_server::LocalServer;
 use tokio_stream::wrappers::UnixListenerStream;
 
-use crate::{
-    alerts::AlertMonitor,
-    config::{AgentConfig, local_socket},
-    node::{Link, NodeIdentity, Outbox, Roster},
-    streams::Streams,
-};
+use crate::{alerts::AlertMonitor, streams::Streams};
 
 /// The handles used by the local API.
 pub(crate) struct Handles {

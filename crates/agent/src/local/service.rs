@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream::BoxStream};
+use skep_agent_node::link::LinkState;
 use skep_api::{Object, ObjectKey, Pod, convert};
 use skep_grpc::local_server::Local;
 use skep_proto::{FalcoRequest, FalcoResponse, LocalPodsRequest, LocalPodsResponse, LogChunk, LogsRequest};
@@ -11,7 +12,6 @@ use tonic::{Request, Response, Status};
 use super::Handles;
 use crate::{
     alerts,
-    node::link::LinkState,
     streams::{self, Refusal},
 };
 

@@ -7,13 +7,12 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use skep_agent_runtime::blocking::blocking;
 use skep_proto::{ContainerLog, LogLine};
 use skep_sys::{
     Locked,
     file::{self, Durability, Mode},
 };
-
-use crate::blocking::blocking;
 
 /// The time of the last line of standard output and of standard error, in nanoseconds. The engine stamps the two streams
 /// independently, so their lines need not be in order.

@@ -3,6 +3,10 @@
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
 
 use futures::StreamExt;
+use skep_agent_node::spec::{ContainerKind, ContainerLabels};
+use skep_agent_runtime::{
+    Container, ContainerEventKind, LogOptions, Output, RunState, Runtime, RuntimeError,
+};
 use skep_api::{Time, names};
 use skep_proto::{ContainerLog, LogLine, LogShipping};
 use tokio::{
@@ -16,10 +20,6 @@ use super::{
     cursors::{Cursor, Cursors, pass},
     lines::Splitter,
     repeats::Repeats,
-};
-use crate::{
-    runtime::{Container, ContainerEventKind, LogOptions, Output, RunState, Runtime, RuntimeError},
-    spec::{ContainerKind, ContainerLabels},
 };
 
 /// After the engine has failed, or has ended a stream early.

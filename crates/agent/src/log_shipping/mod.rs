@@ -9,6 +9,8 @@ mod repeats;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use skep_agent_node::{Link, NodeIdentity, Roster, config::AgentConfig};
+use skep_agent_runtime::Runtime;
 use skep_grpc::node_client::NodeClient;
 use skep_proto::{ContainerLog, LogLine, LogShipping, ShipLogsRequest};
 use skep_sys::Backoff;
@@ -18,11 +20,6 @@ use tokio::{
 };
 
 use self::cursors::Cursors;
-use crate::{
-    config::AgentConfig,
-    node::{Link, NodeIdentity, Roster},
-    runtime::Runtime,
-};
 
 /// How long lines are gathered for a request, unless they fill one before.
 const BATCH_DELAY: Duration = Duration::from_secs(2);

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use rand::RngExt;
+use skep_agent_node::{Outbox, clock};
 use skep_api::Time;
 use skep_proto::EventReport;
 use tokio::{
@@ -12,7 +13,6 @@ use tokio::{
 };
 
 use super::Membership;
-use crate::{clock, node::Outbox};
 
 /// Interval between requests for the time while the node has a session.
 const ASK_EVERY: Duration = Duration::from_secs(6 * 3600);

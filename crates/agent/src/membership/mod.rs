@@ -8,15 +8,13 @@ mod servers;
 
 use std::{net::IpAddr, sync::Arc};
 
-pub(crate) use servers::Servers;
+use skep_agent_node::config::{AgentConfig, ServerAddress, TlsFiles};
 use skep_pki::{Connector, Credentials, Identity, Tls, Token, TrustError, Wire};
 use tokio::sync::Notify;
 
 use self::cluster_clock::ClusterClock;
-use crate::{
-    config::{AgentConfig, ServerAddress, TlsFiles},
-    error::AgentError,
-};
+use crate::error::AgentError;
+pub(crate) use servers::Servers;
 
 /// The node's membership in a cluster.
 pub(crate) struct Membership {

@@ -6,9 +6,8 @@ use std::{
 };
 
 use rand::seq::SliceRandom;
+use skep_agent_node::config::TlsFiles;
 use skep_sys::Locked;
-
-use crate::config::TlsFiles;
 
 /// The most servers that are remembered.
 const SERVERS_MAX: usize = 32;

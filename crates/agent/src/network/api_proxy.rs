@@ -11,6 +11,7 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
+use skep_agent_node::{Connection, link::Upstream};
 use skep_api::{Exposure, Service};
 use skep_grpc::node_client::NodeClient;
 use skep_net_kernel::NodeNetwork;
@@ -24,7 +25,6 @@ use tokio::{
 use tokio_util::{io::ReaderStream, task::AbortOnDropHandle};
 
 use super::Network;
-use crate::node::{Connection, link::Upstream};
 
 /// With all tunnels, their flow-control windows stay below that of the connection, which also carries heartbeats.
 const CONNECTIONS_MAX: usize = 240;

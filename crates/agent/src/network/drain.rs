@@ -77,11 +77,11 @@ mod tests {
     use std::sync::Arc;
 
     use serde_json::json;
+    use skep_agent_node::config::AgentConfig;
     use skep_net_kernel::Memory;
     use tokio::time::Instant;
 
     use super::*;
-    use crate::config::AgentConfig;
 
     const POD: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 2);
 

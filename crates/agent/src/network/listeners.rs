@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use skep_agent_node::{Outbox, clock, config::AgentConfig};
 use skep_api::Protocol;
 use skep_net_plan::{
     PortConflict, Ports,
@@ -12,7 +13,6 @@ use skep_proto::EventReport;
 use tokio::time::Instant;
 
 use super::{Network, ingress::Ingress, manager::Handles, timer::Timer};
-use crate::{clock, config::AgentConfig, node::Outbox};
 
 /// How often the listeners are read while a Service wants a port of the node.
 const LOOK_EVERY: Duration = Duration::from_secs(5);

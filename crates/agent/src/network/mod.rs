@@ -25,6 +25,11 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{
+    MachineFacts,
+    config::AgentConfig,
+    spec::{PodIpv6, service_links},
+};
 use skep_api::{Ipv6Prefix, Object, Pod, PrimaryFamily, Service};
 use skep_net_kernel::{Dataplane, Interface};
 use skep_net_plan::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
@@ -39,12 +44,7 @@ pub(crate) use self::{
     sweep::sweep_connections,
 };
 use self::{drain::Revisions, host_ports::HostPorts, netd::Netd};
-use crate::{
-    config::AgentConfig,
-    error::with_causes,
-    node::MachineFacts,
-    spec::{PodIpv6, service_links},
-};
+use crate::error::with_causes;
 
 /// The capacity of the manager's queue; senders wait while it is full.
 const COMMANDS_MAX: usize = 64;

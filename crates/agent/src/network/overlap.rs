@@ -1,10 +1,10 @@
 //! Warns of networks of the machine that overlap the cluster's address ranges. The first server refuses such ranges, but knows only
 //! its own machine.
 
+use skep_agent_node::Events;
 use skep_net_kernel::NodeNetwork;
 
 use super::Network;
-use crate::node::Events;
 
 /// Logs each overlap, and records it as an event of the node.
 pub(super) async fn report(events: &Events, network: &Network, node: &NodeNetwork) {

@@ -6,10 +6,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_agent_node::volumes::Volumes;
+use skep_agent_storage as storage;
 use skep_net_kernel::gate;
 
-use super::{Found, ResetError, mounts};
-use crate::{storage, volumes::Volumes};
+use super::{Found, ResetError};
 
 /// Files in an agent's directory, in the order of removal.
 const AGENT: &[&str] = &[
@@ -312,7 +313,7 @@ fn entries(dir: &Path) -> Result<Vec<PathBuf>, ResetError> {
 
 /// What is mounted below the directory: skep's own, which are its pods' and the gate, and what others have mounted.
 fn mounts(data_dir: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), ResetError> {
-    let all = mounts::below(data_dir).map_err(|source| ResetError::Files {
+    let all = skep_sys::mountinfo::read().map_err(|source| ResetError::Files {
         path: data_dir.to_owned(),
         source,
     })?;
@@ -322,7 +323,10 @@ fn mounts(data_dir: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), ResetError> {
         pods.iter()
             .any(|pods| is_pods(pods, point) || (point.parent() == pods.parent() && is_gate(point)))
     };
-    Ok(all.into_iter().partition(is_own))
+    let points = all.into_iter().map(|mount| mount.point);
+    Ok(points
+        .filter(|point| point != data_dir && point.starts_with(data_dir))
+        .partition(is_own))
 }
 
 /// Size on disk, without mounts and the targets of symlinks.

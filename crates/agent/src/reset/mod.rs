@@ -6,7 +6,6 @@
 
 mod daemons;
 mod files;
-mod mounts;
 mod owner;
 mod proxies;
 
@@ -17,16 +16,13 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
+use skep_agent_node::spec::{ContainerKind, ContainerLabels, label};
+use skep_agent_runtime::{Container, ContainerNetwork, RunState, Runtime, RuntimeError};
 use skep_net_kernel::{Dataplane, Kernel};
 
+use crate::error::with_causes;
 pub use files::Files;
 pub use owner::Elsewhere;
-
-use crate::{
-    error::with_causes,
-    runtime::{Container, ContainerNetwork, RunState, Runtime, RuntimeError},
-    spec::{ContainerKind, ContainerLabels, label},
-};
 
 /// The most containers stopped concurrently.
 const PARALLEL: usize = 16;
@@ -241,7 +237,7 @@ impl Reset {
 async fn end(engine: &dyn Runtime, container: &Container) -> Result<(), RuntimeError> {
     if is_running(container) {
         let seconds = ContainerLabels::parse(&container.labels).map_or(30, |labels| labels.grace_seconds);
-        let grace = crate::clock::seconds(seconds);
+        let grace = skep_agent_node::clock::seconds(seconds);
         engine.stop(&container.id, grace).await?;
     }
     engine.remove(&container.id).await?;

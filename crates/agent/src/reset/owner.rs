@@ -7,12 +7,10 @@ use std::{
 };
 
 use serde_json::Value;
+use skep_agent_node::spec::label;
+use skep_agent_runtime::{Container, FoundNetwork};
 
 use super::Found;
-use crate::{
-    runtime::{Container, FoundNetwork},
-    spec::label,
-};
 
 /// Containers and networks of another data directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -170,7 +168,7 @@ fn node_of(labels: &BTreeMap<String, String>) -> (String, String) {
     )
 }
 
-/// Whose network the pods of a data directory have in the kernel; see [`crate::node::NodeIdentity::owner`].
+/// Whose network the pods of a data directory have in the kernel; see [`skep_agent_node::NodeIdentity::owner`].
 pub(super) fn owners(data_dir: &Path, containers: &[Container]) -> BTreeSet<String> {
     let records = [data_dir.join("node.json"), data_dir.join("agent/node.json")];
     let recorded = records.iter().flat_map(|record| nodes(record));

@@ -5,6 +5,16 @@ mod tasks;
 
 use std::{sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    Bridge, NodeIdentity,
+    checkpoint::{self, Disk, Saved},
+    config::AgentConfig,
+};
+use skep_agent_runtime::{
+    Runtime,
+    blocking::{blocking, joined},
+};
+use skep_agent_storage as storage;
 use skep_net_kernel::Dataplane;
 use tokio_util::sync::CancellationToken;
 
@@ -12,18 +22,7 @@ use self::{
     parts::Parts,
     tasks::{Tasks, start},
 };
-use crate::{
-    blocking::{blocking, joined},
-    checkpoint::{self, Disk, Saved},
-    config::AgentConfig,
-    engine,
-    error::AgentError,
-    lock::Lock,
-    membership::Membership,
-    node::{Bridge, NodeIdentity},
-    runtime::Runtime,
-    storage,
-};
+use crate::{engine, error::AgentError, lock::Lock, membership::Membership};
 
 /// Timeout for the tasks to end; containers do not depend on it.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);

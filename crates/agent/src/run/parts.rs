@@ -9,15 +9,20 @@ use std::{
     },
 };
 
+use skep_agent_node::{
+    Events, Inventory, Link, Machine, NodeHealth, NodeIdentity, Objects, Outbox, PodAddresses, Roster,
+    checkpoint::Checkpoint,
+    clock,
+    config::{AgentConfig, PodNetwork},
+    volumes::Volumes,
+};
+use skep_agent_runtime::{Runtime, blocking::blocking};
+use skep_agent_storage::{Storage, csi::Csi};
 use skep_net_kernel::{Dataplane, gate};
 use tokio::sync::Semaphore;
 
 use crate::{
     alerts::{AlertMonitor, Alerts},
-    blocking::blocking,
-    checkpoint::Checkpoint,
-    clock,
-    config::{AgentConfig, PodNetwork},
     devices::{CpuPolicy, DeviceWatch, Devices},
     engine::{EngineWatch, leftovers::Leftovers},
     error::AgentError,
@@ -27,21 +32,15 @@ use crate::{
     log_shipping::LogSettings,
     membership::Membership,
     network::{Commands, Network, ingress::Ingress},
-    node::{
-        Events, Inventory, Link, Machine, NodeHealth, NodeIdentity, Objects, Outbox, PodAddresses, Roster,
-    },
     pods::{
         manager,
         probe::Prober,
         worker::{Connector, Executor, WorkerHandles},
     },
-    runtime::Runtime,
     session,
     status::{self, MachineMonitor},
-    storage::{Storage, csi::Csi},
     streams::Streams,
     usage,
-    volumes::Volumes,
 };
 
 /// `handles!(parts => Type { a, b; c: value })` is an `Arc<Type>` with clones of `parts.a` and `parts.b`, and `c` as given.

@@ -2,6 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use skep_agent_node::{NodeIdentity, checkpoint::Saved, clock, config::AgentConfig};
+use skep_agent_runtime::Runtime;
+use skep_agent_storage::{self as storage, replication};
 use skep_net_kernel::Dataplane;
 use tokio::{
     sync::{mpsc, watch},
@@ -11,9 +14,6 @@ use tokio::{
 use super::parts::{Parts, handles};
 use crate::{
     alerts,
-    checkpoint::Saved,
-    clock,
-    config::AgentConfig,
     devices::{self, find_gpus, pinning},
     engine::{self, EngineState, EngineWatch},
     error::AgentError,
@@ -22,13 +22,9 @@ use crate::{
     local, log_shipping,
     membership::Membership,
     network::{self, Commands, NetworkManager, ingress, netd, sweep_connections},
-    node::NodeIdentity,
     pods::{manager::Manager, probe::Prober},
-    runtime::Runtime,
     session::Session,
-    status,
-    storage::{self, replication},
-    upgrade, usage,
+    status, upgrade, usage,
 };
 
 /// Timeout for the engine's first answer.

@@ -1,12 +1,10 @@
 //! Connects a tunnel to the main process of a container.
 
+use skep_agent_runtime::AttachSpec;
 use skep_proto::{AttachStart, Opened, tunnel_up::Message as Up};
 
 use super::{exec, tunnel::Tunnel};
-use crate::{
-    runtime::AttachSpec,
-    streams::{self, Refusal},
-};
+use crate::streams::{self, Refusal};
 
 pub(super) async fn serve(tunnel: &mut Tunnel, start: &AttachStart) -> Result<(), Refusal> {
     let runs = streams::runs(&tunnel.handles.streams, &tunnel.pod_uid, &start.container).await?;

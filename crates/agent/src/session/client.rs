@@ -3,6 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
+use skep_agent_node::{
+    Link, Machine, NodeHealth, NodeIdentity, Outbox, checkpoint::Checkpoint, clock, config::AgentConfig,
+    link::Answer,
+};
 use skep_api::Struct;
 use skep_proto::{
     AgentMessage, Assignments, Heartbeat, Hello, ServerMessage, Welcome, agent_message::Message as Up,
@@ -23,14 +27,10 @@ use super::{
 };
 use crate::{
     alerts::Alerts,
-    checkpoint::Checkpoint,
-    clock,
-    config::AgentConfig,
     error::{AgentError, with_causes},
     log_shipping::LogSettings,
     membership::Membership,
     network::Network,
-    node::{Link, Machine, NodeHealth, NodeIdentity, Outbox, link::Answer},
     status::{self, MachineMonitor},
 };
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use hyper_util::rt::TokioIo;
+use skep_agent_node::{Connection, config::ServerAddress, link::Bearer};
 use skep_grpc::node_client::NodeClient;
 use skep_pki::{Connector, Stream};
 use tokio::net::{TcpStream, UnixStream};
@@ -17,12 +18,7 @@ use tonic::{
     transport::{Endpoint, Uri},
 };
 
-use crate::{
-    config::ServerAddress,
-    error::AgentError,
-    membership::Membership,
-    node::{Connection, link::Bearer},
-};
+use crate::{error::AgentError, membership::Membership};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -5,14 +5,16 @@
 use std::io;
 
 use futures::{StreamExt, future::ready};
+use skep_agent_node::{
+    Roster,
+    spec::{self, ContainerLabels},
+};
+use skep_agent_runtime::{Container, Runtime};
 use skep_proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel_up::Message as Up};
 
 use super::tunnel::Tunnel;
 use crate::{
     archive::{self, Destination, Packed, Root},
-    node::Roster,
-    runtime::{Container, Runtime},
-    spec::{self, ContainerLabels},
     streams::{self, Refusal},
 };
 

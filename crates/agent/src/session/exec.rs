@@ -2,13 +2,11 @@
 
 use bytes::Bytes;
 use futures::StreamExt;
+use skep_agent_runtime::{Exec, ExecInput, ExecSpec, Output};
 use skep_proto::{ExecStart, TunnelDown, tunnel_down::Message as Down, tunnel_up::Message as Up};
 
 use super::tunnel::{Tunnel, send};
-use crate::{
-    runtime::{Exec, ExecInput, ExecSpec, Output},
-    streams::{self, Refusal},
-};
+use crate::streams::{self, Refusal};
 
 pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), Refusal> {
     if start.command.is_empty() {

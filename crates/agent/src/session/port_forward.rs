@@ -6,6 +6,8 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::spec::ContainerLabels;
+use skep_agent_runtime::{ContainerNetwork, RunState};
 use skep_net_kernel::{Namespace, tcp_socket};
 use skep_proto::{Opened, PortForwardStart, tunnel_down::Message as Down, tunnel_up::Message as Up};
 use tokio::{
@@ -15,11 +17,7 @@ use tokio::{
 };
 
 use super::tunnel::{Tunnel, TunnelHandles, send};
-use crate::{
-    runtime::{ContainerNetwork, RunState},
-    spec::ContainerLabels,
-    streams::{self, Refusal},
-};
+use crate::streams::{self, Refusal};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const CHUNK_BYTES: usize = 64 << 10;

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use skep_agent_node::{Machine, PodAddresses, Roster, config::AgentConfig};
+use skep_agent_runtime::Runtime;
+use skep_agent_storage::Storage;
 use skep_proto::{
     OpenTunnel, TunnelDown, TunnelError, TunnelUp, open_tunnel::Purpose, tunnel_up::Message as Up,
 };
@@ -11,11 +14,7 @@ use tonic::Streaming;
 
 use super::{attach, blob, connect::Client, copy, exec, logs, ping, port_forward, volume};
 use crate::{
-    config::AgentConfig,
     network::Network,
-    node::{Machine, PodAddresses, Roster},
-    runtime::Runtime,
-    storage::Storage,
     streams::{Refusal, Streams},
 };
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt, stream};
+use skep_agent_storage::{self as storage, Compression, Form, Listing, Piece, Source, StorageError, Upload};
 use skep_api::{FromValue, PersistentVolume, convert};
 use skep_proto::{
     ArchiveForm, LISTING_BYTES_MAX, Opened, VolumeOperation, VolumeTask, tunnel_down::Message as Down,
@@ -11,10 +12,7 @@ use skep_proto::{
 use tokio::sync::mpsc;
 
 use super::tunnel::Tunnel;
-use crate::{
-    storage::{self, Compression, Form, Listing, Piece, Source, StorageError, Upload},
-    streams::Refusal,
-};
+use crate::streams::Refusal;
 
 pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), Refusal> {
     let done = match task.operation() {

@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
+use skep_agent_node::{Bridge, Pressures, config::Pressure};
 use skep_api::{ConditionStatus, NodeCondition, NodeConditionType, Time};
 
-use crate::{
-    config::Pressure,
-    engine::EngineState,
-    node::{Bridge, Pressures},
-};
+use crate::engine::EngineState;
 
 /// A shorter outage of the engine is not reported.
 pub(super) const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -140,9 +137,9 @@ fn condition(r#type: NodeConditionType, holds: bool, reason: &str, message: Stri
 #[cfg(test)]
 mod tests {
     use expect_test::{Expect, expect};
+    use skep_agent_runtime::EngineInfo;
 
     use super::*;
-    use crate::runtime::EngineInfo;
 
     fn check(pressures: &Pressures, engine: &EngineState, bridge: &Bridge, expected: &Expect) {
         let conditions = conditions(pressures, engine, bridge, None, Time::from_secs(100));

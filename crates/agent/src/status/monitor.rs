@@ -2,11 +2,9 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use crate::{
-    config::AgentConfig,
-    network::Network,
-    node::{Events, Machine, MachineChange, NodeHealth, PodAddresses},
-};
+use skep_agent_node::{Events, Machine, MachineChange, NodeHealth, PodAddresses, config::AgentConfig};
+
+use crate::network::Network;
 
 /// Keeps the machine's facts current.
 pub(crate) struct MachineMonitor {

@@ -1,5 +1,8 @@
 //! Builds the Node object.
 
+use skep_agent_node::{Bridge, MachineFacts, Pressures, clock, config::AgentConfig};
+use skep_agent_runtime::{EngineInfo, ImageInfo};
+use skep_agent_storage::{csi::Csi, replication};
 use skep_api::{
     ConditionStatus, ContainerImage, Node, NodeAddress, NodeAddressType, NodeCondition, NodeConditionType,
     NodeIngress, NodeRuntimeHandler, NodeRuntimeHandlerFeatures, NodeStatus, StorageDriver, Struct, Time,
@@ -7,15 +10,7 @@ use skep_api::{
 };
 
 use super::{conditions::conditions, reporter::Handles};
-use crate::{
-    clock,
-    config::AgentConfig,
-    devices::Devices,
-    engine::EngineState,
-    node::{Bridge, MachineFacts, Pressures},
-    runtime::{EngineInfo, ImageInfo},
-    storage::{csi::Csi, replication},
-};
+use crate::{devices::Devices, engine::EngineState};
 
 /// The most reported images, largest first, as in Kubernetes.
 const IMAGES_MAX: usize = 50;
@@ -28,7 +23,7 @@ pub(super) struct NodeView<'a> {
     pub(super) config: &'a AgentConfig,
     pub(super) devices: &'a Devices,
     pub(super) facts: &'a MachineFacts,
-    /// See [`crate::node::PodAddresses::host_ip`]. Without one, a machine without an uplink could publish no load balancer or Ingress.
+    /// See [`skep_agent_node::PodAddresses::host_ip`]. Without one, a machine without an uplink could publish no load balancer or Ingress.
     pub(super) host_ip: String,
     /// The reason for which no pods are started although machine and engine are healthy.
     pub(super) barred: Option<(&'static str, String)>,

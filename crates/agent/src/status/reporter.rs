@@ -5,6 +5,9 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{Machine, NodeHealth, Outbox, PodAddresses, clock, config::AgentConfig};
+use skep_agent_runtime::{ImageInfo, Runtime};
+use skep_agent_storage::Storage;
 use skep_api::{Node, NodeCondition, Struct, convert};
 use tokio::{
     sync::watch,
@@ -16,17 +19,7 @@ use super::{
     conditions::ENGINE_TIMEOUT,
     object::{NodeView, node},
 };
-use crate::{
-    clock,
-    config::AgentConfig,
-    devices::Devices,
-    engine::EngineState,
-    images::Images,
-    network::ingress::Ingress,
-    node::{Machine, NodeHealth, Outbox, PodAddresses},
-    runtime::{ImageInfo, Runtime},
-    storage::Storage,
-};
+use crate::{devices::Devices, engine::EngineState, images::Images, network::ingress::Ingress};
 
 const MEASURED_EVERY: Duration = Duration::from_secs(10);
 const REPORT_EVERY: Duration = Duration::from_secs(300);

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use skep_agent_node::spec::label;
+use skep_agent_runtime::{Container, RunState};
 use skep_api::{ConditionStatus, ConfigMap, NodeConditionType, Object, PodPhase, PodStatus, Probe};
 use skep_proto::{
     ExecStart, LogsRequest, OpenTunnel, TunnelDown, open_tunnel::Purpose, tunnel_down::Message as Down,
@@ -11,10 +13,6 @@ use skep_proto::{
 use super::{
     FakeRuntime, FakeServer,
     scene::{Agent, is_ready, node, pod, scene, socket, uid, until},
-};
-use crate::{
-    runtime::{Container, RunState},
-    spec::label,
 };
 
 #[tokio::test]
@@ -57,7 +55,7 @@ async fn a_deleted_pod_is_told_gone_and_nothing_is_left() {
     let scene = scene(&[pod("web").into()]).await;
     scene.server.status(&uid("web"), "it runs", is_ready).await;
     let mut deleted = pod("web");
-    deleted.metadata.deletion_timestamp = Some(crate::clock::now());
+    deleted.metadata.deletion_timestamp = Some(skep_agent_node::clock::now());
     deleted.metadata.deletion_grace_period_seconds = Some(1);
     scene.server.upsert(&[deleted.clone().into()]).await;
     let told = scene
@@ -355,7 +353,7 @@ async fn containers_of_other_clusters_and_nodes_are_not_touched() {
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into();
     let state = RunState::Running {
-        started: crate::clock::now(),
+        started: skep_agent_node::clock::now(),
     };
     runtime.put(Container {
         id: "x".to_owned(),

@@ -11,6 +11,7 @@ use hyper_util::{
     server::conn::auto::Builder,
     service::TowerToHyperService,
 };
+use skep_agent_node::clock;
 use skep_grpc::join_server::Join;
 use skep_pki::{
     Bundle, Ca, Certificate, Credentials, Identity, KeyPairFile, Tls, Token, Validity, identity_of,
@@ -24,8 +25,6 @@ use tokio::{net::TcpListener, task::JoinSet};
 use tokio_rustls::TlsAcceptor;
 use tonic::{Request, Response, Status, service::Routes};
 use tower::ServiceExt;
-
-use crate::clock;
 
 /// How long certificates are valid.
 const LIFETIME: Duration = Duration::from_secs(3600);
@@ -191,7 +190,7 @@ impl Join for FakeCluster {
     }
 
     async fn clock(&self, _: Request<ClockRequest>) -> Result<Response<ClockResponse>, Status> {
-        let time_millis = crate::clock::now().as_millis();
+        let time_millis = skep_agent_node::clock::now().as_millis();
         Ok(Response::new(ClockResponse { time_millis }))
     }
 

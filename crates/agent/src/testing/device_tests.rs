@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::json;
+use skep_agent_node::config::{AgentConfig, CpuManager, Declared, DeviceDeclaration};
 use skep_api::{Pod, PodPhase, PodStatus};
 use tempfile::TempDir;
 
@@ -10,7 +11,6 @@ use super::{
     FakeRuntime, FakeServer,
     scene::{Agent, config, is_ready, node, pod, socket, uid, until},
 };
-use crate::config::{AgentConfig, CpuManager, Declared, DeviceDeclaration};
 
 const DEVICE: &str = "example.com/slot";
 
@@ -99,7 +99,7 @@ async fn a_pod_waits_for_the_devices_of_one_that_ends_and_an_agents_restart_give
     );
 
     let mut gone = slots("a", 1);
-    gone.metadata.deletion_timestamp = Some(crate::clock::now());
+    gone.metadata.deletion_timestamp = Some(skep_agent_node::clock::now());
     gone.metadata.deletion_grace_period_seconds = Some(1);
     server.upsert(&[gone.into()]).await;
     let late = server.status(&uid("late"), "it runs", is_ready).await;
@@ -173,7 +173,7 @@ async fn others_leave_the_cpus_that_a_container_has_to_itself_and_come_back_afte
     assert_eq!((cpus("third").as_str(), cpus("own").as_str()), ("0,3", "1-2"));
 
     let mut gone = own;
-    gone.metadata.deletion_timestamp = Some(crate::clock::now());
+    gone.metadata.deletion_timestamp = Some(skep_agent_node::clock::now());
     gone.metadata.deletion_grace_period_seconds = Some(1);
     server.upsert(&[gone.into()]).await;
     until("all run everywhere again", || {
@@ -212,7 +212,7 @@ async fn a_container_sees_only_the_gpus_that_it_was_granted() {
     let mut greedy = pod("greedy");
     greedy.spec.containers[0].env =
         serde_json::from_value(json!([{ "name": "NVIDIA_VISIBLE_DEVICES", "value": "all" }])).unwrap();
-    let granted = asks("granted", &json!({ crate::config::GPU: "1" }));
+    let granted = asks("granted", &json!({ skep_agent_node::config::GPU: "1" }));
     server.until("a session stands", |told| told.sessions == 1).await;
     server
         .snapshot(&[node(), pod("plain").into(), greedy.into(), granted.into()])
@@ -237,7 +237,7 @@ async fn on_a_jetson_a_gpu_needs_the_runtime_of_nvidia() {
     std::fs::create_dir_all(config.system_root.join("etc")).unwrap();
     std::fs::write(config.system_root.join("etc/nv_tegra_release"), "# R36").unwrap();
     let agent = Agent::start_with(config, &runtime);
-    let granted = asks("granted", &json!({ crate::config::GPU: "1" }));
+    let granted = asks("granted", &json!({ skep_agent_node::config::GPU: "1" }));
     server.until("a session stands", |told| told.sessions == 1).await;
     server
         .snapshot(&[node(), pod("plain").into(), granted.into()])

@@ -3,15 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use serde_json::json;
+use skep_agent_node::config::{AgentConfig, Amount, EvictionConfig, Signal};
+use skep_agent_runtime::{Container, Usage};
 use skep_api::{ConditionStatus, Node, NodeCondition, NodeConditionType, Pod, PodPhase, PodStatus};
 
 use super::{
     FakeRuntime, FakeServer,
     scene::{Agent, config, is_ready, node, pod, socket, uid, until},
-};
-use crate::{
-    config::{AgentConfig, Amount, EvictionConfig, Signal},
-    runtime::{Container, Usage},
 };
 
 fn asks(name: &str, memory: &str, priority: i32) -> Pod {

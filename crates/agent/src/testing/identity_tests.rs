@@ -2,6 +2,11 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
+use skep_agent_node::{
+    config::AgentConfig,
+    spec::{label, node_labels},
+};
+use skep_agent_runtime::{Network, Runtime};
 use skep_api::{ConditionStatus, NodeConditionType, Object};
 use tempfile::TempDir;
 
@@ -9,11 +14,6 @@ use super::{
     FakeRuntime, FakeServer,
     scene::{self, Agent, is_ready, node, pod, scene, socket, uid, until},
     server::Told,
-};
-use crate::{
-    config::AgentConfig,
-    runtime::{Network, Runtime},
-    spec::{label, node_labels},
 };
 
 /// A machine that has run a pod `web`, and whose agent and server have ended.
@@ -311,10 +311,9 @@ async fn a_pod_that_the_agent_cannot_read_is_left_as_it_is() {
         .await;
     assert_eq!(scene.runtime.running().len(), 2, "and the other one runs on");
     agent.stop().await;
-    let (_, saved) = crate::checkpoint::Disk::open_once_closed(&crate::checkpoint::Place::new(
-        &scene.dir.path().join("data"),
-        &[],
-    ))
+    let (_, saved) = skep_agent_node::checkpoint::Disk::open_once_closed(
+        &skep_agent_node::checkpoint::Place::new(&scene.dir.path().join("data"), &[]),
+    )
     .unwrap();
     let kept = saved.objects.iter().any(|object| object.key().name == "web");
     assert!(kept, "it is still in the checkpoint");

@@ -3,6 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt};
 
 use serde_json::json;
+use skep_agent_node::config::{AgentConfig, IngressConfig, PodNetwork};
 use skep_api::{NodeIngress, Object};
 use tempfile::TempDir;
 
@@ -11,7 +12,6 @@ use super::{
     scene::{self, Agent, node, socket, until},
     server::Told,
 };
-use crate::config::{AgentConfig, IngressConfig, PodNetwork};
 
 /// Has one of its ports, follows revision 7, and ends when a file says so.
 const PROXY: &str = r#"#!/bin/sh

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use serde_json::json;
+use skep_agent_node::config::{AgentConfig, NodeIp};
 use skep_api::{NodeAddressType, NodeConditionType};
 
 use super::{
     FakeRuntime, FakeServer,
     scene::{Agent, config, is_ready, pod, scene, socket, uid, until},
 };
-use crate::config::{AgentConfig, NodeIp};
 
 #[tokio::test]
 async fn a_pod_with_the_largest_durations_starts_and_can_be_killed() {
@@ -29,7 +29,7 @@ async fn a_pod_with_the_largest_durations_starts_and_can_be_killed() {
         .server
         .status(&uid("extreme"), "it is ready", is_ready)
         .await;
-    extreme.metadata.deletion_timestamp = Some(crate::clock::now());
+    extreme.metadata.deletion_timestamp = Some(skep_agent_node::clock::now());
     scene.server.upsert(&[extreme.clone().into()]).await;
     let is_killed = |told: &super::server::Told| told.events.iter().any(|event| event.reason == "Killing");
     scene.server.until("its hook runs", is_killed).await;

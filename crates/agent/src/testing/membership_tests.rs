@@ -2,6 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    clock,
+    config::{AgentConfig, ServerAddress, TlsFiles},
+};
 use skep_pki::{Certificate, Credentials, Identity, Validity};
 use tempfile::TempDir;
 
@@ -9,11 +13,7 @@ use super::{
     FakeCluster, FakeRuntime, FakeServer,
     scene::{self, Agent, is_ready, node, pod, uid, until},
 };
-use crate::{
-    clock,
-    config::{AgentConfig, ServerAddress, TlsFiles},
-    error::AgentError,
-};
+use crate::error::AgentError;
 
 struct Machine {
     dir: TempDir,

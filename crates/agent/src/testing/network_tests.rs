@@ -1,5 +1,6 @@
 //! How pods get their network, and keep it: with and without a server, under other programs, and from earlier releases.
 
+use skep_agent_node::config::{AgentConfig, PodNetwork};
 use skep_api::{ConditionStatus, NodeConditionType, Object};
 use skep_net_kernel::Notice;
 use tempfile::TempDir;
@@ -9,7 +10,6 @@ use super::{
     scene::{self, Agent, Scene, is_ready, node, pod, scene_on, socket, uid, until},
     server::Told,
 };
-use crate::config::{AgentConfig, PodNetwork};
 
 /// Ready pods of the server's view, by name.
 async fn ready(scene: &Scene, name: &str) {

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, os::unix::fs::PermissionsExt, path::Path, sync:
 
 use futures::StreamExt;
 use hyper_util::rt::TokioIo;
+use skep_agent_node::config::AgentConfig;
 use skep_api::{ConfigMap, Object, Pod, PodPhase, PodStatus, convert};
 use skep_grpc::local_client::LocalClient;
 use skep_proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest};
@@ -15,7 +16,7 @@ use super::{
     FakeRuntime, FakeServer,
     scene::{self, Agent, is_ready, node, pod, scene, socket, uid, until},
 };
-use crate::{config::AgentConfig, error::AgentError, local_socket};
+use crate::{error::AgentError, local_socket};
 
 /// A node whose agent has been stopped, and whose servers are unreachable.
 pub(super) struct CutOff {
@@ -187,9 +188,12 @@ async fn what_the_checkpoint_does_not_name_is_left_alone_until_a_server_has_spok
 
 /// Removes a pod from the checkpoint, as if it had been assigned just before a power cut.
 async fn forget(node: &CutOff, pod: &str) {
-    use crate::checkpoint::{Checkpoint, Disk};
-    let (mut disk, saved) =
-        Disk::open_once_closed(&crate::checkpoint::Place::new(&node.dir.path().join("data"), &[])).unwrap();
+    use skep_agent_node::checkpoint::{Checkpoint, Disk};
+    let (mut disk, saved) = Disk::open_once_closed(&skep_agent_node::checkpoint::Place::new(
+        &node.dir.path().join("data"),
+        &[],
+    ))
+    .unwrap();
     let checkpoint = Checkpoint::default();
     checkpoint.begin(&saved);
     checkpoint.remove_pod(&uid(pod));

@@ -13,18 +13,15 @@ use futures::{
     StreamExt,
     stream::{self, BoxStream},
 };
+use skep_agent_node::clock;
+use skep_agent_runtime::{
+    Container, ContainerEvent, ContainerEventKind, ContainerNetwork, ContainerSpec, Credentials, EngineInfo,
+    Exec, ExecInput, ExecSpec, FoundNetwork, ImageInfo, LogOptions, Network, NetworkMode, Output, RunState,
+    Runtime, RuntimeError, Usage,
+};
 use skep_sys::Locked;
 use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio_stream::wrappers::BroadcastStream;
-
-use crate::{
-    clock,
-    runtime::{
-        Container, ContainerEvent, ContainerEventKind, ContainerNetwork, ContainerSpec, Credentials,
-        EngineInfo, Exec, ExecInput, ExecSpec, FoundNetwork, ImageInfo, LogOptions, Network, NetworkMode,
-        Output, RunState, Runtime, RuntimeError, Usage,
-    },
-};
 
 /// An engine in memory.
 pub(crate) struct FakeRuntime {

@@ -2,6 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
+use skep_agent_node::config::{AgentConfig, PodNetwork, ServerAddress};
 use skep_api::{ConditionStatus, Object, Pod, PodPhase, PodStatus};
 use skep_net_kernel::Memory;
 use tempfile::TempDir;
@@ -9,10 +10,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::{FakeRuntime, FakeServer};
-use crate::{
-    config::{AgentConfig, PodNetwork, ServerAddress},
-    error::AgentError,
-};
+use crate::error::AgentError;
 
 /// An agent with its engine and its server.
 pub(super) struct Scene {
@@ -41,7 +39,7 @@ impl Agent {
 
     pub(super) fn start_on(config: AgentConfig, runtime: &Arc<FakeRuntime>, network: &Arc<Memory>) -> Self {
         let shutdown = CancellationToken::new();
-        let runtime = Arc::clone(runtime) as Arc<dyn crate::runtime::Runtime>;
+        let runtime = Arc::clone(runtime) as Arc<dyn skep_agent_runtime::Runtime>;
         let task = tokio::spawn(crate::run::run(
             config,
             runtime,

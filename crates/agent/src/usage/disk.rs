@@ -5,6 +5,9 @@ use std::{
     sync::Arc,
 };
 
+use skep_agent_node::{Objects, volumes::HIDDEN_BYTES};
+use skep_agent_runtime::{ContainerId, EngineStats, blocking::blocking};
+use skep_agent_storage::{self as storage, Storage};
 use skep_api::{ObjectKey, PersistentVolume, StorageDriver};
 use skep_proto::ClaimUsage;
 use tokio::{
@@ -13,13 +16,6 @@ use tokio::{
 };
 
 use super::Handles;
-use crate::{
-    blocking::blocking,
-    node::Objects,
-    runtime::{ContainerId, EngineStats},
-    storage::{self, Storage},
-    volumes::HIDDEN_BYTES,
-};
 
 /// The least intervals between two rounds.
 const INTERVALS_MIN: u32 = 12;

@@ -2,6 +2,7 @@
 
 use std::{process::Stdio, time::Duration};
 
+use skep_agent_node::config::{AgentConfig, GPU};
 use skep_proto::Usage;
 use tokio::{
     process::Command,
@@ -9,10 +10,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{
-    config::{AgentConfig, GPU},
-    devices::Devices,
-};
+use crate::devices::Devices;
 
 const QUERY: [&str; 2] = [
     "--query-gpu=index,uuid,utilization.gpu,memory.used",

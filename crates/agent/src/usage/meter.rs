@@ -7,6 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use skep_agent_node::{MachineFacts, clock, config::AgentConfig, gauges, inventory::Run};
+use skep_agent_runtime::{ContainerId, EngineStats, Stats, blocking::blocking};
 use skep_observe_metrics::{
     kernel,
     report::{derive_network_rates, derive_rates},
@@ -19,14 +21,6 @@ use super::{
     disk::DiskUsage,
     files::{self, Buffer, Interfaces, Process},
     gpu::Gpus,
-};
-use crate::{
-    blocking::blocking,
-    clock,
-    config::AgentConfig,
-    gauges,
-    node::{MachineFacts, inventory::Run},
-    runtime::{ContainerId, EngineStats, Stats},
 };
 
 /// How long a slow engine may delay a reading, once for inspecting and once for statistics.

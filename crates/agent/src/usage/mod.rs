@@ -11,6 +11,11 @@ mod meter;
 
 use std::{sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    Inventory, Link, Machine, Objects, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes,
+};
+use skep_agent_runtime::Runtime;
+use skep_agent_storage::Storage;
 use skep_observe_metrics::Received;
 use tokio::{
     net::TcpListener,
@@ -20,16 +25,7 @@ use tokio::{
 
 pub(crate) use self::endpoint::listen;
 use self::{disk::DiskUsage, gpu::Gpus, meter::Meter};
-use crate::{
-    clock,
-    config::AgentConfig,
-    devices::Devices,
-    network::Network,
-    node::{Inventory, Link, Machine, Objects, Outbox, Roster},
-    runtime::Runtime,
-    storage::Storage,
-    volumes::Volumes,
-};
+use crate::{devices::Devices, network::Network};
 
 /// The second reading follows the first this soon, so that a node has rates right after its start.
 const FIRST_WINDOW: Duration = Duration::from_secs(1);

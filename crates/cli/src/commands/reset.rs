@@ -11,10 +11,9 @@ use std::{
 use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
-use skep_agent::{
-    reset::{Elsewhere, Found, Reset},
-    runtime::{Docker, Runtime},
-};
+use skep_agent::reset::{Elsewhere, Found, Reset};
+use skep_agent_docker::Docker;
+use skep_agent_runtime::Runtime;
 use skep_client::Context;
 
 use super::server::DATA_DIR;
@@ -213,7 +212,8 @@ fn engine(args: &ResetArgs) -> Option<Box<dyn Runtime>> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use skep_agent::{reset::Files, runtime::Container};
+    use skep_agent::reset::Files;
+    use skep_agent_runtime::Container;
 
     use super::*;
 

@@ -7,20 +7,23 @@ use std::{
 };
 
 use skep_api::mtls::SpiffeId;
-use skep_net_mtls::{Cluster, Error};
 use skep_net_plan::mesh::Peer;
 use skep_pki::WorkloadTls;
 use skep_sys::{Locked, with_causes};
 use tokio::sync::watch;
 
-use crate::{Certificate, Subject, node::Node};
+use crate::{
+    Certificate, Subject,
+    mtls::{Cluster, Error},
+    node::Node,
+};
 
 /// State shared by the proxies of a node.
 pub(super) struct Context {
     pub(super) node: Arc<Node>,
     pub(super) certificates: Mutex<BTreeMap<SpiffeId, (Certificate, WorkloadTls)>>,
     /// Created for the first proxy.
-    shared: Mutex<Weak<skep_net_mtls::Node>>,
+    shared: Mutex<Weak<crate::mtls::Node>>,
 }
 
 /// The [`Context`] of one proxy.
@@ -40,12 +43,12 @@ impl Context {
         }
     }
 
-    pub(super) fn shared(&self, gateway: IpAddr) -> Result<Arc<skep_net_mtls::Node>, Error> {
+    pub(super) fn shared(&self, gateway: IpAddr) -> Result<Arc<crate::mtls::Node>, Error> {
         let mut known = self.shared.locked();
         if let Some(shared) = known.upgrade().filter(|shared| shared.gateway == gateway) {
             return Ok(shared);
         }
-        let shared = Arc::new(skep_net_mtls::Node::new(gateway)?);
+        let shared = Arc::new(crate::mtls::Node::new(gateway)?);
         *known = Arc::downgrade(&shared);
         Ok(shared)
     }

@@ -15,7 +15,6 @@ use std::{
 
 use skep_api::mtls::SpiffeId;
 use skep_net_kernel::{Namespace, tcp_socket};
-use skep_net_mtls::{Error, Listeners, Proxy};
 use skep_net_plan::{IpFamily, mesh::Policy};
 use skep_proto::PodUsage;
 use skep_sys::Locked;
@@ -25,6 +24,7 @@ use self::{context::Context, pod::PodProxy, strict::Strict};
 use crate::{
     Certificate, MeshPod, Report,
     handover::Legacy,
+    mtls::{Error, Listeners, Proxy},
     node::{Node, blocking},
     sockets::Group,
 };

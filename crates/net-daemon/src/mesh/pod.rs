@@ -7,13 +7,17 @@ use std::{
 
 use skep_api::{IpFamily, ObjectKey, mtls::SpiffeId};
 use skep_net_kernel::Namespace;
-use skep_net_mtls::{Error, Listeners, Proxy};
 use skep_net_plan::mesh::{Capture, Policy};
 use skep_proto::Flow;
 use tokio::sync::Mutex;
 
 use super::{Context, listener};
-use crate::{MeshPod, node::blocking, sockets::Group};
+use crate::{
+    MeshPod,
+    mtls::{Error, Listeners, Proxy},
+    node::blocking,
+    sockets::Group,
+};
 
 pub(super) struct PodProxy {
     pub(super) pod: MeshPod,

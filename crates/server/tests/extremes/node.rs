@@ -2,10 +2,8 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use skep_agent::{
-    runtime::ImageInfo,
-    spec::{self, ContainerKind, Dns, Facts, Grant, Inputs, Sources},
-};
+use skep_agent_node::spec::{self, ContainerKind, Dns, Facts, Grant, Inputs, Sources};
+use skep_agent_runtime::ImageInfo;
 use skep_api::{ConfigMap, ObjectKey, Pod, Secret, Service};
 use skep_net_plan::{Planner, settings::Settings};
 use skep_state::State;

@@ -13,7 +13,7 @@ use futures::{
     StreamExt,
     stream::{self, BoxStream},
 };
-use skep_agent::runtime::{
+use skep_agent_runtime::{
     Container, ContainerEvent, ContainerEventKind, ContainerSpec, Credentials, EngineInfo, Exec, ExecSpec,
     FoundNetwork, ImageInfo, LogOptions, Network, Output, RunState, Runtime, RuntimeError, Usage,
 };

@@ -6,17 +6,14 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use skep_agent_node::gauges::disk;
+use skep_agent_runtime::{HOLDER_IMAGE, Runtime, blocking::blocking, engine_ids};
 use skep_image_registry::{
     Digest, Error, Platform, Reference, Result, Sweep, Swept, attached_to, platform_manifest,
 };
 use tokio::time::timeout;
 
 use super::{collector::Handles, policy::bytes_to_free};
-use crate::{
-    blocking::blocking,
-    gauges::disk,
-    runtime::{HOLDER_IMAGE, Runtime, engine_ids},
-};
 
 /// Pulls and evictions wait for a sweep.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(15);

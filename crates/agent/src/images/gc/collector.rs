@@ -6,6 +6,8 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{clock, config::AgentConfig, gauges::disk};
+use skep_agent_runtime::{Runtime, RuntimeError, blocking::blocking};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::MissedTickBehavior,
@@ -16,16 +18,7 @@ use super::{
     policy::{Uses, bytes_to_free, choose},
     pulled::key_of,
 };
-use crate::{
-    blocking::blocking,
-    clock,
-    config::AgentConfig,
-    devices::Devices,
-    engine::EngineState,
-    gauges::disk,
-    images::Images,
-    runtime::{Runtime, RuntimeError},
-};
+use crate::{devices::Devices, engine::EngineState, images::Images};
 
 const EVERY: Duration = Duration::from_secs(300);
 

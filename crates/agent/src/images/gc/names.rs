@@ -1,6 +1,6 @@
 //! Normalizes image names, which people and engines write in several ways.
 
-use crate::runtime::engine_name;
+use skep_agent_runtime::engine_name;
 
 /// The engine's form: without the default registry, and with a tag, which for a digest is its alias.
 pub(super) fn canonical(name: &str) -> String {

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent_node::{config::ImageGcThresholds, gauges::Disk};
+use skep_agent_runtime::ImageInfo;
 use skep_api::Time;
 
 use super::names::canonical;
-use crate::{config::ImageGcThresholds, gauges::Disk, runtime::ImageInfo};
 
 /// An image that may be removed, and its last use.
 #[derive(Clone, Debug, PartialEq, Eq)]

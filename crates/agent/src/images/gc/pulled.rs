@@ -8,13 +8,13 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
+use skep_agent_runtime::{EngineInfo, ImageInfo};
 use skep_sys::{
     Locked,
     file::{Durability, Mode, replace},
 };
 
 use super::names::canonical;
-use crate::runtime::{EngineInfo, ImageInfo};
 
 /// By engine and image id: the names under which the image was pulled.
 type Record = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;

@@ -9,13 +9,13 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use skep_agent_runtime::Credentials;
 use skep_image_registry::{Auth, Reference, Result, Source, serve::unprefixed};
 use skep_image_transfer::Node;
 use tokio::sync::RwLock;
 
 pub(crate) use self::endpoint::serve;
 use self::resolver::Resolver;
-use crate::runtime::Credentials;
 
 /// State shared by pulls, the endpoint and the collector.
 pub(crate) struct Registry {

@@ -1,13 +1,13 @@
 //! Pulls a pod's image through the node's store. The engine's own pull is the fallback.
 
 use futures::{StreamExt, TryStreamExt, stream};
+use skep_agent_runtime::{Credentials, EngineImport, Runtime, RuntimeError, engine_ids, refuse_alias};
 use skep_image_registry::{Auth, Error, Manifest, Platform, Reference, Sink, Source, platform_manifest};
 
 use super::{
     Registry, auth,
     resolver::{Found, Lookup, Origin, Resolver},
 };
-use crate::runtime::{Credentials, EngineImport, Runtime, RuntimeError, engine_ids, refuse_alias};
 
 const PARALLEL_BLOBS: usize = 3;
 

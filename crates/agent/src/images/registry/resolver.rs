@@ -6,13 +6,12 @@
 use std::{sync::LazyLock, time::Duration};
 
 use async_trait::async_trait;
+use skep_agent_runtime::blocking::blocking;
 use skep_image_registry::{
     Auth, ByteStream, Descriptor, Digest, Error, Manifest, ManifestCache, Reference, Remote, Result, Sink,
     Source, attached_to, attachment, fetch_manifest,
 };
 use skep_image_transfer::Node;
-
-use crate::blocking::blocking;
 
 /// A server that takes longer for a name counts as unreachable.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(10);

@@ -188,9 +188,9 @@ impl News {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use skep_agent_node::config::AgentConfig;
 
     use super::*;
-    use crate::config::AgentConfig;
 
     fn object(kind: &str, version: &str, name: &str) -> Object {
         let metadata = json!({ "name": name, "namespace": "shop" });

@@ -14,13 +14,13 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
+use skep_agent_node::config::{AgentConfig, IngressConfig};
 use skep_api::{Kind, NodeIngress, Object, ObjectKey};
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use self::facts::Changes;
 pub(crate) use self::supervisor::{Handles, supervise};
-use crate::config::{AgentConfig, IngressConfig};
 
 /// The Unix socket by which a proxy takes over from the one before, in an agent's directory.
 pub(crate) fn socket(directory: &Path) -> PathBuf {

@@ -7,6 +7,7 @@ use nix::{
     unistd::Pid,
 };
 use prost::Message;
+use skep_agent_node::config::IngressConfig;
 use skep_net_ingress::Report;
 use skep_proto::NetworkFacts;
 use tokio::{
@@ -16,7 +17,6 @@ use tokio::{
 };
 
 use super::socket;
-use crate::config::IngressConfig;
 
 /// A proxy that does not read what it is told within this time hangs.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);

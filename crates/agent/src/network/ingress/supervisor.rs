@@ -2,6 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    Events, NodeHealth, Outbox, clock,
+    config::{AgentConfig, IngressConfig},
+};
 use skep_api::NodeIngress;
 use skep_net_ingress::{Notice, Report};
 use skep_proto::{EventReport, NetworkFacts};
@@ -15,12 +19,7 @@ use super::{
     socket,
     status::ProxyStatus,
 };
-use crate::{
-    clock,
-    config::{AgentConfig, IngressConfig},
-    network::Network,
-    node::{Events, NodeHealth, Outbox},
-};
+use crate::network::Network;
 
 /// The wait before a proxy that has ended is started again; it doubles with each.
 const WAIT_MIN: Duration = Duration::from_millis(500);

@@ -11,6 +11,11 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{
+    Bridge, Events, Link, Machine, NodeHealth, NodeIdentity, Note, Outbox, PodAddresses,
+    checkpoint::Checkpoint, config::AgentConfig,
+};
+use skep_agent_runtime::RuntimeError;
 use skep_api::IpFamily;
 use skep_net_kernel::{Error, Notice};
 use skep_net_plan::links::interface_of;
@@ -30,13 +35,7 @@ use super::{
     refusals::Refusals,
     timer::{Retry, Timer},
 };
-use crate::{
-    checkpoint::Checkpoint,
-    config::AgentConfig,
-    engine::leftovers::{Left, Leftovers},
-    node::{Bridge, Events, Link, Machine, NodeHealth, NodeIdentity, Note, Outbox, PodAddresses},
-    runtime::RuntimeError,
-};
+use crate::engine::leftovers::{Left, Leftovers};
 
 /// How often a pod that cannot be connected is tried again.
 const REPAIR_EVERY: Duration = Duration::from_secs(5);

@@ -2,6 +2,8 @@
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
+use skep_agent_node::Bridge;
+use skep_agent_runtime::RuntimeError;
 use skep_net_kernel::{Error, NodeNetwork};
 
 use super::NetworkManager;
@@ -9,8 +11,6 @@ use crate::{
     engine::leftovers,
     error::with_causes,
     network::{api_proxy::ApiProxy, mesh_error, overlap},
-    node::Bridge,
-    runtime::RuntimeError,
 };
 
 /// How often an engine that is away is asked again who else has addresses of the node's pods.

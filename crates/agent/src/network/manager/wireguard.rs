@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_runtime::blocking::blocking;
 use skep_api::tunnels::{Encryption, Generation, Tunnels, WIREGUARD_PORTS};
 use skep_net_kernel::Error;
 use skep_net_plan::{Device, Observed, Pending, links::Slot};
@@ -14,7 +15,6 @@ use tokio::time::Instant;
 
 use super::{Handles, keys::Key};
 use crate::{
-    blocking::blocking,
     error::with_causes,
     network::{Member, timer::Timer},
 };

@@ -8,6 +8,7 @@ use std::{
 };
 
 use futures::future::join_all;
+use skep_agent_node::{Connection, link::Upstream};
 use skep_api::mtls::SpiffeId;
 use skep_grpc::mesh_client::MeshClient;
 use skep_net_daemon::{Certificate, Order};
@@ -21,7 +22,6 @@ use tokio::{
 use tonic::Status;
 
 use super::Handles;
-use crate::node::{Connection, link::Upstream};
 
 /// By the monotonic clock: the node's date may be wrong.
 const RENEW_AFTER: Duration = Duration::from_secs(24 * 3600);

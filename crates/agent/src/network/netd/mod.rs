@@ -9,6 +9,7 @@ mod supervisor;
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 
+use skep_agent_node::config::AgentConfig;
 use skep_api::{Kind, Object, ObjectKey, Pod, PrimaryFamily};
 use skep_net_daemon::{Asker, Call, MeshPod, Order, Process, line};
 use skep_net_plan::Planner;
@@ -25,7 +26,6 @@ pub(crate) use self::{
     supervisor::{Handles, supervise},
 };
 use super::Member;
-use crate::config::AgentConfig;
 
 /// Covers the start of the process and its takeover.
 const CALL_TIMEOUT: Duration = Duration::from_secs(45);

@@ -2,6 +2,10 @@
 
 use std::{io, sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    Bridge, Events, Link, Machine, Outbox, PodAddresses, checkpoint::Checkpoint, clock, config::AgentConfig,
+    link::LinkState,
+};
 use skep_net_daemon::{Certificate, Config, Event, Order, Report, Standing, Subject, line};
 use skep_pki::Tls;
 use skep_proto::EventReport;
@@ -13,13 +17,7 @@ use tokio::{
 };
 
 use super::{Netd, process::Running};
-use crate::{
-    checkpoint::Checkpoint,
-    clock,
-    config::AgentConfig,
-    network::{Command, Network, refusals::Refusals},
-    node::{Bridge, Events, Link, Machine, Outbox, PodAddresses, link::LinkState},
-};
+use crate::network::{Command, Network, refusals::Refusals};
 
 /// The wait before a process that has ended is started again; it doubles with each.
 const WAIT_MIN: Duration = Duration::from_millis(50);

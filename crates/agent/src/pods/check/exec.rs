@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use futures::StreamExt;
+use skep_agent_runtime::{Exec, ExecSpec, Output, RuntimeError};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{CheckError, Target, late};
-use crate::runtime::{Exec, ExecSpec, Output, RuntimeError};
 
 /// The most bytes of output kept for the message.
 const OUTPUT_MAX: usize = 4096;

@@ -84,7 +84,7 @@ pub(crate) async fn hook(target: &Target, handler: &LifecycleHandler) -> Result<
     } else if let Some(action) = &handler.tcp_socket {
         tcp::connect(target, action).await.map_err(CheckError::Failed)
     } else if let Some(action) = &handler.sleep {
-        tokio::time::sleep(crate::clock::seconds(action.seconds)).await;
+        tokio::time::sleep(skep_agent_node::clock::seconds(action.seconds)).await;
         Ok(())
     } else {
         Ok(())

@@ -5,13 +5,10 @@ use std::{
     sync::Arc,
 };
 
+use skep_agent_node::MachineFacts;
+use skep_agent_runtime::{ContainerId, Runtime};
 use skep_api::{Container, IntOrString};
 use tokio::sync::watch;
-
-use crate::{
-    node::MachineFacts,
-    runtime::{ContainerId, Runtime},
-};
 
 /// A running container and its address.
 #[derive(Clone)]

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::{node::Note, runtime::ContainerId};
+use skep_agent_node::Note;
+use skep_agent_runtime::ContainerId;
 
 /// An action for a pod. The executor has no choices left.
 #[derive(Clone, Debug, PartialEq, Eq)]

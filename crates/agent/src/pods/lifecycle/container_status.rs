@@ -1,5 +1,6 @@
 //! Computes a container's status, in Kubernetes' terms.
 
+use skep_agent_runtime::RunState;
 use skep_api::{
     Container, ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
     ContainerStatus, Time, pod_messages,
@@ -12,7 +13,6 @@ use super::{
     plan::Plan,
     resize, start,
 };
-use crate::runtime::RunState;
 
 /// A container's id in the format of statuses.
 pub(super) fn container_id(id: &str) -> String {

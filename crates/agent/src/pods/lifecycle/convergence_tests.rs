@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use proptest::{collection::vec, prelude::*};
+use skep_agent_runtime::{ImageInfo, RunState};
 use skep_api::{PodPhase, Time};
 
 use super::{
@@ -10,7 +11,6 @@ use super::{
     fixture::story,
     step::{Step, step},
 };
-use crate::runtime::{ImageInfo, RunState};
 
 /// An engine, and the task's possibly outdated view of it.
 struct World {

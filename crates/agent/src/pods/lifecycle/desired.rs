@@ -64,7 +64,7 @@ pub(crate) struct Desired {
     /// The node's address.
     pub(crate) host_ip: String,
     /// `None` while it is not known: the pod keeps the addresses in its status.
-    pub(crate) ipv6: Option<crate::spec::PodIpv6>,
+    pub(crate) ipv6: Option<skep_agent_node::spec::PodIpv6>,
     /// Its requests for devices and exclusive CPUs.
     pub(crate) wants: Arc<Wants>,
     /// Hashes of its containers' definitions, by name.
@@ -90,7 +90,7 @@ impl Desired {
     /// The pod's grace period.
     pub(crate) fn grace(&self) -> Duration {
         let stated = self.pod.spec.termination_grace_period_seconds;
-        self.ending.unwrap_or(crate::clock::seconds(stated))
+        self.ending.unwrap_or(skep_agent_node::clock::seconds(stated))
     }
 
     /// The current hash of a container's definition.

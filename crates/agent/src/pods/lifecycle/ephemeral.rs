@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use skep_agent_runtime::ContainerId;
 use skep_api::{Container, ContainerState, ContainerStateTerminated, ContainerStatus};
 
 use super::{Desired, Observed, Run, Work};
-use crate::runtime::ContainerId;
 
 /// Interactive shells ignore SIGTERM; a forgotten one must not delay its pod.
 const GRACE_MAX: Duration = Duration::from_secs(2);

@@ -2,16 +2,14 @@
 
 use std::{collections::BTreeSet, fmt::Write, net::Ipv4Addr, sync::Arc, time::Duration};
 
+use skep_agent_runtime::{ImageInfo, RunState};
 use skep_api::{ContainerState, ContainerStatus, Pod, Time};
 
 use super::{
     Action, Address, Desired, Failure, Hook, Image, Observed, Run, VolumeState, notes, sandbox,
     step::{Step, step},
 };
-use crate::{
-    devices::Wants,
-    runtime::{ImageInfo, RunState},
-};
+use crate::devices::Wants;
 
 /// A pod, its engine, and the transcript.
 pub(super) struct Story {

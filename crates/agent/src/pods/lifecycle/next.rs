@@ -1,12 +1,12 @@
 //! The next action for a container of a running pod.
 
+use skep_agent_runtime::RunState;
 use skep_api::{
     Container, RestartPolicy, Time,
     stack::{ContainerOptions, Restart},
 };
 
 use super::{Desired, Observed, Role, Run, backoff, resize, sandbox::is_present};
-use crate::runtime::RunState;
 
 /// The next action for a container.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! Events derived from changes of a pod's status.
 
+use skep_agent_node::Note;
 use skep_api::{ContainerStatus, PodStatus};
 
 use super::goal::{DEADLINE_EXCEEDED, EVICTED, REFUSED};
-use crate::node::Note;
 
 /// The events for a change from `before` to `after`.
 pub(crate) fn notes(before: &PodStatus, after: &PodStatus) -> Vec<Note> {

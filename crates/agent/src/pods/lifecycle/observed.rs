@@ -6,14 +6,11 @@ use std::{
     sync::Arc,
 };
 
+use skep_agent_runtime::{ContainerId, ImageInfo, RunState};
 use skep_api::{PodStatus, ResourceRequirements, Time};
 
 use super::{Run, Work, container_status::container_id};
-use crate::{
-    devices::PodDevices,
-    eviction::Evicted,
-    runtime::{ContainerId, ImageInfo, RunState},
-};
+use crate::{devices::PodDevices, eviction::Evicted};
 
 /// The observed state of a pod. Everything but `images`, `failed`, `working` and `hooks` can be rebuilt from the engine.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use skep_agent_node::Note;
 use skep_api::Time;
 
 use super::{Action, Observed, Work, backoff};
-use crate::node::Note;
 
 /// Collects actions; omits those in progress or in backoff.
 pub(super) struct Plan<'a> {

@@ -3,12 +3,9 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use serde::de::DeserializeOwned;
+use skep_agent_node::spec::{ContainerKind, ContainerLabels, label};
+use skep_agent_runtime::{Container, ContainerId, ContainerNetwork, RunState};
 use skep_api::{FromValue, ResourceRequirements, Time, stack::HealthCheck};
-
-use crate::{
-    runtime::{Container, ContainerId, ContainerNetwork, RunState},
-    spec::{ContainerKind, ContainerLabels, label},
-};
 
 /// The container name of a pod's holder.
 pub(crate) const HOLDER: &str = "POD";

@@ -2,8 +2,9 @@
 //!
 //! The results of init containers are lost with it, so they run again in the next sandbox, as in Kubernetes.
 
+use skep_agent_node::spec::needs_holder;
+
 use super::{Desired, Observed, Run};
-use crate::spec::needs_holder;
 
 /// The current sandbox: the holder's id, or the machine's boot id if the pod has no holder.
 pub(crate) fn sandbox<'a>(desired: &Desired, observed: &'a Observed) -> &'a str {

@@ -1,17 +1,17 @@
 //! Startup: volumes, address, holder, images, init containers one by one, then the others; and restarts.
 
+use skep_agent_node::spec::needs_holder;
 use skep_api::{Container, Time};
 
 use super::{
-    Action, Address, Desired, Hook, Observed, Role, Run, VolumeState, container_status, end,
-    end::Ending,
+    Action, Address, Desired, Hook, Observed, Role, Run, VolumeState, container_status,
+    end::{self, Ending},
     ephemeral,
     next::{Next, is_changed, next},
     plan::Plan,
     resize,
     sandbox::is_present,
 };
-use crate::spec::needs_holder;
 
 /// Runs of a container that are kept: the current one and the previous one, for its log and last state.
 const RUNS_KEPT: usize = 2;
@@ -250,7 +250,7 @@ fn probe_grace(container: &Container, probe: &str) -> Option<std::time::Duration
         &container.liveness_probe
     };
     let seconds = probe.as_ref()?.termination_grace_period_seconds?;
-    Some(crate::clock::seconds(seconds))
+    Some(skep_agent_node::clock::seconds(seconds))
 }
 
 fn advance(observed: &Observed, container: &Container, next: &Next<'_>, placed: bool, plan: &mut Plan<'_>) {

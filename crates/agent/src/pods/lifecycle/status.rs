@@ -1,5 +1,6 @@
 //! Computes a pod's status.
 
+use skep_agent_node::spec::qos_class;
 use skep_api::{ContainerStatus, PodIp, PodPhase, PodStatus, RestartPolicy, Time};
 
 use super::{
@@ -8,7 +9,6 @@ use super::{
     goal::{Cause, DEADLINE_EXCEEDED, EVICTED, Goal, REFUSED},
     plan::Plan,
 };
-use crate::spec::qos_class;
 
 /// Computes the status; tells `plan` when it will change with time.
 pub(super) fn status(

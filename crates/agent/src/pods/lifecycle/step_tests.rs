@@ -3,12 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use expect_test::{Expect, expect};
+use skep_agent_runtime::RunState;
 
 use super::{
     Probed, Run,
     fixture::{Story, one, story},
 };
-use crate::runtime::RunState;
 
 fn check(story: &mut Story, expected: &Expect) {
     expected.assert_eq(&story.told());

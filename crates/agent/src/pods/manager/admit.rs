@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use skep_agent_node::Note;
 use skep_api::{Pod, PodPhase};
 
 use super::{Assigned, Manager, fit::Room};
-use crate::{node::Note, pods::lifecycle::Obstacle};
+use crate::pods::lifecycle::Obstacle;
 
 impl Assigned {
     /// The pod with the resources that the node has granted.

@@ -5,6 +5,8 @@ use std::{
     sync::Arc,
 };
 
+use skep_agent_node::spec::{ContainerLabels, label};
+use skep_agent_runtime::{Container, ContainerEventKind, ContainerId, RunState};
 use skep_api::{Pod, PodPhase, Time};
 
 use super::{Manager, NetworkState, Source, network::Retry};
@@ -14,8 +16,6 @@ use crate::{
         lifecycle::Desired,
         worker::{Inbox, Worker},
     },
-    runtime::{Container, ContainerEventKind, ContainerId, RunState},
-    spec::{ContainerLabels, label},
 };
 
 impl Manager {
@@ -175,7 +175,7 @@ impl Manager {
         pod.metadata.uid = uid.to_owned();
         pod.metadata.name = labels.pod_name;
         pod.metadata.namespace = labels.pod_namespace;
-        let grace = crate::clock::seconds(labels.grace_seconds);
+        let grace = skep_agent_node::clock::seconds(labels.grace_seconds);
         tracing::info!(pod = %pod.metadata.key(), uid, "removing a pod that is not assigned to this node");
         let desired = self.desired(&Arc::new(pod), Some(grace));
         self.spawn(desired, containers, true);

@@ -2,17 +2,17 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use skep_agent_node::{
+    Note,
+    clock::seconds,
+    documents::{Documents, Unread, read},
+    spec::container_hash,
+};
 use skep_api::{Object, ObjectKey, Pod};
 use skep_proto::Assignments;
 
 use super::{Assigned, Manager, Source};
-use crate::{
-    clock::seconds,
-    documents::{Documents, Unread, read},
-    node::Note,
-    pods::lifecycle::Desired,
-    spec::container_hash,
-};
+use crate::pods::lifecycle::Desired;
 
 impl Manager {
     pub(super) async fn assign(&mut self, news: Assignments) {
@@ -92,7 +92,7 @@ impl Manager {
         }
         self.note_pods();
         if news.snapshot {
-            crate::storage::report_strays(&self.handles.storage).await;
+            skep_agent_storage::report_strays(&self.handles.storage).await;
         }
     }
 

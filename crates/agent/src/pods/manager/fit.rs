@@ -1,8 +1,9 @@
 //! Whether a pod fits the node beside the others: the scheduler's checks, for pods and resizes that have not passed them.
 
+use skep_agent_node::spec::forbidden_sysctl;
 use skep_api::{Condition, ContainerPort, Node, Pod, Quantity};
 
-use crate::{pods::lifecycle::Obstacle, spec::forbidden_sysctl};
+use crate::pods::lifecycle::Obstacle;
 
 /// The node, as a pod finds it.
 pub(super) struct Room<'a> {

@@ -13,6 +13,15 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{
+    Events, Link, Machine, NodeHealth, NodeIdentity, Objects, Outbox, PodAddresses, Power, Roster,
+    checkpoint::{Checkpoint, Saved},
+    config::AgentConfig,
+    link::Answer,
+    volumes::Volumes,
+};
+use skep_agent_runtime::{Container, blocking::joined};
+use skep_agent_storage::Storage;
 use skep_api::{Node, Pod};
 use skep_proto::Assignments;
 use tokio::{
@@ -27,20 +36,10 @@ use super::{
     worker::{Inbox, WorkerHandles},
 };
 use crate::{
-    blocking::joined,
-    checkpoint::{Checkpoint, Saved},
-    config::AgentConfig,
     devices::Devices,
     engine::{EngineUpdate, leftovers::Leftovers},
     eviction::Eviction,
     network::Network,
-    node::{
-        Events, Link, Machine, NodeHealth, NodeIdentity, Objects, Outbox, PodAddresses, Power, Roster,
-        link::Answer,
-    },
-    runtime::Container,
-    storage::Storage,
-    volumes::Volumes,
 };
 
 /// A server that is in reach may take so long to say what is to run; then the checkpoint is followed all the same.

@@ -2,17 +2,14 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use skep_agent_node::{Bridge, Ipam, spec::label};
+use skep_agent_runtime::{Network, RuntimeError};
 use skep_api::{Node, Pod};
 use skep_sys::Backoff;
 use tokio::time::Instant;
 
 use super::{Manager, NetworkState, Source};
-use crate::{
-    engine::leftovers,
-    node::{Bridge, Ipam},
-    runtime::{Network, RuntimeError},
-    spec::label,
-};
+use crate::engine::leftovers;
 
 /// The wait after the first failure; it doubles with each.
 const WAIT_MIN: Duration = Duration::from_secs(1);

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent_node::link::Answer;
+
 use super::{Manager, Source};
-use crate::node::link::Answer;
 
 impl Manager {
     /// No server has said in time what is to run: the checkpoint's word is taken for it.

@@ -2,6 +2,8 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use skep_agent_node::{Note, clock};
+use skep_agent_runtime::ContainerId;
 use skep_api::{Probe, Time};
 use tokio::{
     sync::{Semaphore, mpsc},
@@ -10,14 +12,9 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::schedule::{ProbeKind, Schedule};
-use crate::{
-    clock,
-    node::Note,
-    pods::{
-        check::{self, CheckError, Target},
-        lifecycle::Probed,
-    },
-    runtime::ContainerId,
+use crate::pods::{
+    check::{self, CheckError, Target},
+    lifecycle::Probed,
 };
 
 /// The most concurrent checks.

@@ -1,20 +1,19 @@
-//! Builds the specifications of a pod's containers: gathers the node's inputs for [`crate::spec`], which does no I/O.
+//! Builds the specifications of a pod's containers: gathers the node's inputs for [`skep_agent_node::spec`], which does no I/O.
 
 use std::sync::Arc;
 
+use skep_agent_node::{
+    MachineFacts,
+    spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork},
+    volumes::tmpfs,
+};
+use skep_agent_runtime::{ContainerSpec, ImageInfo, Mount, NetworkMode, blocking::blocking};
+use skep_agent_storage::{self as storage, Held};
 use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
 use skep_net_plan::names::ResolvConf;
 
 use super::{execute::Job, image::lacks_tag, image_policy, name_files};
-use crate::{
-    blocking::blocking,
-    node::MachineFacts,
-    pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL},
-    runtime::{ContainerSpec, ImageInfo, Mount, NetworkMode},
-    spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork},
-    storage::{self, Held},
-    volumes::tmpfs,
-};
+use crate::pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL};
 
 pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {
     let image = ImageInfo::default();

@@ -2,17 +2,16 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use skep_api::{DnsPolicy, Pod};
-
-use super::execute::Job;
-use crate::{
-    blocking::blocking,
+use skep_agent_node::{
     config::AgentConfig,
-    network::{Network, has_begun},
-    runtime::{Container, ContainerNetwork, RunState, Runtime, RuntimeError},
     spec::{ContainerKind, ContainerLabels, gate},
     volumes::Volumes,
 };
+use skep_agent_runtime::{Container, ContainerNetwork, RunState, Runtime, RuntimeError, blocking::blocking};
+use skep_api::{DnsPolicy, Pod};
+
+use super::execute::Job;
+use crate::network::{Network, has_begun};
 
 /// How long the gate may take once the pod is connected.
 const GATE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,7 +25,7 @@ pub(crate) struct Connector {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) volumes: Volumes,
     pub(crate) network: Arc<Network>,
-    /// The program that containers begin with where the agent connects pods itself; see [`crate::spec::gate`].
+    /// The program that containers begin with where the agent connects pods itself; see [`skep_agent_node::spec::gate`].
     pub(crate) gate: PathBuf,
 }
 

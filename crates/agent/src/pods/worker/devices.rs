@@ -1,10 +1,10 @@
 //! A pod's devices and CPUs: taken before its first container starts.
 
+use skep_agent_node::{Note, clock};
+
 use super::task::Worker;
 use crate::{
-    clock,
     devices::Shortage,
-    node::Note,
     pods::lifecycle::{Failure, Work},
 };
 

@@ -3,19 +3,20 @@
 use std::sync::Arc;
 
 use futures::StreamExt;
+use skep_agent_node::{
+    spec::{ContainerLabels, gate},
+    volumes::Volumes,
+};
+use skep_agent_runtime::{
+    Container, LogOptions, Output, RunState, Runtime, RuntimeError, blocking::blocking,
+};
 use skep_api::{Container as PodContainer, TerminationMessagePolicy, Time};
 
 use super::{
     connect::{self, Connector},
     outcome::Seen,
 };
-use crate::{
-    blocking::blocking,
-    pods::lifecycle::{Desired, HOLDER, Run},
-    runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError},
-    spec::{ContainerLabels, gate},
-    volumes::Volumes,
-};
+use crate::pods::lifecycle::{Desired, HOLDER, Run};
 
 /// Kubernetes' bounds on last words from a log.
 const LOG_LINES_MAX: u64 = 80;

@@ -6,6 +6,14 @@ use std::{
     sync::{Arc, atomic::AtomicBool},
 };
 
+use skep_agent_node::{
+    Events, Link, Machine, NodeIdentity, Note, Objects, PodAddresses,
+    config::AgentConfig,
+    spec::{self, Facts},
+    volumes::Volumes,
+};
+use skep_agent_runtime::{ImageInfo, Runtime, RuntimeError, blocking::blocking};
+use skep_agent_storage::{self as storage, Storage, StorageError};
 use skep_api::Container;
 use tokio::sync::Semaphore;
 
@@ -16,20 +24,13 @@ use super::{
     tokens::{PodSources, Tokens},
 };
 use crate::{
-    blocking::blocking,
-    config::AgentConfig,
     devices::Devices,
     images::Images,
     network::Network,
-    node::{Events, Link, Machine, NodeIdentity, Note, Objects, PodAddresses},
     pods::{
         check::{self, CheckError, Target},
         lifecycle::{Action, Desired, HOLDER, Hook, Namespaces, VolumeState},
     },
-    runtime::{ImageInfo, Runtime, RuntimeError},
-    spec::{self, Facts},
-    storage::{self, Storage, StorageError},
-    volumes::Volumes,
 };
 
 /// The handles and node-wide limits with which a pod's actions are executed.

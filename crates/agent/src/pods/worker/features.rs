@@ -3,11 +3,12 @@
 use std::sync::Mutex;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use skep_agent_runtime::ContainerSpec;
 use skep_api::{Kind, Object, ObjectKey};
 use skep_sys::Locked;
 
 use super::{execute::Job, outcome::Problem};
-use crate::{devices::gpu_runtime, runtime::ContainerSpec};
+use crate::devices::gpu_runtime;
 
 /// The waiting reason of a container whose runtime the node lacks.
 pub(super) const NO_RUNTIME: &str = "FailedCreatePodSandBox";

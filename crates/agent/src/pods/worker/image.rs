@@ -6,6 +6,8 @@ use std::{
     time::Instant,
 };
 
+use skep_agent_node::spec::{Sources, pull_credentials};
+use skep_agent_runtime::{ImageInfo, RuntimeError};
 use skep_api::{Container, ImagePullPolicy, Secret, image::Reference, pod_messages::PULL_FAILED};
 
 use super::{
@@ -13,11 +15,7 @@ use super::{
     image_policy,
     outcome::{Problem, Seen},
 };
-use crate::{
-    pods::lifecycle::Image,
-    runtime::{ImageInfo, RuntimeError},
-    spec::{Sources, pull_credentials},
-};
+use crate::pods::lifecycle::Image;
 
 pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> Done {
     let Some(container) = job.container(name) else {

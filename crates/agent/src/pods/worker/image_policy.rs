@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_agent_node::{clock, objects::PolicyInputs, spec::pull_credentials};
 use skep_api::{
     Container, ImagePolicy, Kind, ObjectKey, ObjectMeta, Resource as _, ScanReport, image::Digest,
 };
@@ -10,7 +11,7 @@ use skep_image_policy::{Checker, Evidence, FirstOf, Lookup, Signature, Signature
 use tokio::time::Instant;
 
 use super::{execute::Job, image::secrets, outcome::Problem};
-use crate::{clock, images::registry, node::objects::PolicyInputs, spec::pull_credentials};
+use crate::images::registry;
 
 /// The waiting reason of a container whose image is refused.
 pub(super) const REASON: &str = "ErrImagePolicy";

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use skep_agent_node::volumes::Volumes;
+use skep_agent_runtime::blocking::blocking;
+use skep_agent_storage::StorageError;
 use skep_api::Container;
 
 use super::{execute::Job, image};
-use crate::{blocking::blocking, storage::StorageError, volumes::Volumes};
 
 /// Fills those that are not there yet. Their images are checked and pulled like those of containers.
 pub(super) async fn set_up(job: &Job) -> Result<(), StorageError> {

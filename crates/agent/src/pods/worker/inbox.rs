@@ -5,18 +5,18 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
+use skep_agent_node::{Events, Note};
+use skep_agent_runtime::{Container, ContainerId};
 use skep_api::Time;
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use crate::{
     eviction::Evicted,
-    node::{Events, Note},
     pods::{
         lifecycle::{Desired, Probed},
         probe::Listener,
     },
-    runtime::{Container, ContainerId},
 };
 
 /// News for a pod's task.

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use skep_agent_node::volumes::log_links::Log;
+use skep_agent_runtime::blocking::blocking;
 use skep_api::Pod;
 
 use super::Executor;
-use crate::{blocking::blocking, pods::lifecycle::Run, volumes::log_links::Log};
+use crate::pods::lifecycle::Run;
 
 /// Links the log of a run into the node's directory for log shippers.
 pub(super) async fn link(executor: &Executor, pod: &Arc<Pod>, container: &str, run: &Run) {

@@ -7,10 +7,9 @@ use std::{
     path::Path,
 };
 
+use skep_agent_runtime::{ContainerSpec, Mount};
 use skep_net_plan::names::ResolvConf;
 use skep_sys::file::{Draft, Durability, Mode};
-
-use crate::runtime::{ContainerSpec, Mount};
 
 const HOSTS: &str = "hosts";
 const HOSTNAME: &str = "hostname";

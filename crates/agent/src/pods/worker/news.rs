@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use skep_agent_node::clock;
+use skep_agent_runtime::{Container, ContainerId, RunState, blocking::blocking};
 use skep_api::{PodPhase, Time};
 
 use super::{
@@ -12,11 +14,8 @@ use super::{
     task::Worker,
 };
 use crate::{
-    blocking::blocking,
-    clock,
     eviction::Evicted,
     pods::lifecycle::{Failure, Work},
-    runtime::{Container, ContainerId, RunState},
 };
 
 impl Worker {

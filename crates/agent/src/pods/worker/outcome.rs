@@ -1,11 +1,11 @@
 //! How an action ended, and what is seen because of it.
 
+use skep_agent_runtime::{ContainerId, RuntimeError};
 use skep_api::{ResourceRequirements, Time};
 
 use crate::{
     eviction::Evicted,
     pods::lifecycle::{Failure, Hook, Image, Observed, Run, VolumeState, Work},
-    runtime::{ContainerId, RuntimeError},
 };
 
 /// Digits of the engine's ids.

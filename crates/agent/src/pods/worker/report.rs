@@ -2,16 +2,14 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use skep_agent_node::clock;
 use skep_api::{PodStatus, convert};
 use skep_proto::PodReport;
 
 use super::task::Worker;
-use crate::{
-    clock,
-    pods::{
-        lifecycle::{self, Probed, Work},
-        probe::Watch,
-    },
+use crate::pods::{
+    lifecycle::{self, Probed, Work},
+    probe::Watch,
 };
 
 impl Worker {

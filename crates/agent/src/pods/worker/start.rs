@@ -2,6 +2,13 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
+use skep_agent_node::{
+    clock,
+    spec::{self, label},
+};
+use skep_agent_runtime::{ContainerNetwork, ContainerSpec, NetworkMode, RunState, RuntimeError};
+use skep_agent_storage::{self as storage, Held};
+
 use super::{
     build, connect,
     examine::{examine, not_started},
@@ -9,13 +16,7 @@ use super::{
     features, logs,
     outcome::{Problem, Seen},
 };
-use crate::{
-    clock,
-    pods::lifecycle::{HOLDER, Run, VolumeState},
-    runtime::{ContainerNetwork, ContainerSpec, NetworkMode, RunState, RuntimeError},
-    spec::{self, label},
-    storage::{self, Held},
-};
+use crate::pods::lifecycle::{HOLDER, Run, VolumeState};
 
 /// Tries while another container that is ending still has the pod's address, and the wait between them.
 const ADDRESS_TRIES: u32 = 50;

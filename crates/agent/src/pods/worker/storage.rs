@@ -2,13 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_agent_node::volumes::Volumes;
+use skep_agent_runtime::{ContainerId, Runtime, RuntimeError, blocking::blocking};
 use skep_api::{Container, Pod, Quantity};
-
-use crate::{
-    blocking::blocking,
-    runtime::{ContainerId, Runtime, RuntimeError},
-    volumes::Volumes,
-};
 
 const STORAGE: &str = "ephemeral-storage";
 

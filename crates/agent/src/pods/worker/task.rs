@@ -6,6 +6,15 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{
+    Bridge, Events, Link, NodeHealth, Note, Outbox, PodAddresses,
+    checkpoint::Checkpoint,
+    clock,
+    config::AgentConfig,
+    spec::{ContainerKind, ContainerLabels},
+    volumes::Volumes,
+};
+use skep_agent_runtime::{Container, ContainerId, RunState, Runtime, RuntimeError};
 use skep_api::{Pod, PodPhase, Time};
 use tokio::{
     task::JoinSet,
@@ -17,19 +26,12 @@ use super::{
     tokens::Tokens,
 };
 use crate::{
-    checkpoint::Checkpoint,
-    clock,
-    config::AgentConfig,
     devices::Devices,
     network::Network,
-    node::{Bridge, Events, Link, NodeHealth, Note, Outbox, PodAddresses},
     pods::{
         lifecycle::{self, Action, Address, Desired, Failure, HOLDER, Observed, VolumeState, Work},
         probe::Prober,
     },
-    runtime::{Container, ContainerId, RunState, Runtime, RuntimeError},
-    spec::{ContainerKind, ContainerLabels},
-    volumes::Volumes,
 };
 
 /// The handles used by a pod's worker.
@@ -300,7 +302,7 @@ impl Worker {
     }
 
     fn finish(&mut self, done: Result<(Option<ContainerId>, Outcome), tokio::task::JoinError>) {
-        let Some((looked_at, outcome)) = crate::blocking::joined(done) else {
+        let Some((looked_at, outcome)) = skep_agent_runtime::blocking::joined(done) else {
             return;
         };
         let was_away = outcome.failure.as_ref().is_some_and(|problem| problem.passing);

@@ -9,17 +9,12 @@ use std::{
     time::Duration,
 };
 
+use skep_agent_node::{Link, Objects, link::Upstream, spec::Sources, volumes::service_account};
 use skep_api::{ConfigMap, Pod, Secret, ServiceAccountTokenProjection};
 use skep_proto::IssuedToken;
 use skep_sys::{Backoff, Locked};
 use tokio::time::{Instant, sleep_until};
 use tonic::Status;
-
-use crate::{
-    node::{Link, Objects, link::Upstream},
-    spec::Sources,
-    volumes::service_account,
-};
 
 const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(60);

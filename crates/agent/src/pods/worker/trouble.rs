@@ -1,10 +1,12 @@
 //! What the engine fails to do for a pod: an event when it begins, and a word of the node's condition while it lasts.
 
+use skep_agent_node::Note;
+
 use super::{
     outcome::{Outcome, is_same},
     task::Worker,
 };
-use crate::{node::Note, pods::lifecycle::Work};
+use crate::pods::lifecycle::Work;
 
 impl Worker {
     /// Tells of a failure of the engine once: tries go on every few seconds, and most end in the same words.

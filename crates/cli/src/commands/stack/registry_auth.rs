@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf, sync::Arc};
 use anyhow::Context as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
-use skep_agent::spec::pull_credentials;
+use skep_agent_node::spec::pull_credentials;
 use skep_api::{DOCKER_CONFIG_JSON_SECRET, Secret};
 
 /// Reads Docker's `config.json`; `None`, with a warning, if it has no login for these images.

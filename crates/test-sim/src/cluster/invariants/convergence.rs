@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_agent::{
-    runtime::{Container, RunState},
-    spec::label,
-};
+use skep_agent_node::spec::label;
+use skep_agent_runtime::{Container, RunState};
 use skep_api::{Deployment, Node, NodeCondition, NodeConditionType, Pod};
 
 /// The state according to the servers, and to the engines.

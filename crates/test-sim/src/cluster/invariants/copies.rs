@@ -5,7 +5,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use skep_agent::{runtime::Container, spec::label};
+use skep_agent_node::spec::label;
+use skep_agent_runtime::Container;
 
 /// The running containers of all nodes.
 #[derive(Clone, Default)]

@@ -1,0 +1,72 @@
+//! The connection to the Docker API.
+
+use std::time::Duration;
+
+use bollard::{API_DEFAULT_VERSION, BollardRequest, ClientVersion, Docker as Client};
+use http::{HeaderValue, Uri};
+use skep_agent_runtime::RuntimeError;
+
+use super::{Docker, error};
+
+/// Timeout for the beginning of an answer; streams may last longer.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The header with registry credentials.
+const REGISTRY_AUTH: &str = "x-registry-auth";
+
+impl Docker {
+    /// The client, with the newest API version that both sides support.
+    pub(super) async fn client(&self) -> Result<&Client, RuntimeError> {
+        self.client.get_or_try_init(|| self.connect()).await
+    }
+
+    async fn connect(&self) -> Result<Client, RuntimeError> {
+        let timeout = TIMEOUT.as_secs();
+        let client = if self.host.starts_with("unix://") {
+            Client::connect_with_unix(&self.host, timeout, API_DEFAULT_VERSION)
+        } else if self.host.starts_with("tcp://") || self.host.starts_with("http://") {
+            Client::connect_with_http(&self.host, timeout, API_DEFAULT_VERSION)
+        } else {
+            return Err(RuntimeError::Engine(format!(
+                "cannot reach an engine at {}: write unix://PATH or tcp://HOST:PORT",
+                self.host
+            )));
+        };
+        let client = client
+            .map_err(error::from)?
+            .negotiate_version()
+            .await
+            .map_err(error::from)?;
+        let version = client.client_version();
+        Ok(client.with_request_modifier(move |request| pinned(request, &version)))
+    }
+}
+
+/// Adds the API version to the path: bollard omits it, and a newer engine would answer in its own format.
+fn pinned(mut request: BollardRequest, version: &ClientVersion) -> BollardRequest {
+    let path = request
+        .uri()
+        .path_and_query()
+        .map_or("/", http::uri::PathAndQuery::as_str);
+    let mut parts = request.uri().clone().into_parts();
+    parts.path_and_query = format!("/v{version}{path}").parse().ok();
+    if let Ok(uri) = Uri::from_parts(parts) {
+        *request.uri_mut() = uri;
+    }
+    if let Some(auth) = request.headers_mut().get_mut(REGISTRY_AUTH) {
+        *auth = url_safe(auth);
+    }
+    request
+}
+
+/// bollard encodes credentials in plain base64. The engine expects base64url, and silently ignores invalid ones.
+fn url_safe(auth: &HeaderValue) -> HeaderValue {
+    let bytes = auth.as_bytes().iter().map(|byte| match byte {
+        b'+' => b'-',
+        b'/' => b'_',
+        other => *other,
+    });
+    let mut safe = HeaderValue::from_bytes(&bytes.collect::<Vec<_>>()).unwrap_or_else(|_| auth.clone());
+    safe.set_sensitive(true);
+    safe
+}

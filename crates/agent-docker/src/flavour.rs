@@ -1,0 +1,87 @@
+//! Differences between the engines that answer at a Docker socket.
+
+use std::path::PathBuf;
+
+use bollard::models::{SystemInfo, SystemVersion};
+use skep_agent_runtime::RuntimeError;
+
+pub(super) const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
+
+/// The socket of the machine's own containerd. One that the engine starts keeps its data in the engine's directory.
+const CONTAINERD_SOCKET: &str = "/run/containerd/containerd.sock";
+const CONTAINERD_ROOT: &str = "/var/lib/containerd";
+
+/// Refuses an engine on which pods would fail without a word.
+pub(super) fn check(version: &SystemVersion) -> Result<(), RuntimeError> {
+    let mut components = version.components.iter().flatten();
+    match components.find(|one| one.name.starts_with("Podman")) {
+        Some(podman) => Err(RuntimeError::Engine(format!(
+            "it is Podman {}, whose Docker socket lacks Docker's events of ended containers, its names of imported images and a \
+             lasting id: install Docker, or name its socket with --docker-host",
+            podman.version
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The directory of images and writable layers, if the engine leaves them to the machine's containerd, as new installations of
+/// Docker 29 do. `config` reads [`CONTAINERD_CONFIG`].
+pub(super) fn image_root(info: &SystemInfo, config: impl FnOnce() -> Option<String>) -> Option<PathBuf> {
+    let mut status = info.driver_status.iter().flatten().flatten();
+    let socket = info.containerd.as_ref()?.address.as_deref()?;
+    if !status.any(|word| word.starts_with("io.containerd.snapshotter"))
+        || !socket.ends_with(CONTAINERD_SOCKET)
+    {
+        return None;
+    }
+    let config = config().unwrap_or_default();
+    let mut top_level = config
+        .lines()
+        .map(str::trim)
+        .take_while(|line| !line.starts_with('['));
+    let stated = top_level.find_map(|line| {
+        let value = line.strip_prefix("root")?.trim_start().strip_prefix('=')?;
+        value.split(['"', '\'']).nth(1)
+    });
+    Some(stated.unwrap_or(CONTAINERD_ROOT).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn podman_is_refused_by_name() {
+        let version =
+            |name| from_value(json!({ "Components": [{ "Name": name, "Version": "4.3.1" }] })).unwrap();
+        assert!(check(&version("Engine")).is_ok());
+        let error = check(&version("Podman Engine")).unwrap_err().to_string();
+        assert!(error.contains("Podman 4.3.1"), "{error}");
+    }
+
+    #[test]
+    fn images_are_measured_where_the_machines_containerd_keeps_them() {
+        let root = |driver: &str, socket: &str, config: &str| {
+            let info =
+                json!({ "DriverStatus": [["driver-type", driver]], "Containerd": { "Address": socket } });
+            image_root(&from_value(info).unwrap(), || Some(config.to_owned()))
+        };
+        let snapshotter = "io.containerd.snapshotter.v1";
+        let commented = "#root = \"/no\"\n[plugins]\nroot = \"/no\"";
+        assert_eq!(
+            root(snapshotter, CONTAINERD_SOCKET, commented),
+            Some(CONTAINERD_ROOT.into())
+        );
+        assert_eq!(
+            root(snapshotter, CONTAINERD_SOCKET, "root = '/data' # big"),
+            Some("/data".into())
+        );
+        assert_eq!(
+            root(snapshotter, "/run/docker/containerd/containerd.sock", ""),
+            None
+        );
+        assert_eq!(root("extfs", CONTAINERD_SOCKET, ""), None);
+    }
+}

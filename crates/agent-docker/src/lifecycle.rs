@@ -1,0 +1,164 @@
+//! Starts, stops, removes and lists containers.
+
+use std::{collections::HashMap, time::Duration};
+
+use bollard::{
+    Docker as Client,
+    errors::Error,
+    models::{ContainerSummary, ContainerUpdateBody},
+    query_parameters::{
+        ListContainersOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions,
+        StopContainerOptionsBuilder, WaitContainerOptionsBuilder,
+    },
+};
+use futures::{StreamExt, TryStreamExt, stream};
+use skep_agent_runtime::{CgroupSpec, Container, RunState, RuntimeError};
+
+use super::{convert, create, error};
+
+/// Additional time for the engine to notice and report an exit after the grace period.
+const STOP_MARGIN: Duration = Duration::from_secs(60);
+/// Timeout for a removal started by somebody else.
+const REMOVAL_MAX: Duration = Duration::from_secs(30);
+/// The most concurrent inspections.
+const PARALLEL_LOOKS: usize = 8;
+/// How long a list waits for the inspection of a container that has not started.
+const INSPECT_CREATED_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same for a running one, whose summary lacks more.
+const INSPECT_RUNNING_TIMEOUT: Duration = Duration::from_secs(10);
+/// runc's message if it may not set the OOM score, and for a few other early failures.
+const EARLY_FAILURE: &str = "can't get final child's PID from pipe";
+
+pub(super) async fn start(client: &Client, id: &str) -> Result<(), RuntimeError> {
+    match client.start_container(id, None::<StartContainerOptions>).await {
+        Ok(()) => Ok(()),
+        Err(failure) => Err(explain(client, id, error::from(failure)).await),
+    }
+}
+
+/// Distinguishes a refused OOM score from other failures, which the message alone does not.
+async fn explain(client: &Client, id: &str, failure: RuntimeError) -> RuntimeError {
+    match failure {
+        RuntimeError::Engine(message) if message.contains(EARLY_FAILURE) => {
+            let found = client.inspect_container(id, None).await.ok();
+            let score = found.and_then(|container| container.host_config?.oom_score_adj);
+            if score.is_some_and(|score| score < 0) {
+                RuntimeError::OomScore(message)
+            } else {
+                RuntimeError::Engine(message)
+            }
+        }
+        other => other,
+    }
+}
+
+pub(super) async fn stop(client: &Client, id: &str, grace: Duration) -> Result<(), RuntimeError> {
+    // The client's default timeout would cut a long grace period short.
+    let client = client.clone().with_timeout(grace + STOP_MARGIN);
+    let seconds = grace.as_secs() + u64::from(grace.subsec_nanos() > 0);
+    let options = StopContainerOptionsBuilder::new()
+        .t(i32::try_from(seconds).unwrap_or(i32::MAX))
+        .build();
+    unless_gone(client.stop_container(id, Some(options)).await)
+}
+
+pub(super) async fn remove(client: &Client, id: &str) -> Result<(), RuntimeError> {
+    let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
+    match client.remove_container(id, Some(options)).await {
+        Err(failure) if error::status(&failure) == Some(409) => removed_by_other(client, id, failure).await,
+        other => unless_gone(other),
+    }
+}
+
+/// Waits until a removal in progress has ended.
+async fn removed_by_other(client: &Client, id: &str, failure: Error) -> Result<(), RuntimeError> {
+    let options = WaitContainerOptionsBuilder::new().condition("removed").build();
+    let mut wait = client.wait_container(id, Some(options));
+    let ended = tokio::time::timeout(REMOVAL_MAX, async { while wait.next().await.is_some() {} }).await;
+    match (ended, client.inspect_container(id, None).await) {
+        (Ok(()), Err(gone)) if error::is_not_found(&gone) => Ok(()),
+        _ => Err(error::from(failure)),
+    }
+}
+
+pub(super) async fn set_cpus(client: &Client, id: &str, cpus: &str) -> Result<(), RuntimeError> {
+    let update = ContainerUpdateBody {
+        cpuset_cpus: Some(cpus.to_owned()),
+        ..ContainerUpdateBody::default()
+    };
+    unless_gone(client.update_container(id, update).await)
+}
+
+pub(super) async fn resize(client: &Client, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
+    let memory = create::memory(spec.memory_limit_bytes);
+    let quota = create::quota(spec.cpu_limit_millis);
+    let update = ContainerUpdateBody {
+        cpu_shares: Some(spec.cpu_shares),
+        cpu_period: quota.map(|_| create::CPU_PERIOD),
+        cpu_quota: quota,
+        memory,
+        memory_swap: memory,
+        ..ContainerUpdateBody::default()
+    };
+    unless_gone(client.update_container(id, update).await)
+}
+
+pub(super) async fn find(client: &Client, id: &str) -> Result<Option<Container>, RuntimeError> {
+    match client.inspect_container(id, None).await {
+        Ok(found) => Ok(Some(convert::container(found))),
+        Err(failure) if error::is_not_found(&failure) => Ok(None),
+        Err(failure) => Err(error::from(failure)),
+    }
+}
+
+/// The engine's list lacks exit codes, so each container is inspected.
+pub(super) async fn list(
+    client: &Client,
+    filters: &HashMap<String, Vec<String>>,
+) -> Result<Vec<Container>, RuntimeError> {
+    let options = ListContainersOptionsBuilder::new()
+        .all(true)
+        .filters(filters)
+        .build();
+    let found = client.list_containers(Some(options)).await.map_err(error::from)?;
+    let looks = stream::iter(found)
+        .map(|summary| inspect_listed(client, summary))
+        .buffered(PARALLEL_LOOKS);
+    looks
+        .try_filter_map(async |container| Ok(container))
+        .try_collect()
+        .await
+}
+
+/// An inspection hangs for as long as the container's start or end does, as on a dead network disk. The summary then stands in:
+/// a container that is missing from a list counts as removed.
+async fn inspect_listed(
+    client: &Client,
+    summary: ContainerSummary,
+) -> Result<Option<Container>, RuntimeError> {
+    let Some(id) = summary.id.clone() else {
+        return Ok(None);
+    };
+    let Some(listed) = convert::summary(summary) else {
+        return find(client, &id).await;
+    };
+    let limit = match listed.state {
+        RunState::Created => INSPECT_CREATED_TIMEOUT,
+        _ => INSPECT_RUNNING_TIMEOUT,
+    };
+    let inspected = tokio::time::timeout(limit, find(client, &id)).await;
+    inspected.unwrap_or_else(|_| {
+        tracing::warn!(
+            container = listed.name,
+            "the engine is slow to inspect the container; using its summary"
+        );
+        Ok(Some(listed))
+    })
+}
+
+pub(super) fn unless_gone(result: Result<(), Error>) -> Result<(), RuntimeError> {
+    match result {
+        Err(failure) if !error::is_not_found(&failure) => Err(error::from(failure)),
+        _ => Ok(()),
+    }
+}

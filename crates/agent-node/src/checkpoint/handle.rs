@@ -1,0 +1,221 @@
+//! Queues changes of the checkpoint: the latest version of each document waits here, so that nobody waits for the disk.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, MutexGuard},
+};
+
+use prost::Message;
+use skep_api::{Kind, Object, ObjectKey, PodStatus};
+use skep_proto::NetworkSettings;
+use skep_sys::Locked;
+use tokio::sync::Notify;
+
+use super::{
+    saved::{
+        MESH, NODE, OWNER, Owner, SETTINGS, Saved, document, encode, fact, fact_name, is_fact, named,
+        pod_name, status_name,
+    },
+    store::Changes,
+};
+use crate::documents::Unread;
+
+/// The checkpoint's pending changes.
+#[derive(Debug, Default)]
+pub struct Checkpoint {
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Changes that are not written yet.
+    pending: Changes,
+    /// Documents that are on disk or will be.
+    names: BTreeSet<String>,
+    /// True once a server has sent all objects; everything else is deleted then.
+    is_told: bool,
+    /// While all that the network depends on is told anew: what was named so far.
+    facts: Option<BTreeSet<String>>,
+    /// See [`Saved::mesh`].
+    mesh: Vec<u8>,
+}
+
+impl Checkpoint {
+    /// Registers the documents that are on disk at the agent's start.
+    pub fn begin(&self, saved: &Saved) {
+        self.found(&saved.names);
+        self.lock().mesh.clone_from(&saved.mesh);
+    }
+
+    /// The workload certificates that were on disk at the agent's start, as JSON.
+    pub fn take_mesh(&self) -> Vec<u8> {
+        std::mem::take(&mut self.lock().mesh)
+    }
+
+    /// Replaces the workload certificates.
+    pub fn put_mesh(&self, certificates: &impl serde::Serialize) {
+        self.change(|state| state.put(MESH.to_owned(), encode(certificates)));
+    }
+
+    /// Sets the owner.
+    pub fn own(&self, owner: &Owner) {
+        self.change(|state| state.put(OWNER.to_owned(), encode(owner)));
+    }
+
+    /// Replaces all objects. Existing documents of objects that this version cannot decode are kept.
+    pub fn replace(&self, objects: &[Object], unread: &[Unread]) {
+        self.change(|state| {
+            let mut keep = BTreeSet::from([OWNER.to_owned()]);
+            for Unread { kind, key, uid, .. } in unread {
+                keep.extend(match kind.as_str() {
+                    "Pod" => vec![pod_name(uid), status_name(uid)],
+                    "Node" => vec![NODE.to_owned()],
+                    kind => vec![named(kind, &key.namespace, &key.name)],
+                });
+            }
+            for object in objects {
+                if let Object::Pod(pod) = object {
+                    keep.insert(status_name(&pod.metadata.uid));
+                }
+                if let Some((name, bytes)) = document(object) {
+                    keep.insert(name.clone());
+                    state.put(name, bytes);
+                }
+            }
+            let is_of_network = |name: &str| is_fact(name) || name == SETTINGS || name == MESH;
+            let gone = state.names.difference(&keep).filter(|name| !is_of_network(name));
+            for name in gone.cloned().collect::<Vec<_>>() {
+                state.remove(&name);
+            }
+            state.is_told = true;
+        });
+    }
+
+    /// Adds or updates an object.
+    pub fn put(&self, object: &Object) {
+        if let Some((name, bytes)) = document(object) {
+            self.change(|state| state.put(name, bytes));
+        }
+    }
+
+    /// Removes a pod.
+    pub fn remove_pod(&self, uid: &str) {
+        self.change(|state| {
+            state.remove(&pod_name(uid));
+            state.remove(&status_name(uid));
+        });
+    }
+
+    /// Removes a config map or secret.
+    pub fn remove(&self, kind: &str, key: &ObjectKey) {
+        self.change(|state| state.remove(&named(kind, &key.namespace, &key.name)));
+    }
+
+    /// All that the network depends on is told anew from now on.
+    pub fn begin_facts(&self) {
+        self.lock().facts = Some(BTreeSet::new());
+    }
+
+    /// What the network depends on is new or has changed. It waits for [`Checkpoint::keep_facts`]: other nodes change it all the time.
+    pub fn put_fact(&self, object: &Object) {
+        let mut state = self.lock();
+        let name = fact_name(object.kind(), &object.key());
+        if let Some(facts) = &mut state.facts {
+            facts.insert(name.clone());
+        }
+        state.put(name, fact(object));
+    }
+
+    /// The network does not depend on it any more.
+    pub fn remove_fact(&self, kind: Kind, key: &ObjectKey) {
+        self.lock().remove(&fact_name(kind, key));
+    }
+
+    /// All is told: what was not named is gone.
+    pub fn end_facts(&self) {
+        let mut state = self.lock();
+        let Some(facts) = state.facts.take() else { return };
+        let gone = state
+            .names
+            .iter()
+            .filter(|name| is_fact(name) && !facts.contains(*name));
+        for name in gone.cloned().collect::<Vec<_>>() {
+            state.remove(&name);
+        }
+    }
+
+    /// The network's settings are these.
+    pub fn put_settings(&self, settings: &NetworkSettings) {
+        self.lock().put(SETTINGS.to_owned(), settings.encode_to_vec());
+    }
+
+    /// Has what the network depends on written.
+    pub fn keep_facts(&self) {
+        self.changed.notify_one();
+    }
+
+    /// Updates a pod's status; ignored for pods that are not assigned to this node.
+    pub fn status(&self, uid: &str, status: &PodStatus) {
+        self.change(|state| {
+            if state.names.contains(&pod_name(uid)) {
+                state.put(status_name(uid), encode(status));
+            }
+        });
+    }
+
+    /// Registers documents that are on disk.
+    pub(super) fn found(&self, names: &BTreeSet<String>) {
+        self.change(|state| {
+            for name in names {
+                if !state.names.contains(name) && state.is_told {
+                    state.pending.insert(name.clone(), None);
+                } else {
+                    state.names.insert(name.clone());
+                }
+            }
+        });
+    }
+
+    /// Waits for a change.
+    pub(super) async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Takes the pending changes.
+    pub fn take(&self) -> Changes {
+        std::mem::take(&mut self.lock().pending)
+    }
+
+    /// Returns changes that could not be written, unless there are newer ones.
+    pub(super) fn give_back(&self, changes: &Changes) {
+        self.change(|state| {
+            for (name, document) in changes {
+                let pending = state.pending.entry(name.clone());
+                pending.or_insert_with(|| document.clone());
+            }
+        });
+    }
+
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.lock());
+        self.changed.notify_one();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.locked()
+    }
+}
+
+impl State {
+    fn put(&mut self, name: String, bytes: Vec<u8>) {
+        self.names.insert(name.clone());
+        self.pending.insert(name, Some(bytes));
+    }
+
+    fn remove(&mut self, name: &str) {
+        if self.names.remove(name) {
+            self.pending.insert(name.to_owned(), None);
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Records events about the node and its pods.
+
+use std::sync::Arc;
+
+use skep_api::{Container, Pod};
+use skep_proto::EventReport;
+
+use super::Outbox;
+use crate::clock;
+
+/// An event about the pod.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Note {
+    /// The container that the event is about; empty for the pod.
+    pub container: String,
+    /// True for the type Warning.
+    pub warning: bool,
+    /// In CamelCase.
+    pub reason: &'static str,
+    /// In words.
+    pub message: String,
+}
+
+/// Queues events for the server.
+pub struct Events {
+    node_name: String,
+    outbox: Arc<Outbox>,
+}
+
+impl Events {
+    pub fn new(node_name: &str, outbox: Arc<Outbox>) -> Self {
+        Self {
+            node_name: node_name.to_owned(),
+            outbox,
+        }
+    }
+
+    /// Records an event about a pod.
+    pub fn pod(&self, pod: &Pod, note: Note) {
+        let meta = &pod.metadata;
+        let is_in = |list: &[Container]| list.iter().any(|container| container.name == note.container);
+        let field_path = match note.container.as_str() {
+            "" => String::new(),
+            name if is_in(&pod.spec.init_containers) => format!("spec.initContainers{{{name}}}"),
+            name if is_in(&pod.spec.ephemeral_containers) => format!("spec.ephemeralContainers{{{name}}}"),
+            name => format!("spec.containers{{{name}}}"),
+        };
+        self.outbox.event(EventReport {
+            kind: "Pod".to_owned(),
+            namespace: meta.namespace.clone(),
+            name: meta.name.clone(),
+            uid: meta.uid.clone(),
+            field_path,
+            warning: note.warning,
+            reason: note.reason.to_owned(),
+            message: note.message,
+            alert: None,
+            time_millis: clock::now().as_millis(),
+        });
+    }
+
+    /// Records an event about the node.
+    pub fn node(&self, warning: bool, reason: &str, message: String) {
+        self.outbox.event(EventReport {
+            kind: "Node".to_owned(),
+            name: self.node_name.clone(),
+            warning,
+            reason: reason.to_owned(),
+            message,
+            time_millis: clock::now().as_millis(),
+            ..EventReport::default()
+        });
+    }
+}

@@ -1,0 +1,122 @@
+//! What the node's tasks contribute to its conditions: resource pressures, engine errors, reasons to start no pods.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use skep_api::{Ipv6Prefix, tunnels::Tunnels};
+use skep_sys::Locked;
+use tokio::sync::Notify;
+
+use crate::config::Pressure;
+
+/// Current pressures with their descriptions.
+pub type Pressures = BTreeMap<Pressure, String>;
+
+/// The inputs of the node's conditions.
+#[derive(Default)]
+pub struct NodeHealth {
+    pressures: Mutex<Pressures>,
+    /// Engine errors by the uid of the waiting pod.
+    troubles: Mutex<BTreeMap<String, String>>,
+    /// Why no pod is started although the machine is healthy, by the reason of the node's condition.
+    barred: Mutex<BTreeMap<&'static str, String>>,
+    /// `None` until the node's network is set up.
+    tunnels: Mutex<Option<Tunnels>>,
+    /// Notified when the node's status has to be reported.
+    pub changed: Notify,
+}
+
+impl NodeHealth {
+    /// The node's current resource pressures.
+    pub fn pressures(&self) -> Pressures {
+        self.pressures.locked().clone()
+    }
+
+    /// Sets the node's resource pressures.
+    pub fn set_pressures(&self, pressures: Pressures) {
+        let mut known = self.pressures.locked();
+        if *known != pressures {
+            *known = pressures;
+            self.changed.notify_one();
+        }
+    }
+
+    /// The state of the node's tunnels; `None` until its network is set up.
+    pub fn tunnels(&self) -> Option<Tunnels> {
+        self.tunnels.locked().clone()
+    }
+
+    /// Sets the state of the node's tunnels, other than that of IPv6.
+    pub fn set_tunnels(&self, tunnels: Tunnels) {
+        self.change_tunnels(|known| Tunnels {
+            ipv6: known.ipv6,
+            ipv6_only: known.ipv6_only,
+            no_ipv6: known.no_ipv6,
+            ..tunnels
+        });
+    }
+
+    /// Sets the cluster's settings that the node has followed, and what keeps it from IPv6; true if that is news.
+    pub fn set_ipv6(&self, prefix: Option<Ipv6Prefix>, ipv6_only: bool, obstacle: &str) -> bool {
+        let ipv6 = prefix.map(|prefix| prefix.to_string()).unwrap_or_default();
+        self.change_tunnels(|known| Tunnels {
+            ipv6,
+            ipv6_only,
+            no_ipv6: obstacle.to_owned(),
+            ..known
+        })
+    }
+
+    fn change_tunnels(&self, change: impl FnOnce(Tunnels) -> Tunnels) -> bool {
+        let mut known = self.tunnels.locked();
+        let new = Some(change(known.clone().unwrap_or_default()));
+        let is_news = *known != new;
+        if is_news {
+            *known = new;
+            self.changed.notify_one();
+        }
+        is_news
+    }
+
+    /// Sets or clears the engine error for a pod.
+    pub fn set_trouble(&self, pod_uid: &str, words: Option<String>) {
+        let mut troubles = self.troubles.locked();
+        let is_news = troubles.get(pod_uid) != words.as_ref();
+        match words {
+            Some(words) => drop(troubles.insert(pod_uid.to_owned(), words)),
+            None => drop(troubles.remove(pod_uid)),
+        }
+        drop(troubles);
+        if is_news {
+            self.changed.notify_one();
+        }
+    }
+
+    /// An engine error that affects some pod.
+    pub fn trouble(&self) -> Option<String> {
+        let troubles = self.troubles.locked();
+        troubles.values().next().cloned()
+    }
+
+    /// Sets or clears a reason for which no pods are started; the node's condition reports it.
+    pub fn bar(&self, reason: &'static str, why: Option<&str>) {
+        if self.set_barred(reason, why) {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Sets or clears a reason for which no pods are started; true if it has changed.
+    fn set_barred(&self, reason: &'static str, why: Option<&str>) -> bool {
+        let mut state = self.barred.locked();
+        let before = match why {
+            Some(why) => state.insert(reason, why.to_owned()),
+            None => state.remove(reason),
+        };
+        before.as_deref() != why
+    }
+
+    /// The reason for which no pods are started although the machine is healthy: the condition's reason, and its message.
+    pub fn barred(&self) -> Option<(&'static str, String)> {
+        let state = self.barred.locked();
+        state.iter().next().map(|(reason, why)| (*reason, why.clone()))
+    }
+}

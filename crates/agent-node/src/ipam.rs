@@ -1,0 +1,184 @@
+//! Allocates pod addresses from the node's podCIDR. Allocations are restored from container labels and reported statuses.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+};
+
+/// The node's address block and its allocations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ipam {
+    first: u32,
+    last: u32,
+    owners: BTreeMap<u32, String>,
+    /// Addresses of foreign containers.
+    others: BTreeSet<u32>,
+    /// The next candidate. Addresses are allocated in rotation, so that a released one is not reused at once.
+    next: u32,
+}
+
+/// Why no address can be allocated.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum IpamError {
+    /// The address block is invalid.
+    #[error("podCIDR `{0}` is not an IPv4 block of at least four addresses such as 10.64.3.0/24")]
+    Block(String),
+    /// All addresses are in use.
+    #[error("no address is free: the node's pods have all {0} of its podCIDR")]
+    Exhausted(u32),
+}
+
+impl Ipam {
+    /// Uses the whole block except the network address, the gateway (the first address) and the broadcast address.
+    pub fn new(cidr: &str) -> Result<Self, IpamError> {
+        let (network, prefix) = parse(cidr).ok_or_else(|| IpamError::Block(cidr.to_owned()))?;
+        let size = 1u32 << (32 - prefix);
+        let first = network + 2;
+        Ok(Self {
+            first,
+            last: network + (size - 2),
+            owners: BTreeMap::new(),
+            others: BTreeSet::new(),
+            next: first,
+        })
+    }
+
+    /// The gateway: the node's own address on the pod network.
+    pub fn gateway(&self) -> Ipv4Addr {
+        Ipv4Addr::from(self.first - 1)
+    }
+
+    /// Allocates an address: the pod's current one, else `wanted` if it is free, else the next free one.
+    pub fn take(&mut self, uid: &str, wanted: Option<Ipv4Addr>) -> Result<Ipv4Addr, IpamError> {
+        if let Some((address, _)) = self.owners.iter().find(|(_, owner)| *owner == uid) {
+            return Ok(Ipv4Addr::from(*address));
+        }
+        let wanted = wanted.map(u32::from).filter(|address| self.is_free(*address));
+        let address = wanted
+            .or_else(|| self.next_free())
+            .ok_or(IpamError::Exhausted(self.size()))?;
+        self.owners.insert(address, uid.to_owned());
+        if wanted.is_none() {
+            self.next = if address == self.last {
+                self.first
+            } else {
+                address + 1
+            };
+        }
+        Ok(Ipv4Addr::from(address))
+    }
+
+    /// Releases the pod's address.
+    pub fn free(&mut self, uid: &str) {
+        self.owners.retain(|_, owner| owner != uid);
+    }
+
+    /// Excludes the addresses of foreign containers.
+    pub(crate) fn leave_to_others(&mut self, addresses: &[Ipv4Addr]) {
+        self.others = addresses.iter().copied().map(u32::from).collect();
+    }
+
+    fn is_free(&self, address: u32) -> bool {
+        (self.first..=self.last).contains(&address)
+            && !self.owners.contains_key(&address)
+            && !self.others.contains(&address)
+    }
+
+    fn next_free(&self) -> Option<u32> {
+        (self.next..=self.last)
+            .chain(self.first..self.next)
+            .find(|address| self.is_free(*address))
+    }
+
+    fn size(&self) -> u32 {
+        self.last - self.first + 1
+    }
+}
+
+/// Whether an address is in a block.
+pub fn contains(cidr: &str, address: Ipv4Addr) -> bool {
+    parse(cidr).is_some_and(|(network, prefix)| u32::from(address) & (u32::MAX << (32 - prefix)) == network)
+}
+
+/// Parses a CIDR to its network address and prefix length.
+fn parse(cidr: &str) -> Option<(u32, u32)> {
+    let (address, prefix) = cidr.split_once('/')?;
+    let prefix: u32 = prefix.parse().ok().filter(|prefix| (8..=29).contains(prefix))?;
+    let address = u32::from(address.parse::<Ipv4Addr>().ok()?);
+    Some((address & (u32::MAX << (32 - prefix)), prefix))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn take(ipam: &mut Ipam, uid: &str) -> String {
+        ipam.take(uid, None)
+            .map_or_else(|error| error.to_string(), |address| address.to_string())
+    }
+
+    #[test]
+    fn network_gateway_and_broadcast_are_never_handed_out() {
+        let mut ipam = Ipam::new("10.64.3.8/29").unwrap();
+        let taken: Vec<String> = (0..6).map(|n| take(&mut ipam, &n.to_string())).collect();
+        assert_eq!(ipam.gateway().to_string(), "10.64.3.9");
+        let all = [
+            "10.64.3.10",
+            "10.64.3.11",
+            "10.64.3.12",
+            "10.64.3.13",
+            "10.64.3.14",
+        ];
+        assert_eq!(taken[..5], all);
+        assert_eq!(
+            taken[5],
+            "no address is free: the node's pods have all 5 of its podCIDR"
+        );
+    }
+
+    #[test]
+    fn a_pod_keeps_its_address_and_a_freed_one_rests() {
+        let mut ipam = Ipam::new("10.64.3.0/24").unwrap();
+        assert_eq!(take(&mut ipam, "a"), "10.64.3.2");
+        assert_eq!(take(&mut ipam, "a"), "10.64.3.2");
+        ipam.free("a");
+        assert_eq!(take(&mut ipam, "b"), "10.64.3.3");
+    }
+
+    #[test]
+    fn a_wanted_address_is_given_where_it_is_free_and_in_the_block() {
+        let mut ipam = Ipam::new("10.64.3.0/24").unwrap();
+        let wanted = Ipv4Addr::new(10, 64, 3, 77);
+        assert_eq!(ipam.take("a", Some(wanted)).unwrap(), wanted);
+        assert_eq!(ipam.take("b", Some(wanted)).unwrap(), Ipv4Addr::new(10, 64, 3, 2));
+        assert_eq!(
+            ipam.take("c", Some(Ipv4Addr::new(10, 9, 9, 9))).unwrap(),
+            Ipv4Addr::new(10, 64, 3, 3)
+        );
+    }
+
+    #[test]
+    fn an_address_that_another_container_has_is_given_to_no_pod() {
+        let mut ipam = Ipam::new("10.64.3.0/24").unwrap();
+        let theirs = Ipv4Addr::new(10, 64, 3, 2);
+        ipam.leave_to_others(&[theirs]);
+        assert_eq!(take(&mut ipam, "a"), "10.64.3.3");
+        assert_eq!(ipam.take("b", Some(theirs)).unwrap(), Ipv4Addr::new(10, 64, 3, 4));
+        ipam.leave_to_others(&[]);
+        assert_eq!(ipam.take("c", Some(theirs)).unwrap(), theirs);
+    }
+
+    #[test]
+    fn a_block_that_is_none_is_refused() {
+        for cidr in [
+            "",
+            "10.0.0.0",
+            "10.0.0.0/33",
+            "10.0.0.0/31",
+            "fd00::/64",
+            "10.0.0/24",
+        ] {
+            assert_eq!(Ipam::new(cidr), Err(IpamError::Block(cidr.to_owned())));
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The container that holds the namespaces a pod's containers share. Pods of one container, and no sidecar, have none: their
+//! container owns its namespaces, and its init containers run before it at the same address. Where an init container may
+//! change the network (routes, firewall, kernel settings), there is one, so that the container finds it changed.
+
+use skep_agent_runtime::{ContainerSpec, HOLDER_COMMAND, HOLDER_IMAGE};
+use skep_api::{Container, Pod, SecurityContext};
+
+use super::{ContainerKind, Inputs, SpecError, container_name, labels, network, security};
+
+/// The last to be killed when memory runs out, as Kubernetes' own.
+const HOLDER_OOM_SCORE_ADJ: i64 = -998;
+/// It writes nothing.
+const HOLDER_LOG_BYTES: u64 = 64 * 1024;
+
+/// True for pods whose containers share namespaces.
+pub fn needs_holder(pod: &Pod) -> bool {
+    let changes_network = |container: &Container| {
+        let context = container.security_context.as_deref();
+        context.is_some_and(|context| context.privileged == Some(true) || may_change_network(context))
+    };
+    pod.spec.lasting_containers().count() > 1
+        || (!pod.spec.host_network && pod.spec.init_containers.iter().any(changes_network))
+}
+
+fn may_change_network(context: &SecurityContext) -> bool {
+    let added = context
+        .capabilities
+        .iter()
+        .flat_map(|capabilities| &capabilities.add);
+    security::capabilities(&added.cloned().collect::<Vec<_>>())
+        .iter()
+        .any(|right| ["NET_ADMIN", "ALL"].contains(&right.as_str()))
+}
+
+/// The holder of a pod. Of the inputs it takes `cluster`, `node`, `attempt`, `network`, `address`, `dns` and `own`.
+pub fn holder(pod: &Pod, inputs: &Inputs<'_>) -> Result<ContainerSpec, SpecError> {
+    let inputs = Inputs {
+        kind: ContainerKind::Holder,
+        ..inputs.clone()
+    };
+    let mut spec = ContainerSpec {
+        name: container_name(pod, "holder", inputs.attempt),
+        labels: labels::labels(pod, None, &inputs),
+        image: HOLDER_IMAGE.to_owned(),
+        entrypoint: vec![HOLDER_COMMAND.to_owned()],
+        user: "65535:65535".to_owned(),
+        cap_drop: vec!["ALL".to_owned()],
+        read_only_root: true,
+        security_opt: vec!["no-new-privileges".to_owned()],
+        sysctls: security::sysctls(pod)?,
+        cpu_shares: 2,
+        oom_score_adj: HOLDER_OOM_SCORE_ADJ,
+        // The others keep their network until they have ended.
+        grace_seconds: Some(pod.spec.termination_grace_period_seconds),
+        log_bytes_max: HOLDER_LOG_BYTES,
+        ..ContainerSpec::default()
+    };
+    network::apply(&mut spec, pod, &inputs)?;
+    Ok(spec)
+}

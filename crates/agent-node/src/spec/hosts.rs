@@ -1,0 +1,41 @@
+//! The text of a pod's `/etc/hosts`. Tools know by its first line that the node manages it.
+
+use skep_api::Pod;
+
+use super::{network::hostname, unconnected::full_hostname};
+
+/// `localhost` is IPv4 only: a pod may have no other address, and some clients would try `::1` alone.
+const LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n";
+
+/// For a pod with a network of its own. `domain` is the cluster's, where its names are answered.
+pub fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>) -> String {
+    let full = domain.and_then(|domain| full_hostname(pod, domain));
+    let names: Vec<String> = full.into_iter().chain([hostname(pod)]).collect();
+    let own: String = addresses.iter().map(|address| line(address, &names)).collect();
+    format!(
+        "# Kubernetes-managed hosts file.\n{LOOPBACK}{own}{}",
+        aliases(pod)
+    )
+}
+
+/// For a pod on the node's network, from the text of the node's file.
+pub fn hosts_file_of_node(pod: &Pod, of_node: &str) -> String {
+    format!(
+        "# Kubernetes-managed hosts file (host network).\n{of_node}{}",
+        aliases(pod)
+    )
+}
+
+fn aliases(pod: &Pod) -> String {
+    if pod.spec.host_aliases.is_empty() {
+        return String::new();
+    }
+    let aliases = pod.spec.host_aliases.iter();
+    let lines: String = aliases.map(|alias| line(&alias.ip, &alias.hostnames)).collect();
+    format!("\n# Entries added by HostAliases.\n{lines}")
+}
+
+/// The first name is the canonical one.
+fn line(address: &str, names: &[String]) -> String {
+    format!("{address}\t{}\n", names.join("\t"))
+}

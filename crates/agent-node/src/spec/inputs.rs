@@ -1,0 +1,155 @@
+//! What a container's spec is made from besides the pod.
+
+use std::{fmt, net::Ipv4Addr, path::Path};
+
+use skep_agent_runtime::{ImageInfo, Mount};
+use skep_net_plan::names::ResolvConf;
+
+use super::{Dns, RunAsNonRootError};
+
+/// Everything about one run of a container that the pod does not say.
+#[derive(Clone, Debug)]
+pub struct Inputs<'a> {
+    /// The cluster's id.
+    pub cluster: &'a str,
+    /// The node's name.
+    pub node: &'a str,
+    /// Init container or not.
+    pub kind: ContainerKind,
+    /// How often the container was started before; 0 for the first run.
+    pub attempt: u32,
+    /// Its variables, from [`super::env::resolve`]; the engine's own are none.
+    pub env: &'a [(String, String)],
+    /// The image, which is there.
+    pub image: &'a ImageInfo,
+    /// From [`crate::volumes::Volumes::mounts`].
+    pub mounts: Vec<Mount>,
+    /// Name of the node's bridge.
+    pub network: &'a str,
+    /// The pod's address; unused on the node's network.
+    pub address: Option<Ipv4Addr>,
+    /// Engine's id of the pod's holder; `None` for pods without one.
+    pub holder: Option<&'a str>,
+    /// Text of the Localhost seccomp profile that [`super::localhost_profile`] names.
+    pub seccomp_profile: Option<&'a str>,
+    /// Where the node looks names up.
+    pub dns: &'a Dns,
+    /// Where the agent connects the pod: what takes the place of `network` and `dns`.
+    pub own: Option<OwnNetwork<'a>>,
+    /// Devices and CPUs.
+    pub grant: Grant,
+    /// The node's memory in bytes, for OOM scores.
+    pub node_memory_bytes: i64,
+    /// Bytes of log kept for the container.
+    pub log_bytes_max: u64,
+}
+
+/// What a pod that the agent connects itself begins with.
+#[derive(Clone, Copy, Debug)]
+pub struct OwnNetwork<'a> {
+    /// The gate's file on the node: the program that holds commands back until their pod is connected.
+    pub gate: &'a Path,
+    /// Where the pod looks names up.
+    pub dns: &'a ResolvConf,
+    /// What the names of the cluster's services end with.
+    pub domain: &'a str,
+}
+
+/// What a container is given by the piece: devices, and CPUs of its own.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Grant {
+    /// Device files of the node.
+    pub paths: Vec<String>,
+    /// Ids of GPUs.
+    pub gpus: Vec<String>,
+    /// CPUs that it runs on, such as `0-2,5`; empty: any.
+    pub cpus: String,
+    /// Nobody else runs on these CPUs.
+    pub own_cpus: bool,
+    /// Variables that tell the container what it has.
+    pub env: Vec<(String, String)>,
+    /// What the whole pod has, to find it again by; empty for nothing.
+    pub label: String,
+}
+
+/// What a container is to its pod. Written as `init`, `app`, `holder`, `ephemeral`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ContainerKind {
+    /// Runs to its end before the others start.
+    Init,
+    /// One of the pod's containers.
+    #[default]
+    App,
+    /// Holds the namespaces that the others share.
+    Holder,
+    /// Added to the running pod, for debugging.
+    Ephemeral,
+}
+
+impl ContainerKind {
+    /// As it stands in labels.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Init => "init",
+            Self::App => "app",
+            Self::Holder => "holder",
+            Self::Ephemeral => "ephemeral",
+        }
+    }
+
+    /// From a label.
+    pub fn parse(text: &str) -> Option<Self> {
+        [Self::Init, Self::App, Self::Holder, Self::Ephemeral]
+            .into_iter()
+            .find(|kind| kind.as_str() == text)
+    }
+}
+
+impl fmt::Display for ContainerKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// Why a container cannot be made as the pod wants it. Status reason: `CreateContainerConfigError`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SpecError {
+    /// It must not run as root, and would or might.
+    #[error(transparent)]
+    RunAsNonRoot(#[from] RunAsNonRootError),
+    /// The pod shares namespaces, and its holder is missing.
+    #[error("the pod's containers share namespaces, but nothing holds them yet")]
+    NoHolder,
+    /// The pod is not on the node's network, and has no address.
+    #[error("the pod has no address yet")]
+    NoAddress,
+    /// A `subPathExpr` cannot be expanded.
+    #[error("subPathExpr: the variable {0} is unset or empty: give it a value in the container's env")]
+    SubPathVariable(String),
+    /// No process could be started with the command, or no directory has so long a name.
+    #[error(transparent)]
+    TooLarge(#[from] super::TooLarge),
+    /// An entry would add lines to `resolv.conf`.
+    #[error("dnsConfig: {0:?} contains a line break or another control character: remove it")]
+    DnsConfig(String),
+    /// A port cannot be opened there.
+    #[error("hostIP: {0:?} is not an address: write one of the node, or leave it out")]
+    HostIp(String),
+    /// The engine would add the groups that the image has for the user.
+    #[error("supplementalGroupsPolicy: the engine keeps to Strict only for a stated group: set runAsGroup")]
+    StrictGroups,
+    /// The engine would take the name for no profile at all.
+    #[error("appArmorProfile: `unconfined` is no profile of the node: use the type Unconfined")]
+    UnconfinedProfile,
+    /// A Localhost seccomp profile was not read.
+    #[error("cannot find the seccomp profile `{0}` in the node's seccomp directory")]
+    NoSeccompProfile(String),
+    /// The kernel takes no host name of this length.
+    #[error(
+        "the host name `{0}` is longer than 64 characters: shorten the pod's hostname or subdomain, or drop setHostnameAsFQDN"
+    )]
+    LongHostname(String),
+    /// Kernel settings on the node's network would be the node's own.
+    #[error("sysctl `{0}` is not allowed on the node's own namespaces: drop it, or hostNetwork and hostIPC")]
+    HostSysctl(String),
+}

@@ -1,0 +1,54 @@
+//! From a pod to the engine's terms: what each of its containers is made of, what its variables are, and which
+//! credentials pull its image. Nothing here does I/O.
+
+mod container;
+mod dns;
+pub mod env;
+mod expand;
+mod fields;
+pub mod gate;
+mod holder;
+mod hosts;
+mod identity;
+mod inputs;
+mod ipv6;
+mod labels;
+mod links;
+mod names;
+mod network;
+mod options;
+mod paths;
+mod pull;
+mod resources;
+mod security;
+mod sources;
+mod sub_path;
+mod unconnected;
+
+pub use container::container;
+pub use dns::Dns;
+pub use expand::TooLarge;
+pub use fields::FieldError;
+pub use holder::{holder, needs_holder};
+pub use identity::RunAsNonRootError;
+pub use inputs::{ContainerKind, Grant, Inputs, OwnNetwork, SpecError};
+pub use ipv6::PodIpv6;
+pub use labels::{ContainerLabels, label, node_labels};
+pub use links::service_links;
+pub use names::{container_hash, container_name};
+pub use pull::pull_credentials;
+pub use resources::{oom_score_adj, qos_class};
+pub use security::localhost_profile;
+pub use sources::{Facts, Sources};
+
+pub(crate) use fields::{pod_field, resource_field};
+pub use hosts::{hosts_file, hosts_file_of_node};
+pub use identity::user;
+pub use options::{apply_options, node_aliases};
+pub use paths::absolute;
+pub use resources::{container_cgroup, pod_cgroup};
+pub use security::{forbidden_sysctl, unknown_capabilities};
+pub use sub_path::expand_sub_paths;
+
+#[cfg(test)]
+mod tests;

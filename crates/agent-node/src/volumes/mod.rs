@@ -1,0 +1,310 @@
+//! Pod volumes, stored below `{data_dir}/pods/{uid}`.
+//!
+//! All functions block on disk I/O; async callers use `tokio::task::spawn_blocking`.
+
+mod atomic;
+mod empty_dir;
+mod error;
+pub mod host_path;
+pub mod log_links;
+pub mod ownership;
+mod payload;
+mod place;
+pub mod service_account;
+mod sub_path;
+mod tear_down;
+mod termination;
+pub mod tmpfs;
+pub mod walk;
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+};
+
+use skep_agent_runtime::Mount;
+use skep_api::{Container, MountPropagation, Pod, Volume, VolumeMount};
+use skep_sys::file::{Durability, rename};
+
+use crate::spec::{Facts, Sources, absolute};
+pub use error::VolumeError;
+use place::Place;
+use walk::Usage;
+
+/// The assumed size of volumes that cannot be measured.
+pub const HIDDEN_BYTES: u64 = 1 << 60;
+
+/// The volumes of all pods on the node.
+#[derive(Clone, Debug)]
+pub struct Volumes {
+    place: Place,
+}
+
+impl Volumes {
+    /// Volumes below `data_dir`, which is created when the first pod needs it.
+    pub fn new(data_dir: &Path) -> Self {
+        Self {
+            place: Place::new(data_dir),
+        }
+    }
+
+    /// Creates and fills all volumes of a pod; idempotent, and updates existing ones. Returns their paths.
+    pub fn set_up(
+        &self,
+        pod: &Pod,
+        sources: &dyn Sources,
+        facts: &Facts,
+    ) -> Result<BTreeMap<String, PathBuf>, VolumeError> {
+        self.place.prepare()?;
+        self.fill_service_account(pod, sources)?;
+        let mut paths = BTreeMap::new();
+        for volume in &pod.spec.volumes {
+            paths.insert(volume.name.clone(), self.set_up_one(pod, volume, sources, facts)?);
+        }
+        Ok(paths)
+    }
+
+    /// Updates the files from config maps, secrets, tokens and the pod's own fields, each volume atomically. Running containers see
+    /// the new files, except those mounted by subPath. True if something has changed.
+    pub fn refresh(&self, pod: &Pod, sources: &dyn Sources, facts: &Facts) -> Result<bool, VolumeError> {
+        let mut results = vec![self.fill_service_account(pod, sources)];
+        for volume in &pod.spec.volumes {
+            let path = self.place.volume(pod, volume)?;
+            if volume.is_generated() && path.exists() {
+                // A missing config map must not let the token in a later volume expire.
+                results.push(fill(&path, pod, volume, sources, facts));
+            }
+        }
+        results
+            .into_iter()
+            .try_fold(false, |any, changed| Ok(any | changed?))
+    }
+
+    /// The mounts for a run of a container: its volume mounts, and the file for its termination message. The volumes have
+    /// to be set up.
+    pub fn mounts(&self, pod: &Pod, container: &Container, attempt: u32) -> Result<Vec<Mount>, VolumeError> {
+        let mut mounts = Vec::new();
+        for (index, wanted) in container.volume_mounts.iter().enumerate() {
+            mounts.push(self.mount(pod, container, index, wanted)?);
+        }
+        mounts.extend(service_account::mount(
+            self.place.service_account(pod)?,
+            pod,
+            container,
+        ));
+        if !container.termination_message_path.is_empty() {
+            mounts.push(Mount {
+                source: termination::prepare(&self.place, &pod.metadata.uid, &container.name, attempt)?,
+                target: absolute(&container.termination_message_path),
+                read_only: false,
+                propagation: "rprivate",
+            });
+        }
+        Ok(mounts)
+    }
+
+    /// The termination message of a run: the last 4096 bytes as text, empty if there is none.
+    pub fn termination_message(&self, pod_uid: &str, container: &str, attempt: u32) -> String {
+        termination::read(&self.place, pod_uid, container, attempt)
+    }
+
+    /// The reason to evict a pod whose emptyDir volumes exceed their limits, in Kubernetes' words; `None` if they do not.
+    pub fn exceeded(&self, pod: &Pod) -> Result<Option<String>, VolumeError> {
+        for volume in &pod.spec.volumes {
+            let path = self.place.volume(pod, volume)?;
+            if let Some(message) = empty_dir::exceeded(&path, volume)? {
+                return Ok(Some(message));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The size of the pod's emptyDir volumes on disk, which are deleted with it. A volume that is nested too deep to be
+    /// measured counts as larger than any disk.
+    pub fn usage(&self, pod: &Pod) -> Result<u64, VolumeError> {
+        let mut bytes = 0;
+        for volume in pod
+            .spec
+            .volumes
+            .iter()
+            .filter(|volume| empty_dir::is_on_disk(volume))
+        {
+            let path = self.place.volume(pod, volume)?;
+            let usage = walk::usage(&path).map_err(|error| VolumeError::io("measure", &path, &error))?;
+            bytes += match usage {
+                Usage::Bytes(bytes) => bytes,
+                Usage::Hidden => return Ok(HIDDEN_BYTES),
+            };
+        }
+        Ok(bytes)
+    }
+
+    /// Deletes all volumes of a pod, but not the content of host paths and persistent volumes. Idempotent.
+    pub fn tear_down(&self, pod_uid: &str) -> Result<(), VolumeError> {
+        log_links::unlink_all(&self.place.logs(pod_uid)?)?;
+        tear_down::tear_down(&self.place.pod(pod_uid)?)
+    }
+
+    /// Unmounts one volume of a pod whose containers have ended, and all subPaths.
+    pub fn unmount(&self, pod_uid: &str, name: &str) -> Result<(), VolumeError> {
+        let pod = self.place.pod(pod_uid)?;
+        if !pod.exists() {
+            return Ok(());
+        }
+        let is_wanted = |point: &PathBuf| {
+            let mut directories = point.ancestors();
+            directories.any(|directory| {
+                directory.ends_with(Path::new(pod_uid).join("sub-paths"))
+                    || directory.ends_with(Path::new(pod_uid).join("volumes").join(name))
+            })
+        };
+        tmpfs::unmount_points(&Vec::from_iter(
+            tmpfs::mounts_below(&pod)?.into_iter().filter(is_wanted),
+        ))
+    }
+
+    /// Links the log of a run below `root`, until it is unlinked or the pod is torn down.
+    pub fn link_log(&self, root: &Path, pod: &Pod, log: &log_links::Log) -> Result<(), VolumeError> {
+        self.place.prepare()?;
+        log_links::link(&self.place.logs(&pod.metadata.uid)?, root, pod, log)
+    }
+
+    /// Removes the links to the log of the run with this id.
+    pub fn unlink_log(&self, pod_uid: &str, id: &str) -> Result<(), VolumeError> {
+        log_links::unlink(&self.place.logs(pod_uid)?, id)
+    }
+
+    /// An empty directory for the files of an image volume; `None` if the volume has them already.
+    pub fn begin_image(&self, pod: &Pod, volume: &Volume) -> Result<Option<PathBuf>, VolumeError> {
+        self.place.prepare()?;
+        let path = self.place.volume(pod, volume)?;
+        if path.exists() {
+            return Ok(None);
+        }
+        let draft = path.with_added_extension("new");
+        tear_down::tear_down(&draft)?;
+        make_dir(&draft).map(|()| Some(draft))
+    }
+
+    /// Makes the filled directory of [`Self::begin_image`] the volume. Synced: nothing fills it again after a power cut.
+    pub fn commit_image(draft: &Path) -> Result<(), VolumeError> {
+        let commit = || {
+            fs::set_permissions(draft, fs::Permissions::from_mode(0o755))?;
+            nix::unistd::syncfs(fs::File::open(draft)?)?;
+            rename(draft, draft.with_extension(""), Durability::Cached)
+        };
+        commit().map_err(|error| VolumeError::io("complete", draft, &error))
+    }
+
+    /// Creates the directory at which a persistent volume of the pod is mounted.
+    pub fn mount_point(&self, pod: &Pod, volume: &Volume) -> Result<PathBuf, VolumeError> {
+        self.place.prepare()?;
+        let path = self.place.volume(pod, volume)?;
+        make_dir(&path).map(|()| path)
+    }
+
+    /// The directory for the pod's `hosts`, `hostname` and `resolv.conf`; it may not exist.
+    pub fn name_files(&self, pod_uid: &str) -> Result<PathBuf, VolumeError> {
+        Ok(self.place.pod(pod_uid)?.join("etc"))
+    }
+
+    /// Uids of the pods that have files here.
+    pub fn known(&self) -> Result<Vec<String>, VolumeError> {
+        self.place.known()
+    }
+
+    fn fill_service_account(&self, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
+        if !service_account::is_added(pod) {
+            return Ok(false);
+        }
+        service_account::fill(&self.place.service_account(pod)?, pod, sources)
+    }
+
+    fn set_up_one(
+        &self,
+        pod: &Pod,
+        volume: &Volume,
+        sources: &dyn Sources,
+        facts: &Facts,
+    ) -> Result<PathBuf, VolumeError> {
+        if let Some(host_path) = &volume.host_path {
+            host_path::check(host_path)?;
+            return Ok(absolute(&host_path.path).into());
+        }
+        let path = self.place.volume(pod, volume)?;
+        if volume.needs_driver() || volume.image.is_some() {
+            return Ok(path);
+        }
+        if let Some(empty_dir) = &volume.empty_dir {
+            empty_dir::set_up(&path, empty_dir, ownership::fs_group(pod))?;
+            return Ok(path);
+        }
+        make_dir(&path)?;
+        if payload::is_secret(volume) && !service_account::is_standard(volume) {
+            tmpfs::mount(
+                &path,
+                &tmpfs::Options {
+                    mode: 0o755,
+                    size_bytes: None,
+                },
+            )?;
+        }
+        fill(&path, pod, volume, sources, facts)?;
+        Ok(path)
+    }
+
+    fn mount(
+        &self,
+        pod: &Pod,
+        container: &Container,
+        index: usize,
+        wanted: &VolumeMount,
+    ) -> Result<Mount, VolumeError> {
+        let volume = pod.spec.volumes.iter().find(|volume| volume.name == wanted.name);
+        let volume = volume.ok_or_else(|| VolumeError::NoVolume(wanted.name.clone()))?;
+        let root = match &volume.host_path {
+            Some(host_path) => absolute(&host_path.path).into(),
+            None => self.place.volume(pod, volume)?,
+        };
+        let is_read_only = volume.is_generated() || volume.image.is_some();
+        let source = if wanted.sub_path.is_empty() {
+            root
+        } else {
+            let target = self.place.sub_path(&pod.metadata.uid, &container.name, index)?;
+            sub_path::bind(&root, wanted, !is_read_only, &target)?
+        };
+        Ok(Mount {
+            source,
+            target: absolute(&wanted.mount_path),
+            read_only: wanted.read_only || is_read_only,
+            propagation: match wanted.mount_propagation.unwrap_or_default() {
+                MountPropagation::None => "rprivate",
+                MountPropagation::HostToContainer => "rslave",
+                MountPropagation::Bidirectional => "rshared",
+            },
+        })
+    }
+}
+
+fn fill(
+    path: &Path,
+    pod: &Pod,
+    volume: &Volume,
+    sources: &dyn Sources,
+    facts: &Facts,
+) -> Result<bool, VolumeError> {
+    if service_account::is_standard(volume) {
+        return service_account::fill(path, pod, sources);
+    }
+    let files = payload::files(path, pod, volume, sources, facts)?;
+    atomic::write(path, &files, ownership::fs_group(pod))
+}
+
+fn make_dir(path: &Path) -> Result<(), VolumeError> {
+    fs::create_dir_all(path).map_err(|error| VolumeError::io("create", path, &error))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,289 @@
+//! Brings persistent volumes into pods: mounts them at `pods/{uid}/volumes/{name}`, or has the engine mount its own.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use nix::mount::{MsFlags, mount};
+use skep_agent_node::volumes::tmpfs::mounts_below;
+use skep_agent_runtime::blocking::blocking;
+use skep_api::{
+    AccessMode, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Volume, VolumeMode, well_known,
+};
+
+use super::{
+    Result, Storage, StorageError,
+    backend::Backend,
+    csi::{self, Wanted},
+    error::At,
+    fs_group, id,
+    manage::check_docker,
+    replication, size_bytes,
+    users::{self, Use},
+};
+
+/// Provisioning is a pod's ordinary wait, and no failure until it has taken this long.
+const PROVISION_TIMEOUT: Duration = Duration::from_secs(10);
+
+const PROMOTION_POLL: Duration = Duration::from_millis(100);
+
+/// The file of a block volume in its directory.
+pub(super) const DEVICE: &str = "device";
+
+/// Mounts the pod's persistent volumes; idempotent.
+pub async fn attach(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<()> {
+    csi::prepare(storage, pod).await?;
+    for source in pod.spec.volumes.iter().filter(|source| source.needs_driver()) {
+        // The engine would create a Docker volume anew that has been removed, so it is checked again.
+        if attached(storage, pod, source)
+            .await?
+            .is_none_or(|(found, _)| found.is_docker)
+        {
+            attach_one(storage, pod, source).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The record and the path of a volume that is in place.
+pub(super) async fn attached(
+    storage: &Arc<Storage>,
+    pod: &Arc<Pod>,
+    source: &Volume,
+) -> Result<Option<(Use, PathBuf)>> {
+    let storage = Arc::clone(storage);
+    let pod = Arc::clone(pod);
+    let source = source.clone();
+    blocking(move || {
+        let path = storage.volumes.mount_point(&pod, &source)?;
+        let is_mounted = !mounts_below(&path)?.is_empty();
+        let found = Use::read(&storage.data_dir, &pod.metadata.uid, &source.name)?;
+        Ok(found
+            .filter(|found| found.is_docker || is_mounted)
+            .map(|found| (found, path)))
+    })
+    .await
+}
+
+async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> Result<()> {
+    let (claim, volume) = match pod.claim_of(source) {
+        Some(key) => bound(storage, &key).await?,
+        None => (Arc::default(), Arc::new(inline(pod, source))),
+    };
+    if source.ephemeral.is_some()
+        && claim
+            .metadata
+            .controller()
+            .is_none_or(|owner| owner.uid != pod.metadata.uid)
+    {
+        return Err(StorageError::NotNow(format!(
+            "claim {} was not created for this pod",
+            claim.metadata.name
+        )));
+    }
+    check_mode(pod, source, &volume)?;
+    let backend = Backend::of(&storage.data_dir, &volume)?;
+    if let Backend::Csi { .. } = backend {
+        return attach_csi(
+            storage,
+            pod,
+            source,
+            record(pod, source, &claim, &volume, &backend),
+            claim,
+        )
+        .await;
+    }
+    let volume = promoted(storage, volume, &backend).await;
+    if let Some(home) = volume.home().filter(|home| *home != storage.config.node_name) {
+        return Err(StorageError::NotNow(format!(
+            "the data of claim {} is on node {home}",
+            claim.metadata.name
+        )));
+    }
+    let _alone = storage.lock(id(&volume)).await;
+    if let Backend::Docker(own) = &backend {
+        check_docker(storage, &volume, own).await?;
+    }
+    let record = record(pod, source, &claim, &volume, &backend);
+    let storage = Arc::clone(storage);
+    let pod = Arc::clone(pod);
+    let source = source.clone();
+    blocking(move || {
+        check_alone(&storage, &record, &claim)?;
+        record.write(&storage.data_dir, &source.name)?;
+        if record.is_docker {
+            return Ok(());
+        }
+        if let Backend::Directory(directory) = &backend
+            && !directory.is_replicated()
+            && volume.provided_size() < volume.size()
+        {
+            // The moment for a file system that cannot grow while mounted; the reconciler reports failures.
+            drop(directory.resize(size_bytes(&volume)));
+        }
+        let group = (backend.takes_fs_group() && !record.read_only).then_some(&*pod);
+        bind(
+            &backend.open()?.path,
+            group,
+            &storage.volumes.mount_point(&pod, &source)?,
+        )
+    })
+    .await
+}
+
+async fn attach_csi(
+    storage: &Arc<Storage>,
+    pod: &Arc<Pod>,
+    source: &Volume,
+    record: Use,
+    claim: Arc<PersistentVolumeClaim>,
+) -> Result<()> {
+    let wanted = Wanted::of(storage, pod, source);
+    let wanted = wanted
+        .ok_or_else(|| StorageError::NotNow(format!("the claim of volume {} has changed", source.name)))?;
+    let checked = Arc::clone(storage);
+    let own = record.clone();
+    blocking(move || check_alone(&checked, &own, &claim)).await?;
+    let published = csi::publish(storage, &wanted, &record).await?;
+    let _alone = storage.lock(&record.volume_id).await;
+    let storage = Arc::clone(storage);
+    let pod = Arc::clone(pod);
+    let source = source.clone();
+    blocking(move || {
+        let mut target = storage.volumes.mount_point(&pod, &source)?;
+        if !published.path.is_dir() {
+            target.push(DEVICE);
+            fs::write(&target, "").at("create", &target)?;
+        }
+        bind(
+            &published.path,
+            (published.takes_fs_group && !record.read_only).then_some(&pod),
+            &target,
+        )
+    })
+    .await
+}
+
+/// A container takes a block volume as a device, and any other as a mount.
+fn check_mode(pod: &Pod, source: &Volume, volume: &PersistentVolume) -> Result<()> {
+    let name = &source.name;
+    let mode = volume.spec.volume_mode;
+    let mut containers = pod.spec.containers_with_ephemeral();
+    let (wrong, field) = match mode {
+        VolumeMode::Block => (
+            containers.find(|one| one.volume_mounts.iter().any(|mount| mount.name == *name)),
+            "volumeDevices",
+        ),
+        VolumeMode::Filesystem => (
+            containers.find(|one| one.volume_devices.iter().any(|device| device.name == *name)),
+            "volumeMounts",
+        ),
+    };
+    wrong.map_or(Ok(()), |container| {
+        Err(StorageError::NotNow(format!(
+            "volume {name} has the volumeMode {mode:?}: container {} has to name it in {field}",
+            container.name
+        )))
+    })
+}
+
+fn record(
+    pod: &Pod,
+    source: &Volume,
+    claim: &PersistentVolumeClaim,
+    volume: &PersistentVolume,
+    backend: &Backend,
+) -> Use {
+    Use {
+        volume_id: id(volume).to_owned(),
+        pod_name: pod.metadata.name.clone(),
+        pod_uid: pod.metadata.uid.clone(),
+        is_docker: matches!(backend, Backend::Docker(_)),
+        read_only: source
+            .persistent_volume_claim
+            .as_ref()
+            .is_some_and(|source| source.read_only)
+            || volume.spec.nfs.as_ref().is_some_and(|source| source.read_only)
+            || volume.spec.csi.as_ref().is_some_and(|source| source.read_only),
+        copy_from_image: claim
+            .metadata
+            .annotations
+            .get(well_known::COPY_FROM_IMAGE)
+            .is_some_and(|value| value == "true"),
+        csi: None,
+    }
+}
+
+/// A pod that was deleted by force may still run. Its successor of the same name waits for it, and with ReadWriteOncePod every pod.
+fn check_alone(storage: &Storage, record: &Use, claim: &PersistentVolumeClaim) -> Result<()> {
+    let is_exclusive = claim.spec.access_modes == [AccessMode::ReadWriteOncePod];
+    let mut others = users::of(&storage.data_dir, &record.volume_id)?
+        .into_iter()
+        .filter(|other| other.pod_uid != record.pod_uid && !storage.has_ended(&other.pod_uid));
+    others
+        .find(|other| is_exclusive || other.pod_name == record.pod_name)
+        .map_or(Ok(()), |other| Err(StorageError::InUse(other.pod_name)))
+}
+
+/// Mounts the data, after giving it to the `fsGroup` of the pod, if there is one.
+fn bind(data: &Path, group_of: Option<&Pod>, target: &Path) -> Result<()> {
+    if let Some(pod) = group_of {
+        fs_group::apply(data, pod).at("change the group of", data)?;
+    }
+    mount(Some(data), target, None::<&str>, MsFlags::MS_BIND, None::<&str>).at("mount", data)
+}
+
+/// The claim and its volume, once that can be mounted.
+async fn bound(
+    storage: &Storage,
+    key: &ObjectKey,
+) -> Result<(Arc<PersistentVolumeClaim>, Arc<PersistentVolume>)> {
+    let find = || {
+        let claim = storage.objects.claim(key)?;
+        let volume = storage.objects.volume(&claim.spec.volume_name)?;
+        (volume.belongs_to(&claim.metadata) && volume.is_usable()).then_some((claim, volume))
+    };
+    let mut news = storage.assigned.subscribe();
+    let _ = tokio::time::timeout(PROVISION_TIMEOUT, news.wait_for(|_| find().is_some())).await;
+    find().ok_or_else(|| {
+        let claim = storage.objects.claim(key);
+        let why = claim.as_ref().map_or("it does not exist", |claim| {
+            claim.waits_for().unwrap_or("it is not bound")
+        });
+        StorageError::NotNow(format!("claim {}: {why}", key.name))
+    })
+}
+
+/// Gives a replicated volume the time to be handed over to this node; returns it as it is then.
+async fn promoted(
+    storage: &Storage,
+    volume: Arc<PersistentVolume>,
+    backend: &Backend,
+) -> Arc<PersistentVolume> {
+    let (Backend::Directory(directory), Some(_)) = (backend, volume.replication()) else {
+        return volume;
+    };
+    let is_mountable = || {
+        let directory = directory.clone();
+        blocking(move || replication::device(&directory).is_ok())
+    };
+    let ready = async {
+        while !is_mountable().await {
+            tokio::time::sleep(PROMOTION_POLL).await;
+        }
+    };
+    let _ = tokio::time::timeout(PROVISION_TIMEOUT, ready).await;
+    storage.objects.volume(&volume.metadata.name).unwrap_or(volume)
+}
+
+/// An export or CSI volume that the pod names itself, as a volume.
+fn inline(pod: &Pod, source: &Volume) -> PersistentVolume {
+    let mut volume = PersistentVolume::default();
+    volume.metadata.name = format!("{}-{}", pod.metadata.uid, source.name);
+    volume.spec.nfs.clone_from(&source.nfs);
+    volume.spec.csi = pod.inline_source(source);
+    volume
+}

@@ -1,0 +1,167 @@
+//! Registers the drivers whose registrars have a socket in `plugins_registry`, for as long as it is there.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    os::unix::fs::{FileTypeExt, MetadataExt},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use skep_agent_runtime::blocking::blocking;
+use skep_api::NodeCsiDriver;
+use skep_sys::{Backoff, Locked};
+use skep_volume_csi::{
+    Socket,
+    messages::{PluginInfo, Registration},
+};
+use tokio::{task::JoinSet, time::sleep};
+
+use super::{Plugin, directory::REGISTRY};
+use crate::Storage;
+
+const SCAN_EVERY: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_secs(60);
+
+/// A socket with its inode and the time of that: a registrar that restarts creates another at the same path.
+type Found = (PathBuf, [i128; 3]);
+
+/// Removes a plugin when its task is aborted.
+struct Registered<'a>(&'a Storage, &'a Path);
+
+/// Runs for ever.
+pub(super) async fn watch(storage: &Arc<Storage>) {
+    let directory = storage
+        .config
+        .kubelet_dir
+        .as_ref()
+        .map(|root| root.join(REGISTRY));
+    // Dropping a set aborts its task.
+    let mut tasks = BTreeMap::<Found, JoinSet<()>>::new();
+    loop {
+        let directory = directory.clone();
+        let found = blocking(move || directory.as_deref().map(sockets).unwrap_or_default()).await;
+        for (_, mut gone) in Vec::from_iter(tasks.extract_if(.., |socket, _| !found.contains(socket))) {
+            gone.shutdown().await;
+        }
+        for socket in found {
+            tasks.entry(socket).or_insert_with_key(|(path, _)| {
+                JoinSet::from_iter([keep(Arc::clone(storage), Socket(path.clone()))])
+            });
+        }
+        sleep(SCAN_EVERY).await;
+    }
+}
+
+/// As the kubelet, also in directories below, and without hidden files.
+fn sockets(directory: &Path) -> BTreeSet<Found> {
+    let mut found = BTreeSet::new();
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        match entry.metadata() {
+            _ if entry.file_name().as_encoded_bytes().starts_with(b".") => {}
+            Ok(meta) if meta.is_dir() => found.extend(sockets(&entry.path())),
+            Ok(meta) if meta.file_type().is_socket() => {
+                found.insert((
+                    entry.path(),
+                    [meta.ino().into(), meta.ctime().into(), meta.ctime_nsec().into()],
+                ));
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+async fn keep(storage: Arc<Storage>, registrar: Socket) {
+    let mut backoff = Backoff::new(SCAN_EVERY, RETRY_MAX);
+    while !register(&storage, &registrar).await {
+        sleep(backoff.next_delay()).await;
+    }
+    let _registered = Registered(&storage, &registrar.0);
+    let accepted = Registration {
+        is_registered: true,
+        error: String::new(),
+    };
+    if let Err(error) = registrar.notify(accepted).await {
+        tracing::warn!(%error, "cannot confirm the registration of a CSI driver");
+    }
+    std::future::pending::<()>().await;
+}
+
+async fn register(storage: &Storage, registrar: &Socket) -> bool {
+    // After a reboot, sockets have no listener until their pods are back.
+    let Ok(info) = registrar.plugin_info().await else {
+        return false;
+    };
+    match examine(storage, registrar, &info).await {
+        Ok(plugin) => {
+            tracing::info!(driver = plugin.driver.name, "CSI driver registered");
+            storage.csi.update(|state| state.plugins.push(plugin));
+            true
+        }
+        Err(error) => {
+            let message = format!(
+                "The plugin {:.100} is refused: {error}",
+                info.name.escape_debug().to_string()
+            );
+            storage.events.node(true, "FailedRegistration", message);
+            // A registrar exits when it hears this.
+            drop(
+                registrar
+                    .notify(Registration {
+                        is_registered: false,
+                        error,
+                    })
+                    .await,
+            );
+            false
+        }
+    }
+}
+
+async fn examine(storage: &Storage, registrar: &Socket, info: &PluginInfo) -> Result<Plugin, String> {
+    if info.kind != "CSIPlugin" {
+        return Err(format!(
+            "skep registers only CSI drivers, and no {:.100}",
+            info.kind
+        ));
+    }
+    if !info
+        .versions
+        .iter()
+        .any(|version| version.trim_start_matches('v').split('.').next() == Some("1"))
+    {
+        return Err("it does not speak CSI 1.x".to_owned());
+    }
+    let socket = match info.endpoint.trim_start_matches("unix://") {
+        "" => registrar.clone(),
+        path => Socket(path.into()),
+    };
+    let node = socket.node_info().await.map_err(|error| error.to_string())?;
+    let driver = NodeCsiDriver {
+        name: info.name.clone(),
+        node_id: node.node_id,
+        topology: node.topology.unwrap_or_default().segments,
+        volumes_max: node.volumes_max.max(0).try_into().unwrap_or(i32::MAX),
+    };
+    let problem = driver.problem(&storage.csi.state.locked().labels);
+    problem.map_or_else(
+        || {
+            Ok(Plugin {
+                registrar: registrar.0.clone(),
+                socket,
+                driver,
+            })
+        },
+        Err,
+    )
+}
+
+impl Drop for Registered<'_> {
+    fn drop(&mut self) {
+        self.0
+            .csi
+            .update(|state| state.plugins.retain(|plugin| plugin.registrar != self.1));
+    }
+}

@@ -1,0 +1,137 @@
+//! The node's copies of replicated volumes. `skep-volume-replication` decides; this module observes DRBD and carries the decisions out.
+//!
+//! Each copy has a task that never waits for I/O on its volume, nor for a lock whose holder might: only that task can end a freeze.
+
+mod actions;
+mod copy;
+mod drbd;
+mod fence;
+mod files;
+mod helper;
+mod local;
+mod slot;
+mod status;
+
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
+
+use skep_agent_node::{Link, NodeHealth, PodAddresses};
+use skep_agent_runtime::blocking::{blocking, joined};
+use skep_api::{CopyDisk, PersistentVolume, VolumeData};
+use tokio::{sync::watch, task::JoinSet};
+
+pub use self::drbd::is_available;
+pub(super) use self::files::{Content, add_metadata};
+use self::{copy::LocalCopy, slot::Slot, status::Statuses};
+use super::{
+    Result, Storage, StorageError,
+    directory::Directory,
+    loop_file,
+    program::{command, run},
+    size_bytes,
+};
+
+/// How often the devices are looked at, while there are any. A primary that has lost its peer stays frozen for up to this much longer.
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// The handles used by the copies.
+pub struct Handles {
+    pub storage: Arc<Storage>,
+    pub addresses: Arc<PodAddresses>,
+    pub health: Arc<NodeHealth>,
+    pub link: Arc<Link>,
+}
+
+/// Starts a task for each copy of this node, and wakes it when its device changes. Runs for ever.
+pub async fn supervise(handles: Arc<Handles>) {
+    let mut assigned = handles.storage.assigned.subscribe();
+    let statuses = watch::Sender::<Statuses>::default();
+    let mut tasks = JoinSet::new();
+    let mut running = BTreeSet::new();
+    loop {
+        for volume in assigned.borrow_and_update().iter() {
+            let has_copy = volume
+                .replication()
+                .is_some_and(|record| record.copy(&handles.storage.config.node_name).is_some());
+            if has_copy
+                && volume.status.data != VolumeData::Pending
+                && running.insert(volume.metadata.uid.clone())
+            {
+                tasks.spawn(LocalCopy::new(Arc::clone(&handles), volume).run(statuses.subscribe()));
+            }
+        }
+        loop {
+            tokio::select! {
+                Some(done) = tasks.join_next() => {
+                    joined(done).map(|uid| running.remove(&uid));
+                    break;
+                }
+                _ = assigned.changed() => break,
+                () = tokio::time::sleep(POLL_EVERY), if !tasks.is_empty() => {
+                    let all = blocking(status::read).await.unwrap_or_default();
+                    statuses.send_if_modified(|known| std::mem::replace(known, all) != *known);
+                }
+            }
+        }
+    }
+}
+
+/// The path of the volume's device, if it can be mounted now; blocks.
+pub(super) fn device(directory: &Directory) -> Result<String> {
+    let slot = Slot::find(directory);
+    let found = slot
+        .map(Slot::status)
+        .transpose()?
+        .flatten()
+        .map(|status| status.device);
+    let why = match (slot, found) {
+        (_, Some(device)) if device.is_frozen => {
+            "it has lost the other copy, and waits for the servers' decision"
+        }
+        (Some(slot), Some(device)) if device.is_primary && device.disk == CopyDisk::UpToDate => {
+            return Ok(slot.device());
+        }
+        _ => "this node is not its primary yet",
+    };
+    Err(StorageError::NotNow(format!(
+        "the replicated volume cannot be mounted: {why}"
+    )))
+}
+
+/// Expands the device and its file system; false until both nodes have made room, and are in step. Blocks.
+pub(super) fn grow(directory: &Directory, volume: &PersistentVolume) -> Result<bool> {
+    let has_room = volume.replication().is_some_and(|record| {
+        record.is_redundant()
+            && record
+                .active()
+                .all(|copy| copy.observed.bytes >= volume.size().units())
+    });
+    let Some(slot) = Slot::find(directory).filter(|_| has_room) else {
+        return Ok(false);
+    };
+    let mounted = directory.open()?;
+    let is_grown =
+        || drbd::device_bytes(slot).map(|bytes| bytes >= loop_file::image_bytes(size_bytes(volume)));
+    let fsfreeze = |option| run(command("fsfreeze").arg(option).arg(&mounted.path));
+    // It fails unless a killed agent has left the file system frozen.
+    drop(fsfreeze("--unfreeze"));
+    if !is_grown()? {
+        // `resize` waits for writes in flight, with a lock that `resume-io` needs. If the peer died now, the volume would never go on.
+        fsfreeze("--freeze")?;
+        let resized = drbd::resize(slot);
+        fsfreeze("--unfreeze").and(resized)?;
+    }
+    // DRBD asks the peer for its size, and grows once it has the answer.
+    if !is_grown()? {
+        return Ok(false);
+    }
+    run(command("resize2fs").arg(slot.device())).map(|_| true)
+}
+
+/// Removes the devices of an agent that has ended, and returns the errors. Their files stay.
+pub fn take_down(data_dir: &Path) -> Vec<String> {
+    let failed =
+        Slot::of_agent(data_dir).filter_map(|slot| drbd::abandon(slot).and_then(|()| slot.release()).err());
+    let mut errors: Vec<String> = failed.map(|error| error.to_string()).collect();
+    errors.extend(helper::uninstall(data_dir).err().map(|error| error.to_string()));
+    errors
+}

@@ -1,0 +1,191 @@
+//! Fills volumes and paths from tar archives: whole, or not at all.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use futures::{Stream, TryStreamExt, stream};
+use skep_agent_node::spec::label;
+use skep_agent_runtime::blocking::blocking;
+use skep_api::{PersistentVolume, VolumeData, well_known::FROM_BACKUP};
+use skep_proto::{ExistingFiles, VolumeContent};
+use skep_sys::{
+    Locked,
+    file::{Durability, Mode, replace},
+};
+
+use super::{
+    Result, Source, Storage, StorageError,
+    archive::{self, Piece},
+    backend::Backend,
+    changes,
+    directory::{Directory, Draft},
+    error::At,
+    id,
+    in_place::{self, Staging},
+    manage::{engine, manage},
+    mounts::Opened,
+    size_bytes,
+    source::{docker_directory, resolve},
+};
+
+/// The messages of a client.
+pub(crate) trait Pieces: Stream<Item = Result<Piece>> + Unpin {}
+
+impl<S: Stream<Item = Result<Piece>> + Unpin> Pieces for S {}
+
+/// The files that a client sends.
+pub struct Upload<S> {
+    pub pieces: S,
+    /// True for a base and its changes; false for one archive.
+    pub has_changes: bool,
+    pub existing: ExistingFiles,
+}
+
+/// Provisions a volume that waits for its data. Returns the new place of files that a Docker volume had.
+pub async fn restore(
+    storage: &Arc<Storage>,
+    volume: &PersistentVolume,
+    upload: Upload<impl Pieces>,
+) -> Result<Option<PathBuf>> {
+    let has_data = || StorageError::NotNow("the volume has data already".to_owned());
+    let alone = storage.lock(id(volume)).await;
+    let mut aside = None;
+    match Backend::of(&storage.data_dir, volume)? {
+        _ if volume.status.data != VolumeData::Pending => return Err(has_data()),
+        Backend::Directory(directory) => {
+            let place = directory.clone();
+            if blocking(move || place.exists()).await? {
+                return Err(has_data());
+            }
+            let draft = draft(storage, volume, &directory).await?;
+            let filled = upload.unpack(&draft.data.path).await;
+            commit(storage, volume, &directory, draft, filled).await?;
+        }
+        Backend::Docker(_) if is_awaited(storage, volume) => {
+            aside = fill(storage, &Source::Volume(Box::new(volume.clone())), upload).await?;
+            let mark = mark(storage, volume);
+            blocking(move || replace(&mark, "", Mode::Umask, Durability::Synced).at("write", &mark)).await?;
+        }
+        _ => return Err(has_data()),
+    }
+    drop(alone);
+    manage(storage, volume).await;
+    Ok(aside)
+}
+
+/// Fills a path, or a volume that people manage. Returns the new place of the files that it had.
+pub async fn restore_in_place(
+    storage: &Storage,
+    source: &Source,
+    upload: Upload<impl Pieces>,
+) -> Result<Option<PathBuf>> {
+    let _alone = storage.lock(&source.id()).await;
+    fill(storage, source, upload).await
+}
+
+/// True while a new Docker volume waits for its backup. That it exists in the engine does not tell.
+pub(super) fn is_awaited(storage: &Storage, volume: &PersistentVolume) -> bool {
+    volume.metadata.annotations.contains_key(FROM_BACKUP) && !mark(storage, volume).exists()
+}
+
+/// Once the volume's status says that it is filled.
+pub(super) fn remove_mark(storage: &Storage, volume: &PersistentVolume) {
+    // Most volumes have none.
+    drop(fs::remove_file(mark(storage, volume)));
+}
+
+pub(super) async fn draft(
+    storage: &Storage,
+    volume: &PersistentVolume,
+    directory: &Directory,
+) -> Result<Draft> {
+    let layout = storage
+        .layouts
+        .locked()
+        .get(id(volume))
+        .copied()
+        .unwrap_or_default();
+    let bytes = size_bytes(volume);
+    let directory = directory.clone();
+    blocking(move || directory.draft(bytes, layout)).await
+}
+
+/// Commits the draft if it was `filled`; otherwise discards it, and notes the layout that could make the files fit.
+pub(super) async fn commit(
+    storage: &Storage,
+    volume: &PersistentVolume,
+    directory: &Directory,
+    draft: Draft,
+    mut filled: Result<()>,
+) -> Result<()> {
+    let layout = storage.layouts.locked().remove(id(volume)).unwrap_or_default();
+    if filled.is_err()
+        && directory.is_loop()
+        && let Some(next) = layout.after_failure(&draft.data.path)
+    {
+        storage.layouts.locked().insert(id(volume).to_owned(), next);
+        filled = Err(StorageError::NextLayout);
+    }
+    blocking(move || filled.and_then(|()| draft.commit())).await
+}
+
+fn mark(storage: &Storage, volume: &PersistentVolume) -> PathBuf {
+    storage
+        .data_dir
+        .join(format!("node.filled-{}", volume.metadata.uid))
+}
+
+async fn fill(storage: &Storage, source: &Source, upload: Upload<impl Pieces>) -> Result<Option<PathBuf>> {
+    let target = target(storage, source).await?;
+    let path = target.path.clone();
+    let existing = upload.existing;
+    if existing == ExistingFiles::Keep && in_place::content(&path)? == VolumeContent::Files {
+        return Ok(None);
+    }
+    let staging = blocking(move || Staging::begin(path)).await?;
+    let unpacked = upload.unpack(&staging.data()).await;
+    let writer = source.writers(storage).await?.pop();
+    let writer = writer.map(|one| one.labels.get(label::POD_NAME).cloned().unwrap_or(one.id));
+    blocking(move || unpacked.and_then(|()| staging.commit(existing, writer))).await
+}
+
+/// The place of the files, which need not exist.
+async fn target(storage: &Storage, source: &Source) -> Result<Opened> {
+    let mut path = source.node_path(storage);
+    if let Source::Volume(volume) = source
+        && let Backend::Docker(own) = Backend::of(&storage.data_dir, volume)?
+    {
+        engine(storage)?.create_volume(&own).await?;
+        path = Some(docker_directory(storage, &own.name).await?);
+    }
+    let Some(path) = path else {
+        return source.open(storage).await;
+    };
+    match resolve(&path, &storage.data_dir) {
+        Err(StorageError::Missing(_)) if !path.is_symlink() => Ok(Opened::plain(path)),
+        resolved => resolved.map(Opened::plain),
+    }
+}
+
+impl<S: Pieces> Upload<S> {
+    async fn unpack(mut self, empty: &Path) -> Result<()> {
+        if !self.has_changes {
+            return archive::unpack(empty, file(&mut self.pieces)).await;
+        }
+        archive::unpack_live(empty, file(&mut self.pieces)).await?;
+        changes::apply(empty, file(&mut self.pieces)).await
+    }
+}
+
+/// The next file of a transfer.
+fn file(pieces: impl Pieces) -> impl Stream<Item = Result<Vec<u8>>> {
+    stream::try_unfold(pieces, |mut pieces| async {
+        match pieces.try_next().await?.ok_or(StorageError::BrokenOff)? {
+            Piece::Data(chunk) => Ok(Some((chunk, pieces))),
+            Piece::End | Piece::Copied => Ok(None),
+        }
+    })
+}

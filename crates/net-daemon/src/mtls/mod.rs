@@ -1,0 +1,19 @@
+//! Mutual TLS between workloads: the proxy of each node.
+//!
+//! A [`Proxy`] has its sockets in a pod's network namespace, where the rules of [`skep_net_plan::mesh`] divert TCP connections to
+//! it. It connects to the original destination, learns from the node's connection tracking which endpoint a Service has chosen,
+//! and starts TLS if that pod has a proxy, too. The caller provides facts and certificates through [`Cluster`].
+
+mod error;
+mod exchange;
+mod flows;
+mod handshake;
+mod inbound;
+mod outbound;
+mod proxy;
+mod relay;
+mod workload;
+
+pub(crate) use error::Error;
+pub(crate) use proxy::{Listeners, Node, Proxy};
+pub(crate) use workload::Cluster;
