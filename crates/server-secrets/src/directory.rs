@@ -33,14 +33,12 @@ pub(crate) fn read(allowed: &[PathBuf], directory: &Path, path: &str) -> io::Res
     File::open(file)?
         .take(CONFIG_BYTES_MAX as u64 + 1)
         .read_to_end(&mut content)?;
-    within_limit(content)
-}
-
-pub(crate) fn within_limit(content: Vec<u8>) -> io::Result<Vec<u8>> {
     if content.len() > CONFIG_BYTES_MAX {
-        return Err(io::Error::other(format!(
-            "is longer than {CONFIG_BYTES_MAX} bytes"
-        )));
+        return Err(too_long());
     }
     Ok(content)
+}
+
+pub(crate) fn too_long() -> io::Error {
+    io::Error::other(format!("is longer than {CONFIG_BYTES_MAX} bytes"))
 }

@@ -3,20 +3,14 @@
 use std::{
     io,
     path::{Path, PathBuf},
-    process::Stdio,
+    process::Output,
 };
 
-use rustix::process::{Pid, Signal, kill_process_group};
 use skep_api::validate::CONFIG_BYTES_MAX;
-use tokio::{
-    io::AsyncReadExt,
-    process::{Child, Command},
-};
+use skep_sys::child::{self, Capture};
+use tokio::process::Command;
 
-use crate::directory::within_limit;
-
-/// Kills the process group of a program that is abandoned before it exits.
-struct Running(Child);
+use crate::directory::too_long;
 
 /// The output of `PROGRAM PATH`; a single line of text loses its line break. Standard error goes to the server's own.
 pub(crate) async fn read(allowed: &[PathBuf], program: &Path, path: &str) -> io::Result<Vec<u8>> {
@@ -26,40 +20,26 @@ pub(crate) async fn read(allowed: &[PathBuf], program: &Path, path: &str) -> io:
             program.display()
         )));
     }
-    let child = Command::new(program)
-        .arg(path)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .process_group(0)
-        .spawn();
-    let mut running =
-        Running(child.map_err(|error| io::Error::other(format!("cannot run the program: {error}")))?);
-    let stdout = running.0.stdout.take().expect("it is piped");
-    let mut output = Vec::new();
-    stdout
-        .take(CONFIG_BYTES_MAX as u64 + 1)
-        .read_to_end(&mut output)
-        .await?;
-    let output = within_limit(output)?;
-    let status = running.0.wait().await?;
+    // The caller has one deadline for all values of an ExternalSecret.
+    let options = child::Options {
+        stdout: Capture::AtMost(CONFIG_BYTES_MAX),
+        stderr: Capture::Inherit,
+        ..child::Options::default()
+    };
+    let output = child::run(Command::new(program).arg(path), options).await;
+    let Output { status, stdout, .. } = output.map_err(|error| match error {
+        child::Error::TooLong => too_long(),
+        error => io::Error::other(format!("cannot run the program: {error}")),
+    })?;
     if !status.success() {
         return Err(io::Error::other(format!(
             "the program has failed ({status}): its messages are in the leader's log"
         )));
     }
-    Ok(only_line(&output).map(Vec::from).unwrap_or(output))
+    Ok(only_line(&stdout).map(Vec::from).unwrap_or(stdout))
 }
 
 fn only_line(output: &[u8]) -> Option<&str> {
     let mut lines = str::from_utf8(output).ok()?.lines();
     lines.next().filter(|_| lines.next().is_none())
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // There is an id only until the child is reaped, so it cannot be another process's yet.
-        if let Some(group) = self.0.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
-            kill_process_group(group, Signal::KILL).ok();
-        }
-    }
 }

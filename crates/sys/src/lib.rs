@@ -1,8 +1,9 @@
 //! What every daemon needs of the system, written once: [`mod@file`] replaces files atomically, [`Backoff`] spaces retries,
-//! and [`Locked`] takes mutexes. `clippy.toml` bans the raw calls elsewhere.
+//! [`child`] runs a program with a deadline, and [`Locked`] takes mutexes. `clippy.toml` bans the raw calls elsewhere.
 
 mod backoff;
 mod boot;
+pub mod child;
 mod error;
 pub mod file;
 mod lock;

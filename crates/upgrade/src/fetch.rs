@@ -4,20 +4,14 @@ use std::{
     fs::File,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
-    process::Stdio,
     time::Duration,
 };
 
 use flate2::read::MultiGzDecoder;
 use futures::TryStreamExt;
 use skep_image_registry::{Descriptor, Platform, Reference, Source, fetch_manifest};
-use tokio::{
-    fs::OpenOptions,
-    io::AsyncWriteExt,
-    process::Command,
-    task::spawn_blocking,
-    time::{Instant, timeout},
-};
+use skep_sys::child::{self, Capture};
+use tokio::{fs::OpenOptions, io::AsyncWriteExt, process::Command, task::spawn_blocking, time::Instant};
 
 use crate::programs::{BYTES_MAX, Programs, digest};
 
@@ -139,22 +133,23 @@ async fn unpack(programs: Programs, packed: PathBuf, expected: String) -> Result
 
 /// Finds a missing library or a `noexec` mount before any daemon restarts.
 async fn check_runs(program: &Path) -> Result<(), FetchError> {
-    let mut command = Command::new(program);
-    command
-        .arg("--version")
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .kill_on_drop(true);
-    let why = match timeout(VERSION_TIMEOUT, command.status()).await {
-        Ok(Ok(status)) if status.success() => return Ok(()),
+    let options = child::Options {
+        timeout: Some(VERSION_TIMEOUT),
+        stderr: Capture::Inherit,
+        ..child::Options::default()
+    };
+    let why = match child::run(Command::new(program).arg("--version"), options).await {
+        Ok(output) if output.status.success() => return Ok(()),
         // A concurrent fork has briefly inherited the descriptor that the file was written with.
-        Ok(Err(error)) if error.kind() == ErrorKind::ExecutableFileBusy => return Err(error.into()),
-        Ok(Err(error)) if error.kind() == ErrorKind::PermissionDenied => {
+        Err(child::Error::Io(error)) if error.kind() == ErrorKind::ExecutableFileBusy => {
+            return Err(error.into());
+        }
+        Err(child::Error::Io(error)) if error.kind() == ErrorKind::PermissionDenied => {
             format!("{error}; is the data directory mounted noexec?")
         }
-        Ok(Err(error)) => error.to_string(),
-        Ok(Ok(status)) => format!("`skep --version` ended with {status}"),
-        Err(_) => "`skep --version` does not end".to_owned(),
+        Ok(output) => format!("`skep --version` ended with {}", output.status),
+        Err(child::Error::TimedOut) => "`skep --version` does not end".to_owned(),
+        Err(error) => error.to_string(),
     };
     Err(FetchError::Unusable(format!(
         "the new program does not run here: {why}"

@@ -1,20 +1,16 @@
 //! Runs the process of a pull, and gives it a way to the API.
 
-use std::{convert::Infallible, env, net::SocketAddr, process::Stdio, time::Duration};
+use std::{convert::Infallible, env, net::SocketAddr, time::Duration};
 
-use rustix::process::{Pid, Signal, geteuid, kill_process_group};
+use rustix::process::geteuid;
 use skep_api::{
     Application, Resource,
     pull::{Access, Order, Outcome, Work},
 };
 use skep_pki::Stream;
 use skep_proto::IssueTokenRequest;
-use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWriteExt},
-    net::TcpListener,
-    process::{Child, Command},
-    sync::mpsc,
-};
+use skep_sys::child::{self, Capture, Input};
+use tokio::{net::TcpListener, process::Command, sync::mpsc};
 
 use super::Puller;
 use crate::{authorize, replica::Replica};
@@ -32,7 +28,7 @@ const NOBODY: u32 = 65534;
 const FETCH_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// The references of a repository with 100,000 tags.
-const OUTPUT_BYTES_MAX: u64 = 16 << 20;
+const OUTPUT_BYTES_MAX: usize = 16 << 20;
 
 /// The end of standard error that becomes the message.
 const MESSAGE_BYTES_MAX: usize = 2000;
@@ -53,9 +49,6 @@ const VARIABLES: [&str; 10] = [
     "NO_PROXY",
     "no_proxy",
 ];
-
-/// Ends the process with all that it has started.
-struct Group(Child);
 
 /// Has the process work in the cluster. It is ended when the application loses its source, or that is suspended.
 pub(super) async fn work(
@@ -100,49 +93,32 @@ pub(super) async fn work(
 /// Returns its outcome and its warnings.
 pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Option<String>), String> {
     let mut command = Command::new(PROGRAM);
-    command
-        .args(["app", "pull"])
-        .env_clear()
-        .current_dir("/")
-        .process_group(0);
+    command.args(["app", "pull"]).env_clear().current_dir("/");
     command.envs(
         VARIABLES
             .into_iter()
             .filter_map(|name| Some((name, env::var_os(name)?))),
     );
-    command
-        .env("HOME", order.directory.join("home"))
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    command.env("HOME", order.directory.join("home"));
     if geteuid().is_root() && order.source.folder.is_empty() {
         command.uid(NOBODY).gid(NOBODY);
     }
-    let failed = |error| format!("cannot start its process: {error}");
-    let mut group = Group(command.spawn().map_err(failed)?);
-    let child = &mut group.0;
-    let (Some(mut stdin), Some(stdout), Some(stderr)) =
-        (child.stdin.take(), child.stdout.take(), child.stderr.take())
-    else {
-        unreachable!("all three are piped");
-    };
     let line = serde_json::to_string(order).map_err(|error| error.to_string())? + "\n";
-    let mut output = Vec::new();
-    let mut stdout = stdout.take(OUTPUT_BYTES_MAX);
-    let conversation = async {
-        let reading = async {
-            let read = stdout.read_to_end(&mut output).await;
-            // Or a process with more to say would wait for ever.
-            drop(stdout);
-            read
-        };
-        let (_, _, errors) = tokio::join!(stdin.write_all(line.as_bytes()), reading, tail(stderr));
-        (child.wait().await, errors)
+    let options = child::Options {
+        timeout: Some(limit),
+        stdin: Input::KeptOpen(line.as_bytes()),
+        stdout: Capture::Head(OUTPUT_BYTES_MAX),
+        stderr: Capture::Tail(MESSAGE_BYTES_MAX),
+        may_leave_daemon: false,
     };
-    let late = |_| format!("it has not ended within {}", skep_api::duration::human(limit));
-    let (status, errors) = tokio::time::timeout(limit, conversation).await.map_err(late)?;
-    match status.map_err(failed)? {
-        status if status.success() => match serde_json::from_slice(&output) {
+    let output = child::run(&mut command, options).await;
+    let output = output.map_err(|error| match error {
+        child::Error::TimedOut => format!("it has not ended within {}", skep_api::duration::human(limit)),
+        error => format!("cannot start its process: {error}"),
+    })?;
+    let errors = one_line(&output.stderr);
+    match output.status {
+        status if status.success() => match serde_json::from_slice(&output.stdout) {
             // The errors about single documents are on standard error.
             Ok(Outcome::Unapplied(cause)) => {
                 let separator = if errors.is_empty() { "" } else { "; " };
@@ -164,15 +140,8 @@ pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Opti
     }
 }
 
-/// The end of a stream as one line.
-async fn tail(mut stream: impl AsyncRead + Unpin) -> String {
-    let mut kept = Vec::new();
-    let mut buffer = vec![0; 4096];
-    while let Ok(length @ 1..) = stream.read(&mut buffer).await {
-        kept.extend_from_slice(&buffer[..length]);
-        kept.drain(..kept.len().saturating_sub(MESSAGE_BYTES_MAX));
-    }
-    let text = String::from_utf8_lossy(&kept);
+fn one_line(stderr: &[u8]) -> String {
+    let text = String::from_utf8_lossy(stderr);
     let lines = text
         .lines()
         .map(|line| line.trim().trim_start_matches("error: "))
@@ -204,13 +173,4 @@ async fn withdrawn(replica: &Replica, order: &Order) {
         source.is_some_and(|source| !source.suspend && source.server == order.source.server)
     };
     while is_wanted() && revisions.changed().await.is_ok() {}
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        // There is an id only until the child is reaped, so it cannot be another process's yet.
-        if let Some(group) = self.0.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
-            kill_process_group(group, Signal::KILL).ok();
-        }
-    }
 }
