@@ -14,6 +14,7 @@ mod one_off;
 mod placement;
 mod plan;
 mod ports;
+pub mod project;
 mod release;
 mod remove;
 mod requirements;

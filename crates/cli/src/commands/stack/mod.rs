@@ -18,7 +18,7 @@ use clap::{Args, Subcommand};
 use skep_api::{names, stack::object_name};
 use skep_client::Context;
 
-pub(super) use self::project::{DEFAULT_FILES, ProjectArgs, load_confined};
+pub(super) use self::project::ProjectArgs;
 
 /// Arguments of `skep stack`.
 #[derive(Args, Debug)]

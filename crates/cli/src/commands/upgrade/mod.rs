@@ -9,12 +9,10 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::{FromValue, Kind, Upgrade};
-use skep_client::{
-    Context, ResourceId,
-    reads::{self, list},
-    writes,
-};
+use skep_api::Upgrade;
+use skep_client::{Context, reads::list, writes};
+pub(super) use skep_deploy::upgrade::find;
+use skep_deploy::upgrade::id;
 use skep_proto::patch_request;
 
 pub(super) use self::pulled::upgrade_to;
@@ -108,21 +106,8 @@ async fn steer(ctx: &Context, spec: Value, done: &str) -> anyhow::Result<ExitCod
     Ok(ExitCode::SUCCESS)
 }
 
-/// The cluster's latest upgrade.
-pub(super) async fn find(ctx: &Context) -> anyhow::Result<Option<Upgrade>> {
-    match reads::find(ctx, &id()).await {
-        Ok(found) => Ok(found.map(Upgrade::from_value).transpose()?),
-        Err(_) if info(ctx).await?.newest_format < Kind::Upgrade.since() => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
 async fn get(ctx: &Context) -> anyhow::Result<Upgrade> {
     find(ctx)
         .await?
         .context("this cluster has no upgrade: start one with `skep upgrade BUNDLE`")
-}
-
-fn id() -> ResourceId {
-    ResourceId::new(Kind::Upgrade, "", Upgrade::NAME)
 }

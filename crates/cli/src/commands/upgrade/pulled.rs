@@ -5,10 +5,10 @@ use std::path::Path;
 use semver::Version;
 use skep_api::{Upgrade, UpgradePhase, UpgradeSpec, pull::Outcome};
 use skep_client::{Context, reads::list};
+use skep_deploy::upgrade::{check_formats, check_nodes, find, new_upgrade, push, replace};
 use skep_deploy_bundle::{Bundle, Tool};
 use skep_image_registry::{CopyOptions, Plan};
-
-use super::{find, start};
+use skep_upgrade::MANUAL_INSTALL;
 
 /// Annotation of an Upgrade that a pull has started.
 const PULLED: &str = "skep.io/pulled";
@@ -27,7 +27,7 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
     };
     let programs = Plan::read(bundle, &artifact, &CopyOptions::default()).await?;
     let version = &bundle.contents().skep_version;
-    let mut upgrade = start::upgrade(&programs, version, UpgradeSpec::default());
+    let mut upgrade = new_upgrade(&programs, version, UpgradeSpec::default());
     let latest = find(ctx).await?;
     let waits = |why: &str| Some(Outcome::Upgrading(format!("{why}: see `skep upgrade status`")));
     let is_under_way = waits(&format!("skep is being upgraded to {version} first"));
@@ -55,14 +55,14 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
     {
         return Ok(waits("another upgrade of skep is under way"));
     }
-    start::check_formats(ctx, bundle.contents().skep_format).await?;
-    start::check_nodes(&list(ctx).await?, &bundle.architectures(), &[])?;
-    start::push(ctx, bundle, &programs).await?;
+    check_formats(ctx, bundle.contents().skep_format, MANUAL_INSTALL).await?;
+    check_nodes(&list(ctx).await?, &bundle.architectures(), &[])?;
+    push(ctx, bundle, &programs, ctx.meter("programs")).await?;
     upgrade
         .metadata
         .annotations
         .insert(PULLED.to_owned(), "true".to_owned());
-    start::replace(ctx, latest, upgrade).await?;
+    replace(ctx, latest, upgrade).await?;
     Ok(is_under_way)
 }
 

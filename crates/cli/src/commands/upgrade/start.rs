@@ -1,27 +1,18 @@
-//! Checks bundle and cluster, pushes the programs to the cluster's registry, and creates the Upgrade.
+//! `skep upgrade BUNDLE`: shows the order of an upgrade, and starts it.
 
-use std::{collections::BTreeMap, path::PathBuf, pin::pin, process::ExitCode, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, process::ExitCode};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use skep_api::{Kind, Node, Object, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration, well_known};
-use skep_client::{
-    Context,
-    reads::list,
-    writes::{self, write_options},
-};
+use skep_api::{Node, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration};
+use skep_client::{Context, reads::list};
+use skep_deploy::upgrade::{check_formats, check_nodes, find, new_upgrade, push, replace};
 use skep_deploy_bundle::Bundle;
-use skep_grpc::members_client::MembersClient;
-use skep_image_registry::{CopyOptions, Plan, Progress};
-use skep_proto::{DeleteRequest, ListMembersRequest};
+use skep_image_registry::{CopyOptions, Plan};
 use skep_upgrade::MANUAL_INSTALL;
 
-use super::{find, id, progress};
-use crate::{
-    commands::{bundle::TrustArgs, version::info},
-    output,
-    write_args::{DryRun, Validate},
-};
+use super::progress;
+use crate::{commands::bundle::TrustArgs, output};
 
 #[derive(Args, Debug)]
 pub(super) struct StartArgs {
@@ -69,10 +60,10 @@ pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitC
             None => "the bundle has no programs: add them with `skep bundle create --program FILE`".to_owned(),
         })?;
     let programs = Plan::read(&bundle, &artifact, &CopyOptions::default()).await?;
-    check_formats(ctx, bundle.contents().skep_format).await?;
+    check_formats(ctx, bundle.contents().skep_format, MANUAL_INSTALL).await?;
     let nodes = list(ctx).await?;
     check_nodes(&nodes, &bundle.architectures(), &args.pools)?;
-    let upgrade = upgrade(&programs, &bundle.contents().skep_version, args.settings());
+    let upgrade = new_upgrade(&programs, &bundle.contents().skep_version, args.settings());
     let latest = find(ctx).await?;
     let is_repeated = latest
         .as_ref()
@@ -87,7 +78,7 @@ pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitC
     if args.dry_run {
         return Ok(ExitCode::SUCCESS);
     }
-    push(ctx, &bundle, &programs).await?;
+    push_with_progress(ctx, &bundle, &programs).await?;
     if !is_repeated {
         replace(ctx, latest, upgrade).await?;
     }
@@ -112,78 +103,11 @@ impl StartArgs {
     }
 }
 
-pub(super) fn upgrade(programs: &Plan, version: &str, settings: UpgradeSpec) -> Upgrade {
-    let spec = UpgradeSpec {
-        image: programs.image.with_digest(programs.root.digest).to_string(),
-        version: version.to_owned(),
-        ..settings
-    };
-    let mut upgrade = Upgrade {
-        spec,
-        ..Upgrade::default()
-    };
-    Upgrade::NAME.clone_into(&mut upgrade.metadata.name);
-    upgrade
-}
-
 fn seconds(text: &str) -> Result<i32, String> {
     let seconds = i32::try_from(duration::parse(text)?.as_secs()).ok();
     seconds
         .filter(|seconds| *seconds <= 24 * 60 * 60)
         .ok_or_else(|| "must be at most 24h".to_owned())
-}
-
-pub(super) async fn check_formats(ctx: &Context, of_bundle: u32) -> anyhow::Result<()> {
-    let of_cluster = info(ctx).await?.format;
-    let needed = Kind::Upgrade.since();
-    ensure!(
-        of_bundle >= of_cluster,
-        "the cluster is at format {of_cluster}, and the bundle's programs know formats up to {of_bundle}: take a newer bundle"
-    );
-    if of_cluster >= needed {
-        return Ok(());
-    }
-    // `skep up` has no members.
-    let members = MembersClient::new(ctx.connection().await?)
-        .list(ListMembersRequest {})
-        .await;
-    let members = members
-        .map(|listed| listed.into_inner().members)
-        .unwrap_or_default();
-    let old = members.iter().filter(|member| member.newest_format < needed);
-    let old: Vec<_> = old.map(|member| format!("server {}", member.name)).collect();
-    ensure!(
-        members.is_empty() || !old.is_empty(),
-        "the servers are about to agree on format {needed}: try again"
-    );
-    let names = if old.is_empty() {
-        "the server".to_owned()
-    } else {
-        old.join(", ")
-    };
-    bail!("the release of {names} cannot upgrade itself: one server after the other, {MANUAL_INSTALL}")
-}
-
-pub(super) fn check_nodes(nodes: &[Node], architectures: &[String], pools: &[String]) -> anyhow::Result<()> {
-    for node in nodes {
-        let needed = &node.status.node_info.architecture;
-        ensure!(
-            needed.is_empty() || architectures.contains(needed),
-            "node {} needs a program for {needed}, and the bundle has only {}: add it with `skep bundle create --program FILE`",
-            node.metadata.name,
-            architectures.join(", ")
-        );
-    }
-    for pool in pools {
-        let has_nodes = nodes
-            .iter()
-            .any(|node| node.metadata.labels.get(well_known::POOL) == Some(pool));
-        ensure!(
-            has_nodes,
-            "--pools: no node is in the pool `{pool}`; `skep get nodepools` lists the pools"
-        );
-    }
-    Ok(())
 }
 
 /// True if the latest upgrade does or did all that the new one would. Fails if another one is in progress.
@@ -234,36 +158,16 @@ fn outline(upgrade: &Upgrade, nodes: &[Node]) -> String {
     )
 }
 
-pub(super) async fn push(ctx: &Context, bundle: &Bundle, programs: &Plan) -> anyhow::Result<()> {
-    let cluster = skep_image_transfer::Cluster::new(ctx.connection().await?).with_origin("skep upgrade");
-    let progress = Progress::default();
+async fn push_with_progress(ctx: &Context, bundle: &Bundle, programs: &Plan) -> anyhow::Result<()> {
     let bar = output::progress(programs.size());
-    let mut copying = pin!(programs.copy(bundle, &cluster, &programs.image, &progress));
-    let copied = loop {
-        match tokio::time::timeout(Duration::from_millis(200), &mut copying).await {
-            Ok(copied) => break copied,
-            Err(_) => bar.set_position(progress.done()),
-        }
-    };
-    bar.finish_and_clear();
-    copied.context("cannot push the programs (the same command resumes)")
-}
-
-/// Machines tell upgrades apart by uid, so each is a new object.
-pub(super) async fn replace(ctx: &Context, latest: Option<Upgrade>, upgrade: Upgrade) -> anyhow::Result<()> {
-    if let Some(latest) = latest {
-        let request = DeleteRequest {
-            r#ref: Some(id().to_ref()),
-            uid: latest.metadata.uid,
-            ..DeleteRequest::default()
-        };
-        writes::delete_if_present(ctx, request).await?;
-    }
-    writes::create(
+    let moving = bar.clone();
+    let pushed = push(
         ctx,
-        Object::from(upgrade).to_value(),
-        write_options(Validate::Strict, DryRun::None),
+        bundle,
+        programs,
+        Box::new(move |done, _| moving.set_position(done)),
     )
-    .await?;
-    Ok(())
+    .await;
+    bar.finish_and_clear();
+    pushed
 }

@@ -9,21 +9,20 @@ use std::{
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, stack::SERVICE};
-use skep_client::{live, reads::Listing};
+use skep_client::{errors, live, reads::Listing};
 use skep_deploy::{
     app::{Content, Origin},
     chart::{helm::Helm, packaged::Packaged, read_values},
+    manifests::{self, has_manifest_extension},
     release::{self, Request, Siblings},
-    stack::{self, DeployOptions, Survey},
+    stack::{
+        self, DeployOptions, Survey,
+        project::{DEFAULT_FILES, load_confined},
+    },
 };
 use skep_deploy_compose::Options;
 
 use super::{Pull, ignore::Ignored};
-use crate::{
-    commands::stack::{DEFAULT_FILES, load_confined},
-    failures::Failures,
-    manifests::{FileArgs, has_manifest_extension},
-};
 
 /// For a chart's templates, which can loop.
 const RENDER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -170,7 +169,7 @@ impl Pull<'_> {
         self.check_keys(&["variables.env".to_owned()])?;
         let name = &self.order.namespace;
         let variables = self.value("variables.env").unwrap_or_default();
-        let loaded = load_confined(path, root, name, &variables)?;
+        let loaded = load_confined(path, root, name, &variables, |text| eprint!("{text}"))?;
         ensure!(
             loaded.project.builds().is_empty(),
             "a service has `build`, and a server builds no images: push the image, and name it"
@@ -275,13 +274,12 @@ fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
         }
     }
     files.sort();
-    let mut failures = Failures::default();
-    let read = FileArgs {
-        files,
-        ..FileArgs::default()
-    }
-    .read(&mut failures);
-    ensure!(!failures.any(), "not all files could be read");
+    let mut is_complete = true;
+    let read = manifests::read(&files, false, |error| {
+        is_complete = false;
+        eprintln!("{}", errors::describe(error));
+    });
+    ensure!(is_complete, "not all files could be read");
     let mut seen = std::collections::BTreeMap::new();
     for (file, documents) in &read {
         let is_object = |document: &Value| document["kind"].is_string() && document["apiVersion"].is_string();
