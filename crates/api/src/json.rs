@@ -4,8 +4,8 @@
 use serde_json::Value;
 
 use crate::{
-    ApplicationSpec, Container, Object, ObjectMeta, PersistentVolumeStatus, Pod, PodStatus, PodTemplateSpec,
-    Volume,
+    ApplicationSource, ApplicationSpec, Container, Object, ObjectMeta, PersistentVolumeStatus, Pod,
+    PodStatus, PodTemplateSpec, Volume,
 };
 
 /// `serde_json::from_value`, compiled once in this crate. Every [`Resource`](crate::Resource) has it.
@@ -31,6 +31,7 @@ macro_rules! from_value {
 pub(crate) use from_value;
 
 from_value!(
+    ApplicationSource,
     ApplicationSpec,
     Container,
     ObjectMeta,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use semver::VersionReq;
 use serde::{Deserialize, Serialize};
 
 use crate::{Schedule, Time, duration, is_default};
@@ -180,6 +181,31 @@ impl ApplicationSource {
     /// The timeout, or its default.
     pub fn time_limit(&self) -> Duration {
         duration::parse(&self.timeout).unwrap_or(Duration::from_mins(5))
+    }
+}
+
+impl GitSource {
+    /// Parses `version`. As in Helm and npm, a version without an operator stands for itself, and spaces may separate comparisons.
+    pub fn version_range(&self) -> Result<VersionReq, semver::Error> {
+        let mut comparisons = Vec::new();
+        let mut operator = "";
+        for word in self.version.split([' ', ',']).filter(|word| !word.is_empty()) {
+            let version = word.trim_start_matches(['<', '>', '=', '~', '^']);
+            if version.len() < word.len() {
+                operator = &word[..word.len() - version.len()];
+            }
+            if !version.is_empty() {
+                let is_exact = operator.is_empty() && !version.contains(['x', 'X', '*']);
+                comparisons.push(format!(
+                    "{}{}",
+                    if is_exact { "=" } else { operator },
+                    version.trim_start_matches('v')
+                ));
+                operator = "";
+            }
+        }
+        comparisons.extend((!operator.is_empty()).then(|| operator.to_owned()));
+        VersionReq::parse(&comparisons.join(", "))
     }
 }
 

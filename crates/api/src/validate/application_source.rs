@@ -126,7 +126,7 @@ fn git(git: &GitSource, path: &Path<'_>, errors: &mut Errors) {
             is_wrong.then(|| "is no name of Git's; `version` takes a range".to_owned()),
         );
     }
-    if let Err(error) = crate::pull::version_range(&git.version)
+    if let Err(error) = git.version_range()
         && !git.version.is_empty()
     {
         errors.about(

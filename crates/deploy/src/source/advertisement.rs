@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, StatusCode};
-use skep_api::pull::Order;
+use skep_deploy_pull_plan::Order;
 
 use super::download;
 

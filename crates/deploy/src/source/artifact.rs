@@ -5,7 +5,7 @@ use std::{fs, io::Write, path::Path};
 use anyhow::{Context as _, ensure};
 use flate2::read::GzDecoder;
 use futures::TryStreamExt;
-use skep_api::pull::Order;
+use skep_deploy_pull_plan::Order;
 use skep_image_registry::{Auth, Credentials, Reference, Remote, Source, fetch_manifest, verified};
 
 use super::tree::{BYTES_MAX, Budget};

@@ -3,8 +3,9 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context as _, bail};
-use skep_api::{Time, pull::Order};
+use skep_api::Time;
 use skep_deploy_bundle::{Bundle, Trust};
+use skep_deploy_pull_plan::Order;
 
 /// The most files that are opened.
 const BUNDLES_MAX: usize = 100;

@@ -10,8 +10,9 @@ use std::{
 
 use anyhow::{Context as _, anyhow, ensure};
 use http::{Request, header};
-use skep_api::{Application, pull::Order};
+use skep_api::Application;
 use skep_deploy_bundle::Bundle;
+use skep_deploy_pull_plan::Order;
 use skep_http::FetchError;
 use skep_image_registry::Digest;
 use skep_sys::file::{self, Durability, Mode};

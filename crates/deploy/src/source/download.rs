@@ -11,9 +11,9 @@ use http::{
 };
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
-use skep_api::pull::Order;
 use skep_client::format::size;
 use skep_deploy_bundle::{Bundle, Trust};
+use skep_deploy_pull_plan::Order;
 use skep_http::FetchError;
 use skep_image_registry::digest_of;
 use tokio::time::timeout;

@@ -9,7 +9,8 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
-use skep_api::{Time, pull::Order};
+use skep_api::Time;
+use skep_deploy_pull_plan::Order;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::Command,

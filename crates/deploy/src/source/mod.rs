@@ -18,8 +18,9 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use skep_api::{Application, PublicKey, Time, pull::Order};
+use skep_api::{Application, PublicKey, Time};
 use skep_deploy_bundle::Bundle;
+use skep_deploy_pull_plan::Order;
 
 pub use self::{bundles::created, tree::BYTES_MAX};
 

@@ -4,9 +4,10 @@ use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use skep_api::{duration, pull, terminal};
+use skep_api::{duration, terminal};
 use skep_client::{Context, text::read_text};
 use skep_deploy::fleet::channel::{self, Channel, Rollout};
+use skep_deploy_pull_plan::short_revision;
 use skep_http::ServerTls;
 use tokio::net::TcpListener;
 
@@ -124,7 +125,7 @@ pub(super) async fn publish(args: PublishArgs, ctx: &Context) -> anyhow::Result<
             channel.name()
         ));
     }
-    let revision = pull::short(&bundle.revision());
+    let revision = short_revision(&bundle.revision());
     let directory = args.channel.display();
     output::write(&format!(
         "{revision} is published: `skep fleet status --channel {directory}` shows its progress\n"

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use serde_json::json;
-use skep_api::{duration, pull};
+use skep_api::duration;
 use skep_deploy::fleet::channel::{Channel, Plan, Progress, Site, Sites, Step};
+use skep_deploy_pull_plan::short_revision;
 
 use crate::{
     commands::ca::now,
@@ -40,7 +41,7 @@ fn text(plan: &Plan, sites: &Sites, progress: Progress) -> String {
         let cells = [
             name.clone(),
             format!("{:?}", plan.step(site)),
-            pull::short(&report.revision) + rejected,
+            short_revision(&report.revision) + rejected,
             report.health.clone(),
             report.version.clone(),
             String::from_iter(received.map(|_| format!("{}/{}", report.ready_nodes, report.nodes))),
@@ -84,7 +85,7 @@ fn summary(
         is_halted,
     }: Progress,
 ) -> String {
-    let release = pull::short(plan.latest());
+    let release = short_revision(plan.latest());
     let is_awaited = |site: &Site| matches!(plan.step(site), Step::Installing | Step::Proving);
     let awaited = sites.values().filter(|site| is_awaited(site)).count();
     match sites.len() {

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use semver::Version;
-use skep_api::{Upgrade, UpgradePhase, UpgradeSpec, pull::Outcome};
+use skep_api::{Upgrade, UpgradePhase, UpgradeSpec};
 use skep_client::{Context, reads::list};
 use skep_deploy::upgrade::{check_formats, check_nodes, find, new_upgrade, push, replace};
 use skep_deploy_bundle::{Bundle, Tool};
+use skep_deploy_pull_plan::Outcome;
 use skep_image_registry::{CopyOptions, Plan};
 use skep_upgrade::MANUAL_INSTALL;
 

@@ -6,7 +6,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use skep_api::{SiteReport, Time};
+use skep_api::Time;
+use skep_deploy_pull_plan::SiteReport;
 
 use crate::fleet::waves::{self, WaveSize};
 

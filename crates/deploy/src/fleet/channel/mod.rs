@@ -16,9 +16,10 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use serde::{Serialize, de::DeserializeOwned};
-use skep_api::{SiteReport, Time, names};
+use skep_api::{Time, names};
 use skep_client::Meter;
 use skep_deploy_bundle::Bundle;
+use skep_deploy_pull_plan::{SiteReport, short_revision};
 use skep_image_registry::digest_of;
 use skep_sys::file::{self, Durability, Mode};
 
@@ -200,12 +201,12 @@ impl Channel {
                 .last()
                 .is_none_or(|last| last.created <= release.created),
             "the bundle is older than {}, and sites refuse to go back: create it again",
-            skep_api::pull::short(plan.latest())
+            short_revision(plan.latest())
         );
         ensure!(
             release.base.is_empty() || self.release_file(&release.base).exists(),
             "the bundle is a delta of {}, which the channel does not have: publish that first, or a complete bundle",
-            skep_api::pull::short(&release.base)
+            short_revision(&release.base)
         );
         Ok((plan, sites))
     }

@@ -8,9 +8,10 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use skep_api::{Time, pull};
+use skep_api::Time;
 use skep_client::Context;
 use skep_deploy_bundle::{Bundle, PART_BYTES_FAT32, Trust};
+use skep_deploy_pull_plan::short_revision;
 use skep_sys::file::{self, Durability, Mode};
 
 use super::{Channel, REPORT_BYTES_MAX, now, parse_report};
@@ -62,7 +63,7 @@ impl Channel {
                 .chain(&revision)
                 .filter(|release| written.insert(release.revision.clone()))
             {
-                let name = pull::short(&release.revision);
+                let name = short_revision(&release.revision);
                 let path = on_stick(&release.revision);
                 let found = Bundle::open(&path, Trust::Anyone)
                     .ok()
@@ -85,7 +86,7 @@ impl Channel {
             let shown = if revision.is_empty() {
                 "no release yet".to_owned()
             } else {
-                pull::short(&revision)
+                short_revision(&revision)
             };
             let is_held = revision != self.read()?.0.latest();
             let why = if is_held {
@@ -121,7 +122,7 @@ impl Channel {
 
 /// With only the characters that FAT allows.
 fn file_stem(revision: &str) -> String {
-    pull::short(revision)
+    short_revision(revision)
         .replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-")
         .trim_start_matches('.')
         .to_owned()

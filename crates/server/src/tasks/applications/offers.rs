@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::pull::{Order, Outcome};
+use skep_deploy_pull_plan::{Order, Outcome};
 use skep_sys::Locked;
 use tokio::time::Instant;
 

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use serde::Serialize;
 use skep_api::{
-    Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret, SiteReport,
-    pull::Order,
+    Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret,
 };
+use skep_deploy_pull_plan::{Order, SiteReport};
 use skep_image_registry::Digest;
 use skep_state::State;
 

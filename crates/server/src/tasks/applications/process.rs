@@ -3,10 +3,8 @@
 use std::{convert::Infallible, env, net::SocketAddr, time::Duration};
 
 use rustix::process::geteuid;
-use skep_api::{
-    Application, Resource,
-    pull::{Access, Order, Outcome, Work},
-};
+use skep_api::{Application, Resource};
+use skep_deploy_pull_plan::{Access, Order, Outcome, Work};
 use skep_pki::Stream;
 use skep_proto::IssueTokenRequest;
 use skep_sys::child::{self, Capture, Input};

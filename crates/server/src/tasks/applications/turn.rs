@@ -2,11 +2,9 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use skep_api::{
-    Application, ApplicationSource, Condition, Resource, SourceStatus, Time,
-    pull::{self, Order, Outcome, Work},
-};
+use skep_api::{Application, ApplicationSource, Condition, Resource, SourceStatus, Time};
 use skep_controllers::{EventNote, events};
+use skep_deploy_pull_plan::{Order, Outcome, Work, short_revision};
 use skep_sys::Backoff;
 use tokio::time::Instant;
 
@@ -213,7 +211,7 @@ impl Turn<'_> {
         let waits = |(_, opening): &(Time, String)| {
             format!(
                 "{} is fetched, and waits for the window at {opening}",
-                pull::short(&revision)
+                short_revision(&revision)
             )
         };
         Ok(closed
@@ -263,7 +261,9 @@ impl Turn<'_> {
                 "Absent",
                 format!("{directory} has no bundle {path}").trim_end().to_owned(),
             )),
-            offer => self.source.revision(&offer).map_err(|why| ("Failed", why)),
+            offer => {
+                skep_deploy_pull_plan::choose_revision(self.source, &offer).map_err(|why| ("Failed", why))
+            }
         }
     }
 
@@ -274,10 +274,10 @@ impl Turn<'_> {
         (revision, settings): (String, String),
         status: &mut SourceStatus,
     ) -> Result<(), Verdict> {
-        let failed = |why| ("Failed", format!("{}: {why}", pull::short(&revision)));
+        let failed = |why| ("Failed", format!("{}: {why}", short_revision(&revision)));
         let (outcome, warnings) = process::work(self.puller, order, work).await.map_err(failed)?;
         if let Some(warnings) = warnings {
-            let message = format!("{}: {warnings}", pull::short(&revision));
+            let message = format!("{}: {warnings}", short_revision(&revision));
             self.note(EventNote::warning(
                 self.app,
                 COMPONENT,
@@ -356,7 +356,7 @@ impl Turn<'_> {
 
 /// `None` before the first revision.
 fn verdict(status: &SourceStatus) -> Option<Verdict> {
-    let revision = pull::short(&status.revision);
+    let revision = short_revision(&status.revision);
     Some(match (&status.failure, &status.drift[..]) {
         _ if revision.is_empty() => return None,
         (failure, _) if !failure.is_empty() => ("Rejected", format!("{revision}: {failure}")),

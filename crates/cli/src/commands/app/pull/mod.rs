@@ -20,11 +20,7 @@ use nix::{
     unistd::Pid,
 };
 use serde_json::json;
-use skep_api::{
-    Application, ApplicationRelease, ReleaseMethod, ReleasePhase, Time,
-    pull::{self, Access, Order, Outcome, Work},
-    yaml,
-};
+use skep_api::{Application, ApplicationRelease, ReleaseMethod, ReleasePhase, Time, yaml};
 use skep_client::{Context, Meter, Options, Reporter, errors};
 use skep_deploy::{
     app::{self, Content, Origin, Pruning, Recovery},
@@ -35,6 +31,7 @@ use skep_deploy::{
     source::{self, Fetched, Unacceptable},
 };
 use skep_deploy_bundle::Bundle;
+use skep_deploy_pull_plan::{Access, Order, Outcome, Work, short_revision};
 use skep_sys::Locked;
 
 use crate::{commands::upgrade::upgrade_to, output};
@@ -186,7 +183,7 @@ async fn work_in_cluster(ctx: &Context, order: &Order, work: &Work) -> anyhow::R
         Fetched::Tree(_) => format!(
             "{} {}",
             source.location().0.trim_end_matches(".url"),
-            pull::short(revision)
+            short_revision(revision)
         ),
     };
     let pull = Pull {

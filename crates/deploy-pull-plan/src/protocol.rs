@@ -1,0 +1,92 @@
+//! The messages between a server and the process that pulls an application.
+//!
+//! Both ends are the same program, also during an upgrade (`/proc/self/exe`), so the messages have no versions.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use serde::{Deserialize, Deserializer, Serialize};
+use skep_api::{ApplicationSource, FromValue, Time};
+
+use crate::site_report::SiteReport;
+
+/// One line of JSON on the standard input of the process, which ends when that is closed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Order {
+    /// Of the application.
+    pub namespace: String,
+    /// Of the application.
+    pub name: String,
+    /// Its source.
+    #[serde(deserialize_with = "decode_source")]
+    pub source: ApplicationSource,
+    /// The texts in the source's Secret, by key.
+    pub credentials: BTreeMap<String, String>,
+    /// Those in the Secret with the site's values, if there is one.
+    pub values: Option<BTreeMap<String, String>>,
+    /// For the channel, if the source names a site.
+    pub report: Option<SiteReport>,
+    /// For the process alone; it keeps a revision there that waits for its window.
+    pub directory: PathBuf,
+    /// `None` only asks what the source offers.
+    pub work: Option<(Work, Access)>,
+}
+
+/// The task of a process that writes to the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Work {
+    /// Fetches a revision, and installs it unless the window is closed.
+    Pull {
+        /// As the source offers it.
+        revision: String,
+        /// False while the window is closed.
+        may_switch: bool,
+        /// A signed revision from before this time is refused.
+        not_before: Option<Time>,
+    },
+    /// Compares the objects with the last release.
+    Compare {
+        /// True to undo the differences.
+        mend: bool,
+    },
+}
+
+/// The way to the API, as the source's ServiceAccount.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Access {
+    /// An `https://` URL.
+    pub server: String,
+    /// In PEM.
+    pub ca: String,
+    /// A bearer token.
+    pub token: String,
+}
+
+/// The standard output of a process that has succeeded. Any other writes its causes to standard error.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// A revision, or the references of a repository; nothing for a directory without bundles.
+    Offered(String),
+    /// The revision is ready for the window.
+    Fetched,
+    /// The revision waits for the upgrade of skep that it has started; with the upgrade's progress.
+    Upgrading(String),
+    /// With the time at which it was made, if it is signed.
+    Installed(Option<Time>),
+    /// It did not become ready or can never be accepted, for this reason, and is not tried again.
+    Rejected(String),
+    /// It is fetched, but cannot be rendered or applied, for this reason. It is tried again, as the cause may be in the cluster.
+    Unapplied(String),
+    /// The objects were compared with the last release.
+    Compared {
+        /// The first of those that differ.
+        drift: Vec<String>,
+        /// The first of those that were restored.
+        mended: Vec<String>,
+    },
+}
+
+/// The decoder of an API type is compiled only in `api`.
+fn decode_source<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ApplicationSource, D::Error> {
+    ApplicationSource::from_value(serde_json::Value::deserialize(deserializer)?)
+        .map_err(serde::de::Error::custom)
+}

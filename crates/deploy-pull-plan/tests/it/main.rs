@@ -1,0 +1,3 @@
+//! Tests of the decisions of a pull.
+
+mod revision;
