@@ -17,7 +17,6 @@ pub mod redact;
 pub mod release;
 pub mod rollout;
 pub mod running;
-pub mod source;
 pub mod stack;
 pub mod upgrade;
 pub mod volume;

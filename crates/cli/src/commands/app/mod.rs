@@ -2,7 +2,6 @@
 
 mod add;
 mod change;
-mod pull;
 mod show;
 
 use std::process::ExitCode;
@@ -11,6 +10,7 @@ use clap::{Args, Subcommand};
 use skep_client::Context;
 
 pub(super) use self::change::{PruneArgs, WaitArgs};
+use crate::output;
 
 /// Arguments of `skep app`.
 #[derive(Args, Debug)]
@@ -73,7 +73,7 @@ pub(crate) async fn run(args: AppArgs, ctx: &Context) -> anyhow::Result<ExitCode
         Action::Sync(args) => change::sync(&args, ctx).await?,
         Action::Rollback(args) => change::roll_back(&args, ctx).await?,
         Action::Rm(args) => change::remove(&args, ctx).await?,
-        Action::Pull => pull::run().await?,
+        Action::Pull => output::write_data(&skep_deploy_pull::run().await?)?,
     }
     Ok(ExitCode::SUCCESS)
 }

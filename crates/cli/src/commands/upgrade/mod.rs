@@ -1,7 +1,6 @@
 //! `skep upgrade`: starts, shows and steers an upgrade of skep itself. The servers carry it out.
 
 mod progress;
-mod pulled;
 mod start;
 
 use std::process::ExitCode;
@@ -15,7 +14,6 @@ pub(super) use skep_deploy::upgrade::find;
 use skep_deploy::upgrade::id;
 use skep_proto::patch_request;
 
-pub(super) use self::pulled::upgrade_to;
 use super::version::info;
 use crate::{output, write_args::DryRun};
 

@@ -23,10 +23,10 @@ use skep_deploy_pull_plan::{SiteReport, short_revision};
 use skep_image_registry::digest_of;
 use skep_sys::file::{self, Durability, Mode};
 
-pub(crate) use self::stick::{offer_file, report_file};
 pub use self::{
     gate::{Plan, Progress, Published, Rollout, Site, Sites, Step},
     serve::serve,
+    stick::{offer_file, report_file},
 };
 
 const PLAN: &str = "channel.json";
@@ -147,7 +147,7 @@ impl Channel {
     pub fn publish(&self, bundle: &Bundle, rollout: Rollout, meter: Meter) -> anyhow::Result<()> {
         let release = Published {
             revision: bundle.revision(),
-            created: crate::source::created(bundle),
+            created: crate::bundle::created(bundle),
             base: String::from_iter(
                 bundle
                     .contents()
@@ -262,7 +262,7 @@ impl Channel {
 }
 
 /// The file of `NAME@ID` or of an id, within a channel's directory and below its URL.
-pub(crate) fn release_path(revision: &str) -> String {
+pub fn release_path(revision: &str) -> String {
     format!(
         "releases/{}.bundle",
         revision.rsplit('@').next().unwrap_or_default()

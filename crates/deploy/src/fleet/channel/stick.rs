@@ -17,12 +17,12 @@ use skep_sys::file::{self, Durability, Mode};
 use super::{Channel, REPORT_BYTES_MAX, now, parse_report};
 
 /// The file with a site's revision.
-pub(crate) fn offer_file(directory: &Path, site: &str) -> PathBuf {
+pub fn offer_file(directory: &Path, site: &str) -> PathBuf {
     directory.join(format!("{site}.offer"))
 }
 
 /// The file with a site's report.
-pub(crate) fn report_file(directory: &Path, site: &str) -> PathBuf {
+pub fn report_file(directory: &Path, site: &str) -> PathBuf {
     directory.join(format!("{site}.report"))
 }
 

@@ -76,7 +76,7 @@ fn overrules(latest: &Upgrade, bundle: &Bundle) -> bool {
             latest.status.phase,
             UpgradePhase::Waiting | UpgradePhase::Complete
         )
-        && latest.metadata.creation_timestamp >= skep_deploy::source::created(bundle)
+        && latest.metadata.creation_timestamp >= skep_deploy::bundle::created(bundle)
 }
 
 /// Rejects a delta that leaves a newer skep out, as its base has that.

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context as _, bail};
-use skep_api::Time;
+use skep_deploy::bundle::created;
 use skep_deploy_bundle::{Bundle, Trust};
 use skep_deploy_pull_plan::Order;
 
@@ -34,16 +34,6 @@ pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<Vec<Bundle>>
         "the directory has no such bundle that fits spec.source.path and its keys"
     );
     Ok(chain)
-}
-
-/// By the clock of the machine that has signed it.
-pub fn created(bundle: &Bundle) -> Option<Time> {
-    bundle
-        .contents()
-        .created
-        .parse::<jiff::Timestamp>()
-        .ok()
-        .map(Time::from)
 }
 
 /// For the names of this application's bundles.

@@ -19,13 +19,14 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_api::{Application, PublicKey, Time};
+use skep_deploy::bundle::created;
 use skep_deploy_bundle::Bundle;
 use skep_deploy_pull_plan::Order;
 
-pub use self::{bundles::created, tree::BYTES_MAX};
+pub(crate) use self::tree::BYTES_MAX;
 
 /// A revision on the disk, with its signature checked.
-pub enum Fetched {
+pub(crate) enum Fetched {
     /// The root of a repository or an artifact.
     Tree(PathBuf),
     /// A bundle, after those that it is a delta of, as far as the source has them.
@@ -35,13 +36,13 @@ pub enum Fetched {
 /// A revision that would be refused again, and so is not fetched again.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct Unacceptable(String);
+pub(crate) struct Unacceptable(String);
 
 /// Creates the order's directory, or checks that it is this user's alone: its parent is open to all.
 ///
 /// # Errors
 /// If somebody else has made it.
-pub fn prepare_directory(order: &Order) -> anyhow::Result<()> {
+pub(crate) fn prepare_directory(order: &Order) -> anyhow::Result<()> {
     let directory = &order.directory;
     let shown = order.directory.display();
     match DirBuilder::new().mode(0o700).create(directory) {
@@ -61,7 +62,7 @@ pub fn prepare_directory(order: &Order) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// If the source is away, refuses, or has nothing.
-pub async fn offer(order: &Order) -> anyhow::Result<String> {
+pub(crate) async fn offer(order: &Order) -> anyhow::Result<String> {
     let source = &order.source;
     match &source.git {
         Some(git) => match advertisement::references(order, &git.url).await {
@@ -80,7 +81,7 @@ pub async fn offer(order: &Order) -> anyhow::Result<String> {
 ///
 /// # Errors
 /// If the source is away, the revision exceeds a limit, or no key has signed it.
-pub async fn fetch(
+pub(crate) async fn fetch(
     order: &Order,
     revision: &str,
     app: &Application,

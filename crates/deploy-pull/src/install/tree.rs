@@ -23,6 +23,7 @@ use skep_deploy::{
 use skep_deploy_compose::Options;
 
 use super::{Pull, ignore::Ignored};
+use crate::reporter::write_stderr;
 
 /// For a chart's templates, which can loop.
 const RENDER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -47,7 +48,7 @@ impl Siblings for Checkout<'_> {
 
 impl Pull<'_> {
     /// Without `may_switch`, it only renders: a fault shows before the window opens.
-    pub(super) async fn tree(&self, root: &Path, may_switch: bool) -> anyhow::Result<()> {
+    pub(crate) async fn tree(&self, root: &Path, may_switch: bool) -> anyhow::Result<()> {
         // Messages then name files as the repository does.
         std::env::set_current_dir(root)?;
         let source = &self.order.source;
@@ -169,7 +170,7 @@ impl Pull<'_> {
         self.check_keys(&["variables.env".to_owned()])?;
         let name = &self.order.namespace;
         let variables = self.value("variables.env").unwrap_or_default();
-        let loaded = load_confined(path, root, name, &variables, |text| eprint!("{text}"))?;
+        let loaded = load_confined(path, root, name, &variables, write_stderr)?;
         ensure!(
             loaded.project.builds().is_empty(),
             "a service has `build`, and a server builds no images: push the image, and name it"
@@ -277,7 +278,7 @@ fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
     let mut is_complete = true;
     let read = manifests::read(&files, false, |error| {
         is_complete = false;
-        eprintln!("{}", errors::describe(error));
+        write_stderr(&format!("{}\n", errors::describe(error)));
     });
     ensure!(is_complete, "not all files could be read");
     let mut seen = std::collections::BTreeMap::new();

@@ -11,6 +11,7 @@ use std::{
 use anyhow::{Context as _, anyhow, ensure};
 use http::{Request, header};
 use skep_api::Application;
+use skep_deploy::fleet::channel::{offer_file, release_path, report_file};
 use skep_deploy_bundle::Bundle;
 use skep_deploy_pull_plan::Order;
 use skep_http::FetchError;
@@ -18,7 +19,6 @@ use skep_image_registry::Digest;
 use skep_sys::file::{self, Durability, Mode};
 
 use super::download;
-use crate::fleet::channel::{offer_file, release_path, report_file};
 
 /// Below the server's timeout for polling a source.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(45);

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use anyhow::ensure;
 
 /// The most bytes of a download, and of the files in it.
-pub const BYTES_MAX: u64 = 1 << 30;
+pub(crate) const BYTES_MAX: u64 = 1 << 30;
 const FILES_MAX: u64 = 200_000;
 
 /// Counts the files that are about to be written.

@@ -1,0 +1,127 @@
+//! The frame of the process: its input, resource limits, connection and scratch directory.
+
+use std::{
+    fs, io,
+    sync::{Arc, Mutex},
+};
+
+use anyhow::Context as _;
+use base64::{Engine, prelude::BASE64_STANDARD};
+use nix::{
+    sys::{
+        resource::{Resource, getrlimit, setrlimit},
+        signal::{Signal, kill},
+    },
+    unistd::Pid,
+};
+use serde_json::json;
+use skep_client::{Context, Options};
+use skep_deploy::{fleet::one_line, redact::Redactor};
+use skep_deploy_pull_plan::{Access, Order, Outcome, Work};
+use skep_sys::Locked;
+
+use crate::{
+    reporter::{Quiet, write_stderr},
+    source,
+    work::work_in_cluster,
+};
+
+/// For this process and for each that it starts.
+const MEMORY_BYTES_MAX: u64 = 1 << 30;
+const PROCESSOR_SECONDS_MAX: u64 = 120;
+
+/// Carries out the [`Order`] on standard input, and returns the [`Outcome`] as JSON for standard output. This takes over the process:
+/// it sets resource limits and the working directory, and kills the process group when standard input ends.
+///
+/// # Errors
+/// If the source or the cluster cannot be reached, or refuses.
+pub async fn run() -> anyhow::Result<String> {
+    let line = io::stdin().lines().next().transpose()?.unwrap_or_default();
+    let order: Order = serde_json::from_str(&line)
+        .context("this command is for servers: `skep app sync` has a source pulled")?;
+    limit(&order)?;
+    source::prepare_directory(&order)?;
+    let outcome = match &order.work {
+        None => source::offer(&order).await.map(Outcome::Offered),
+        Some((work, access)) => redacted_work(&order, work, access).await,
+    };
+    fs::remove_file(order.directory.join("config")).ok();
+    fs::remove_dir_all(order.directory.join("home")).ok();
+    // Only if they are empty: a revision may wait there.
+    fs::remove_dir(order.directory.join("tree")).ok();
+    fs::remove_dir(&order.directory).ok();
+    Ok(serde_json::to_string(&outcome?)?)
+}
+
+fn limit(order: &Order) -> anyhow::Result<()> {
+    let mut limits = vec![
+        (Resource::RLIMIT_DATA, MEMORY_BYTES_MAX),
+        (Resource::RLIMIT_CORE, 0),
+    ];
+    // A bundle is as large as its images.
+    if !order.source.has_bundles() {
+        limits.extend([
+            (Resource::RLIMIT_FSIZE, source::BYTES_MAX),
+            (Resource::RLIMIT_CPU, PROCESSOR_SECONDS_MAX),
+        ]);
+    }
+    for (resource, most) in limits {
+        let most = most.min(getrlimit(resource)?.1);
+        setrlimit(resource, most, most)?;
+    }
+    // The kernel is to end this process before the server; a sandbox that refuses only loses that.
+    fs::write("/proc/self/oom_score_adj", "1000").ok();
+    std::thread::spawn(|| {
+        io::copy(&mut io::stdin(), &mut io::sink()).ok();
+        // The server has ended. It has given this process a group of its own.
+        kill(Pid::from_raw(-nix::unistd::getpid().as_raw()), Signal::SIGKILL).ok();
+    });
+    Ok(())
+}
+
+/// The causes go into the application's status, its events and the server's log.
+async fn redacted_work(order: &Order, work: &Work, access: &Access) -> anyhow::Result<Outcome> {
+    let reporter = Arc::new(Quiet {
+        redactor: Redactor::of(order.values.iter().flat_map(|values| values.values())),
+        warnings: Mutex::default(),
+    });
+    let ctx = connect(order, access, reporter.clone())?;
+    match Box::pin(work_in_cluster(&ctx, order, work)).await {
+        Ok(Outcome::Rejected(why)) => Ok(Outcome::Rejected(ctx.redact(&why))),
+        Ok(Outcome::Unapplied(why)) => Ok(Outcome::Unapplied(ctx.redact(&why))),
+        Ok(installed @ Outcome::Installed(_)) => {
+            for warning in &*reporter.warnings.locked() {
+                write_stderr(&format!("{warning}\n"));
+            }
+            Ok(installed)
+        }
+        Ok(outcome) => Ok(outcome),
+        Err(error) => anyhow::bail!(ctx.redact(&one_line(&error))),
+    }
+}
+
+/// Helm reads the same file.
+fn connect(order: &Order, access: &Access, reporter: Arc<Quiet>) -> anyhow::Result<Context> {
+    let cluster =
+        json!({ "server": access.server, "certificate-authority-data": BASE64_STANDARD.encode(&access.ca) });
+    let config = json!({
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{ "name": "pull", "cluster": cluster }],
+        "users": [{ "name": "pull", "user": { "token": access.token } }],
+        "contexts": [{ "name": "pull", "context": { "cluster": "pull", "user": "pull", "namespace": order.namespace } }],
+        "current-context": "pull",
+    });
+    let path = order.directory.join("config");
+    skep_sys::file::replace(
+        &path,
+        config.to_string(),
+        skep_sys::file::Mode::Exact(0o600),
+        skep_sys::file::Durability::Cached,
+    )?;
+    let options = Options {
+        config: Some(path),
+        ..Options::default()
+    };
+    Context::new(options, reporter)
+}
