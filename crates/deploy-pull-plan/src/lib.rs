@@ -4,6 +4,6 @@ mod protocol;
 mod revision;
 mod site_report;
 
-pub use protocol::{Access, Order, Outcome, Work};
+pub use protocol::{Access, Outcome, PullSpec, Work};
 pub use revision::{choose_revision, short_revision};
 pub use site_report::SiteReport;

@@ -11,7 +11,7 @@ use crate::site_report::SiteReport;
 
 /// One line of JSON on the standard input of the process, which ends when that is closed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Order {
+pub struct PullSpec {
     /// Of the application.
     pub namespace: String,
     /// Of the application.
@@ -46,7 +46,7 @@ pub enum Work {
     /// Compares the objects with the last release.
     Compare {
         /// True to undo the differences.
-        mend: bool,
+        self_heal: bool,
     },
 }
 
@@ -81,7 +81,7 @@ pub enum Outcome {
         /// The first of those that differ.
         drift: Vec<String>,
         /// The first of those that were restored.
-        mended: Vec<String>,
+        healed: Vec<String>,
     },
 }
 

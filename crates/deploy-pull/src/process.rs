@@ -17,11 +17,11 @@ use nix::{
 use serde_json::json;
 use skep_client::{Context, Options};
 use skep_deploy::{fleet::one_line, redact::Redactor};
-use skep_deploy_pull_plan::{Access, Order, Outcome, Work};
+use skep_deploy_pull_plan::{Access, Outcome, PullSpec, Work};
 use skep_sys::Locked;
 
 use crate::{
-    reporter::{Quiet, write_stderr},
+    reporter::{QuietReporter, write_stderr},
     source,
     work::work_in_cluster,
 };
@@ -30,36 +30,36 @@ use crate::{
 const MEMORY_BYTES_MAX: u64 = 1 << 30;
 const PROCESSOR_SECONDS_MAX: u64 = 120;
 
-/// Carries out the [`Order`] on standard input, and returns the [`Outcome`] as JSON for standard output. This takes over the process:
+/// Carries out the [`PullSpec`] on standard input, and returns the [`Outcome`] as JSON for standard output. This takes over the process:
 /// it sets resource limits and the working directory, and kills the process group when standard input ends.
 ///
 /// # Errors
 /// If the source or the cluster cannot be reached, or refuses.
 pub async fn run() -> anyhow::Result<String> {
     let line = io::stdin().lines().next().transpose()?.unwrap_or_default();
-    let order: Order = serde_json::from_str(&line)
+    let spec: PullSpec = serde_json::from_str(&line)
         .context("this command is for servers: `skep app sync` has a source pulled")?;
-    limit(&order)?;
-    source::prepare_directory(&order)?;
-    let outcome = match &order.work {
-        None => source::offer(&order).await.map(Outcome::Offered),
-        Some((work, access)) => redacted_work(&order, work, access).await,
+    limit(&spec)?;
+    source::prepare_directory(&spec)?;
+    let outcome = match &spec.work {
+        None => source::offer(&spec).await.map(Outcome::Offered),
+        Some((work, access)) => redacted_work(&spec, work, access).await,
     };
-    fs::remove_file(order.directory.join("config")).ok();
-    fs::remove_dir_all(order.directory.join("home")).ok();
+    fs::remove_file(spec.directory.join("config")).ok();
+    fs::remove_dir_all(spec.directory.join("home")).ok();
     // Only if they are empty: a revision may wait there.
-    fs::remove_dir(order.directory.join("tree")).ok();
-    fs::remove_dir(&order.directory).ok();
+    fs::remove_dir(spec.directory.join("tree")).ok();
+    fs::remove_dir(&spec.directory).ok();
     Ok(serde_json::to_string(&outcome?)?)
 }
 
-fn limit(order: &Order) -> anyhow::Result<()> {
+fn limit(spec: &PullSpec) -> anyhow::Result<()> {
     let mut limits = vec![
         (Resource::RLIMIT_DATA, MEMORY_BYTES_MAX),
         (Resource::RLIMIT_CORE, 0),
     ];
     // A bundle is as large as its images.
-    if !order.source.has_bundles() {
+    if !spec.source.has_bundles() {
         limits.extend([
             (Resource::RLIMIT_FSIZE, source::BYTES_MAX),
             (Resource::RLIMIT_CPU, PROCESSOR_SECONDS_MAX),
@@ -80,13 +80,13 @@ fn limit(order: &Order) -> anyhow::Result<()> {
 }
 
 /// The causes go into the application's status, its events and the server's log.
-async fn redacted_work(order: &Order, work: &Work, access: &Access) -> anyhow::Result<Outcome> {
-    let reporter = Arc::new(Quiet {
-        redactor: Redactor::of(order.values.iter().flat_map(|values| values.values())),
+async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow::Result<Outcome> {
+    let reporter = Arc::new(QuietReporter {
+        redactor: Redactor::of(spec.values.iter().flat_map(|values| values.values())),
         warnings: Mutex::default(),
     });
-    let ctx = connect(order, access, reporter.clone())?;
-    match Box::pin(work_in_cluster(&ctx, order, work)).await {
+    let ctx = connect(spec, access, reporter.clone())?;
+    match Box::pin(work_in_cluster(&ctx, spec, work)).await {
         Ok(Outcome::Rejected(why)) => Ok(Outcome::Rejected(ctx.redact(&why))),
         Ok(Outcome::Unapplied(why)) => Ok(Outcome::Unapplied(ctx.redact(&why))),
         Ok(installed @ Outcome::Installed(_)) => {
@@ -101,7 +101,7 @@ async fn redacted_work(order: &Order, work: &Work, access: &Access) -> anyhow::R
 }
 
 /// Helm reads the same file.
-fn connect(order: &Order, access: &Access, reporter: Arc<Quiet>) -> anyhow::Result<Context> {
+fn connect(spec: &PullSpec, access: &Access, reporter: Arc<QuietReporter>) -> anyhow::Result<Context> {
     let cluster =
         json!({ "server": access.server, "certificate-authority-data": BASE64_STANDARD.encode(&access.ca) });
     let config = json!({
@@ -109,10 +109,10 @@ fn connect(order: &Order, access: &Access, reporter: Arc<Quiet>) -> anyhow::Resu
         "kind": "Config",
         "clusters": [{ "name": "pull", "cluster": cluster }],
         "users": [{ "name": "pull", "user": { "token": access.token } }],
-        "contexts": [{ "name": "pull", "context": { "cluster": "pull", "user": "pull", "namespace": order.namespace } }],
+        "contexts": [{ "name": "pull", "context": { "cluster": "pull", "user": "pull", "namespace": spec.namespace } }],
         "current-context": "pull",
     });
-    let path = order.directory.join("config");
+    let path = spec.directory.join("config");
     skep_sys::file::replace(
         &path,
         config.to_string(),

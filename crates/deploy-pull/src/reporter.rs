@@ -13,12 +13,12 @@ use skep_sys::Locked;
 
 /// Standard output is for the outcome, and standard error for the causes of a failure or the warnings of an installation.
 #[derive(Debug)]
-pub(crate) struct Quiet {
+pub(crate) struct QuietReporter {
     pub redactor: Redactor,
     pub warnings: Mutex<BTreeSet<String>>,
 }
 
-impl Reporter for Quiet {
+impl Reporter for QuietReporter {
     fn print(&self, _: &str) -> anyhow::Result<()> {
         Ok(())
     }

@@ -8,7 +8,7 @@ use skep_deploy::{
     fleet::one_line,
     release::{InstallOptions, is_transient},
 };
-use skep_deploy_pull_plan::{Order, Outcome, Work, short_revision};
+use skep_deploy_pull_plan::{Outcome, PullSpec, Work, short_revision};
 
 use crate::{
     install::Pull,
@@ -19,13 +19,13 @@ use crate::{
 /// More objects with drift are not named.
 const DRIFT_NAMED_MAX: usize = 10;
 
-pub(crate) async fn work_in_cluster(ctx: &Context, order: &Order, work: &Work) -> anyhow::Result<Outcome> {
-    let source = &order.source;
+pub(crate) async fn work_in_cluster(ctx: &Context, spec: &PullSpec, work: &Work) -> anyhow::Result<Outcome> {
+    let source = &spec.source;
     let account = &source.service_account_name;
-    let app = errors::if_permitted(app::get(ctx, &order.name).await)?.with_context(|| {
+    let app = errors::if_permitted(app::get(ctx, &spec.name).await)?.with_context(|| {
         format!(
             "the ServiceAccount {account} needs at least the role `edit` in {}",
-            order.namespace
+            spec.namespace
         )
     })?;
     let options = InstallOptions {
@@ -42,9 +42,9 @@ pub(crate) async fn work_in_cluster(ctx: &Context, order: &Order, work: &Work) -
         dry_run: false,
     };
     let (revision, may_switch, not_before) = match work {
-        Work::Compare { mend } => {
+        Work::Compare { self_heal } => {
             app::finish_pruning(ctx, &app, &options).await?;
-            return compare(ctx, &app, mend.then_some(options)).await;
+            return compare(ctx, &app, self_heal.then_some(options)).await;
         }
         Work::Pull {
             revision,
@@ -52,7 +52,7 @@ pub(crate) async fn work_in_cluster(ctx: &Context, order: &Order, work: &Work) -
             not_before,
         } => (revision, *may_switch, *not_before),
     };
-    let (fetched, signed_at) = match source::fetch(order, revision, &app).await {
+    let (fetched, signed_at) = match source::fetch(spec, revision, &app).await {
         Err(error) if error.is::<Unacceptable>() => {
             return Ok(Outcome::Rejected(error.root_cause().to_string()));
         }
@@ -82,7 +82,7 @@ pub(crate) async fn work_in_cluster(ctx: &Context, order: &Order, work: &Work) -
     };
     let pull = Pull {
         ctx,
-        order,
+        spec,
         app,
         options,
         title,
@@ -111,8 +111,12 @@ fn check_age(signed_at: Option<Time>, not_before: Option<Time>, app: &Applicatio
     Ok(())
 }
 
-async fn compare(ctx: &Context, app: &Application, mend: Option<InstallOptions>) -> anyhow::Result<Outcome> {
-    let mut mended = Vec::new();
+async fn compare(
+    ctx: &Context,
+    app: &Application,
+    self_heal: Option<InstallOptions>,
+) -> anyhow::Result<Outcome> {
+    let mut healed = Vec::new();
     // Else somebody is installing it, or applying it again would fail again.
     if app
         .spec
@@ -122,7 +126,7 @@ async fn compare(ctx: &Context, app: &Application, mend: Option<InstallOptions>)
     {
         return Ok(Outcome::Compared {
             drift: Vec::new(),
-            mended,
+            healed,
         });
     }
     let drifted = async || {
@@ -134,7 +138,7 @@ async fn compare(ctx: &Context, app: &Application, mend: Option<InstallOptions>)
         anyhow::Ok(Vec::from_iter(names))
     };
     let mut drift = drifted().await?;
-    if let Some(options) = mend.filter(|_| !drift.is_empty()) {
+    if let Some(options) = self_heal.filter(|_| !drift.is_empty()) {
         let options = InstallOptions {
             wait: false,
             roll_back: false,
@@ -146,8 +150,8 @@ async fn compare(ctx: &Context, app: &Application, mend: Option<InstallOptions>)
             ..options
         };
         app::sync(ctx, app, &options).await?;
-        mended = std::mem::replace(&mut drift, drifted().await?);
-        mended.retain(|name| !drift.contains(name));
+        healed = std::mem::replace(&mut drift, drifted().await?);
+        healed.retain(|name| !drift.contains(name));
     }
-    Ok(Outcome::Compared { drift, mended })
+    Ok(Outcome::Compared { drift, healed })
 }

@@ -12,12 +12,12 @@ use skep_deploy::{
     release::{InstallOptions, Request},
 };
 use skep_deploy_bundle::Bundle;
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 
 /// One revision on its way into the cluster.
 pub(crate) struct Pull<'a> {
     pub ctx: &'a Context,
-    pub order: &'a Order,
+    pub spec: &'a PullSpec,
     pub app: Application,
     pub options: InstallOptions,
     /// For the history.
@@ -38,7 +38,7 @@ impl Pull<'_> {
         let mut content = bundle::request(last, &Site::default())?.content;
         let is_empty = content.manifests.is_empty() && charts.is_empty();
         ensure!(
-            !is_empty || self.order.source.upgrade_skep,
+            !is_empty || self.spec.source.upgrade_skep,
             "the bundle has no objects, and nothing was deleted: spec.source.upgradeSkep takes its programs"
         );
         content.values = charts
@@ -67,7 +67,7 @@ impl Pull<'_> {
     /// Without a Secret for them, the values that the site has given by hand stay in use.
     fn request(&self, content: Content) -> Request<'static> {
         Request {
-            forgets_values: self.order.values.is_some(),
+            forgets_values: self.spec.values.is_some(),
             is_exclusive: true,
             ..Request::new(
                 Origin::next_of(&self.app, ReleaseMethod::Manifests, self.title.clone()),
@@ -77,16 +77,16 @@ impl Pull<'_> {
     }
 
     fn value(&self, key: &str) -> Option<String> {
-        self.order.values.as_ref()?.get(key).cloned()
+        self.spec.values.as_ref()?.get(key).cloned()
     }
 
     /// A key that is not `known` is an error, as the site would silently run without it.
     fn check_keys(&self, known: &[String]) -> anyhow::Result<()> {
-        let mut keys = self.order.values.iter().flat_map(|values| values.keys());
+        let mut keys = self.spec.values.iter().flat_map(|values| values.keys());
         match keys.find(|key| !known.contains(key)) {
             Some(key) => anyhow::bail!(
                 "the Secret {} has the key {key}, but this release takes only {}",
-                self.order.source.values_secret_name,
+                self.spec.source.values_secret_name,
                 known.join(", ")
             ),
             None => Ok(()),

@@ -51,7 +51,7 @@ impl Pull<'_> {
     pub(crate) async fn tree(&self, root: &Path, may_switch: bool) -> anyhow::Result<()> {
         // Messages then name files as the repository does.
         std::env::set_current_dir(root)?;
-        let source = &self.order.source;
+        let source = &self.spec.source;
         let path = path_of(source);
         ensure!(
             path.exists(),
@@ -68,7 +68,7 @@ impl Pull<'_> {
             tokio::time::timeout(RENDER_TIMEOUT, self.chart(&path))
                 .await
                 .context("the chart is not rendered after 2 minutes")??
-        } else if let Some(manifests) = render(&path, root, &self.order.namespace) {
+        } else if let Some(manifests) = render(&path, root, &self.spec.namespace) {
             self.manifests(manifests?)?
         } else {
             return self.compose(&path, root, may_switch).await;
@@ -85,7 +85,7 @@ impl Pull<'_> {
 
     fn manifests(&self, mut manifests: Vec<Value>) -> anyhow::Result<Content> {
         // It exists, and the role `edit` may not write it.
-        let own = serde_json::json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": self.order.namespace } });
+        let own = serde_json::json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": self.spec.namespace } });
         manifests.retain(|manifest| *manifest != own);
         ensure!(
             !manifests.is_empty(),
@@ -100,15 +100,15 @@ impl Pull<'_> {
     async fn chart(&self, path: &Path) -> anyhow::Result<Content> {
         self.check_keys(&["values.yaml".to_owned()])?;
         let helm = Helm::find(self.ctx, None).context("the server has no Helm")?;
-        let order = self.order;
+        let spec = self.spec;
         let mut chart = Packaged::read(
             &helm,
             &path.canonicalize()?,
-            Some(&order.name),
-            Some(order.namespace.clone()),
+            Some(&spec.name),
+            Some(spec.namespace.clone()),
         )
         .await?;
-        let mut values = order
+        let mut values = spec
             .source
             .values_files
             .iter()
@@ -132,8 +132,8 @@ impl Pull<'_> {
 
     /// A namespace has one stack, and a release would prune the services of another one.
     async fn check_stack_is_own(&self) -> anyhow::Result<()> {
-        let name = &self.order.name;
-        let namespace = &self.order.namespace;
+        let name = &self.spec.name;
+        let namespace = &self.spec.namespace;
         let has_stack = |app: &Application| {
             app.spec
                 .releases
@@ -168,7 +168,7 @@ impl Pull<'_> {
     /// The stack is the application's namespace.
     async fn compose(&self, path: &Path, root: &Path, may_switch: bool) -> anyhow::Result<()> {
         self.check_keys(&["variables.env".to_owned()])?;
-        let name = &self.order.namespace;
+        let name = &self.spec.namespace;
         let variables = self.value("variables.env").unwrap_or_default();
         let loaded = load_confined(path, root, name, &variables, write_stderr)?;
         ensure!(

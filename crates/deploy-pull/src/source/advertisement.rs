@@ -1,28 +1,28 @@
-//! Reads a repository's references with one HTTP request, as gitprotocol-http(5) describes it. Most looks at a source find nothing new,
+//! Reads a repository's references with one HTTP request, as gitprotocol-http(5) describes it. Most polls of a source find nothing new,
 //! and starting `git` with its TLS library costs ten times as much.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, StatusCode};
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 
 use super::download;
 
-/// Leaves most of the time of a look to Git.
+/// Leaves most of the time of a poll to Git.
 const TIMEOUT: Duration = Duration::from_secs(15);
 const BYTES_MAX: usize = 16 << 20;
 
 /// The same text as [`super::git::Git::references`]. `None` for anything but a complete answer of a smart server: Git then follows
 /// redirects, and explains failures.
-pub(super) async fn references(order: &Order, repository: &str) -> Option<String> {
+pub(super) async fn references(spec: &PullSpec, repository: &str) -> Option<String> {
     repository.starts_with("http").then_some(())?;
     let url = format!(
         "{}/info/refs?service=git-upload-pack",
         repository.trim_end_matches('/')
     );
     let request = Request::get(url).body(Bytes::new()).ok()?;
-    let response = download::ask(order, request, TIMEOUT, BYTES_MAX).await.ok()?;
+    let response = download::request(spec, request, TIMEOUT, BYTES_MAX).await.ok()?;
     let body = response
         .body()
         .strip_prefix(b"001e# service=git-upload-pack\n0000");

@@ -5,7 +5,7 @@ use std::{fs, io::Write, path::Path};
 use anyhow::{Context as _, ensure};
 use flate2::read::GzDecoder;
 use futures::TryStreamExt;
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 use skep_image_registry::{Auth, Credentials, Reference, Remote, Source, fetch_manifest, verified};
 
 use super::tree::{BYTES_MAX, Budget};
@@ -14,17 +14,17 @@ use super::tree::{BYTES_MAX, Budget};
 const HELM_CHART: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 
 /// `NAME@DIGEST`.
-pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
-    let image: Reference = order.source.oci.parse()?;
-    let digest = fetch_manifest(&remote(order), &image).await?.digest;
+pub(super) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
+    let image: Reference = spec.source.oci.parse()?;
+    let digest = fetch_manifest(&remote(spec), &image).await?.digest;
     Ok(format!("{}@{digest}", image.tag().unwrap_or(image.path())))
 }
 
-pub(super) async fn unpack(order: &Order, revision: &str, root: &Path) -> anyhow::Result<()> {
+pub(super) async fn unpack(spec: &PullSpec, revision: &str, root: &Path) -> anyhow::Result<()> {
     let digest = revision.rsplit('@').next().unwrap_or_default().parse()?;
-    let remote = remote(order);
-    let image = order.source.oci.parse::<Reference>()?.at(digest);
-    let keys = super::public_keys(order)?;
+    let remote = remote(spec);
+    let image = spec.source.oci.parse::<Reference>()?.at(digest);
+    let keys = super::public_keys(spec)?;
     if !keys.is_empty() {
         let signature = skep_image_policy::verify(&remote, &image, &digest, &keys).await;
         signature.map_err(|error| anyhow::anyhow!("the artifact {error}"))?;
@@ -36,7 +36,7 @@ pub(super) async fn unpack(order: &Order, revision: &str, root: &Path) -> anyhow
         .filter(|layer| layer.media_type.ends_with("gzip"));
     let layer = layer.context("the artifact's first layer is no gzipped tar file")?;
     ensure!(layer.size < BYTES_MAX, "the artifact is larger than 1 GiB");
-    let mut file = tempfile::tempfile_in(&order.directory)?;
+    let mut file = tempfile::tempfile_in(&spec.directory)?;
     let mut content = verified(remote.blob(&image, layer, 0).await?, layer);
     while let Some(bytes) = content.try_next().await? {
         file.write_all(&bytes)?;
@@ -73,14 +73,14 @@ fn extract(file: fs::File, root: &Path, skipped: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn remote(order: &Order) -> Remote {
+fn remote(spec: &PullSpec) -> Remote {
     Remote::new(
-        super::login(order).map_or(Auth::Anonymous, |(username, password)| {
+        super::login(spec).map_or(Auth::Anonymous, |(username, password)| {
             Auth::Given(Credentials {
                 username: username.to_owned(),
                 password: password.to_owned(),
             })
         }),
     )
-    .with_ca(order.credentials.get("ca.crt").cloned().unwrap_or_default())
+    .with_ca(spec.credentials.get("ca.crt").cloned().unwrap_or_default())
 }

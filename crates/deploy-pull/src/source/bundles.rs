@@ -5,19 +5,19 @@ use std::{fs, path::Path};
 use anyhow::{Context as _, bail};
 use skep_deploy::bundle::created;
 use skep_deploy_bundle::{Bundle, Trust};
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 
 /// The most files that are opened.
 const BUNDLES_MAX: usize = 100;
 
 /// `NAME@ID` of the newest bundle; empty if there is none.
-pub(super) fn offer(order: &Order) -> anyhow::Result<String> {
-    let bundles = all(order)?;
+pub(super) fn offer(spec: &PullSpec) -> anyhow::Result<String> {
+    let bundles = all(spec)?;
     Ok(bundles.last().map(Bundle::revision).unwrap_or_default())
 }
 
-pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<Vec<Bundle>> {
-    let mut bundles = all(order)?;
+pub(super) fn find(spec: &PullSpec, revision: &str) -> anyhow::Result<Vec<Bundle>> {
+    let mut bundles = all(spec)?;
     let mut chain = Vec::new();
     let mut next = bundles.iter().position(|bundle| bundle.revision() == revision);
     while let Some(index) = next {
@@ -37,8 +37,8 @@ pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<Vec<Bundle>>
 }
 
 /// For the names of this application's bundles.
-pub(super) fn pattern(order: &Order) -> anyhow::Result<glob::Pattern> {
-    let pattern = Some(order.source.path.trim_end_matches(".bundle")).filter(|pattern| !pattern.is_empty());
+pub(super) fn pattern(spec: &PullSpec) -> anyhow::Result<glob::Pattern> {
+    let pattern = Some(spec.source.path.trim_end_matches(".bundle")).filter(|pattern| !pattern.is_empty());
     glob::Pattern::new(pattern.unwrap_or("*")).context("spec.source.path")
 }
 
@@ -49,10 +49,10 @@ pub(super) fn is_absent(error: &std::io::Error) -> bool {
 
 /// The signed bundles of this application, oldest first. The pattern is matched against the signed name, so that a renamed
 /// bundle of another application does not take this one's place.
-fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
-    let directory = Path::new(&order.source.folder);
-    let keys = super::public_keys(order)?;
-    let wanted = pattern(order)?;
+fn all(spec: &PullSpec) -> anyhow::Result<Vec<Bundle>> {
+    let directory = Path::new(&spec.source.folder);
+    let keys = super::public_keys(spec)?;
+    let wanted = pattern(spec)?;
     let entries = match fs::read_dir(directory) {
         Err(error) if is_absent(&error) => return Ok(Vec::new()),
         entries => entries.with_context(|| format!("cannot read {}", directory.display()))?,

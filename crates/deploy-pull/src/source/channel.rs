@@ -13,7 +13,7 @@ use http::{Request, header};
 use skep_api::Application;
 use skep_deploy::fleet::channel::{offer_file, release_path, report_file};
 use skep_deploy_bundle::Bundle;
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 use skep_http::FetchError;
 use skep_image_registry::Digest;
 use skep_sys::file::{self, Durability, Mode};
@@ -30,11 +30,11 @@ const ANSWER_BYTES_MAX: usize = 4096;
 const CHAIN_MAX: usize = 100;
 
 /// Empty if the channel has no release for this site yet.
-pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
-    let request = Request::post(url(order, "report"))
+pub(super) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
+    let request = Request::post(url(spec, "report"))
         .header(header::CONTENT_TYPE, "application/json")
-        .body(serde_json::to_vec(&order.report)?.into())?;
-    let response = download::ask(order, request, REPORT_TIMEOUT, ANSWER_BYTES_MAX)
+        .body(serde_json::to_vec(&spec.report)?.into())?;
+    let response = download::request(spec, request, REPORT_TIMEOUT, ANSWER_BYTES_MAX)
         .await
         .map_err(|error| match &error {
             FetchError::Connect(cause) if cause.is_tls() => {
@@ -54,16 +54,16 @@ pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
 }
 
 /// A stick that is not meant for this site is not written to. An unchanged report is not rewritten.
-pub(super) fn offer_on_stick(order: &Order) -> anyhow::Result<String> {
-    let directory = Path::new(&order.source.folder);
-    let site = &order.source.site;
+pub(super) fn offer_on_stick(spec: &PullSpec) -> anyhow::Result<String> {
+    let directory = Path::new(&spec.source.folder);
+    let site = &spec.source.site;
     let offer = offer_file(directory, site);
     let report = report_file(directory, site);
     let text = match read_start(&offer) {
         Err(error) if super::bundles::is_absent(&error) => return Ok(String::new()),
         text => text.with_context(|| format!("cannot read {}", offer.display()))?,
     };
-    let json = serde_json::to_string(&order.report)?;
+    let json = serde_json::to_string(&spec.report)?;
     if read_start(&report).ok().as_ref() != Some(&json) {
         match file::replace(&report, json, Mode::Umask, Durability::Synced) {
             // A disc, or a stick that the system has mounted so, still brings its release.
@@ -75,8 +75,8 @@ pub(super) fn offer_on_stick(order: &Order) -> anyhow::Result<String> {
 }
 
 /// Downloads a revision, and its bases up to one that a kept release was installed from: the cluster has that one's layers.
-pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> anyhow::Result<Vec<Bundle>> {
-    let directory = order.directory.join("download");
+pub(super) async fn fetch(spec: &PullSpec, revision: &str, app: &Application) -> anyhow::Result<Vec<Bundle>> {
+    let directory = spec.directory.join("download");
     fs::create_dir_all(&directory)?;
     let is_kept = |id: &Digest| {
         app.spec
@@ -92,8 +92,8 @@ pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> a
             "it follows {CHAIN_MAX} deltas that this site lacks: publish a complete bundle"
         );
         let bundle = download::bundle(
-            order,
-            &url(order, &release_path(&id.hex())),
+            spec,
+            &url(spec, &release_path(&id.hex())),
             &directory.join(id.hex()),
             None,
         )
@@ -120,14 +120,14 @@ pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> a
     }
     let name = &chain.last().context("the revision has no id")?.contents().name;
     ensure!(
-        super::bundles::pattern(order)?.matches(name),
+        super::bundles::pattern(spec)?.matches(name),
         "the bundle {name} does not fit spec.source.path"
     );
     Ok(chain)
 }
 
-fn url(order: &Order, path: &str) -> String {
-    format!("{}/{path}", order.source.channel.trim_end_matches('/'))
+fn url(spec: &PullSpec, path: &str) -> String {
+    format!("{}/{path}", spec.source.channel.trim_end_matches('/'))
 }
 
 fn checked(text: &str) -> Option<String> {

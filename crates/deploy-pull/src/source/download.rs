@@ -13,7 +13,7 @@ use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
 use skep_client::format::size;
 use skep_deploy_bundle::{Bundle, Trust};
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 use skep_http::FetchError;
 use skep_image_registry::digest_of;
 use tokio::time::timeout;
@@ -24,18 +24,18 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 const REDIRECTS_MAX: usize = 5;
 
 /// A hash of the file's length and validators. It asks for one byte: signed URLs allow no HEAD.
-pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
-    revision(&get(order, &order.source.bundle, "bytes=0-0").await?)
+pub(super) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
+    revision(&get(spec, &spec.source.bundle, "bytes=0-0").await?)
 }
 
-pub(super) async fn fetch(order: &Order, revision: &str) -> anyhow::Result<Bundle> {
-    let directory = order.directory.join("download");
+pub(super) async fn fetch(spec: &PullSpec, revision: &str) -> anyhow::Result<Bundle> {
+    let directory = spec.directory.join("download");
     if !directory.join(revision).with_extension("bundle").exists() {
         super::renew(&directory)?;
     }
     bundle(
-        order,
-        &order.source.bundle,
+        spec,
+        &spec.source.bundle,
         &directory.join(revision),
         Some(revision),
     )
@@ -44,7 +44,7 @@ pub(super) async fn fetch(order: &Order, revision: &str) -> anyhow::Result<Bundl
 
 /// Downloads a bundle to `stem` with an extension, unless it is there. A file that can change has to be of the revision `expected`.
 pub(super) async fn bundle(
-    order: &Order,
+    spec: &PullSpec,
     url: &str,
     stem: &Path,
     expected: Option<&str>,
@@ -53,7 +53,7 @@ pub(super) async fn bundle(
     let partial = stem.with_extension("bundle");
     if !complete.exists() {
         let is_resumed = partial.exists();
-        download(order, url, expected, &partial).await?;
+        download(spec, url, expected, &partial).await?;
         // A power cut can leave other bytes than those that were written.
         if is_resumed
             && async { Bundle::open(&partial, Trust::Anyone)?.verify(|_, _| {}).await }
@@ -65,7 +65,7 @@ pub(super) async fn bundle(
         }
         fs::write(&complete, "")?;
     }
-    let bundle = Bundle::open(&partial, Trust::Keys(&super::public_keys(order)?));
+    let bundle = Bundle::open(&partial, Trust::Keys(&super::public_keys(spec)?));
     bundle.map_err(|error| {
         anyhow::anyhow!(
             "{}",
@@ -77,18 +77,18 @@ pub(super) async fn bundle(
 }
 
 /// Sends a request with the source's login, and reads the whole answer. Redirects are not followed.
-pub(super) async fn ask(
-    order: &Order,
+pub(super) async fn request(
+    spec: &PullSpec,
     mut request: Request<Bytes>,
     timeout: Duration,
     body_bytes_max: usize,
 ) -> Result<Response<Bytes>, FetchError> {
-    if let Some(login) = authorization(order) {
+    if let Some(login) = authorization(spec) {
         let login = login.try_into().expect("Base64 is valid in a header");
         request.headers_mut().insert(AUTHORIZATION, login);
     }
     let options = skep_http::Options {
-        trust: trust(order),
+        trust: trust(spec),
         timeout,
         body_bytes_max,
     };
@@ -96,26 +96,26 @@ pub(super) async fn ask(
 }
 
 /// The machine's CAs, and that of the source's Secret.
-fn trust(order: &Order) -> skep_http::Trust {
-    let ca = order.credentials.get("ca.crt");
+fn trust(spec: &PullSpec) -> skep_http::Trust {
+    let ca = spec.credentials.get("ca.crt");
     ca.map(|pem| skep_http::Trust::MachineAnd(vec![pem.clone().into_bytes()]))
         .unwrap_or_default()
 }
 
 /// The value of the header `Authorization`.
-fn authorization(order: &Order) -> Option<String> {
-    let (username, password) = super::login(order)?;
+fn authorization(spec: &PullSpec) -> Option<String> {
+    let (username, password) = super::login(spec)?;
     Some(format!(
         "Basic {}",
         BASE64_STANDARD.encode(format!("{username}:{password}"))
     ))
 }
 
-async fn download(order: &Order, url: &str, expected: Option<&str>, path: &Path) -> anyhow::Result<()> {
+async fn download(spec: &PullSpec, url: &str, expected: Option<&str>, path: &Path) -> anyhow::Result<()> {
     let mut file = fs::OpenOptions::new().create(true).append(true).open(path)?;
     // A range that begins at the file's end would be refused.
     let mut length = file.metadata()?.len().saturating_sub(1);
-    let mut response = get(order, url, &format!("bytes={length}-")).await?;
+    let mut response = get(spec, url, &format!("bytes={length}-")).await?;
     let total = whole_length(&response)?;
     if let Some(expected) = expected {
         ensure!(revision(&response)? == expected, "the file has changed meanwhile");
@@ -131,7 +131,7 @@ async fn download(order: &Order, url: &str, expected: Option<&str>, path: &Path)
         total.saturating_sub(length) <= free / 2,
         "the bundle has {}, more than half of the room in {}: make room, or set TMPDIR for the server",
         size(total),
-        order.directory.parent().unwrap_or(path).display()
+        spec.directory.parent().unwrap_or(path).display()
     );
     let cut = "the download was cut off, and goes on with the next attempt";
     while let Some(frame) = timeout(STALL_TIMEOUT, response.frame()).await.context(cut)? {
@@ -168,14 +168,14 @@ fn header<'a>(response: &'a Response<Incoming>, name: &http::HeaderName) -> Opti
 }
 
 /// Follows redirects; only the source's own host gets the login.
-async fn get(order: &Order, url: &str, range: &str) -> anyhow::Result<Response<Incoming>> {
+async fn get(spec: &PullSpec, url: &str, range: &str) -> anyhow::Result<Response<Incoming>> {
     let first: Uri = url.parse()?;
-    let trust = trust(order);
+    let trust = trust(spec);
     let mut url = first.clone();
     for _ in 0..=REDIRECTS_MAX {
         let mut request = Request::get(&url).header(RANGE, range);
         let is_own_host = (url.scheme(), url.authority()) == (first.scheme(), first.authority());
-        if let Some(login) = authorization(order).filter(|_| is_own_host) {
+        if let Some(login) = authorization(spec).filter(|_| is_own_host) {
             request = request.header(AUTHORIZATION, login);
         }
         let connection = skep_http::connect(&url, &trust, CONNECT_TIMEOUT, CONNECT_TIMEOUT)

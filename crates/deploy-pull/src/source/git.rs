@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use skep_api::Time;
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::Command,
@@ -29,18 +29,18 @@ const CREDENTIAL_HELPER: &str =
 const SSH: &str = r#"ssh -F none -o BatchMode=yes -o IdentitiesOnly=yes -o IdentityAgent=none -o StrictHostKeyChecking=yes -o GlobalKnownHostsFile=none -o ConnectTimeout=30 -o ServerAliveInterval=20 -o UserKnownHostsFile="$SKEP_GIT/known_hosts" -i "$SKEP_GIT/identity""#;
 
 pub(super) struct Git<'a> {
-    order: &'a Order,
+    spec: &'a PullSpec,
     url: &'a str,
     /// For the repository and the keys; deleted at the end.
     directory: PathBuf,
 }
 
 impl<'a> Git<'a> {
-    pub(super) fn new(order: &'a Order, url: &'a str) -> anyhow::Result<Self> {
-        let directory = order.directory.join("git");
+    pub(super) fn new(spec: &'a PullSpec, url: &'a str) -> anyhow::Result<Self> {
+        let directory = spec.directory.join("git");
         super::renew(&directory)?;
         for name in ["identity", "known_hosts", "ca.crt"] {
-            if let Some(text) = order.credentials.get(name) {
+            if let Some(text) = spec.credentials.get(name) {
                 // OpenSSH refuses a key with Windows' line ends, or without the last one.
                 fs::write(
                     directory.join(name),
@@ -53,11 +53,7 @@ impl<'a> Git<'a> {
                 );
             }
         }
-        Ok(Self {
-            order,
-            url,
-            directory,
-        })
+        Ok(Self { spec, url, directory })
     }
 
     /// The output of `git ls-remote`, without the references of pull requests.
@@ -116,7 +112,7 @@ impl<'a> Git<'a> {
     /// Only the source's keys are known to `ssh-keygen` and `gpg`.
     async fn verify(&self, commit: &str) -> anyhow::Result<Option<Time>> {
         let mut signers = String::new();
-        let keys = &self.order.source.keys;
+        let keys = &self.spec.source.keys;
         if keys.is_empty() {
             return Ok(None);
         }
@@ -176,7 +172,7 @@ impl<'a> Git<'a> {
         let mut entries = BufReader::new(listing.stdout.take().expect("it is piped")).split(0);
         let mut budget = Budget::default();
         let used = Path::new(
-            self.order
+            self.spec
                 .source
                 .path
                 .trim_start_matches("./")
@@ -230,14 +226,14 @@ impl<'a> Git<'a> {
             ("gpg.ssh.allowedSignersFile".to_owned(), file("signers")),
         ];
         let mut command = Command::new("git");
-        if let Some((username, password)) = super::login(self.order) {
+        if let Some((username, password)) = super::login(self.spec) {
             let site = Vec::from_iter(self.url.split('/').take(3)).join("/");
             settings.push((format!("credential.{site}.helper"), CREDENTIAL_HELPER.to_owned()));
             command
                 .env("SKEP_USERNAME", username)
                 .env("SKEP_PASSWORD", password);
         }
-        if self.order.credentials.contains_key("ca.crt") {
+        if self.spec.credentials.contains_key("ca.crt") {
             command.env("GIT_SSL_CAINFO", file("ca.crt"));
         }
         command.env("GIT_CONFIG_COUNT", settings.len().to_string());

@@ -1,4 +1,4 @@
-//! The sources of applications: what each offers, and fetching that into the order's directory.
+//! The sources of applications: what each offers, and fetching that into the spec's directory.
 //!
 //! Nothing that arrives is trusted: sizes are bounded, signatures checked, and no link leads out of a tree.
 
@@ -21,7 +21,7 @@ use anyhow::{Context as _, ensure};
 use skep_api::{Application, PublicKey, Time};
 use skep_deploy::bundle::created;
 use skep_deploy_bundle::Bundle;
-use skep_deploy_pull_plan::Order;
+use skep_deploy_pull_plan::PullSpec;
 
 pub(crate) use self::tree::BYTES_MAX;
 
@@ -38,13 +38,13 @@ pub(crate) enum Fetched {
 #[error("{0}")]
 pub(crate) struct Unacceptable(String);
 
-/// Creates the order's directory, or checks that it is this user's alone: its parent is open to all.
+/// Creates the spec's directory, or checks that it is this user's alone: its parent is open to all.
 ///
 /// # Errors
 /// If somebody else has made it.
-pub(crate) fn prepare_directory(order: &Order) -> anyhow::Result<()> {
-    let directory = &order.directory;
-    let shown = order.directory.display();
+pub(crate) fn prepare_directory(spec: &PullSpec) -> anyhow::Result<()> {
+    let directory = &spec.directory;
+    let shown = spec.directory.display();
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => {
             return Err(error).context(format!("cannot create {shown}"));
@@ -58,22 +58,22 @@ pub(crate) fn prepare_directory(order: &Order) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The revision that the source offers now; for a repository, its references. A channel gets the order's report.
+/// The revision that the source offers now; for a repository, its references. A channel gets the spec's report.
 ///
 /// # Errors
 /// If the source is away, refuses, or has nothing.
-pub(crate) async fn offer(order: &Order) -> anyhow::Result<String> {
-    let source = &order.source;
+pub(crate) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
+    let source = &spec.source;
     match &source.git {
-        Some(git) => match advertisement::references(order, &git.url).await {
+        Some(git) => match advertisement::references(spec, &git.url).await {
             Some(references) => Ok(references),
-            None => git::Git::new(order, &git.url)?.references().await,
+            None => git::Git::new(spec, &git.url)?.references().await,
         },
-        None if !source.oci.is_empty() => artifact::offer(order).await,
-        None if !source.bundle.is_empty() => download::offer(order).await,
-        None if !source.channel.is_empty() => channel::offer(order).await,
-        None if !source.site.is_empty() => channel::offer_on_stick(order),
-        None => bundles::offer(order),
+        None if !source.oci.is_empty() => artifact::offer(spec).await,
+        None if !source.bundle.is_empty() => download::offer(spec).await,
+        None if !source.channel.is_empty() => channel::offer(spec).await,
+        None if !source.site.is_empty() => channel::offer_on_stick(spec),
+        None => bundles::offer(spec),
     }
 }
 
@@ -82,22 +82,22 @@ pub(crate) async fn offer(order: &Order) -> anyhow::Result<String> {
 /// # Errors
 /// If the source is away, the revision exceeds a limit, or no key has signed it.
 pub(crate) async fn fetch(
-    order: &Order,
+    spec: &PullSpec,
     revision: &str,
     app: &Application,
 ) -> anyhow::Result<(Fetched, Option<Time>)> {
-    let source = &order.source;
+    let source = &spec.source;
     if source.has_bundles() {
         let chain = match source.location().0 {
-            "folder" => bundles::find(order, revision)?,
-            "channel" => channel::fetch(order, revision, app).await?,
-            _ => vec![download::fetch(order, revision).await?],
+            "folder" => bundles::find(spec, revision)?,
+            "channel" => channel::fetch(spec, revision, app).await?,
+            _ => vec![download::fetch(spec, revision).await?],
         };
         let signed_at = chain.last().and_then(created);
         return Ok((Fetched::Bundles(chain), signed_at));
     }
-    let root = order.directory.join("tree");
-    let mark = order.directory.join("tree.json");
+    let root = spec.directory.join("tree");
+    let mark = spec.directory.join("tree.json");
     // A tree is not synced, so it counts until the next boot: after a power cut, an empty file would pass for dropped objects.
     let boot = skep_sys::boot_id();
     let label = serde_json::json!([revision, source.location(), source.keys, source.path, boot]);
@@ -110,8 +110,8 @@ pub(crate) async fn fetch(
     fs::remove_file(&mark).ok();
     renew(&root)?;
     let signed_at = match &source.git {
-        Some(git) => git::Git::new(order, &git.url)?.check_out(revision, &root).await?,
-        None => artifact::unpack(order, revision, &root).await.map(|()| None)?,
+        Some(git) => git::Git::new(spec, &git.url)?.check_out(revision, &root).await?,
+        None => artifact::unpack(spec, revision, &root).await.map(|()| None)?,
     };
     tree::confine(&root, &source.path)?;
     fs::write(&mark, serde_json::json!([label, signed_at]).to_string())?;
@@ -126,8 +126,8 @@ fn renew(directory: &Path) -> anyhow::Result<()> {
     Ok(fs::create_dir(directory)?)
 }
 
-fn public_keys(order: &Order) -> anyhow::Result<Vec<PublicKey>> {
-    Ok(order
+fn public_keys(spec: &PullSpec) -> anyhow::Result<Vec<PublicKey>> {
+    Ok(spec
         .source
         .keys
         .iter()
@@ -136,13 +136,12 @@ fn public_keys(order: &Order) -> anyhow::Result<Vec<PublicKey>> {
 }
 
 /// `username` and `password`, without the line break with which files end. A site logs in with its name.
-fn login(order: &Order) -> Option<(&str, &str)> {
+fn login(spec: &PullSpec) -> Option<(&str, &str)> {
     let text = |key: &str| {
-        order
-            .credentials
+        spec.credentials
             .get(key)
             .map(|text| text.trim_end_matches(['\r', '\n']))
     };
-    let site = Some(order.source.site.as_str()).filter(|site| !site.is_empty());
+    let site = Some(spec.source.site.as_str()).filter(|site| !site.is_empty());
     Some((site.or(text("username")).unwrap_or("git"), text("password")?))
 }

@@ -1,14 +1,14 @@
 //! Pulls the releases of applications that have a source.
 //!
 //! The server only decides. A process of its own fetches, renders and installs, through the API and with the rights of the source's
-//! ServiceAccount ([`process`]). While nothing changes, a run costs one look at the source, and writes nothing.
+//! ServiceAccount ([`process`]). While nothing changes, a run costs one poll of the source, and writes nothing.
 
-mod offers;
-mod order;
+mod polls;
 mod process;
+mod reconcile;
 mod slots;
+mod spec;
 mod status;
-mod turn;
 mod wakes;
 
 use std::{
@@ -21,10 +21,10 @@ use skep_api::{Application, Kind, ObjectKey};
 use skep_sys::Locked;
 
 use self::{
-    offers::Offers,
+    polls::Polls,
     process::Connections,
+    reconcile::{Memory, Reconcile},
     slots::Slots,
-    turn::{Memory, Turn},
     wakes::{Touched, Wakes},
 };
 use super::{
@@ -45,7 +45,7 @@ pub(super) struct Pulls {
     puller: Puller,
     /// See [`wakes::is_for`].
     server: Option<String>,
-    offers: Offers,
+    polls: Polls,
     slots: Slots,
     touched: Touched,
     memories: Mutex<BTreeMap<ObjectKey, Memory>>,
@@ -66,7 +66,7 @@ impl Pulls {
         Self {
             puller,
             server,
-            offers: Offers::default(),
+            polls: Polls::default(),
             slots: Slots::default(),
             touched: Touched::default(),
             memories: Mutex::default(),
@@ -91,12 +91,12 @@ impl Task for Pulls {
 
     async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Again, Failure> {
         let _slot = self.slots.take(&key.namespace).await;
-        Box::pin(self.take_turn(key)).await
+        Box::pin(self.reconcile_application(key)).await
     }
 }
 
 impl Pulls {
-    async fn take_turn(&self, key: ObjectKey) -> Result<Again, Failure> {
+    async fn reconcile_application(&self, key: ObjectKey) -> Result<Again, Failure> {
         let state = self.puller.replica.view();
         let memory = self.memories.locked().remove(&key);
         let app = state.get::<Application>(&key).cloned();
@@ -129,14 +129,14 @@ impl Pulls {
             }
             return Ok(Again::OnChange);
         };
-        let turn = Turn {
+        let reconcile = Reconcile {
             puller: &self.puller,
-            offers: &self.offers,
+            polls: &self.polls,
             app,
             source,
             memory: &mut memory,
         };
-        let again = turn.run().await;
+        let again = reconcile.run().await;
         self.memories.locked().insert(key, memory);
         again
     }

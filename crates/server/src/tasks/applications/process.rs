@@ -4,7 +4,7 @@ use std::{convert::Infallible, env, net::SocketAddr, time::Duration};
 
 use rustix::process::geteuid;
 use skep_api::{Application, Resource};
-use skep_deploy_pull_plan::{Access, Order, Outcome, Work};
+use skep_deploy_pull_plan::{Access, Outcome, PullSpec, Work};
 use skep_pki::Stream;
 use skep_proto::IssueTokenRequest;
 use skep_sys::child::{self, Capture, Input};
@@ -51,13 +51,13 @@ const VARIABLES: [&str; 10] = [
 /// Has the process work in the cluster. It is ended when the application loses its source, or that is suspended.
 pub(super) async fn work(
     puller: &Puller,
-    order: &Order,
+    spec: &PullSpec,
     work: Work,
 ) -> Result<(Outcome, Option<String>), String> {
-    let source = &order.source;
-    let limit = FETCH_TIMEOUT + 2 * order.source.time_limit();
+    let source = &spec.source;
+    let limit = FETCH_TIMEOUT + 2 * spec.source.time_limit();
     let request = IssueTokenRequest {
-        namespace: order.namespace.clone(),
+        namespace: spec.namespace.clone(),
         service_account: source.service_account_name.clone(),
         expiration_seconds: limit.as_secs().cast_signed(),
         ..IssueTokenRequest::default()
@@ -76,20 +76,20 @@ pub(super) async fn work(
         ca: issued.ca_bundle_pem,
         token: issued.token,
     };
-    let order = Order {
+    let spec = PullSpec {
         work: Some((work, access)),
-        ..order.clone()
+        ..spec.clone()
     };
     tokio::select! {
-        outcome = run(&order, limit) => outcome,
+        outcome = run(&spec, limit) => outcome,
         never = forward(listener, &puller.connections) => match never {},
-        () = withdrawn(&puller.replica, &order) => Err("it was stopped".to_owned()),
+        () = withdrawn(&puller.replica, &spec) => Err("it was stopped".to_owned()),
     }
 }
 
 /// Runs the process to its end. Only that for a directory, which an administrator has named, keeps the user of a server that is root.
 /// Returns its outcome and its warnings.
-pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Option<String>), String> {
+pub(super) async fn run(spec: &PullSpec, limit: Duration) -> Result<(Outcome, Option<String>), String> {
     let mut command = Command::new(PROGRAM);
     command.args(["app", "pull"]).env_clear().current_dir("/");
     command.envs(
@@ -97,11 +97,11 @@ pub(super) async fn run(order: &Order, limit: Duration) -> Result<(Outcome, Opti
             .into_iter()
             .filter_map(|name| Some((name, env::var_os(name)?))),
     );
-    command.env("HOME", order.directory.join("home"));
-    if geteuid().is_root() && order.source.folder.is_empty() {
+    command.env("HOME", spec.directory.join("home"));
+    if geteuid().is_root() && spec.source.folder.is_empty() {
         command.uid(NOBODY).gid(NOBODY);
     }
-    let line = serde_json::to_string(order).map_err(|error| error.to_string())? + "\n";
+    let line = serde_json::to_string(spec).map_err(|error| error.to_string())? + "\n";
     let options = child::Options {
         timeout: Some(limit),
         stdin: Input::KeptOpen(line.as_bytes()),
@@ -160,15 +160,15 @@ async fn forward(listener: TcpListener, connections: &Connections) -> Infallible
     }
 }
 
-async fn withdrawn(replica: &Replica, order: &Order) {
-    let key = skep_api::ObjectKey::new(&order.namespace, &order.name);
+async fn withdrawn(replica: &Replica, spec: &PullSpec) {
+    let key = skep_api::ObjectKey::new(&spec.namespace, &spec.name);
     let mut revisions = replica.revisions();
     let is_wanted = || {
         let state = replica.view();
         let source = state
             .object(Application::KIND, &key)
             .and_then(|object| Application::from_object(object)?.spec.source.as_ref());
-        source.is_some_and(|source| !source.suspend && source.server == order.source.server)
+        source.is_some_and(|source| !source.suspend && source.server == spec.source.server)
     };
     while is_wanted() && revisions.changed().await.is_ok() {}
 }

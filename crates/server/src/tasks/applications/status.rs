@@ -6,7 +6,7 @@ use skep_api::{
 };
 use skep_state::{Change, Precondition};
 
-use super::turn::Verdict;
+use super::reconcile::Verdict;
 use crate::{clock::now, failure::Failure, replica::Replica};
 
 /// Attempts to write the status while others write the application.

@@ -50,7 +50,7 @@ impl WakeFilter for Wakes {
         let [before, after] =
             [&event.before, &event.after].map(|object| Application::from_object(object.as_deref()?));
         let is_pruning_due = |app: Option<&Application>| app.is_some_and(Application::is_pruning_due);
-        if (settings(before), news(before)) != (settings(after), news(after))
+        if (settings(before), urgent_report(before)) != (settings(after), urgent_report(after))
             || is_pruning_due(after) && !is_pruning_due(before)
         {
             woken.push(key.clone());
@@ -109,7 +109,7 @@ fn settings(app: Option<&Application>) -> Option<(&ApplicationSource, [Option<&S
 
 /// The parts of a site's report that are sent at once: its revision, and a health that decides on a wave. Other parts would make a
 /// failing pull retry without backoff.
-fn news(app: Option<&Application>) -> Option<(&str, Option<&str>)> {
+fn urgent_report(app: Option<&Application>) -> Option<(&str, Option<&str>)> {
     let app = app.filter(|app| {
         app.spec
             .source

@@ -1,18 +1,18 @@
-//! [`Turn`]: one run for one application. It looks at the source, then installs a new revision or compares the objects.
+//! [`Reconcile`]: one run for one application. It looks at the source, then installs a new revision or compares the objects.
 
 use std::{path::PathBuf, time::Duration};
 
 use skep_api::{Application, ApplicationSource, Condition, Resource, SourceStatus, Time};
 use skep_controllers::{EventNote, events};
-use skep_deploy_pull_plan::{Order, Outcome, Work, short_revision};
+use skep_deploy_pull_plan::{Outcome, PullSpec, Work, short_revision};
 use skep_sys::Backoff;
 use tokio::time::Instant;
 
 use super::{
     Puller,
-    offers::{Hold, Offers},
-    order::{self, origin, settings},
+    polls::{Polls, Subscription},
     process,
+    spec::{self, origin, settings},
     status::write_verdict,
 };
 use crate::{clock::now, failure::Failure, stamp::stamp_new, tasks::queue::Again};
@@ -29,15 +29,15 @@ const RETRY_MIN: Duration = Duration::from_secs(5);
 /// A site reports a revision as failed once it could not be applied this often in a row.
 const ATTEMPTS_BEFORE_REPORT: usize = 3;
 
-/// What a server remembers of an application between its turns. Losing it costs one more look and comparison.
+/// What a server remembers of an application between its turns. Losing it costs one more poll and comparison.
 #[derive(Default)]
 pub(super) struct Memory {
     /// True while nobody has changed an object since the last comparison.
     pub is_compared: bool,
     compared_at: Option<Instant>,
-    /// The last value of the annotation that asks for a look.
+    /// The last value of the annotation that asks for a poll.
     check: Option<String>,
-    hold: Hold,
+    subscription: Subscription,
     looked_at: Option<Instant>,
     /// The revision that waits for the window, with its settings.
     fetched: Option<(String, String)>,
@@ -53,9 +53,9 @@ struct Unapplied {
     attempts: usize,
 }
 
-pub(super) struct Turn<'a> {
+pub(super) struct Reconcile<'a> {
     pub puller: &'a Puller,
-    pub offers: &'a Offers,
+    pub polls: &'a Polls,
     pub app: &'a Application,
     pub source: &'a ApplicationSource,
     pub memory: &'a mut Memory,
@@ -74,7 +74,7 @@ impl Memory {
     }
 }
 
-impl Turn<'_> {
+impl Reconcile<'_> {
     pub(super) async fn run(mut self) -> Result<Again, Failure> {
         let source = self.source;
         let mut status = self.app.status.source.clone().unwrap_or_default();
@@ -101,7 +101,7 @@ impl Turn<'_> {
             );
         } else {
             self.memory.retry = None;
-            // The applications of one source then have their turns together, and share one look.
+            // The applications of one source then have their turns together, and share one poll.
             pause = pause.saturating_sub(self.memory.looked_at.map(|at| at.elapsed()).unwrap_or_default());
         }
         let (reason, message) = result.unwrap_or_else(|verdict| verdict);
@@ -134,15 +134,15 @@ impl Turn<'_> {
         is_forced: bool,
         closed: Option<&(Time, String)>,
     ) -> Result<Verdict, Verdict> {
-        let order = order::of(&self.puller.replica, self.app, self.source);
-        let mut order = order.map_err(|why| ("Misconfigured", why))?;
-        if let (Some(report), Some(unapplied)) = (&mut order.report, &self.memory.unapplied)
+        let spec = spec::of(&self.puller.replica, self.app, self.source);
+        let mut spec = spec.map_err(|why| ("Misconfigured", why))?;
+        if let (Some(report), Some(unapplied)) = (&mut spec.report, &self.memory.unapplied)
             && unapplied.attempts >= ATTEMPTS_BEFORE_REPORT
         {
             (report.revision, report.rejection) = (unapplied.revision.clone(), unapplied.cause.clone());
         }
-        self.memory.directory = Some(order.directory.clone());
-        let offered = self.offered(&order, is_forced).await;
+        self.memory.directory = Some(spec.directory.clone());
+        let offered = self.offered(&spec, is_forced).await;
         // A revision that the source has withdrawn, as a halted channel does, no longer waits for the window.
         let is_withdrawn = |(fetched, _): &mut (String, String)| match &offered {
             Ok(revision) => revision != fetched,
@@ -150,14 +150,14 @@ impl Turn<'_> {
         };
         self.memory.fetched.take_if(is_withdrawn);
         let advanced = self
-            .advance(&order, offered.as_ref().ok(), status, is_forced, closed)
+            .advance(&spec, offered.as_ref().ok(), status, is_forced, closed)
             .await;
         // Also while a revision waits or is refused.
-        let mend = is_forced || self.source.mend_drift && closed.is_none();
+        let self_heal = is_forced || self.source.mend_drift && closed.is_none();
         let is_due =
-            !self.memory.is_compared || mend && !status.drift.is_empty() || self.app.is_pruning_due();
+            !self.memory.is_compared || self_heal && !status.drift.is_empty() || self.app.is_pruning_due();
         let compared = match is_due && !status.revision.is_empty() {
-            true => self.compare(&order, mend, status).await,
+            true => self.compare(&spec, self_heal, status).await,
             false => Ok(()),
         };
         if let Some(waiting) = advanced? {
@@ -177,13 +177,13 @@ impl Turn<'_> {
     /// Pulls the offered revision if it is new. Returns a verdict if that has to wait for the window.
     async fn advance(
         &mut self,
-        order: &Order,
+        spec: &PullSpec,
         offered: Option<&String>,
         status: &mut SourceStatus,
         is_forced: bool,
         closed: Option<&(Time, String)>,
     ) -> Result<Option<Verdict>, Verdict> {
-        let settings = settings(order);
+        let settings = settings(spec);
         let waiting = self
             .memory
             .fetched
@@ -204,7 +204,7 @@ impl Turn<'_> {
                 may_switch: closed.is_none(),
                 not_before: status.signed_at.filter(|_| is_same_origin && !is_forced),
             };
-            let pulled = self.pull(order, work, (revision.clone(), settings), status).await;
+            let pulled = self.pull(spec, work, (revision.clone(), settings), status).await;
             // It may have been applied in part: if the source returns to the last revision, that has to be installed again.
             pulled.inspect_err(|_| status.settings = origin(&status.settings).to_owned())?;
         }
@@ -219,7 +219,7 @@ impl Turn<'_> {
             .map(|closed| ("Waiting", waits(closed))))
     }
 
-    async fn offered(&mut self, order: &Order, is_forced: bool) -> Result<String, Verdict> {
+    async fn offered(&mut self, spec: &PullSpec, is_forced: bool) -> Result<String, Verdict> {
         let check = self.annotation(ApplicationSource::CHECK);
         let at = Instant::now();
         // Whoever has just written the source has often just pushed to it.
@@ -236,11 +236,15 @@ impl Turn<'_> {
             Some(_) => RETRY_MIN.min(self.source.every()) / 2,
             None => self.source.every() / 2,
         };
-        let look = self
-            .offers
-            .get(order, &mut self.memory.hold, at.checked_sub(age).unwrap_or(at))
+        let poll = self
+            .polls
+            .get(
+                spec,
+                &mut self.memory.subscription,
+                at.checked_sub(age).unwrap_or(at),
+            )
             .await;
-        self.memory.looked_at = Some(look.ended);
+        self.memory.looked_at = Some(poll.ended);
         let ApplicationSource {
             folder: directory,
             site,
@@ -252,7 +256,7 @@ impl Turn<'_> {
         } else {
             "Failed"
         };
-        match look.offer.map_err(|why| (fault, why))? {
+        match poll.offer.map_err(|why| (fault, why))? {
             offer if offer.is_empty() && !site.is_empty() => Err((
                 "Absent",
                 format!("{} has no release for the site {site}", self.source.location().1),
@@ -269,13 +273,13 @@ impl Turn<'_> {
 
     async fn pull(
         &mut self,
-        order: &Order,
+        spec: &PullSpec,
         work: Work,
         (revision, settings): (String, String),
         status: &mut SourceStatus,
     ) -> Result<(), Verdict> {
         let failed = |why| ("Failed", format!("{}: {why}", short_revision(&revision)));
-        let (outcome, warnings) = process::work(self.puller, order, work).await.map_err(failed)?;
+        let (outcome, warnings) = process::work(self.puller, spec, work).await.map_err(failed)?;
         if let Some(warnings) = warnings {
             let message = format!("{}: {warnings}", short_revision(&revision));
             self.note(EventNote::warning(
@@ -316,22 +320,27 @@ impl Turn<'_> {
         Ok(())
     }
 
-    async fn compare(&mut self, order: &Order, mend: bool, status: &mut SourceStatus) -> Result<(), Verdict> {
+    async fn compare(
+        &mut self,
+        spec: &PullSpec,
+        self_heal: bool,
+        status: &mut SourceStatus,
+    ) -> Result<(), Verdict> {
         if let Some(last) = self.memory.compared_at {
             tokio::time::sleep_until(last + COMPARISON_PAUSE).await;
         }
-        let outcome = process::work(self.puller, order, Work::Compare { mend }).await;
+        let outcome = process::work(self.puller, spec, Work::Compare { self_heal }).await;
         self.memory.compared_at = Some(Instant::now());
-        if let (Outcome::Compared { drift, mended }, _) =
+        if let (Outcome::Compared { drift, healed }, _) =
             outcome.map_err(|why| ("Failed", format!("cannot compare or mend the objects: {why}")))?
         {
             (status.drift, self.memory.is_compared) = (drift, true);
-            if !mended.is_empty() {
+            if !healed.is_empty() {
                 self.note(EventNote::normal(
                     self.app,
                     COMPONENT,
                     "Mended",
-                    format!("restored {}", mended.join(", ")),
+                    format!("restored {}", healed.join(", ")),
                 ))
                 .await;
             }

@@ -1,4 +1,4 @@
-//! Builds the order for a pull's process from the state, and the hashes by which a change of it is noticed.
+//! Builds the spec for a pull's process from the state, and the hashes by which a change of it is noticed.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -6,14 +6,18 @@ use serde::Serialize;
 use skep_api::{
     Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret,
 };
-use skep_deploy_pull_plan::{Order, SiteReport};
+use skep_deploy_pull_plan::{PullSpec, SiteReport};
 use skep_image_registry::Digest;
 use skep_state::State;
 
 use crate::replica::Replica;
 
-/// The order without its work.
-pub(super) fn of(replica: &Replica, app: &Application, source: &ApplicationSource) -> Result<Order, String> {
+/// The spec without its work.
+pub(super) fn of(
+    replica: &Replica,
+    app: &Application,
+    source: &ApplicationSource,
+) -> Result<PullSpec, String> {
     let state = &replica.view();
     let meta = &app.metadata;
     let texts = |field: &str, name: &str| -> Result<Option<BTreeMap<String, String>>, String> {
@@ -58,7 +62,7 @@ pub(super) fn of(replica: &Replica, app: &Application, source: &ApplicationSourc
         "folder"
     };
     let directory = scratch.join(format!("skep-{kind}-{}", meta.uid));
-    Ok(Order {
+    Ok(PullSpec {
         namespace: meta.namespace.clone(),
         name: meta.name.clone(),
         source: source.clone(),
@@ -114,8 +118,8 @@ fn is_rolled_back(app: &Application, revision: &str) -> bool {
 }
 
 /// `ORIGIN-REST`: hashes of where revisions come from, and of what else decides on a release.
-pub(super) fn settings(order: &Order) -> String {
-    let source = &order.source;
+pub(super) fn settings(spec: &PullSpec) -> String {
+    let source = &spec.source;
     let pruning = (
         source.keep_dropped,
         source.delete_claims,
@@ -123,7 +127,7 @@ pub(super) fn settings(order: &Order) -> String {
     );
     let rest = (
         &source.values_files,
-        &order.values,
+        &spec.values,
         &source.keys,
         &source.service_account_name,
         pruning,
