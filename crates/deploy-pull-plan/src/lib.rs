@@ -1,9 +1,19 @@
-//! The pure part of pulling an application: the messages between a server and the process in `skep-deploy-pull`.
+//! The pure part of pulling an application: the server's state machine, [`Reconcile::step`], and the messages between the server and
+//! the process in `skep-deploy-pull`, [`PullSpec`] and [`Outcome`].
 
+mod action;
+mod memory;
+mod offer;
 mod protocol;
+mod reconcile;
 mod revision;
 mod site_report;
+mod verdict;
 
+pub use action::{Action, Event, Now, Observation, Requeue, Step};
+pub use memory::Memory;
 pub use protocol::{Access, Outcome, PullSpec, Work};
+pub use reconcile::Reconcile;
 pub use revision::{choose_revision, short_revision};
 pub use site_report::SiteReport;
+pub use verdict::{Reason, Verdict};

@@ -1,3 +1,4 @@
 //! Tests of the decisions of a pull.
 
 mod revision;
+mod step;

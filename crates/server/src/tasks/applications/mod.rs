@@ -1,11 +1,12 @@
 //! Pulls the releases of applications that have a source.
 //!
-//! The server only decides. A process of its own fetches, renders and installs, through the API and with the rights of the source's
-//! ServiceAccount ([`process`]). While nothing changes, a run costs one poll of the source, and writes nothing.
+//! The server only decides, in [`skep_deploy_pull_plan`]. A process of its own fetches, renders and installs, through the API and with
+//! the rights of the source's ServiceAccount ([`process`]).
+//! While nothing changes, a run costs one poll of the source, and writes nothing.
 
+mod executor;
 mod polls;
 mod process;
-mod reconcile;
 mod slots;
 mod spec;
 mod status;
@@ -21,9 +22,9 @@ use skep_api::{Application, Kind, ObjectKey};
 use skep_sys::Locked;
 
 use self::{
+    executor::{Executor, Tracked},
     polls::Polls,
     process::Connections,
-    reconcile::{Memory, Reconcile},
     slots::Slots,
     wakes::{Touched, Wakes},
 };
@@ -48,7 +49,7 @@ pub(super) struct Pulls {
     polls: Polls,
     slots: Slots,
     touched: Touched,
-    memories: Mutex<BTreeMap<ObjectKey, Memory>>,
+    tracked: Mutex<BTreeMap<ObjectKey, Tracked>>,
 }
 
 impl Puller {
@@ -69,7 +70,7 @@ impl Pulls {
             polls: Polls::default(),
             slots: Slots::default(),
             touched: Touched::default(),
-            memories: Mutex::default(),
+            tracked: Mutex::default(),
         }
     }
 }
@@ -98,19 +99,19 @@ impl Task for Pulls {
 impl Pulls {
     async fn reconcile_application(&self, key: ObjectKey) -> Result<Again, Failure> {
         let state = self.puller.replica.view();
-        let memory = self.memories.locked().remove(&key);
+        let tracked = self.tracked.locked().remove(&key);
         let app = state.get::<Application>(&key).cloned();
         drop(state);
-        let mut memory = memory.unwrap_or_default();
+        let mut tracked = tracked.unwrap_or_default();
         if self.touched.locked().remove(&key) {
-            memory.is_compared = false;
+            tracked.memory.invalidate_comparison();
         }
         let source = app.as_ref().and_then(|app| app.spec.source.as_ref());
         let (Some(app), Some(source)) = (
             &app,
             source.filter(|source| wakes::is_for(source, self.server.as_deref())),
         ) else {
-            memory.discard().await;
+            tracked.discard_files().await;
             let replica = &self.puller.replica;
             let is_member = |name: &str| {
                 replica
@@ -129,15 +130,14 @@ impl Pulls {
             }
             return Ok(Again::OnChange);
         };
-        let reconcile = Reconcile {
+        let executor = Executor {
             puller: &self.puller,
             polls: &self.polls,
             app,
             source,
-            memory: &mut memory,
         };
-        let again = reconcile.run().await;
-        self.memories.locked().insert(key, memory);
+        let again = executor.run(&mut tracked).await;
+        self.tracked.locked().insert(key, tracked);
         again
     }
 }

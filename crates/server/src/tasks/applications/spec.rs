@@ -6,7 +6,7 @@ use serde::Serialize;
 use skep_api::{
     Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret,
 };
-use skep_deploy_pull_plan::{PullSpec, SiteReport};
+use skep_deploy_pull_plan::{PullSpec, Reason, SiteReport};
 use skep_image_registry::Digest;
 use skep_state::State;
 
@@ -79,7 +79,8 @@ fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
     let pulled = app.status.source.clone().unwrap_or_default();
     let health = app.health();
     let synced = Condition::find(&app.status.conditions, Application::SYNCED);
-    let trouble = synced.filter(|synced| !matches!(&*synced.reason, "Synced" | "Absent" | "Unreachable"));
+    let omitted = [Reason::Synced, Reason::Absent, Reason::Unreachable];
+    let trouble = synced.filter(|synced| !omitted.iter().any(|reason| reason.is_in(synced)));
     let is_undone = pulled.failure.is_empty() && is_rolled_back(app, &pulled.revision);
     let rejection = if is_undone {
         "somebody at the site has rolled it back".to_owned()
@@ -138,10 +139,6 @@ pub(super) fn settings(spec: &PullSpec) -> String {
         hash(&(source.location(), &source.git, &source.path)),
         hash(&rest)
     )
-}
-
-pub(super) fn origin(settings: &str) -> &str {
-    settings.split('-').next().unwrap_or_default()
 }
 
 pub(super) fn hash(value: &impl Serialize) -> String {

@@ -4,9 +4,9 @@ use skep_api::{
     Application, ApplicationSource, ApplicationStatus, Condition, ConditionStatus, Object, Resource,
     SourceStatus,
 };
+use skep_deploy_pull_plan::{Reason, Verdict};
 use skep_state::{Change, Precondition};
 
-use super::reconcile::Verdict;
 use crate::{clock::now, failure::Failure, replica::Replica};
 
 /// Attempts to write the status while others write the application.
@@ -37,7 +37,7 @@ pub(super) async fn report_unknown_server(
         "spec.source.server: there is no server {}, see `skep member list`",
         source.server
     );
-    write_verdict(replica, app, &status, ("Misconfigured", message)).await
+    write_verdict(replica, app, &status, Reason::Misconfigured.with(message)).await
 }
 
 /// Sets the status of the source and the condition `Synced`.
@@ -45,16 +45,16 @@ pub(super) async fn write_verdict(
     replica: &Replica,
     app: &Application,
     status: &SourceStatus,
-    (reason, message): Verdict,
+    Verdict { reason, message }: Verdict,
 ) -> Result<(), Failure> {
-    let holds = if reason == "Synced" {
+    let holds = if reason == Reason::Synced {
         ConditionStatus::True
     } else {
         ConditionStatus::False
     };
     let condition = Condition {
         last_transition_time: Some(now().whole_secs()),
-        ..Condition::new(Application::SYNCED, holds, reason, message)
+        ..Condition::new(Application::SYNCED, holds, reason.as_str(), message)
     };
     let change = |whole: &mut ApplicationStatus| {
         whole.source = Some(status.clone());

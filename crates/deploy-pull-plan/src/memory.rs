@@ -1,0 +1,88 @@
+//! [`Memory`]: the state of an application that a server keeps between reconciles.
+
+use std::time::{Duration, Instant};
+
+use crate::{site_report::SiteReport, verdict::Reason};
+
+/// The first pause after a failure; it doubles up to the source's interval.
+const RETRY_MIN: Duration = Duration::from_secs(5);
+
+/// A site reports a revision as failed once it could not be applied this often in a row.
+const ATTEMPTS_BEFORE_REPORT: usize = 3;
+
+/// An application's state between reconciles. Losing it costs one more poll and comparison.
+#[derive(Debug, Default)]
+pub struct Memory {
+    /// True while nobody has changed an object since the last comparison.
+    pub(crate) is_compared: bool,
+    pub(crate) compared_at: Option<Instant>,
+    /// The last value of the annotation that asks for a poll.
+    pub(crate) check: Option<String>,
+    pub(crate) polled_at: Option<Instant>,
+    pub(crate) fetched: Option<Fetched>,
+    pub(crate) unapplied: Option<Unapplied>,
+    backoff: Option<Backoff>,
+}
+
+/// A revision that waits for the window.
+#[derive(Clone, Debug)]
+pub(crate) struct Fetched {
+    pub revision: String,
+    pub settings: String,
+}
+
+/// A revision that is fetched, and that the last attempts could not apply.
+#[derive(Debug)]
+pub(crate) struct Unapplied {
+    pub revision: String,
+    pub cause: String,
+    pub attempts: usize,
+}
+
+/// As the `Backoff` of `skep-sys`, on which a pure crate cannot depend.
+#[derive(Debug)]
+struct Backoff {
+    next: Duration,
+    max: Duration,
+}
+
+impl Memory {
+    /// Records that somebody has changed an object of the application.
+    pub fn invalidate_comparison(&mut self) {
+        self.is_compared = false;
+    }
+
+    /// Puts a revision that keeps failing into a site's report.
+    pub(crate) fn amend(&self, report: &mut SiteReport) {
+        if let Some(unapplied) = &self.unapplied
+            && unapplied.attempts >= ATTEMPTS_BEFORE_REPORT
+        {
+            report.revision.clone_from(&unapplied.revision);
+            report.rejection.clone_from(&unapplied.cause);
+        }
+    }
+
+    /// The age up to which an earlier poll is reused.
+    pub(crate) fn poll_age_max(&self, interval: Duration) -> Duration {
+        match self.backoff {
+            Some(_) => RETRY_MIN.min(interval) / 2,
+            None => interval / 2,
+        }
+    }
+
+    /// Records the end of a reconcile, and returns the pause before the next one.
+    pub(crate) fn next_pause(&mut self, reason: Reason, interval: Duration, now: Instant) -> Duration {
+        if !reason.is_retried() {
+            self.backoff = None;
+            // The applications of one source are then reconciled together, and share one poll.
+            return interval.saturating_sub(now.saturating_duration_since(self.polled_at.unwrap_or(now)));
+        }
+        let backoff = self.backoff.get_or_insert(Backoff {
+            next: RETRY_MIN,
+            max: interval.max(RETRY_MIN),
+        });
+        let delay = backoff.next.min(backoff.max);
+        backoff.next = delay.saturating_mul(2);
+        delay.min(interval)
+    }
+}

@@ -1,0 +1,349 @@
+//! [`Reconcile`]: one run for one application. It polls the source, pulls a new revision, compares the objects, and writes the status.
+
+use std::{mem, sync::Arc, time::Duration};
+
+use skep_api::{Application, ApplicationSource, Condition, SourceStatus, Time};
+
+use crate::{
+    action::{Action, Event, Now, Observation, Requeue, Step},
+    memory::{Fetched, Memory, Unapplied},
+    offer::Offer,
+    protocol::{Outcome, PullSpec, Work},
+    revision::short_revision,
+    verdict::{Reason, Verdict},
+};
+
+/// The least time between two comparisons, so that a fight with another controller stays cheap.
+const COMPARISON_PAUSE: Duration = Duration::from_secs(2);
+
+/// The state machine of one run.
+pub struct Reconcile<'a> {
+    app: &'a Application,
+    source: &'a ApplicationSource,
+    state: State,
+    /// The status that the run will write.
+    status: SourceStatus,
+    /// True if a sync is requested, which overrides the window and earlier attempts.
+    is_forced: bool,
+    /// The next opening of a closed window, in time and in words.
+    closed_until: Option<(Time, String)>,
+    /// For the current [`Step`].
+    events: Vec<Event>,
+    /// For the current [`Step`].
+    discards_files: bool,
+}
+
+/// The action that a run waits for. A run only moves down this list, and skips the states that it does not need.
+enum State {
+    Starting,
+    Configuring,
+    Polling(Config),
+    Pulling {
+        config: Config,
+        offer: Offer,
+        revision: String,
+    },
+    Comparing {
+        offer: Offer,
+        /// Why a new revision is not installed yet.
+        pending: Option<Verdict>,
+    },
+    WritingStatus {
+        pause: Duration,
+    },
+    Done,
+}
+
+/// See [`Observation::Configured`].
+struct Config {
+    spec: Arc<PullSpec>,
+    settings: String,
+}
+
+type Transition = (State, Action);
+
+impl<'a> Reconcile<'a> {
+    /// A run that waits for [`Observation::Started`].
+    pub fn new(app: &'a Application, source: &'a ApplicationSource, now: Time) -> Self {
+        let last = app.status.source.clone().unwrap_or_default();
+        let request = app.metadata.annotations.get(ApplicationSource::SYNC);
+        let request = request.cloned().unwrap_or_default();
+        let is_forced = request != last.request && !request.is_empty();
+        let window = source.window.as_ref().filter(|_| !is_forced);
+        Self {
+            app,
+            source,
+            state: State::Starting,
+            status: SourceStatus {
+                observed: source.fingerprint(),
+                request,
+                ..last
+            },
+            is_forced,
+            closed_until: window.and_then(|window| window.closed_until(now)),
+            events: Vec::new(),
+            discards_files: false,
+        }
+    }
+
+    /// Takes the result of the last action, and decides on the next one.
+    ///
+    /// # Panics
+    /// If the observation does not answer the last action.
+    pub fn step(&mut self, memory: &mut Memory, observation: Observation, now: Now) -> Step {
+        let (state, action) = match (mem::replace(&mut self.state, State::Done), observation) {
+            (State::Starting, Observation::Started) if self.source.suspend => {
+                self.write_status(memory, Reason::Suspended.with("spec.source.suspend is set"), now)
+            }
+            (State::Starting, Observation::Started) => (State::Configuring, Action::Configure),
+            (State::Configuring, Observation::Misconfigured(why)) => {
+                self.write_status(memory, Reason::Misconfigured.with(why), now)
+            }
+            (State::Configuring, Observation::Configured { spec, settings }) => {
+                self.poll(memory, *spec, settings, now)
+            }
+            (State::Polling(config), Observation::Polled { offer, ended }) => {
+                memory.polled_at = Some(ended);
+                self.pull_if_new(memory, config, Offer::new(self.source, offer), now)
+            }
+            (
+                State::Pulling {
+                    config,
+                    offer,
+                    revision,
+                },
+                Observation::Ran(result),
+            ) => {
+                let obstacle = self.record_pull(memory, &revision, config.settings, result);
+                if obstacle.is_some() {
+                    // The revision may be applied in part: if the source returns to the last one, that has to be installed again.
+                    self.status.settings = origin(&self.status.settings).to_owned();
+                }
+                let pending = obstacle.or_else(|| self.waiting(memory, &revision));
+                self.compare_if_due(memory, config.spec, offer, pending, now)
+            }
+            (State::Comparing { offer, pending }, Observation::Ran(result)) => {
+                memory.compared_at = Some(now.monotonic);
+                let failure = self.record_comparison(memory, result.map(|(outcome, _)| outcome));
+                let verdict = pending.or(failure).unwrap_or_else(|| self.verdict(offer));
+                self.write_status(memory, verdict, now)
+            }
+            (State::WritingStatus { pause }, Observation::StatusWritten) => {
+                (State::Done, Action::Requeue(self.requeue(pause, now)))
+            }
+            _ => unreachable!("the observation does not answer the last action"),
+        };
+        self.state = state;
+        Step {
+            events: mem::take(&mut self.events),
+            discards_files: mem::take(&mut self.discards_files),
+            action,
+        }
+    }
+
+    fn poll(&self, memory: &mut Memory, mut spec: PullSpec, settings: String, now: Now) -> Transition {
+        if let Some(report) = &mut spec.report {
+            memory.amend(report);
+        }
+        let check = self.app.metadata.annotations.get(ApplicationSource::CHECK);
+        let last = self.app.status.source.as_ref();
+        // Whoever has just written the source has often just pushed to it.
+        let is_edited = last.is_none_or(|last| last.observed != self.status.observed);
+        let age = if memory.check.as_ref() != check || self.is_forced || is_edited {
+            Duration::ZERO
+        } else {
+            memory.poll_age_max(self.source.every())
+        };
+        memory.check = check.cloned();
+        let spec = Arc::new(spec);
+        let action = Action::Poll {
+            spec: spec.clone(),
+            since: now.monotonic.checked_sub(age).unwrap_or(now.monotonic),
+        };
+        (State::Polling(Config { spec, settings }), action)
+    }
+
+    fn pull_if_new(&mut self, memory: &mut Memory, config: Config, offer: Offer, now: Now) -> Transition {
+        // A revision that the source has withdrawn, as a halted channel does, no longer waits for the window.
+        memory.fetched.take_if(|fetched| match &offer {
+            Offer::Revision(revision) => *revision != fetched.revision,
+            Offer::Absent(_) => !self.source.channel.is_empty(),
+            Offer::Failed(_) => false,
+        });
+        let fetched = memory
+            .fetched
+            .clone()
+            .filter(|fetched| fetched.settings == config.settings)
+            .map(|fetched| fetched.revision);
+        let wanted = match &offer {
+            Offer::Revision(revision) => Some(revision.clone()),
+            // A fetched revision is installed also while the source is away.
+            Offer::Absent(_) | Offer::Failed(_) => fetched.clone(),
+        };
+        let is_new = |revision: &String| {
+            self.is_forced || *revision != self.status.revision || config.settings != self.status.settings
+        };
+        let Some(revision) = wanted.filter(is_new) else {
+            return self.compare_if_due(memory, config.spec, offer, None, now);
+        };
+        if self.closed_until.is_some() && fetched.as_ref() == Some(&revision) {
+            let pending = self.waiting(memory, &revision);
+            return self.compare_if_due(memory, config.spec, offer, pending, now);
+        }
+        // Whoever names another source or asks for a sync may mean to go back.
+        let may_go_back = self.is_forced || origin(&self.status.settings) != origin(&config.settings);
+        let action = Action::Run {
+            spec: config.spec.clone(),
+            work: Work::Pull {
+                revision: revision.clone(),
+                may_switch: self.closed_until.is_none(),
+                not_before: self.status.signed_at.filter(|_| !may_go_back),
+            },
+            start_at: None,
+        };
+        (
+            State::Pulling {
+                config,
+                offer,
+                revision,
+            },
+            action,
+        )
+    }
+
+    /// Returns a verdict if the pull has to be repeated.
+    fn record_pull(
+        &mut self,
+        memory: &mut Memory,
+        revision: &str,
+        settings: String,
+        result: Result<(Outcome, Option<String>), String>,
+    ) -> Option<Verdict> {
+        let short = short_revision(revision);
+        let (outcome, warnings) = match result {
+            Ok(answer) => answer,
+            Err(why) => return Some(Reason::Failed.with(format!("{short}: {why}"))),
+        };
+        let warnings = warnings.map(|warnings| format!("{short}: {warnings}"));
+        self.events.extend(warnings.map(Event::InstalledWithWarnings));
+        let revision = revision.to_owned();
+        let earlier = memory
+            .unapplied
+            .take()
+            .filter(|earlier| earlier.revision == revision);
+        match outcome {
+            Outcome::Installed(signed_at) => {
+                self.status.failure.clear();
+                self.status.signed_at = signed_at;
+            }
+            Outcome::Rejected(why) => self.status.failure = why,
+            Outcome::Upgrading(progress) => return Some(Reason::Upgrading.with(progress)),
+            Outcome::Unapplied(cause) => {
+                let verdict = Reason::Failed.with(format!("{short}: {cause}"));
+                memory.unapplied = Some(Unapplied {
+                    revision,
+                    cause,
+                    attempts: earlier.map_or(0, |earlier| earlier.attempts) + 1,
+                });
+                return Some(verdict);
+            }
+            Outcome::Fetched | Outcome::Offered(_) | Outcome::Compared { .. } => {
+                memory.fetched = Some(Fetched { revision, settings });
+                return None;
+            }
+        }
+        self.status.revision = revision;
+        self.status.settings = settings;
+        self.discards_files = true;
+        memory.fetched = None;
+        // The objects of a chart that the revision leaves as it is may still differ.
+        memory.invalidate_comparison();
+        None
+    }
+
+    /// Returns a verdict if the revision waits for the window.
+    fn waiting(&self, memory: &Memory, revision: &str) -> Option<Verdict> {
+        let (_, opening) = self.closed_until.as_ref().filter(|_| memory.fetched.is_some())?;
+        let revision = short_revision(revision);
+        Some(Reason::Waiting.with(format!(
+            "{revision} is fetched, and waits for the window at {opening}"
+        )))
+    }
+
+    /// The objects are compared also while a revision waits or is refused.
+    fn compare_if_due(
+        &mut self,
+        memory: &mut Memory,
+        spec: Arc<PullSpec>,
+        offer: Offer,
+        pending: Option<Verdict>,
+        now: Now,
+    ) -> Transition {
+        let self_heal = self.is_forced || self.source.mend_drift && self.closed_until.is_none();
+        let is_due =
+            !memory.is_compared || self_heal && !self.status.drift.is_empty() || self.app.is_pruning_due();
+        if !is_due || self.status.revision.is_empty() {
+            let verdict = pending.unwrap_or_else(|| self.verdict(offer));
+            return self.write_status(memory, verdict, now);
+        }
+        let action = Action::Run {
+            spec,
+            work: Work::Compare { self_heal },
+            start_at: memory.compared_at.map(|last| last + COMPARISON_PAUSE),
+        };
+        (State::Comparing { offer, pending }, action)
+    }
+
+    /// Returns a verdict if the comparison has failed.
+    fn record_comparison(&mut self, memory: &mut Memory, result: Result<Outcome, String>) -> Option<Verdict> {
+        match result {
+            Ok(Outcome::Compared { drift, healed }) => {
+                self.status.drift = drift;
+                memory.is_compared = true;
+                if !healed.is_empty() {
+                    self.events
+                        .push(Event::SelfHealed(format!("restored {}", healed.join(", "))));
+                }
+                None
+            }
+            Ok(_) => None,
+            Err(why) => Some(Reason::Failed.with(format!("cannot compare or mend the objects: {why}"))),
+        }
+    }
+
+    /// The verdict of a run in which no revision is pending and no comparison has failed.
+    fn verdict(&self, offer: Offer) -> Verdict {
+        let installed = Verdict::of_status(&self.status);
+        match offer {
+            Offer::Revision(_) => installed.unwrap_or_else(|| Reason::Unknown.with("")),
+            // A stick is absent most of the time, which must not hide drift or a rejection.
+            Offer::Absent(why) => installed
+                .filter(|verdict| verdict.reason != Reason::Synced)
+                .unwrap_or_else(|| Reason::Absent.with(why)),
+            Offer::Failed(verdict) => verdict,
+        }
+    }
+
+    fn write_status(&mut self, memory: &mut Memory, verdict: Verdict, now: Now) -> Transition {
+        let pause = memory.next_pause(verdict.reason, self.source.every(), now.monotonic);
+        let last = Condition::find(&self.app.status.conditions, Application::SYNCED);
+        if last.is_none_or(|last| !verdict.reason.is_in(last) || last.message != verdict.message) {
+            self.events.push(Event::Verdict(verdict.clone()));
+        }
+        let action = Action::WriteStatus(Box::new(self.status.clone()), verdict);
+        (State::WritingStatus { pause }, action)
+    }
+
+    fn requeue(&self, pause: Duration, now: Now) -> Requeue {
+        match self.closed_until {
+            _ if self.source.suspend => Requeue::OnChange,
+            Some((opening, _)) if opening.since(now.wall) < pause => Requeue::At(opening),
+            _ => Requeue::After(pause),
+        }
+    }
+}
+
+/// The part of the settings that says where revisions come from.
+fn origin(settings: &str) -> &str {
+    settings.split('-').next().unwrap_or_default()
+}
