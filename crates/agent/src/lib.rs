@@ -9,7 +9,6 @@
 //! each. The state that they report to is in `skep_agent_node`. A task's `Handles` list the parts that it may use.
 
 mod alerts;
-pub mod archive;
 mod devices;
 mod engine;
 mod error;
@@ -34,18 +33,9 @@ mod usage;
 use std::sync::Arc;
 
 use skep_agent_docker::Docker;
-pub use skep_agent_node::{
-    Uplink,
-    checkpoint::check_checkpoint,
-    config::{
-        AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig,
-        ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles,
-        host_name, parse_grace_periods, parse_thresholds,
-    },
-    identity::remembered_node_name,
-};
-pub use skep_net_dns::DomainServers;
 use tokio_util::sync::CancellationToken;
+pub use skep_agent_node::{Uplink, checkpoint::check_checkpoint, config::{AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig, ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles, host_name, parse_grace_periods, parse_thresholds}, identity::remembered_node_name};
+pub use skep_net_dns::DomainServers;
 
 pub use devices::{Gpu, parse_cpu_list};
 pub use error::AgentError;

@@ -5,18 +5,13 @@
 use std::io;
 
 use futures::{StreamExt, future::ready};
-use skep_agent_node::{
-    Roster,
-    spec::{self, ContainerLabels},
-};
+use skep_agent_node::{Roster, spec::{self, ContainerLabels}};
 use skep_agent_runtime::{Container, Runtime};
 use skep_proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel_up::Message as Up};
+use skep_sys_archive::{Destination, Packed, Root};
 
 use super::tunnel::Tunnel;
-use crate::{
-    archive::{self, Destination, Packed, Root},
-    streams::{self, Refusal},
-};
+use crate::streams::{self, Refusal};
 
 pub(super) async fn serve(tunnel: &mut Tunnel, start: CopyStart) -> Result<(), Refusal> {
     let run = streams::running(
@@ -83,7 +78,7 @@ async fn configured_uid(
 }
 
 async fn send(tunnel: &Tunnel, root: Root, path: std::path::PathBuf) -> io::Result<()> {
-    let mut packed = archive::pack(root, path);
+    let mut packed = skep_sys_archive::pack(root, path);
     while let Some(message) = packed.recv().await {
         let message = match message? {
             Packed::Size(bytes) => Up::Opened(Opened {
@@ -108,5 +103,5 @@ async fn receive(tunnel: &mut Tunnel, destination: Destination) -> io::Result<()
             _ => None,
         })
     });
-    archive::unpack(destination, chunks).await
+    skep_sys_archive::unpack(destination, chunks).await
 }

@@ -6,10 +6,10 @@ use std::{process::ExitCode, time::Duration};
 
 use anyhow::bail;
 use clap::Args;
-use skep_agent::archive::{Destination, Root};
 use skep_api::Kind;
 use skep_client::{Context, ResourceId, errors};
 use skep_proto::{CopyStart, Upload};
+use skep_sys_archive::{Destination, Root};
 
 use super::targets;
 

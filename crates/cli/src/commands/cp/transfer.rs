@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use anyhow::bail;
 use indicatif::ProgressBar;
-use skep_agent::archive::{self, Destination, Packed, Root};
 use skep_client::{
     Context,
     stream::{PodStream, input, next},
 };
 use skep_proto::{CopyStart, exec_input::Input, exec_output::Output};
+use skep_sys_archive::{Destination, Packed, Root};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -18,7 +18,7 @@ use crate::output::progress;
 pub(super) async fn upload(ctx: &Context, source: PathBuf, start: CopyStart) -> anyhow::Result<()> {
     let (PodStream { sender, mut answers }, _) = PodStream::connect(ctx, Input::Copy(start)).await?;
     let send = async {
-        let mut packed = archive::pack(Root::LOCAL, source);
+        let mut packed = skep_sys_archive::pack(Root::LOCAL, source);
         let bar = progress(0);
         while let Some(message) = packed.recv().await {
             match message? {
@@ -69,7 +69,7 @@ pub(super) async fn download(
     // Unpacking is awaited in any case: it removes the file that it could not complete.
     let (received, unpacked) = tokio::join!(
         unless_interrupted(receive),
-        archive::unpack(destination, ReceiverStream::new(chunks))
+        skep_sys_archive::unpack(destination, ReceiverStream::new(chunks))
     );
     received??;
     Ok(unpacked?)

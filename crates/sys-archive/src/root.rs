@@ -39,7 +39,7 @@ impl Root {
     ///
     /// # Errors
     /// If the process has ended, or the engine is on another machine.
-    pub(crate) fn of_container(id: &str, pid: i32, uid: Option<u32>) -> io::Result<Self> {
+    pub fn of_container(id: &str, pid: i32, uid: Option<u32>) -> io::Result<Self> {
         // The open directory stays that of one process, even if its number is reused.
         let process = File::open(format!("/proc/{pid}"))?;
         let directory = path_of(&process);
