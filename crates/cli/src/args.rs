@@ -1,5 +1,7 @@
 //! Resource arguments in kubectl's syntax: `TYPE NAME...`, `TYPE/NAME...`, `TYPE1,TYPE2`, `all`, by file, by selector.
 
+pub(crate) mod taint;
+
 use anyhow::{anyhow, bail};
 use clap::Args;
 use skep_api::Kind;

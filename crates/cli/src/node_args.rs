@@ -13,10 +13,12 @@ use skep_agent::{
     parse_thresholds,
 };
 use skep_api::{
-    Quantity, ResourceList, Taint, TaintEffect, duration, names, node_label,
+    Quantity, ResourceList, Taint, duration, names, node_label,
     well_known::{POOL, ZONE},
 };
 use skep_observe_metrics::report::{INTERVAL_MAX, INTERVAL_MIN};
+
+use crate::args::taint::parse_taint;
 
 /// The most GPUs that can be declared, and the most containers that can share one.
 const GPUS_MAX: u32 = 64;
@@ -44,7 +46,7 @@ pub(crate) struct NodeArgs {
     #[arg(long = "label", value_name = "LABEL", value_parser = label, value_delimiter = ',', help_heading = NODE)]
     labels: Vec<(String, String)>,
     /// Taint of the node at registration, KEY[=VALUE]:EFFECT; can be repeated
-    #[arg(long = "taint", value_name = "TAINT", value_parser = taint, value_delimiter = ',', help_heading = NODE)]
+    #[arg(long = "taint", value_name = "TAINT", value_parser = parse_taint, value_delimiter = ',', help_heading = NODE)]
     taints: Vec<Taint>,
     /// Node pool: the label skep.io/pool
     #[arg(long, value_name = "NAME", value_parser = value, help_heading = NODE)]
@@ -387,33 +389,6 @@ fn value(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parses `KEY=VALUE:EFFECT` or `KEY:EFFECT`.
-pub(crate) fn taint(text: &str) -> Result<Taint, String> {
-    let (name, effect) = text
-        .rsplit_once(':')
-        .ok_or("write KEY=VALUE:EFFECT, such as gpu=yes:NoSchedule")?;
-    let effect = match effect {
-        "NoSchedule" => TaintEffect::NoSchedule,
-        "PreferNoSchedule" => TaintEffect::PreferNoSchedule,
-        "NoExecute" => TaintEffect::NoExecute,
-        other => {
-            return Err(format!(
-                "`{other}` is no effect: write NoSchedule, PreferNoSchedule or NoExecute"
-            ));
-        }
-    };
-    let (key, value) = name.split_once('=').unwrap_or((name, ""));
-    if let Some(problem) = names::qualified_name(key).or_else(|| names::label_value(value)) {
-        return Err(problem);
-    }
-    Ok(Taint {
-        key: key.to_owned(),
-        value: value.to_owned(),
-        effect,
-        ..Taint::default()
-    })
-}
-
 /// Parses `cpu=500m`.
 fn amount(text: &str) -> Result<(String, Quantity), String> {
     const KNOWN: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
@@ -556,13 +531,6 @@ mod tests {
         );
         assert_eq!(eviction.pod_grace_max, Duration::from_secs(10));
         assert!(config("--eviction-hard none").unwrap().eviction.hard.is_empty());
-    }
-
-    #[test]
-    fn taints_are_written_as_kubectl_writes_them() {
-        let gpu = taint("gpu=yes:NoSchedule").unwrap();
-        assert_eq!((gpu.key.as_str(), gpu.value.as_str()), ("gpu", "yes"));
-        assert_eq!(taint("edge:NoExecute").unwrap().effect, TaintEffect::NoExecute);
     }
 
     #[test]

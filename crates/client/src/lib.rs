@@ -10,6 +10,7 @@ pub mod errors;
 pub mod format;
 mod id;
 pub mod live;
+mod networks;
 pub mod reads;
 mod reporter;
 mod retry;
@@ -21,4 +22,5 @@ pub mod writes;
 
 pub use context::{Authorization, Client, Connection, Context, MESSAGE_BYTES_MAX, Options};
 pub use id::{ResourceId, qualified_singular};
+pub use networks::{LocalNetwork, local_networks};
 pub use reporter::{Meter, Reporter, metered};

@@ -8,6 +8,9 @@ mod error;
 pub mod file;
 mod lock;
 pub mod mountinfo;
+mod token;
+
+pub use token::random_token;
 
 pub use backoff::Backoff;
 pub use boot::boot_id;

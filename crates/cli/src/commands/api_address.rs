@@ -11,16 +11,15 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use serde_json::json;
 use skep_api::{AddressPool, Cidr, Kind, Node, Service};
-use skep_client::{Context, ResourceId, live, reads, writes};
+use skep_client::{Context, LocalNetwork, ResourceId, live, local_networks, reads, writes};
 use skep_proto::{DeleteRequest, ListMembersResponse, MemberInfo, Validation};
-use skep_server::MachineNetwork;
 use tokio::{
     net::TcpStream,
     time::{Instant, sleep, timeout},
 };
 
 use super::member::{list, remember};
-use crate::{output, up::networks};
+use crate::output;
 
 /// The pool for an address that no other pool has.
 const POOL: &str = "skep-api";
@@ -84,7 +83,7 @@ async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMember
         Some(address) => {
             let nodes = reads::list::<Node>(ctx).await?;
             check_unused(address, &nodes, &before.members)?;
-            check_link(ctx, address, &nodes, &networks::of_machine())?;
+            check_link(ctx, address, &nodes, &local_networks())?;
             provide(ctx, address, &pool).await?;
             json!({ "type": "LoadBalancer", "loadBalancerIP": address, "allocateLoadBalancerNodePorts": false })
         }
@@ -156,7 +155,7 @@ pub(super) async fn warn_of_stranded(ctx: &Context) {
     const SHOWN_MAX: usize = 5;
     let nodes = skep_client::reads::list::<Node>(ctx).await.unwrap_or_default();
     let announced = nodes.iter().flat_map(|node| &node.status.load_balancer_ips);
-    let own = networks::of_machine();
+    let own = local_networks();
     let addresses = announced.filter_map(|text| text.parse().ok());
     for address in addresses
         .filter(|address| own.iter().all(|network| !network.block.contains(*address)))
@@ -167,7 +166,7 @@ pub(super) async fn warn_of_stranded(ctx: &Context) {
 }
 
 /// Judges the address by this machine's networks, if the nodes are in one of them.
-fn check_link(ctx: &Context, address: IpAddr, nodes: &[Node], own: &[MachineNetwork]) -> anyhow::Result<()> {
+fn check_link(ctx: &Context, address: IpAddr, nodes: &[Node], own: &[LocalNetwork]) -> anyhow::Result<()> {
     let addresses = nodes.iter().flat_map(|node| &node.status.addresses);
     let addresses = Vec::from_iter(addresses.filter_map(|one| one.address.parse::<IpAddr>().ok()));
     let mut blocks = own.iter().map(|network| network.block);

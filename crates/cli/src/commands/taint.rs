@@ -9,7 +9,7 @@ use skep_api::{Taint, TaintEffect};
 use skep_client::{Context, live};
 
 use super::cordon;
-use crate::{failures::Failures, node_args, output};
+use crate::{args::taint::parse_taint, failures::Failures, output};
 
 /// Arguments of `skep taint`.
 #[derive(Args, Debug)]
@@ -84,7 +84,7 @@ fn split(words: &[String]) -> anyhow::Result<(Vec<String>, Changes)> {
         match word.strip_suffix('-') {
             Some(word) => changes.remove.push(removal(word)?),
             None => {
-                let taint = node_args::taint(word).map_err(|why| anyhow!("`{word}` is no taint: {why}"))?;
+                let taint = parse_taint(word).map_err(|why| anyhow!("`{word}` is no taint: {why}"))?;
                 changes.set.push(taint);
             }
         }
@@ -104,7 +104,7 @@ fn split(words: &[String]) -> anyhow::Result<(Vec<String>, Changes)> {
 /// Parses `KEY`, `KEY:EFFECT` or `KEY=VALUE:EFFECT`; the value is ignored.
 fn removal(word: &str) -> anyhow::Result<Removal> {
     if word.contains(':') {
-        let taint = node_args::taint(word).map_err(|why| anyhow!("`{word}-` is no taint: {why}"))?;
+        let taint = parse_taint(word).map_err(|why| anyhow!("`{word}-` is no taint: {why}"))?;
         return Ok((taint.key, Some(taint.effect)));
     }
     match skep_api::names::qualified_name(word) {

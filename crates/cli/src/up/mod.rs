@@ -14,7 +14,7 @@ pub(crate) mod parts;
 mod plan;
 mod readiness;
 mod record;
-pub(crate) mod token;
+mod token;
 
 use std::{
     fs::DirBuilder,

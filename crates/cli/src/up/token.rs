@@ -3,7 +3,10 @@
 use std::{fs, io, path::Path};
 
 use anyhow::{Context, bail};
-use skep_sys::file::{Durability, Mode, replace};
+use skep_sys::{
+    file::{Durability, Mode, replace},
+    random_token,
+};
 
 /// The token in the file, or a new one of 256 random bits.
 ///
@@ -17,20 +20,12 @@ pub(super) fn load_or_make(path: &Path) -> anyhow::Result<String> {
             path.display()
         ),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let token = make();
+            let token = random_token();
             write(path, &token).with_context(|| format!("cannot write {}", path.display()))?;
             Ok(token)
         }
         Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
     }
-}
-
-/// 64 hexadecimal digits.
-pub(crate) fn make() -> String {
-    rand::random::<[u8; 32]>()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
 }
 
 /// Writes the file atomically.
@@ -52,7 +47,7 @@ mod tests {
         assert_eq!(token.len(), 64);
         assert_eq!(load_or_make(&path).unwrap(), token);
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
-        assert_ne!(make(), make());
+        assert_ne!(random_token(), random_token());
     }
 
     #[test]

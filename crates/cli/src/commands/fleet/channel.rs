@@ -12,7 +12,7 @@ use skep_http::ServerTls;
 use tokio::net::TcpListener;
 
 use super::WaveArgs;
-use crate::{commands::bundle::TrustArgs, output, up::token};
+use crate::{commands::bundle::TrustArgs, output};
 
 #[derive(Args, Debug)]
 pub(super) struct EnrollArgs {
@@ -94,7 +94,7 @@ pub(super) fn enroll(
         return output::write(&format!("site {site} removed\n"));
     }
     let channel = Channel::create(channel)?;
-    let token = token::make();
+    let token = skep_sys::random_token();
     channel.enroll(site, &token)?;
     eprintln!(
         "This token replaces any earlier one of {site}. With it in the file `password`, run there:\n  \

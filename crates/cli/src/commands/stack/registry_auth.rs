@@ -5,8 +5,8 @@ use std::{env, fs, path::PathBuf, sync::Arc};
 use anyhow::Context as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
-use skep_agent_node::spec::pull_credentials;
 use skep_api::{DOCKER_CONFIG_JSON_SECRET, Secret};
+use skep_image_registry::{Reference, pull_credentials};
 
 /// Reads Docker's `config.json`; `None`, with a warning, if it has no login for these images.
 pub(super) fn read<'a>(images: impl Iterator<Item = &'a str>) -> anyhow::Result<Option<Value>> {
@@ -31,7 +31,10 @@ pub(super) fn read<'a>(images: impl Iterator<Item = &'a str>) -> anyhow::Result<
 
 /// The logins that the agent would try for these images.
 fn select<'a>(config: &Value, images: impl Iterator<Item = &'a str>) -> Option<Value> {
-    let images: Vec<&str> = images.collect();
+    // The digest does not matter, and may be of an algorithm that only the engine knows.
+    let images: Vec<Reference> = images
+        .filter_map(|image| image.split('@').next()?.parse().ok())
+        .collect();
     let mut auths = config["auths"].as_object()?.clone();
     auths.retain(|server, login| {
         let config = STANDARD.encode(json!({"auths": {server: login}}).to_string());
