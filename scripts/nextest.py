@@ -13,7 +13,7 @@ from tiers import Test
 
 # Cargo unites the features of the selected packages. The program's include those of all other packages (budgets.py checks that),
 # so every command that selects it shares one build.
-ONE_BUILD = ["--no-default-features", "--package", "skep-cli"]
+ONE_BUILD = ["--no-default-features", "--package", "skep"]
 OPERATOR = "skep-test-operator"
 TIMES = ROOT / "target/test-times"
 TESTS_HAVE_FAILED = 100
@@ -65,7 +65,7 @@ class Workspace:
         targets = [target for package in packages for target in self.targets[package]]
         if programs or only_lib:
             return args + [f"--test={program}" for program in programs] + ["--lib"] * only_lib
-        if "skep-cli" in packages:
+        if "skep" in packages:
             return [*args, "--tests"]
         tested = [(target["kind"][0], target["name"]) for target in targets if target["test"]]
         if not tested:

@@ -55,7 +55,7 @@ jobs:
         with:
           persist-credentials: false
       - name: The tag names the version
-        run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid skep-cli | sed 's/.*@//')"
+        run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid skep | sed 's/.*[#@]//')"
       - run: ./dev package ${{ matrix.architecture }}
       - uses: actions/upload-artifact@v4
         with:

@@ -38,7 +38,7 @@ impl Failures {
 }
 
 /// Prints the error of a command and returns the exit code. A closed standard output is no error for a command that only reads.
-pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
+pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     let broken_pipe = error.chain().any(|cause| {
         cause
             .downcast_ref::<io::Error>()

@@ -11,7 +11,7 @@ pub(crate) fn parse(text: &str) -> Result<Time, String> {
 }
 
 /// Parses a duration that has a unit; also whole days, such as `7d`.
-pub(crate) fn parse_age(text: &str) -> Result<Duration, String> {
+pub fn parse_age(text: &str) -> Result<Duration, String> {
     duration::parse_age(text).ok_or_else(|| "write a duration such as 90s, 10m, 12h or 7d".to_owned())
 }
 

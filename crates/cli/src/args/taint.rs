@@ -6,7 +6,7 @@ use skep_api::{Taint, TaintEffect, names};
 ///
 /// # Errors
 /// If the key, the value or the effect is invalid.
-pub(crate) fn parse_taint(text: &str) -> Result<Taint, String> {
+pub fn parse_taint(text: &str) -> Result<Taint, String> {
     let (name, effect) = text
         .rsplit_once(':')
         .ok_or("write KEY=VALUE:EFFECT, such as gpu=yes:NoSchedule")?;

@@ -17,10 +17,10 @@ use skep_deploy::{
 use skep_proto::{ApplyPlanRequest, ApplyRequest, WriteOptions, WriteResult};
 
 use crate::{
+    args::write::{DryRun, DryRunArgs, RecordArgs, ValidateArgs},
     failures::Failures,
     manifests::FileArgs,
     output::{self, OutputArgs},
-    write_args::{DryRun, DryRunArgs, RecordArgs, ValidateArgs},
 };
 
 /// Arguments of `skep apply`.

@@ -23,10 +23,10 @@ use skep_client::{
 };
 
 use crate::{
+    args::write::{DryRun, DryRunArgs, Validate, ValidateArgs},
     failures::Failures,
     manifests::FileArgs,
     output::{self, OutputArgs},
-    write_args::{DryRun, DryRunArgs, Validate, ValidateArgs},
 };
 
 /// Arguments of `skep create`.

@@ -15,8 +15,11 @@ use skep_proto::PatchRequest;
 
 use super::{new_container::NewContainerArgs, targets};
 use crate::{
-    args, output,
-    write_args::{DryRun, Validate},
+    args::{
+        self,
+        write::{DryRun, Validate},
+    },
+    output,
 };
 
 /// Arguments of `skep debug`.

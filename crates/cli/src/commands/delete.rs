@@ -13,12 +13,14 @@ use skep_proto::{DeleteRequest, Propagation};
 use tokio::time::Instant;
 
 use crate::{
-    args::Selection,
+    args::{
+        Selection,
+        write::{DryRun, DryRunArgs},
+    },
     duration,
     failures::Failures,
     manifests::in_order_of_deletion,
     output,
-    write_args::{DryRun, DryRunArgs},
 };
 
 /// The timeout that `--timeout 0` stands for: a week.

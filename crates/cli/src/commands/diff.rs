@@ -18,10 +18,10 @@ use skep_proto::WriteResult;
 
 use super::apply::MergeArgs;
 use crate::{
+    args::write::{DryRun, ValidateArgs},
     failures::{Failures, report},
     manifests::FileArgs,
     output,
-    write_args::{DryRun, ValidateArgs},
 };
 
 /// The exit code for errors; 0 and 1 mean equal and different.

@@ -11,10 +11,13 @@ use skep_deploy::drain::{self, Options};
 use tokio::time::Instant;
 
 use crate::{
-    args, duration,
+    args::{
+        self,
+        write::{DryRun, DryRunArgs},
+    },
+    duration,
     failures::Failures,
     output,
-    write_args::{DryRun, DryRunArgs},
 };
 
 /// The timeout that `--timeout 0` stands for: a week.

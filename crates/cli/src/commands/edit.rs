@@ -19,7 +19,11 @@ use skep_client::{
 };
 use skep_proto::patch_request;
 
-use crate::{args::Selection, failures::Failures, output, write_args::DryRun};
+use crate::{
+    args::{Selection, write::DryRun},
+    failures::Failures,
+    output,
+};
 
 const HEADER: &str = "\
 # Please edit the object below. Lines beginning with a '#' will be ignored,

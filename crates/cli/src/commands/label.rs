@@ -10,10 +10,12 @@ use skep_client::{Context, ResourceId, reads, writes::patch};
 use skep_proto::patch_request;
 
 use crate::{
-    args::Selection,
+    args::{
+        Selection,
+        write::{DryRun, DryRunArgs},
+    },
     failures::Failures,
     output::{self, OutputArgs},
-    write_args::{DryRun, DryRunArgs},
 };
 
 /// Arguments of `skep label` and `skep annotate`.

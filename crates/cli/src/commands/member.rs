@@ -126,7 +126,7 @@ pub(super) fn remember(ctx: &Context, listed: &ListMembersResponse) -> anyhow::R
 }
 
 /// The URL of the API's address, if there is one, and those of the servers.
-pub(crate) fn server_urls(listed: &ListMembersResponse) -> Vec<String> {
+pub fn server_urls(listed: &ListMembersResponse) -> Vec<String> {
     let members = listed.members.iter().map(|member| &member.address);
     let servers = [&listed.api_address]
         .into_iter()

@@ -1,7 +1,6 @@
 //! The commands, one file each: `XArgs` has the arguments, `run` executes the command and returns the exit code.
 
 pub(crate) mod advise;
-pub(crate) mod agent;
 pub(crate) mod annotate;
 pub(crate) mod api_address;
 pub(crate) mod api_resources;
@@ -11,14 +10,12 @@ pub(crate) mod attach;
 pub(crate) mod audit;
 pub(crate) mod auth;
 pub(crate) mod autoscale;
-pub(crate) mod backup;
 pub(crate) mod bundle;
 pub(crate) mod ca;
 pub(crate) mod can_reach;
 pub(crate) mod changes;
 pub(crate) mod chart;
 pub(crate) mod cluster_info;
-pub(crate) mod completion;
 pub(crate) mod config;
 pub(crate) mod convert;
 pub(crate) mod cordon;
@@ -38,14 +35,10 @@ pub(crate) mod expose;
 pub(crate) mod fleet;
 pub(crate) mod get;
 pub(crate) mod image;
-pub(crate) mod ingress;
-pub(crate) mod install;
-pub(crate) mod invite;
 pub(crate) mod ipv6;
 pub(crate) mod label;
 pub(crate) mod logs;
 pub(crate) mod member;
-pub(crate) mod netd;
 mod new_container;
 pub(crate) mod node;
 mod node_network;
@@ -54,18 +47,15 @@ pub(crate) mod ping;
 pub(crate) mod plan;
 pub(crate) mod port_forward;
 pub(crate) mod replace;
-pub(crate) mod reset;
 pub(crate) mod resolve;
 pub(crate) mod rollout;
 pub(crate) mod run;
 pub(crate) mod scale;
 pub(crate) mod seal;
 pub(crate) mod sealing_key;
-pub(crate) mod server;
 pub(crate) mod set;
 pub(crate) mod sim;
 pub(crate) mod site;
-pub(crate) mod snapshot;
 pub(crate) mod stack;
 pub(crate) mod status;
 pub(crate) mod support_bundle;
@@ -74,7 +64,6 @@ mod targets;
 pub(crate) mod token;
 pub(crate) mod top;
 pub(crate) mod tree;
-pub(crate) mod up;
 pub(crate) mod upgrade;
 pub(crate) mod user;
 pub(crate) mod version;
@@ -85,13 +74,158 @@ pub(crate) mod wireguard;
 
 use std::process::ExitCode;
 
+use clap::Subcommand;
 use serde_json::Value;
 use skep_client::Context;
 
-use crate::{
-    cli::Command,
-    output::{self, OutputFormat},
-};
+use crate::output::{self, OutputFormat};
+
+/// Every client command; the first line of each is its help text.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Recommend requests and limits from measured usage
+    Advise(advise::AdviseArgs),
+    /// Add, change and remove annotations
+    Annotate(label::LabelArgs),
+    /// List, compare, roll back and remove what is installed, and pull it from Git
+    App(app::AppArgs),
+    /// Create and update objects from manifests
+    Apply(apply::ApplyArgs),
+    /// List the kinds of objects
+    #[command(name = "api-resources")]
+    ApiResources(api_resources::ApiResourcesArgs),
+    /// Attach to a running container
+    Attach(attach::AttachArgs),
+    /// Pack an application with its images into one file, and install it without internet
+    Bundle(bundle::BundleArgs),
+    /// Install, upgrade and roll back Helm charts
+    Chart(chart::ChartArgs),
+    /// Tell whether a connection is allowed, and why
+    CanReach(can_reach::CanReachArgs),
+    /// Rotate the cluster's CA
+    Ca(ca::CaArgs),
+    /// Show CAs and certificates, and revoke certificates
+    Cert(ca::CertArgs),
+    /// Show the cluster's address and status
+    #[command(name = "cluster-info")]
+    ClusterInfo(cluster_info::ClusterInfoArgs),
+    /// Show and change the client's config file
+    Config(config::ConfigArgs),
+    /// Print the manifests for a Compose file, or the routes for Ingresses
+    Convert(convert::ConvertArgs),
+    /// Exclude nodes from scheduling
+    Cordon(cordon::CordonArgs),
+    /// Copy files to and from containers
+    Cp(cp::CpArgs),
+    /// Create an object from a file or from flags
+    Create(create::CreateArgs),
+    /// Add an ephemeral container to a pod
+    Debug(debug::DebugArgs),
+    /// Delete objects by file, name or selector
+    Delete(delete::DeleteArgs),
+    /// Show details of objects, what they wait for, and their events
+    Describe(describe::DescribeArgs),
+    /// Show the changes that apply would make
+    Diff(diff::DiffArgs),
+    /// Cordon nodes and evict their pods
+    Drain(drain::DrainArgs),
+    /// Edit objects in an editor
+    Edit(edit::EditArgs),
+    /// Show events
+    Events(events::EventsArgs),
+    /// Show who changed what, and what followed from it
+    Changes(changes::ChangesArgs),
+    /// Print a link that opens the dashboard
+    Dashboard(dashboard::DashboardArgs),
+    /// Run a command in a container
+    Exec(exec::ExecArgs),
+    /// Show the fields of a kind and their meaning
+    Explain(explain::ExplainArgs),
+    /// Make a service for the pods of an object
+    Expose(Box<expose::ExposeArgs>),
+    /// List objects
+    Get(Box<get::GetArgs>),
+    /// Show or set one address that leads to any server
+    ApiAddress(api_address::ApiAddressArgs),
+    /// Encrypt the traffic of pods between nodes
+    Wireguard(wireguard::WireguardArgs),
+    /// Give pods and Services IPv6 addresses, beside or instead of IPv4
+    Ipv6(ipv6::Ipv6Args),
+    /// Add, change and remove labels
+    Label(label::LabelArgs),
+    /// Print the logs of containers
+    Logs(Box<logs::LogsArgs>),
+    /// List, add and remove the cluster's servers
+    Member(member::MemberArgs),
+    /// Remove nodes, and give up lost ones
+    Node(node::NodeArgs),
+    /// Patch fields of objects
+    Patch(patch::PatchArgs),
+    /// Time DNS and the network between pods
+    Ping(ping::PingArgs),
+    /// Predict the effect of apply: changes, scheduling, preemptions, obstacles
+    Plan(plan::PlanArgs),
+    /// Forward local ports to a pod
+    PortForward(port_forward::PortForwardArgs),
+    /// Overwrite objects with their manifests
+    Replace(replace::ReplaceArgs),
+    /// Show what a pod finds when it looks up a name, and why
+    Resolve(resolve::ResolveArgs),
+    /// Show, undo, restart and pause rollouts
+    Rollout(rollout::RolloutArgs),
+    /// Run an image as a single pod
+    Run(Box<run::RunArgs>),
+    /// Change the number of replicas
+    Scale(scale::ScaleArgs),
+    /// Scale a workload by its CPU and memory use
+    Autoscale(Box<autoscale::AutoscaleArgs>),
+    /// Change images, variables and resources in pod templates
+    Set(set::SetArgs),
+    /// Simulate a cluster from a scenario
+    Sim(sim::SimArgs),
+    /// Upgrade skep on all servers and nodes from a bundle
+    Upgrade(upgrade::UpgradeArgs),
+    /// Show when the nodes of each zone were heard of, and what waits for them
+    Site(site::SiteArgs),
+    /// Deploy, list and remove stacks from Compose files
+    Stack(stack::StackArgs),
+    /// Push, list, remove and verify the cluster's images
+    Image(Box<image::ImageArgs>),
+    /// Create, list and revoke join tokens
+    Token(token::TokenArgs),
+    /// Add, list and remove users
+    User(user::UserArgs),
+    /// Show who you are and what you may do
+    Auth(auth::AuthArgs),
+    /// Show the cluster at a glance
+    Status(status::StatusArgs),
+    /// Add, change and remove taints of nodes
+    Taint(taint::TaintArgs),
+    /// Show the resource usage of nodes or pods
+    Top(top::TopArgs),
+    /// Show an object with everything that it owns
+    Tree(tree::TreeArgs),
+    /// Include nodes in scheduling again
+    Uncordon(cordon::CordonArgs),
+    /// Print the versions of client and server
+    Version(version::VersionArgs),
+    /// List, measure, back up, restore and move persistent volumes
+    Volume(volume::VolumeArgs),
+    /// Wait for a condition of objects
+    Wait(wait::WaitArgs),
+    /// Predict who would be down after a lost node, a drain or a new size
+    WhatIf(what_if::WhatIfArgs),
+    /// Encrypt secrets for this cluster, so that they can be kept in Git
+    Seal(seal::SealArgs),
+    /// Show, rotate and back up the keys of sealed secrets
+    SealingKey(sealing_key::SealingKeyArgs),
+    /// Watch and deploy to several clusters
+    Fleet(fleet::FleetArgs),
+    /// List the pods that fail a Pod Security Standard, with patches that fix them
+    Audit(audit::AuditArgs),
+    /// Write the cluster's state to one file without secrets, for somebody who helps
+    SupportBundle(support_bundle::SupportBundleArgs),
+}
 
 /// Runs the command.
 ///
@@ -100,7 +234,6 @@ use crate::{
 pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitCode> {
     match command {
         Command::Advise(args) => advise::run(args, ctx).await,
-        Command::Agent(args) => agent::run(*args, ctx).await,
         Command::Annotate(args) => annotate::run(args, ctx).await,
         Command::ApiResources(args) => api_resources::run(args, ctx).await,
         Command::Apply(args) => apply::run(args, ctx).await,
@@ -113,7 +246,6 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Cert(args) => ca::status(args, ctx).await,
         Command::Changes(args) => changes::run(args, ctx).await,
         Command::ClusterInfo(args) => cluster_info::run(args, ctx).await,
-        Command::Completion(args) => completion::run(args, ctx).await,
         Command::Config(args) => config::run(args, ctx).await,
         Command::Convert(args) => convert::run(args, ctx).await,
         Command::Cordon(args) => cordon::run(args, ctx).await,
@@ -132,13 +264,9 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Expose(args) => expose::run(*args, ctx).await,
         Command::Get(args) => get::run(*args, ctx).await,
         Command::Image(args) => Box::pin(image::run(*args, ctx)).await,
-        Command::Ingress(args) => ingress::run(args).await,
-        Command::Netd(args) => netd::run(args).await,
         Command::Ipv6(args) => ipv6::run(args, ctx).await,
         Command::Wireguard(args) => wireguard::run(args, ctx).await,
         Command::ApiAddress(args) => api_address::run(args, ctx).await,
-        Command::Invite(args) => invite::run(args, ctx).await,
-        Command::Install(args) => install::run(&args),
         Command::Label(args) => label::run(args, label::Field::Labels, ctx).await,
         Command::Logs(args) => logs::run(*args, ctx).await,
         Command::Member(args) => member::run(args, ctx).await,
@@ -146,7 +274,6 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Patch(args) => patch::run(args, ctx).await,
         Command::Ping(args) => ping::run(args, ctx).await,
         Command::Plan(args) => plan::run(args, ctx).await,
-        Command::Reset(args) => reset::run(*args, ctx).await,
         Command::PortForward(args) => port_forward::run(args, ctx).await,
         Command::Replace(args) => replace::run(args, ctx).await,
         Command::Resolve(args) => resolve::run(args, ctx).await,
@@ -154,10 +281,8 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Run(args) => run::run(*args, ctx).await,
         Command::Autoscale(args) => autoscale::run(*args, ctx).await,
         Command::Scale(args) => scale::run(args, ctx).await,
-        Command::Server(args) => server::run(*args, ctx).await,
         Command::Set(args) => set::run(args, ctx).await,
         Command::Sim(args) => sim::run(&args),
-        Command::Snapshot(args) => snapshot::run(args, ctx).await,
         Command::Stack(args) => stack::run(args, ctx).await,
         Command::Auth(args) => auth::run(args, ctx).await,
         Command::User(args) => user::run(args, ctx).await,
@@ -167,11 +292,9 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Top(args) => top::run(args, ctx).await,
         Command::Tree(args) => tree::run(args, ctx).await,
         Command::Uncordon(args) => cordon::run_uncordon(args, ctx).await,
-        Command::Up(args) => up::run(*args, ctx).await,
         Command::Upgrade(args) => upgrade::run(args, ctx).await,
         Command::Site(args) => site::run(args, ctx).await,
         Command::Version(args) => version::run(args, ctx).await,
-        Command::Backup(args) => backup::run(args, ctx).await,
         Command::Volume(args) => volume::run(args, ctx).await,
         Command::Audit(args) => audit::run(args, ctx).await,
         Command::SupportBundle(args) => support_bundle::run(args, ctx).await,

@@ -14,10 +14,12 @@ use skep_client::{
 use skep_proto::{PatchRequest, WriteResult, patch_request};
 
 use crate::{
-    args::Selection,
+    args::{
+        Selection,
+        write::{DryRun, DryRunArgs, Validate},
+    },
     failures::Failures,
     output::{self, OutputArgs},
-    write_args::{DryRun, DryRunArgs, Validate},
 };
 
 /// Arguments of `skep patch`.

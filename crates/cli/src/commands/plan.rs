@@ -11,7 +11,7 @@ use skep_client::Context;
 use skep_deploy::plan;
 use skep_proto::{PlanRequest, Validation};
 
-use crate::{failures::Failures, manifests::FileArgs, output, write_args::ValidateArgs};
+use crate::{args::write::ValidateArgs, failures::Failures, manifests::FileArgs, output};
 
 /// Arguments of `skep plan`.
 #[derive(Args, Debug)]

@@ -18,10 +18,10 @@ use skep_proto::UpdateRequest;
 
 use super::create::{self, Common};
 use crate::{
+    args::write::{DryRun, RecordArgs},
     failures::Failures,
     manifests::FileArgs,
     output,
-    write_args::{DryRun, RecordArgs},
 };
 
 /// Arguments of `skep replace`.

@@ -17,7 +17,7 @@ use super::{
     create::{self, Common},
     new_container::{NewContainerArgs, assignment},
 };
-use crate::write_args::DryRun;
+use crate::args::write::DryRun;
 
 /// The exit code of a command that Ctrl-C has ended.
 const INTERRUPTED: u8 = 130;

@@ -20,9 +20,9 @@ use skep_proto::{
 };
 
 use crate::{
+    args::write::{DryRun, Validate},
     duration,
     output::{self, Table},
-    write_args::{DryRun, Validate},
 };
 
 /// Begins the names of the bindings that `add` creates.

@@ -29,7 +29,7 @@ static ENDS_WITH_READER: AtomicBool = AtomicBool::new(false);
 
 /// Reports results on standard output, and progress and warnings on standard error.
 #[derive(Debug)]
-pub(crate) struct Terminal;
+pub struct Terminal;
 
 impl Reporter for Terminal {
     fn print(&self, text: &str) -> anyhow::Result<()> {
@@ -47,7 +47,7 @@ impl Reporter for Terminal {
 
 /// For commands that only read, and may never end: a closed standard output ends them with success. All others go on without
 /// their output, so that a reader such as `head` leaves no operation half done.
-pub(crate) fn end_with_reader() {
+pub fn end_with_reader() {
     ENDS_WITH_READER.store(true, Relaxed);
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn ends_with_reader() -> bool {
 }
 
 /// Applies `--no-color`.
-pub(crate) fn refuse_color() {
+pub fn refuse_color() {
     IS_COLOR_REFUSED.store(true, Relaxed);
 }
 
@@ -72,12 +72,12 @@ pub(crate) fn color() -> bool {
 ///
 /// # Errors
 /// If it cannot be written. A reader that is gone counts only after [`end_with_reader`].
-pub(crate) fn write(text: &str) -> anyhow::Result<()> {
+pub fn write(text: &str) -> anyhow::Result<()> {
     write_bytes(terminal::escape(text).as_bytes())
 }
 
 /// As [`write()`], to standard error. A failure cannot be reported anywhere.
-pub(crate) fn write_error(text: &str) {
+pub fn write_error(text: &str) {
     drop(io::stderr().write_all(terminal::escape(text).as_bytes()));
 }
 
@@ -105,7 +105,7 @@ pub(crate) fn write_styled(text: &str) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// As [`write()`].
-pub(crate) fn write_bytes(bytes: &[u8]) -> anyhow::Result<()> {
+pub fn write_bytes(bytes: &[u8]) -> anyhow::Result<()> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe && !ends_with_reader() => Ok(()),

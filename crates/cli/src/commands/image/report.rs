@@ -16,8 +16,8 @@ use skep_image_registry::{Digest, Manifest, Reference, fetch_manifest};
 
 use super::verify::source_of;
 use crate::{
+    args::write::{DryRun, Validate},
     output,
-    write_args::{DryRun, Validate},
 };
 
 const FILE_BYTES_MAX: u64 = 256 << 20;

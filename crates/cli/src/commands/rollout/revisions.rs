@@ -4,7 +4,7 @@ use skep_api::{ControllerRevision, Kind, ObjectMeta, PodTemplateSpec, ReplicaSet
 use skep_client::{Context, live};
 use skep_deploy::rollout::Workload;
 
-pub(super) use crate::write_args::CHANGE_CAUSE;
+pub(super) use crate::args::write::CHANGE_CAUSE;
 
 /// Annotation of deployments and replica sets: the revision's number.
 const REVISION: &str = "deployment.kubernetes.io/revision";

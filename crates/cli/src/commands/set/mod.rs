@@ -12,7 +12,11 @@ use serde_json::Value;
 use skep_api::Kind;
 use skep_client::{Context, ResourceId, live};
 
-use crate::{args::Selection, failures::Failures, output, write_args::RecordArgs};
+use crate::{
+    args::{Selection, write::RecordArgs},
+    failures::Failures,
+    output,
+};
 
 /// Arguments of `skep set`.
 #[derive(Args, Debug)]

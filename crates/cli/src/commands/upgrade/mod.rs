@@ -15,7 +15,7 @@ use skep_deploy::upgrade::id;
 use skep_proto::patch_request;
 
 use super::version::info;
-use crate::{output, write_args::DryRun};
+use crate::{args::write::DryRun, output};
 
 /// Arguments of `skep upgrade`.
 #[derive(Args, Debug)]

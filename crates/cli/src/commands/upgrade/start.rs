@@ -12,7 +12,7 @@ use skep_image_registry::{CopyOptions, Plan};
 use skep_upgrade::MANUAL_INSTALL;
 
 use super::progress;
-use crate::{commands::bundle::TrustArgs, output};
+use crate::{commands::bundle::TrustArgs, output, args::write::{DryRun, Validate}};
 
 #[derive(Args, Debug)]
 pub(super) struct StartArgs {

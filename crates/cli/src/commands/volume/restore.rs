@@ -16,8 +16,8 @@ use super::{
     file::{self, Content},
 };
 use crate::{
+    args::write::{DryRun, Validate},
     output,
-    write_args::{DryRun, Validate},
 };
 
 #[derive(Args, Debug)]

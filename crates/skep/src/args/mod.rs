@@ -1,0 +1,10 @@
+//! The groups of flags that `up`, `server` and `agent` share. Each applies itself to a daemon's configuration.
+
+pub(crate) mod access;
+mod dns01;
+pub(crate) mod history;
+pub(crate) mod network;
+pub(crate) mod node;
+pub(crate) mod policy;
+pub(crate) mod recovery;
+mod secret;

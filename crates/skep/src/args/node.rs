@@ -1,0 +1,549 @@
+//! Arguments that describe this machine as a node, for `skep agent` and `skep up`.
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
+
+use clap::{Args, ValueEnum};
+use skep_agent::{
+    AgentConfig, Amount, CpuManager, DeviceDeclaration, DomainServers, EvictionConfig, GpuConfig,
+    ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, Signal, SoftThreshold, parse_grace_periods,
+    parse_thresholds,
+};
+use skep_api::{
+    Quantity, ResourceList, Taint, duration, names, node_label,
+    well_known::{POOL, ZONE},
+};
+use skep_cli::parse_taint;
+use skep_observe_metrics::report::{INTERVAL_MAX, INTERVAL_MIN};
+
+/// The most GPUs that can be declared, and the most containers that can share one.
+const GPUS_MAX: u32 = 64;
+
+/// This program, also after its file was replaced.
+const CHECKPOINT_CHECK: [&str; 3] = ["/proc/self/exe", "agent", "check-checkpoint"];
+
+/// Describes this machine as a node.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct NodeArgs {
+    /// Name of the node [default: its previous name, at first the host name]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) node_name: Option<String>,
+    /// Accept a new container engine although pods ran on another one before: the code is printed in the log
+    #[arg(long, value_name = "CODE")]
+    accept_engine: Option<String>,
+    /// Address at which other nodes reach this one [default: the source address of its connection to the server; with a
+    /// local server, that of the default route]
+    #[arg(long, value_name = "IP", value_parser = node_ip, help_heading = NODE)]
+    node_ip: Option<IpAddr>,
+    /// Take the node's address from this interface, also when it changes
+    #[arg(long, value_name = "NAME", value_parser = interface, conflicts_with = "node_ip", help_heading = NODE)]
+    node_interface: Option<String>,
+    /// Label of the node, KEY=VALUE; can be repeated
+    #[arg(long = "label", value_name = "LABEL", value_parser = label, value_delimiter = ',', help_heading = NODE)]
+    labels: Vec<(String, String)>,
+    /// Taint of the node at registration, KEY[=VALUE]:EFFECT; can be repeated
+    #[arg(long = "taint", value_name = "TAINT", value_parser = parse_taint, value_delimiter = ',', help_heading = NODE)]
+    taints: Vec<Taint>,
+    /// Node pool: the label skep.io/pool
+    #[arg(long, value_name = "NAME", value_parser = value, help_heading = NODE)]
+    pool: Option<String>,
+    /// Zone: the label topology.kubernetes.io/zone
+    #[arg(long, value_name = "NAME", value_parser = value, help_heading = NODE)]
+    zone: Option<String>,
+    /// Machine type: the label node.kubernetes.io/instance-type [default: as reported by the firmware]
+    #[arg(long, value_name = "NAME", value_parser = value, help_heading = NODE)]
+    instance_type: Option<String>,
+    /// Maximum number of pods
+    #[arg(long, value_name = "NUMBER", default_value_t = 110, help_heading = NODE)]
+    max_pods: u32,
+    /// Time between readings of resource usage, from 1s to 1m
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = metrics_interval, help_heading = NODE)]
+    metrics_interval: Duration,
+    /// Serve this node's /metrics here, over HTTP and without authentication
+    #[arg(long, value_name = "IP:PORT", help_heading = NODE)]
+    metrics_listen: Option<SocketAddr>,
+    /// Port on 127.0.0.1 for `docker push` and `docker pull`; 0 for none. Pods do not need it
+    #[arg(long, value_name = "PORT", default_value_t = 7450, help_heading = NODE)]
+    registry_port: u16,
+    /// Directory whose pods/ and containers/ get links to the logs of containers, for log shippers; none for no links
+    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = directory_or_none, help_heading = NODE)]
+    pod_log_dir: String,
+    /// Directory that the manifests of CSI drivers take for the kubelet's; none for no CSI drivers. Untouched until a pod mounts it
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = directory_or_none, help_heading = NODE)]
+    kubelet_dir: String,
+    /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
+    #[arg(long, value_name = "ID", help_heading = NODE)]
+    provider_id: Option<String>,
+    /// Let a Wake-on-LAN pool power this machine off when it is idle, with a shell command such as 'systemctl poweroff'
+    #[arg(long, value_name = "COMMAND", help_heading = NODE)]
+    power_off_command: Option<String>,
+    /// Who connects pods
+    #[arg(long, value_name = "WHO", value_enum, default_value_t = Connector::Skep, help_heading = NODE)]
+    pod_network: Connector,
+    /// Name servers that pods ask for a domain and all names below it, such as corp.example=10.0.0.1,10.0.0.2; may be given several times
+    /// [default: those of the machine]
+    #[arg(long, value_name = "DOMAIN=ADDRESSES", help_heading = NODE)]
+    domain_servers: Vec<DomainServers>,
+    /// With --pod-network skep: the address at which this node serves Ingresses over HTTP
+    #[arg(long, value_name = "ADDRESS", default_value = "0.0.0.0:80", help_heading = NODE)]
+    ingress_http: SocketAddr,
+    /// The same for HTTPS
+    #[arg(long, value_name = "ADDRESS", default_value = "0.0.0.0:443", help_heading = NODE)]
+    ingress_https: SocketAddr,
+    /// Serve no Ingresses on this node
+    #[arg(long, conflicts_with_all = ["ingress_http", "ingress_https"], help_heading = NODE)]
+    no_ingress: bool,
+    /// Resources reserved for the system, such as cpu=500m,memory=1Gi,ephemeral-storage=5Gi
+    #[arg(long, value_name = "AMOUNTS", value_parser = amount, value_delimiter = ',', help_heading = NODE)]
+    system_reserved: Vec<(String, Quantity)>,
+    /// Devices that pods can request: NAME=PATH[,PATH...], or NAME=COUNT for things without a file; PATH*COUNT lets COUNT
+    /// containers share a device
+    #[arg(long = "device", value_name = "DEVICES", help_heading = DEVICES)]
+    devices: Vec<DeviceDeclaration>,
+    /// GPUs that pods can request as nvidia.com/gpu, by id or index [default: detected]
+    #[arg(long = "gpu", value_name = "ID", value_delimiter = ',', value_parser = gpu, help_heading = DEVICES)]
+    gpu_ids: Vec<String>,
+    /// Number of GPUs, from index 0 on; 0 disables detection
+    #[arg(long, value_name = "NUMBER", conflicts_with = "gpu_ids", value_parser = clap::value_parser!(u32).range(..=i64::from(GPUS_MAX)), help_heading = DEVICES)]
+    gpus: Option<u32>,
+    /// Number of containers that share a GPU (time slicing)
+    #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=i64::from(GPUS_MAX)), help_heading = DEVICES)]
+    gpu_shares: u32,
+    /// Exclusive CPUs for containers that request whole CPUs in Guaranteed pods
+    #[arg(long, value_name = "POLICY", value_enum, default_value_t = CpuPolicy::None, help_heading = DEVICES)]
+    cpu_manager: CpuPolicy,
+    /// CPUs reserved for the system, such as 0-1; containers without exclusive CPUs can still use them
+    #[arg(long, value_name = "CPUS", help_heading = DEVICES)]
+    reserved_cpus: Option<CpuList>,
+    /// Hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%; none disables them. They replace
+    /// [default: memory.available<100Mi, 10% of nodefs.available and imagefs.available, 5% of nodefs.inodesFree,
+    /// imagefs.inodesFree and pid.available]
+    #[arg(long, value_name = "THRESHOLDS", help_heading = PRESSURE)]
+    eviction_hard: Option<Thresholds>,
+    /// Soft eviction thresholds, which need --eviction-soft-grace-period
+    #[arg(long, value_name = "THRESHOLDS", requires = "eviction_soft_grace_period", help_heading = PRESSURE)]
+    eviction_soft: Option<Thresholds>,
+    /// How long soft thresholds may be crossed before pods are evicted, such as memory.available=90s
+    #[arg(long, value_name = "PERIODS", requires = "eviction_soft", help_heading = PRESSURE)]
+    eviction_soft_grace_period: Option<Periods>,
+    /// Longest termination grace period in seconds for evictions by a soft threshold
+    #[arg(long, value_name = "SECONDS", default_value_t = 30, help_heading = PRESSURE)]
+    eviction_max_pod_grace_period: u32,
+    /// How long a pressure condition lasts at least
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration::parse, help_heading = PRESSURE)]
+    eviction_pressure_transition_period: Duration,
+    /// Disk usage in percent above which unused images are removed
+    #[arg(long, value_name = "PERCENT", default_value_t = 85, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = PRESSURE)]
+    image_gc_high_threshold: u8,
+    /// Disk usage in percent below which removal stops
+    #[arg(long, value_name = "PERCENT", default_value_t = 80, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = PRESSURE)]
+    image_gc_low_threshold: u8,
+}
+
+/// Eviction thresholds.
+#[derive(Clone, Debug)]
+struct Thresholds(BTreeMap<Signal, Amount>);
+
+impl std::str::FromStr for Thresholds {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        parse_thresholds(text).map(Self)
+    }
+}
+
+/// Grace periods of soft thresholds.
+#[derive(Clone, Debug)]
+struct Periods(BTreeMap<Signal, Duration>);
+
+impl std::str::FromStr for Periods {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        parse_grace_periods(text).map(Self)
+    }
+}
+
+const NODE: &str = "The node";
+const DEVICES: &str = "Devices and CPUs";
+const PRESSURE: &str = "When the node runs short";
+
+/// Who connects pods.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+enum Connector {
+    /// skep, with Services, policies and names of the cluster
+    #[default]
+    Skep,
+    /// The container engine, on a bridge
+    Engine,
+}
+
+/// The policy for exclusive CPUs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+enum CpuPolicy {
+    /// All containers share all CPUs
+    #[default]
+    None,
+    /// Containers with whole CPUs in Guaranteed pods get exclusive ones
+    Static,
+}
+
+/// CPU numbers, such as `0-1,4`.
+#[derive(Clone, Debug)]
+struct CpuList(std::collections::BTreeSet<u32>);
+
+impl std::str::FromStr for CpuList {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        skep_agent::parse_cpu_list(text).map(Self)
+    }
+}
+
+impl NodeArgs {
+    /// Applies the arguments to an agent's configuration, except for the name.
+    pub(crate) fn apply(&self, config: &mut AgentConfig) {
+        config.accept_engine.clone_from(&self.accept_engine);
+        config.checkpoint_check = CHECKPOINT_CHECK.map(str::to_owned).into();
+        config.labels.extend(self.labels.iter().cloned());
+        let named = [
+            (POOL, &self.pool),
+            (ZONE, &self.zone),
+            (node_label::INSTANCE_TYPE, &self.instance_type),
+        ];
+        for (key, value) in named {
+            let value = value.iter().map(|value| (key.to_owned(), value.clone()));
+            config.labels.extend(value);
+        }
+        config.taints.clone_from(&self.taints);
+        config.node_ip = match (self.node_ip, &self.node_interface) {
+            (Some(address), _) => NodeIp::Address(address),
+            (None, Some(name)) => NodeIp::Interface(name.clone()),
+            (None, None) => NodeIp::Detect,
+        };
+        config.pod_network = match self.pod_network {
+            Connector::Engine => PodNetwork::Engine,
+            Connector::Skep => PodNetwork::Own,
+        };
+        let serves_ingresses = self.pod_network == Connector::Skep && !self.no_ingress;
+        config.ingress = serves_ingresses.then(|| IngressConfig {
+            http: self.ingress_http,
+            https: self.ingress_https,
+            ..IngressConfig::default()
+        });
+        config.netd_program = Some(IngressConfig::default().program);
+        config.domain_servers.clone_from(&self.domain_servers);
+        config.pods_max = self.max_pods;
+        config.metrics_interval = self.metrics_interval;
+        config.metrics_listen = self.metrics_listen;
+        config.registry_listen =
+            (self.registry_port != 0).then(|| ([127, 0, 0, 1], self.registry_port).into());
+        config.log_dir = (self.pod_log_dir != "none").then(|| self.pod_log_dir.clone().into());
+        config.kubelet_dir = (self.kubelet_dir != "none").then(|| self.kubelet_dir.clone().into());
+        config.provider_id = self.provider_id.clone().unwrap_or_default();
+        config.power_off_command.clone_from(&self.power_off_command);
+        config.system_reserved.extend(self.reserved());
+        config.devices.clone_from(&self.devices);
+        config.gpus = GpuConfig {
+            declared: self.declared_gpus(),
+            shares: self.gpu_shares,
+        };
+        config.cpu_manager = match self.cpu_manager {
+            CpuPolicy::None => CpuManager::None,
+            CpuPolicy::Static => CpuManager::Static,
+        };
+        config.reserved_cpus = self.reserved_cpus.as_ref().map(|list| list.0.clone());
+        config.eviction = self.eviction();
+        config.image_gc = ImageGcThresholds {
+            high_percent: self.image_gc_high_threshold,
+            low_percent: self.image_gc_low_threshold,
+            ..config.image_gc
+        };
+    }
+
+    fn eviction(&self) -> EvictionConfig {
+        let usual = EvictionConfig::default();
+        let soft = self.eviction_soft.iter().flat_map(|soft| &soft.0);
+        let soft = soft.filter_map(|(signal, amount)| {
+            let threshold = SoftThreshold {
+                amount: *amount,
+                grace: *self.eviction_soft_grace_period.as_ref()?.0.get(signal)?,
+            };
+            Some((*signal, threshold))
+        });
+        EvictionConfig {
+            soft: soft.collect(),
+            hard: self
+                .eviction_hard
+                .as_ref()
+                .map_or(usual.hard, |hard| hard.0.clone()),
+            pod_grace_max: Duration::from_secs(self.eviction_max_pod_grace_period.into()),
+            transition: self.eviction_pressure_transition_period,
+            every: usual.every,
+        }
+    }
+
+    /// Checks the arguments against each other.
+    ///
+    /// # Errors
+    /// If they are contradictory.
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        for (index, device) in self.devices.iter().enumerate() {
+            if self.devices[..index]
+                .iter()
+                .any(|other| other.resource == device.resource)
+            {
+                anyhow::bail!(
+                    "--device: {} is declared twice: name all its paths at once, as in {}=PATH,PATH",
+                    device.resource,
+                    device.resource
+                );
+            }
+        }
+        if self.image_gc_low_threshold >= self.image_gc_high_threshold {
+            anyhow::bail!(
+                "--image-gc-low-threshold {} must be below --image-gc-high-threshold, which is {}",
+                self.image_gc_low_threshold,
+                self.image_gc_high_threshold
+            );
+        }
+        self.check_soft()
+    }
+
+    /// Each soft threshold needs a grace period, and vice versa.
+    fn check_soft(&self) -> anyhow::Result<()> {
+        let (Some(soft), Some(periods)) = (&self.eviction_soft, &self.eviction_soft_grace_period) else {
+            return Ok(());
+        };
+        if let Some(signal) = soft.0.keys().find(|signal| !periods.0.contains_key(signal)) {
+            anyhow::bail!("--eviction-soft-grace-period lacks {signal}: write such as {signal}=90s");
+        }
+        if let Some(signal) = periods.0.keys().find(|signal| !soft.0.contains_key(signal)) {
+            anyhow::bail!(
+                "--eviction-soft-grace-period names {signal}, for which --eviction-soft has no threshold"
+            );
+        }
+        Ok(())
+    }
+
+    fn reserved(&self) -> ResourceList {
+        self.system_reserved.iter().cloned().collect()
+    }
+
+    fn declared_gpus(&self) -> Option<Vec<String>> {
+        match self.gpus {
+            Some(count) => Some((0..count).map(|index| index.to_string()).collect()),
+            None if self.gpu_ids.is_empty() => None,
+            None => Some(self.gpu_ids.clone()),
+        }
+    }
+}
+
+/// Parses an address that another machine could reach.
+fn node_ip(text: &str) -> Result<IpAddr, String> {
+    let address: IpAddr = text.parse().map_err(|_| "write an IP address of this machine")?;
+    let is_of_link = match address {
+        IpAddr::V4(address) => address.is_broadcast(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    };
+    if address.is_loopback() || address.is_unspecified() || address.is_multicast() || is_of_link {
+        return Err("other nodes cannot reach it: write the address of a network interface".to_owned());
+    }
+    Ok(address)
+}
+
+fn directory_or_none(text: &str) -> Result<String, String> {
+    if text == "none" || text.starts_with('/') {
+        return Ok(text.to_owned());
+    }
+    Err("write an absolute path, or none".to_owned())
+}
+
+/// Parses the name of a network interface, which need not exist yet.
+fn interface(text: &str) -> Result<String, String> {
+    if !(1..=15).contains(&text.len()) || text.contains(['/', ':', ' ']) {
+        return Err("write the name of an interface, as `ip link` shows it".to_owned());
+    }
+    Ok(text.to_owned())
+}
+
+/// Parses `KEY=VALUE`.
+fn label(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("write KEY=VALUE")?;
+    match node_label::problem(key, value) {
+        Some(problem) => Err(format!("{key} {problem}")),
+        None => Ok((key.to_owned(), value.to_owned())),
+    }
+}
+
+/// Parses a non-empty label value.
+fn value(text: &str) -> Result<String, String> {
+    match names::label_value(text) {
+        _ if text.is_empty() => Err("is empty".to_owned()),
+        Some(problem) => Err(problem),
+        None => Ok(text.to_owned()),
+    }
+}
+
+/// Parses `cpu=500m`.
+fn amount(text: &str) -> Result<(String, Quantity), String> {
+    const KNOWN: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+    let (name, amount) = text
+        .split_once('=')
+        .ok_or("write NAME=AMOUNT, such as memory=1Gi")?;
+    if !KNOWN.contains(&name) {
+        return Err(format!(
+            "`{name}` cannot be kept back: write {}",
+            KNOWN.join(", ")
+        ));
+    }
+    let amount: Quantity = amount.parse().map_err(|error| format!("{name}: {error}"))?;
+    if amount.is_negative() {
+        return Err(format!("{name}: {amount} is below 0"));
+    }
+    Ok((name.to_owned(), amount))
+}
+
+/// Parses a GPU's id, `GPU-…` or an index.
+fn gpu(text: &str) -> Result<String, String> {
+    let fits = |c: char| c.is_ascii_alphanumeric() || c == '-';
+    if text.is_empty() || !text.chars().all(fits) {
+        return Err("write ids as `nvidia-smi -L` shows them, or indexes".to_owned());
+    }
+    Ok(text.to_owned())
+}
+
+fn metrics_interval(text: &str) -> Result<Duration, String> {
+    let interval =
+        Some(duration::parse(text)?).filter(|interval| (INTERVAL_MIN..=INTERVAL_MAX).contains(interval));
+    interval.ok_or_else(|| "must be between 1s and 1m".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        node: NodeArgs,
+    }
+
+    fn config(line: &str) -> Result<AgentConfig, String> {
+        let words = std::iter::once("agent").chain(line.split_whitespace());
+        let line = Line::try_parse_from(words).map_err(|error| error.to_string())?;
+        line.node.check().map_err(|error| error.to_string())?;
+        let mut config = AgentConfig::default();
+        line.node.apply(&mut config);
+        Ok(config)
+    }
+
+    #[test]
+    fn a_line_says_what_the_machine_is() {
+        let config = config(
+            "--pool gpu --zone a --label disk=fast,rack=1 --taint gpu=yes:NoSchedule --system-reserved cpu=500m,memory=1Gi \
+             --device example.com/serial=/dev/ttyS0,/dev/ttyS1 --device example.com/licence=3 --gpus 2 --gpu-shares 4 \
+             --cpu-manager static --reserved-cpus 0-1",
+        )
+        .unwrap();
+        let label = |key: &str| config.labels.get(key).map(String::as_str);
+        assert_eq!(label("skep.io/pool"), Some("gpu"));
+        assert_eq!(label("topology.kubernetes.io/zone"), Some("a"));
+        assert_eq!((label("disk"), label("rack")), (Some("fast"), Some("1")));
+        assert_eq!(config.taints[0].key, "gpu");
+        assert_eq!(config.system_reserved["cpu"], Quantity::from_millis(500));
+        assert_eq!(config.devices.len(), 2);
+        assert_eq!(config.gpus.declared, Some(vec!["0".to_owned(), "1".to_owned()]));
+        assert_eq!(config.gpus.shares, 4);
+        assert_eq!(config.cpu_manager, CpuManager::Static);
+        assert_eq!(config.reserved_cpus.unwrap().len(), 2);
+    }
+
+    #[test]
+    fn what_makes_no_sense_is_refused_before_anything_starts() {
+        for (line, part) in [
+            ("--label disk", "KEY=VALUE"),
+            ("--label node-role.kubernetes.io/master=x", "protected"),
+            ("--node-ip 127.0.0.1", "cannot reach"),
+            ("--node-ip fe80::1", "cannot reach"),
+            ("--node-ip 10.0.0.2 --node-interface eth0", "cannot be used with"),
+            ("--node-interface 10.0.0.0/24", "ip link"),
+            ("--pool a/b", "letters"),
+            ("--taint gpu=yes", "EFFECT"),
+            ("--taint gpu:Never", "is no effect"),
+            ("--system-reserved pods=3", "cannot be kept back"),
+            ("--system-reserved cpu=-1", "below 0"),
+            ("--device serial=/dev/ttyS0", "example.com/serial"),
+            ("--device a.b/c=1 --device a.b/c=2", "declared twice"),
+            ("--gpu 0 --gpus 1", "cannot be used with"),
+            ("--gpu-shares 0", "1..=64"),
+            ("--gpu a/b", "nvidia-smi"),
+            ("--reserved-cpus x", "0-2,5"),
+            ("--cpu-manager dynamic", "static"),
+            ("--eviction-hard memory<1", "memory.available"),
+            (
+                "--eviction-soft memory.available<1Gi",
+                "--eviction-soft-grace-period",
+            ),
+            (
+                "--eviction-soft memory.available<1Gi --eviction-soft-grace-period pid.available=1s",
+                "lacks memory.available",
+            ),
+            ("--image-gc-high-threshold 80", "must be below"),
+            ("--image-gc-high-threshold 101", "0..=100"),
+        ] {
+            let error = config(line).unwrap_err();
+            assert!(error.contains(part), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_node_serves_ingresses_where_skep_connects_pods_unless_it_is_told_not_to() {
+        let ingress = |line: &str| config(line).unwrap().ingress;
+        assert_eq!(ingress("--pod-network engine"), None);
+        assert_eq!(ingress("--pod-network skep"), Some(IngressConfig::default()));
+        assert_eq!(ingress("--pod-network skep --no-ingress"), None);
+        let http = ingress("--pod-network skep --ingress-http 10.0.0.1:8080")
+            .unwrap()
+            .http;
+        assert_eq!(http.to_string(), "10.0.0.1:8080");
+    }
+
+    #[test]
+    fn thresholds_take_the_place_of_the_usual_ones() {
+        let line = "--eviction-hard memory.available<5% --eviction-soft memory.available<1Gi \
+                    --eviction-soft-grace-period memory.available=90s --eviction-max-pod-grace-period 10 \
+                    --image-gc-high-threshold 70 --image-gc-low-threshold 60";
+        let eviction = config(line).unwrap().eviction;
+        assert_eq!(
+            eviction.hard,
+            BTreeMap::from([(Signal::MemoryAvailable, Amount::Share(500))])
+        );
+        assert_eq!(
+            eviction.soft[&Signal::MemoryAvailable].grace,
+            Duration::from_secs(90)
+        );
+        assert_eq!(eviction.pod_grace_max, Duration::from_secs(10));
+        assert!(config("--eviction-hard none").unwrap().eviction.hard.is_empty());
+    }
+
+    #[test]
+    fn without_a_word_gpus_are_looked_for_and_memory_is_kept_back() {
+        let config = config("").unwrap();
+        let expected = AgentConfig {
+            ingress: Some(IngressConfig::default()),
+            netd_program: Some("/proc/self/exe".into()),
+            checkpoint_check: CHECKPOINT_CHECK.map(str::to_owned).into(),
+            registry_listen: Some(([127, 0, 0, 1], 7450).into()),
+            log_dir: Some("/var/log".into()),
+            kubelet_dir: Some("/var/lib/kubelet".into()),
+            ..AgentConfig::default()
+        };
+        assert_eq!(config, expected);
+    }
+}

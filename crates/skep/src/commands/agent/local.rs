@@ -1,0 +1,173 @@
+//! Queries the agent of this machine, which works without a connection to any server.
+
+use std::{path::PathBuf, process::ExitCode};
+
+use anyhow::Context as _;
+use clap::Args;
+use serde_json::Value;
+use skep_api::{Time, convert, duration};
+use skep_cli::output;
+use skep_client::{Context, format::Table, target::Target};
+use skep_grpc::local_client::LocalClient;
+use skep_proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest};
+use tonic::transport::Channel;
+
+use super::{DATA_DIR, HereArgs};
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct LogsArgs {
+    /// Name of the pod
+    pod: String,
+    /// Container, if the pod has several
+    #[arg(short, long)]
+    container: Option<String>,
+    /// Follow the log
+    #[arg(short, long)]
+    follow: bool,
+    /// Logs of the previous run
+    #[arg(short, long)]
+    previous: bool,
+    /// Number of lines from the end
+    #[arg(long, value_name = "NUMBER")]
+    tail: Option<i64>,
+    /// Prefix each line with its time
+    #[arg(long)]
+    timestamps: bool,
+    /// Data directory of the agent
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
+    data_dir: PathBuf,
+}
+
+/// Lists the pods of this node.
+///
+/// # Errors
+/// If no agent is running here.
+pub(super) async fn pods(here: &HereArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let mut client = client(&here.data_dir, ctx).await?;
+    let answer = client.pods(LocalPodsRequest {}).await?.into_inner();
+    let now = Time::from(jiff::Timestamp::now());
+    output::write(&shown(answer, now))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the logs of a container of this node.
+///
+/// # Errors
+/// If no agent is running here, or it does not know the container.
+pub(super) async fn logs(args: &LogsArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let mut client = client(&args.data_dir, ctx).await?;
+    let request = LogsRequest {
+        namespace: ctx.namespace().to_owned(),
+        pod: args.pod.clone(),
+        container: args.container.clone().unwrap_or_default(),
+        follow: args.follow,
+        previous: args.previous,
+        tail_lines: args.tail,
+        since_seconds: None,
+        timestamps: args.timestamps,
+    };
+    output::end_with_reader();
+    let mut chunks = client.logs(request).await?.into_inner();
+    while let Some(chunk) = chunks.message().await? {
+        output::write_bytes(&chunk.data)?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(super) async fn client(
+    data_dir: &std::path::Path,
+    ctx: &Context,
+) -> anyhow::Result<LocalClient<Channel>> {
+    let target = Target::socket(data_dir.join("agent.sock"));
+    let channel = target.channel(ctx.options().request_timeout).await;
+    let channel =
+        channel.context("no agent runs on this machine, or it keeps its data elsewhere (--data-dir)")?;
+    Ok(LocalClient::new(channel).max_decoding_message_size(usize::MAX))
+}
+
+fn shown(answer: LocalPodsResponse, now: Time) -> String {
+    let link = match answer.cut_off_since_millis {
+        0 => format!("connected to {}", answer.server),
+        since => {
+            let since = duration::human(now.since(Time::from_millis(since)));
+            let source = if answer.from_checkpoint {
+                ", runs what it remembers"
+            } else {
+                ""
+            };
+            let why = Some(answer.cut_off_why).filter(|why| !why.is_empty());
+            let why = why.map(|why| format!("\n  {why}")).unwrap_or_default();
+            format!("cut off from every server for {since}{source}{why}")
+        }
+    };
+    let mut table = Table::new(["NAMESPACE", "NAME", "READY", "STATUS", "RESTARTS", "IP"]);
+    for pod in answer.pods {
+        table.push(row(&convert::value_from_struct(pod)));
+    }
+    format!("Node {}: {link}\n\n{}", answer.node_name, table.render())
+}
+
+fn row(pod: &Value) -> [String; 6] {
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let statuses = pod["status"]["containerStatuses"]
+        .as_array()
+        .cloned()
+        .unwrap_or_default();
+    let containers = pod["spec"]["containers"].as_array().map_or(0, Vec::len);
+    let ready = statuses.iter().filter(|status| status["ready"] == true).count();
+    let restarts: i64 = statuses
+        .iter()
+        .filter_map(|status| status["restartCount"].as_i64())
+        .sum();
+    let waiting = statuses
+        .iter()
+        .find_map(|status| status["state"]["waiting"]["reason"].as_str());
+    let phase = text(&pod["status"]["phase"]);
+    let status = if pod["metadata"]["deletionTimestamp"].is_null() {
+        waiting.map_or(phase, str::to_owned)
+    } else {
+        "Terminating".to_owned()
+    };
+    [
+        text(&pod["metadata"]["namespace"]),
+        text(&pod["metadata"]["name"]),
+        format!("{ready}/{containers}"),
+        status,
+        restarts.to_string(),
+        text(&pod["status"]["podIP"]),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_node_that_is_cut_off_says_so_and_shows_its_pods() {
+        let pod = json!({
+            "metadata": { "namespace": "default", "name": "web-0" },
+            "spec": { "containers": [{ "name": "main" }] },
+            "status": { "phase": "Running", "podIP": "10.244.1.2",
+                        "containerStatuses": [{ "name": "main", "ready": true, "restartCount": 2 }] },
+        });
+        let answer = LocalPodsResponse {
+            node_name: "a".to_owned(),
+            cut_off_since_millis: 1000,
+            pods: convert::struct_from_value(pod).into_iter().collect(),
+            from_checkpoint: true,
+            cut_off_why: "cannot reach 10.0.0.1:7443: connection refused".to_owned(),
+            ..LocalPodsResponse::default()
+        };
+        expect![[r"
+            Node a: cut off from every server for 60s, runs what it remembers
+              cannot reach 10.0.0.1:7443: connection refused
+
+            NAMESPACE   NAME    READY   STATUS    RESTARTS   IP
+            default     web-0   1/1     Running   2          10.244.1.2
+        "]]
+        .assert_eq(&shown(answer, Time::from_secs(61)));
+    }
+}

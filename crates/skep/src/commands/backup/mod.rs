@@ -1,0 +1,269 @@
+//! `skep backup`: lists, requests and restores the backups of BackupSchedules. Listing and restoring run `restic` on this machine.
+
+mod restore;
+
+use std::{
+    env,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use anyhow::{Context as _, bail, ensure};
+use clap::{Args, Subcommand};
+use serde_json::json;
+use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
+use skep_cli::output;
+use skep_client::{Context, ResourceId, format::Table, live, writes::request_id};
+use skep_deploy::volume::restore::download;
+use skep_volume_backup::{Backup, CA, DROPPED_KEPT_DAYS, PASSWORD, Part, Repository};
+use tempfile::NamedTempFile;
+
+use crate::passphrase::PassphraseArgs;
+
+/// Arguments of `skep backup`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  skep backup now nightly
+  skep backup ls nightly
+  skep backup restore nightly -n shop                         what the namespace lacks, from the last good backup
+  skep backup restore nightly -n shop --replace --dry-run     what going back to its data would do
+  skep backup restore nightly -n shop --claim db --to db-old  one claim, under another name
+  skep backup restore --repository /mnt/backup -A             a whole site, into a new cluster")]
+pub(crate) struct BackupArgs {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// List the backups in a repository
+    #[command(alias = "list")]
+    Ls(Source),
+    /// Have a backup made now, and wait for it
+    Now {
+        /// Name of the BackupSchedule
+        schedule: String,
+    },
+    /// End the backup that is under way
+    Cancel {
+        /// Name of the BackupSchedule
+        schedule: String,
+    },
+    /// Bring back the objects and the data that a backup has and the cluster lacks; fails if data is missing afterwards
+    Restore(Box<restore::RestoreArgs>),
+}
+
+/// The repository to read: that of a schedule, or one named directly.
+#[derive(Args, Debug)]
+struct Source {
+    /// The BackupSchedule that has made them
+    #[arg(required_unless_present = "repository", conflicts_with = "repository")]
+    schedule: Option<String>,
+    /// Without a schedule: a directory, or a location with s3:, sftp: or rest:. The environment has the credentials, under the keys of a schedule's Secret
+    #[arg(long, value_name = "PLACE")]
+    repository: Option<String>,
+    /// The certificates that the repository's HTTPS server is checked against
+    #[arg(long, value_name = "FILE", conflicts_with = "schedule")]
+    cacert: Option<PathBuf>,
+    #[command(flatten)]
+    passphrase: PassphraseArgs,
+}
+
+/// Runs a subcommand on backups.
+///
+/// # Errors
+/// If the server or the repository cannot be reached or refuses, or a backup fails.
+pub(crate) async fn run(args: BackupArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    match args.action {
+        Action::Ls(source) => list(&source.open(ctx).await?.1)?,
+        Action::Now { schedule } => now(ctx, &schedule).await?,
+        Action::Cancel { schedule } => cancel(ctx, &schedule).await?,
+        Action::Restore(args) => return restore::run(&args, ctx).await,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+impl Source {
+    /// The repository, and the backups in it, oldest first.
+    async fn open(&self, ctx: &Context) -> anyhow::Result<(Repository, Vec<Backup>)> {
+        let repository = match (&self.schedule, &self.repository) {
+            (Some(name), _) => {
+                let spec = live::get_as::<BackupSchedule>(ctx, &schedule_id(name))
+                    .await?
+                    .spec;
+                let secret = live::get_as::<Secret>(
+                    ctx,
+                    &ResourceId::new(Kind::Secret, "kube-system", &spec.secret_name),
+                )
+                .await?;
+                ensure!(
+                    !spec.has_directory() || Path::new(&spec.repository).is_dir(),
+                    "this machine has no directory {}: run the command on the server that makes the backups",
+                    spec.repository
+                );
+                Repository::new(&spec.repository, |key| secret.text(key))?
+            }
+            (None, place) => repository_at(
+                place.as_deref().unwrap_or_default(),
+                self.cacert.as_deref(),
+                &self.passphrase,
+            )?,
+        };
+        let mut backups = repository.open().await?;
+        backups.retain(|backup| {
+            self.schedule
+                .as_ref()
+                .is_none_or(|name| *name == backup.label.schedule)
+        });
+        Ok((repository, backups))
+    }
+}
+
+/// A repository with the credentials of the environment, for which no cluster is needed.
+pub(super) fn repository_at(
+    place: &str,
+    cacert: Option<&Path>,
+    passphrase: &PassphraseArgs,
+) -> anyhow::Result<Repository> {
+    let read = |file: &Path| {
+        std::fs::read_to_string(file).with_context(|| format!("--cacert: cannot read {}", file.display()))
+    };
+    let ca = cacert.map(read).transpose()?;
+    let password = match env::var(PASSWORD) {
+        Ok(password) if passphrase.passphrase_file.is_none() => password,
+        _ => passphrase.read("Password of the repository: ")?,
+    };
+    let credential = |key: &str| match key {
+        PASSWORD => Some(password.clone()),
+        CA => ca.clone(),
+        _ => env::var(key).ok(),
+    };
+    Ok(Repository::new(place, credential)?)
+}
+
+/// The backup's snapshot of the state, in a temporary file that only its owner can read.
+pub(super) async fn state_of(repository: &Repository, backup: &Backup) -> anyhow::Result<NamedTempFile> {
+    let file = NamedTempFile::with_prefix("skep-state-").context("cannot create a temporary file")?;
+    download(repository, backup, &Part::State, file.as_file()).await?;
+    Ok(file)
+}
+
+fn list(backups: &[Backup]) -> anyhow::Result<()> {
+    let mut table = Table::new(["BACKUP", "SCHEDULE", "CLUSTER", "CLAIMS", "STATE"]);
+    let is_damaged = backups.iter().any(|backup| backup.is_damaged);
+    if is_damaged {
+        eprintln!(
+            "warning: a check of the repository has failed, and any backup may be affected: `restic check --read-data` names the damage"
+        );
+    }
+    for backup in backups {
+        let label = backup.label.clone();
+        let state = match (backup.is_complete, is_damaged) {
+            (true, false) => "good",
+            (true, true) => "suspect",
+            (false, _) => "partial",
+        };
+        table.push([
+            label.name,
+            label.schedule,
+            label.cluster,
+            backup.sources().count().to_string(),
+            state.to_owned(),
+        ]);
+    }
+    output::write(&table.render())
+}
+
+async fn cancel(ctx: &Context, name: &str) -> anyhow::Result<()> {
+    let id = schedule_id(name);
+    let before = live::get_as::<BackupSchedule>(ctx, &id).await?.status;
+    ensure!(!before.progress.is_empty(), "no backup of {name} is under way");
+    let patch = json!({"metadata": {"annotations": {BackupSchedule::CANCEL: request_id()}}});
+    live::merge(ctx, &id, "", patch).await?;
+    ctx.note(format_args!("cancelling at the step: {}", before.progress));
+    let last = live::follow(ctx, &id, async |document| {
+        let schedule: BackupSchedule =
+            live::typed(document.cloned().context("the schedule was deleted meanwhile")?)?;
+        Ok(schedule
+            .status
+            .last_attempt
+            .filter(|last| before.last_attempt.as_ref() != Some(last)))
+    });
+    match last.await?.backup.as_str() {
+        "" => output::write(
+            "the backup has ended; unless the schedule is suspended, it is tried again within 10 minutes\n",
+        ),
+        backup => output::write(&format!(
+            "backup {backup} was made before it could be cancelled\n"
+        )),
+    }
+}
+
+async fn now(ctx: &Context, name: &str) -> anyhow::Result<()> {
+    let id = schedule_id(name);
+    let mut shown = String::new();
+    let mut request = request_id();
+    live::merge(
+        ctx,
+        &id,
+        "",
+        json!({"metadata": {"annotations": {BackupSchedule::REQUEST: request}}}),
+    )
+    .await?;
+    let attempt = live::follow(ctx, &id, async |document| {
+        let schedule: BackupSchedule =
+            live::typed(document.cloned().context("the schedule was deleted meanwhile")?)?;
+        // A later request replaces one whose backup has not begun.
+        if schedule
+            .status
+            .last_attempt
+            .as_ref()
+            .is_none_or(|last| last.request != request)
+        {
+            schedule.request().clone_into(&mut request);
+        }
+        let status = schedule.status;
+        let step = match status.stalled_since {
+            Some(since) => format!(
+                "{}: no data has moved since {since}; `skep backup cancel {name}` ends it",
+                status.progress
+            ),
+            None => status.progress,
+        };
+        if step != shown && !step.is_empty() {
+            ctx.note(&step);
+        }
+        shown = step;
+        Ok(status.last_attempt.filter(|last| last.request == request))
+    })
+    .await?;
+    report(ctx, &attempt)
+}
+
+fn report(ctx: &Context, attempt: &BackupAttempt) -> anyhow::Result<()> {
+    for line in &attempt.left_out {
+        ctx.warn(format_args!("not saved: {line}"));
+    }
+    if !attempt.dropped.is_empty() {
+        ctx.warn(format_args!("it covers less than the good backup before it, which stays until it is {DROPPED_KEPT_DAYS} days old: {}", attempt.dropped.join(", ")));
+    }
+    let more = [(attempt.paths, "paths"), (attempt.images, "images")]
+        .into_iter()
+        .filter(|(count, _)| *count > 0);
+    let more = String::from_iter(more.map(|(count, noun)| format!(", {count} {noun}")));
+    match (&attempt.backup[..], &attempt.error[..]) {
+        ("", error) => bail!("no backup was made: {error}"),
+        (backup, "") => output::write(&format!(
+            "backup {backup} made and checked: {} claims{more}; {} were read, of which {} are new\n",
+            attempt.claims,
+            skep_client::format::size(attempt.bytes.unsigned_abs()),
+            skep_client::format::size(attempt.new_bytes.min(attempt.bytes).unsigned_abs())
+        )),
+        (backup, error) => bail!("backup {backup} was made, but: {error}"),
+    }
+}
+
+fn schedule_id(name: &str) -> ResourceId {
+    ResourceId::new(Kind::BackupSchedule, "", name)
+}

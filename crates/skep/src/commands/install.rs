@@ -1,0 +1,110 @@
+//! `skep install`: makes a systemd service of a daemon's command line.
+
+mod unit;
+
+use std::{
+    env, fs,
+    path::Path,
+    process::{Command, ExitCode},
+};
+
+use anyhow::{Context as _, bail, ensure};
+use clap::Args;
+use skep_cli::output;
+use skep_sys::file::{Durability, Mode, replace};
+
+use self::unit::{Role, Unit};
+
+const UNITS: &str = "/etc/systemd/system";
+
+/// Arguments of `skep install`.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Examples:
+  sudo skep install up
+  sudo skep install server --init --advertise 10.0.0.1
+  sudo skep install agent --join 10.0.0.1:7443 --token-file /media/stick/token
+
+The service is enabled and started, or restarted with the new flags; containers keep running. A join token is copied to
+/etc/skep, where only root can read it.")]
+pub(crate) struct InstallArgs {
+    /// Print the unit and change nothing
+    #[arg(long)]
+    print: bool,
+    /// Replace a unit that this command has not written
+    #[arg(long)]
+    force: bool,
+    /// `up`, `server` or `agent`, with its flags
+    #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
+    words: Vec<String>,
+}
+
+/// Writes, enables and starts the unit.
+///
+/// # Errors
+/// If the daemon would refuse its flags, the machine has no systemd, or the service does not start.
+pub(crate) fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
+    let unit = Unit::new(&env::current_exe()?, &args.words)?;
+    if args.print {
+        output::write(&unit.to_string())?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    check_machine(unit.role, args.force)?;
+    let name = unit.role.service();
+    if let Some(token) = &unit.token {
+        write(&unit.role.token_file(), token, 0o600)?;
+    }
+    write(&Path::new(UNITS).join(name), &unit.to_string(), 0o644)?;
+    systemctl(&["daemon-reload"])?;
+    systemctl(&["enable", name])?;
+    output::write(&format!("starting {name}; its log: journalctl -fu {name}\n"))?;
+    systemctl(&["restart", name])?;
+    output::write(&format!("{name} runs, and starts with the machine\n"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn check_machine(role: Role, force: bool) -> anyhow::Result<()> {
+    ensure!(
+        Path::new("/run/systemd/system").exists(),
+        "this machine does not run systemd: have its init system run the command without `install`, and restart it when it ends"
+    );
+    ensure!(
+        nix::unistd::geteuid().is_root(),
+        "installing a service needs root: use sudo"
+    );
+    let path = Path::new(UNITS).join(role.service());
+    if !force && fs::read_to_string(&path).is_ok_and(|text| !text.starts_with(unit::HEADER)) {
+        bail!(
+            "{} was not written by `skep install`: --force replaces it",
+            path.display()
+        );
+    }
+    for rival in role.rivals().iter().map(|rival| rival.service()) {
+        ensure!(
+            !Path::new(UNITS)
+                .join("multi-user.target.wants")
+                .join(rival)
+                .exists(),
+            "{rival} is enabled, and `skep up` is a server and an agent in one: `systemctl disable --now {rival}` first"
+        );
+    }
+    Ok(())
+}
+
+/// Replaces a file atomically.
+fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
+    path.parent()
+        .map_or(Ok(()), fs::create_dir_all)
+        .and_then(|()| replace(path, text, Mode::Exact(mode), Durability::Synced))
+        .with_context(|| format!("cannot write {}", path.display()))
+}
+
+fn systemctl(args: &[&str]) -> anyhow::Result<()> {
+    let status = Command::new("systemctl").arg("--quiet").args(args).status();
+    ensure!(
+        status.context("cannot run systemctl")?.success(),
+        "`systemctl {}` failed: the log says why",
+        args.join(" ")
+    );
+    Ok(())
+}

@@ -1,0 +1,192 @@
+//! `skep snapshot restore`: restores a saved state, replacing its cluster or creating another one.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use skep_cli::output;
+use skep_deploy::volume::restore::latest;
+use skep_server::{Kept, Successor};
+
+use super::{OpenArgs, opening};
+use crate::{
+    commands::{
+        backup::{repository_at, state_of},
+        server::DATA_DIR,
+    },
+    passphrase::{self, PassphraseArgs},
+};
+
+#[derive(Args, Debug)]
+pub(super) struct RestoreArgs {
+    /// File to restore
+    #[arg(required_unless_present = "repository", conflicts_with = "repository")]
+    file: Option<PathBuf>,
+    /// In its place, the state in a repository of scheduled backups, as for `skep backup restore`
+    #[arg(long, value_name = "PLACE")]
+    repository: Option<String>,
+    /// The backup in that repository [default: the last good one]
+    #[arg(long, value_name = "NAME", conflicts_with = "file")]
+    backup: Option<String>,
+    /// The certificates that the repository's HTTPS server is checked against
+    #[arg(long, value_name = "FILE", conflicts_with = "file")]
+    cacert: Option<PathBuf>,
+    /// Data directory of the new server
+    #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
+    data_dir: PathBuf,
+    /// Create another cluster, which nodes have to join, even if no server of the old one answers
+    #[arg(long)]
+    new_cluster: bool,
+    #[command(flatten)]
+    opens: OpenArgs,
+}
+
+/// Why a restored state becomes a new cluster instead of replacing its own.
+#[derive(Debug, PartialEq, Eq)]
+enum Beside {
+    /// It was requested.
+    Wanted,
+    /// These servers of the old cluster are still running, as name and address.
+    Lives(Vec<(String, String)>),
+    /// The old cluster is that of a single machine (`skep up`), whose agent has no data here.
+    Elsewhere,
+}
+
+/// Restores a file to an empty directory.
+///
+/// # Errors
+/// If the file cannot be decrypted or is damaged, or the directory is in use.
+pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
+    let Some(place) = &args.repository else {
+        return from_file(args.file.clone().unwrap_or_default(), &args).await;
+    };
+    let repository = repository_at(place, args.cacert.as_deref(), &args.opens.passphrase)?;
+    let backups = repository.open().await?;
+    let backup = latest(&backups, args.backup.as_deref(), "")?;
+    let file = state_of(&repository, backup).await?;
+    from_file(file.path().to_owned(), &args).await?;
+    if let Some(range) = skep_server::service_range(file.path())? {
+        output::write(&format!(
+            "The site's Services had their addresses from: --service-cidr {range}\n"
+        ))?;
+    }
+    let label = &backup.label;
+    output::write(&format!(
+        "The data is not back yet. Once the nodes are ready, run: skep backup restore {} -A --backup {}\n",
+        label.schedule, label.name
+    ))
+}
+
+async fn from_file(file: PathBuf, args: &RestoreArgs) -> anyhow::Result<()> {
+    let home = args.data_dir.clone();
+    let directory = home.join("server");
+    let opener = opening(&file, &args.opens).await?;
+    let (saved, living) = skep_server::survey(&file, &opener).await?;
+    let keys = passphrase::keys_of(&directory, &PassphraseArgs::default()).await?;
+    let beside = beside(args.new_cluster, living, &saved, home.join("agent").exists());
+    let successor = match beside {
+        None => Successor::SameCluster,
+        Some(_) => Successor::NewCluster,
+    };
+    let text = told(&saved, beside.as_ref(), &home);
+    let restore = move || skep_server::restore(&file, &opener, (&home, &directory), &keys, successor);
+    tokio::task::spawn_blocking(restore).await??;
+    output::write(&text)
+}
+
+/// `None` if the restored cluster replaces the old one.
+fn beside(wanted: bool, living: Vec<(String, String)>, saved: &Kept, has_agent: bool) -> Option<Beside> {
+    let has_addresses = saved.servers.iter().any(|(_, address)| !address.is_empty());
+    if wanted {
+        Some(Beside::Wanted)
+    } else if !living.is_empty() {
+        Some(Beside::Lives(living))
+    } else if !has_addresses && !has_agent {
+        Some(Beside::Elsewhere)
+    } else {
+        None
+    }
+}
+
+fn told(kept: &Kept, beside: Option<&Beside>, data_dir: &Path) -> String {
+    let data_dir = data_dir.display();
+    let what_it_is = match beside {
+        None => {
+            let old = match &list(&kept.servers)[..] {
+                "" => String::new(),
+                servers => format!(
+                    "\nIts servers of before ({servers}) must not run again: empty their data directories, and let them join."
+                ),
+            };
+            format!(
+                "It takes the place of the cluster that it was saved in: agents that find it under an address they know come \
+                 over and keep their pods, except those made since.{old}"
+            )
+        }
+        Some(Beside::Wanted) => {
+            "It is another cluster: the agents of the old one do not come over.".to_owned()
+        }
+        Some(Beside::Lives(living)) => format!(
+            "It is another cluster, as the old one still runs ({}) and keeps its agents. To replace that one, stop its \
+             servers and restore into an empty directory.",
+            list(living)
+        ),
+        Some(Beside::Elsewhere) => format!(
+            "It is another cluster, as there is no agent's data in {data_dir}: what the old one runs is left alone."
+        ),
+    };
+    format!(
+        "Revision {} restored to {data_dir}; start it with `skep server --init`, or `skep up`, and --data-dir {data_dir}\n\
+         {what_it_is}\n",
+        kept.revision
+    )
+}
+
+fn list(servers: &[(String, String)]) -> String {
+    let named = servers.iter().filter(|(name, _)| !name.is_empty());
+    let named: Vec<_> = named
+        .map(|(name, address)| format!("{name} at {address}"))
+        .collect();
+    named.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn saved(servers: &[(&str, &str)]) -> Kept {
+        Kept {
+            revision: 42,
+            objects: Vec::new(),
+            cluster_id: "c0ffee".to_owned(),
+            servers: pairs(servers),
+            bytes: 4096,
+        }
+    }
+
+    fn pairs(servers: &[(&str, &str)]) -> Vec<(String, String)> {
+        let own = |(name, address): &(&str, &str)| ((*name).to_owned(), (*address).to_owned());
+        servers.iter().map(own).collect()
+    }
+
+    #[test]
+    fn a_cluster_that_lives_keeps_its_agents() {
+        let three = saved(&[("a", "10.0.0.1:7443"), ("b", "10.0.0.2:7443")]);
+        assert_eq!(beside(false, Vec::new(), &three, false), None);
+        assert_eq!(beside(true, Vec::new(), &three, true), Some(Beside::Wanted));
+        let living = pairs(&[("b", "10.0.0.2:7443")]);
+        let lives = beside(false, living, &three, true);
+        assert!(told(&three, lives.as_ref(), Path::new("/d")).contains("still runs (b at 10.0.0.2:7443)"));
+        assert!(
+            told(&three, None, Path::new("/d"))
+                .contains("(a at 10.0.0.1:7443, b at 10.0.0.2:7443) must not run")
+        );
+    }
+
+    #[test]
+    fn one_machines_own_cluster_goes_on_where_its_agent_is() {
+        let up = saved(&[("", "")]);
+        assert_eq!(beside(false, Vec::new(), &up, true), None);
+        assert_eq!(beside(false, Vec::new(), &up, false), Some(Beside::Elsewhere));
+        assert!(!told(&up, None, Path::new("/d")).contains("of before"));
+    }
+}
