@@ -10,24 +10,20 @@ use tracing_subscriber::{
     util::SubscriberInitExt,
 };
 
-/// The crates to which a bare level applies. Others log from warnings on, and the consensus library nothing: the store
-/// reports what matters.
-const OWN: &[&str] = &[
-    "skep",
-    "skep_agent",
-    "skep_controllers",
-    "skep_ingress",
-    "skep_scheduler",
-    "skep_server",
-    "skep_state",
-    "skep_store",
-    "skep_trust",
-    "skep_upgrade",
-    "skep_exchange",
-    "skep_registry",
-    "skep_mesh",
-    "skep_netd",
-    "skep_cli",
+/// Targets of earlier releases, which service units may still name, each with its present name.
+const RENAMED: &[(&str, &str)] = &[
+    ("skep_agent::runtime::docker", "skep_agent_docker"),
+    ("skep_agent::storage", "skep_agent_storage"),
+    ("skep_certificates", "skep_server_certificates"),
+    ("skep_dataplane", "skep_net_kernel"),
+    ("skep_exchange", "skep_image_transfer"),
+    ("skep_ingress", "skep_net_ingress"),
+    ("skep_mesh", "skep_net_daemon::mtls"),
+    ("skep_netd", "skep_net_daemon"),
+    ("skep_registry", "skep_image_registry"),
+    ("skep_resolver", "skep_net_dns"),
+    ("skep_rest", "skep_server_rest"),
+    ("skep_trust", "skep_pki"),
 ];
 
 /// Starts logging from this level on.
@@ -56,16 +52,15 @@ pub(crate) fn start(level: &str) -> anyhow::Result<()> {
 /// expressions.
 fn filter(level: &str) -> anyhow::Result<Targets> {
     let directives = match level.parse::<LevelFilter>() {
-        Ok(_) => {
-            let own: Vec<_> = OWN.iter().map(|name| format!("{name}={level}")).collect();
-            // rustls warns of each malformed handshake, so any client could fill the log.
-            format!("warn,openraft=off,rustls=error,{}", own.join(","))
-        }
+        // Targets match by prefix, so `skep` covers all crates of skep. The store reports what matters of openraft, and rustls
+        // warns of each malformed handshake, so any client could fill the log.
+        Ok(_) => format!("warn,openraft=off,rustls=error,skep={level}"),
         // An empty directive would mean everything.
         Err(_) => level
             .split(',')
             .map(str::trim)
             .filter(|directive| !directive.is_empty())
+            .flat_map(|directive| renamed(directive).into_iter().chain([directive.to_owned()]))
             .collect::<Vec<_>>()
             .join(","),
     };
@@ -77,17 +72,46 @@ fn filter(level: &str) -> anyhow::Result<Targets> {
         .with_context(|| format!("--log-level {level}: write error, warn, info, debug or trace"))
 }
 
+/// The directive for the present name of its target; `None` if the target was not renamed.
+fn renamed(directive: &str) -> Option<String> {
+    RENAMED.iter().find_map(|(released, present)| {
+        let rest = directive.strip_prefix(*released)?;
+        (rest.is_empty() || rest.starts_with(['=', ':'])).then(|| format!("{present}{rest}"))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
+    fn directives_may_name_targets_of_earlier_releases() {
+        for (directives, target, is_enabled) in [
+            ("info,skep_netd=debug", "skep_net_daemon::run", true),
+            ("debug,skep_trust=warn", "skep_pki", false),
+            ("skep_ingress", "skep_net_ingress", true),
+            ("skep_ingress::proxy=debug", "skep_net_ingress::proxy", true),
+            ("skep_ingress::proxy=debug", "skep_net_ingress::routes", false),
+            ("skep_mesh=debug", "skep_net_daemon::mtls", true),
+            ("skep_mesh=debug", "skep_net_daemon::run", false),
+            ("skep_agent::storage=debug", "skep_agent_storage::backup", true),
+            ("skep_agent::runtime::docker=debug", "skep_agent_docker", true),
+        ] {
+            let targets = filter(directives).unwrap();
+            assert_eq!(
+                targets.would_enable(target, &tracing::Level::DEBUG),
+                is_enabled,
+                "{directives}: {target}"
+            );
+        }
+    }
+
+    #[test]
     fn a_bare_level_is_about_skeps_own_crates() {
-        let text = filter("debug").unwrap().to_string();
-        assert!(
-            text.contains("skep_agent=debug") && text.contains("warn"),
-            "{text}"
-        );
+        let bare = filter("debug").unwrap();
+        assert!(bare.would_enable("skep_agent::pod", &tracing::Level::DEBUG));
+        assert!(bare.would_enable("h2", &tracing::Level::WARN));
+        assert!(!bare.would_enable("h2", &tracing::Level::INFO));
         assert_eq!(
             filter("info,skep_agent=trace")
                 .unwrap()
