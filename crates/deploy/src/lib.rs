@@ -11,6 +11,7 @@ pub mod drain;
 pub mod fleet;
 pub mod manifests;
 mod marks;
+pub mod node;
 pub mod plan;
 pub mod recreate;
 pub mod redact;

@@ -1,7 +1,5 @@
 //! `skep node`: removes nodes from the cluster, and gives up the pods of lost ones.
 
-mod lost;
-
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
@@ -9,7 +7,6 @@ use skep_client::Context;
 use skep_grpc::nodes_client::NodesClient;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 
-use self::lost::LostArgs;
 use crate::{failures::Failures, output};
 
 /// Arguments of `skep node`.
@@ -51,6 +48,13 @@ struct RemoveArgs {
     yes: bool,
 }
 
+#[derive(Args, Debug)]
+struct LostArgs {
+    /// Names of the nodes
+    #[arg(required = true)]
+    names: Vec<String>,
+}
+
 /// Runs a subcommand on nodes.
 ///
 /// # Errors
@@ -65,7 +69,7 @@ pub(crate) async fn run(args: NodeArgs, ctx: &Context) -> anyhow::Result<ExitCod
         }
         Action::Lost(args) => {
             for name in &args.names {
-                failures.keep(lost::give_up(name, ctx).await);
+                failures.keep(lost(name, ctx).await);
             }
         }
     }
@@ -99,9 +103,32 @@ fn told(name: &str, answer: &RemoveNodeResponse) -> String {
     }
 }
 
+async fn lost(name: &str, ctx: &Context) -> anyhow::Result<()> {
+    let pods = skep_deploy::node::force_delete_pods(ctx, name).await?;
+    output::write(&lost_summary(name, &pods))
+}
+
+fn lost_summary(node: &str, pods: &[String]) -> String {
+    if pods.is_empty() {
+        return format!("node {node} has no pods that would start elsewhere\n");
+    }
+    format!(
+        "node {node} is taken for lost: {} start elsewhere at once. If its machine still runs, they run twice until it reports again: \
+         switch it off\n",
+        pods.join(", ")
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn it_is_said_what_giving_up_means() {
+        let summary = lost_summary("a", &["db-0".to_owned(), "db-2".to_owned()]);
+        assert!(summary.starts_with("node a is taken for lost: db-0, db-2 start elsewhere at once."));
+        assert!(summary.ends_with("switch it off\n"));
+    }
 
     #[test]
     fn what_was_removed_is_told_also_where_the_node_had_gone_before() {
