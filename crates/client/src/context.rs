@@ -220,6 +220,11 @@ impl Context {
         }
     }
 
+    /// See [`Reporter::spinner`].
+    pub fn spinner(&self, label: &str) -> Box<dyn Send> {
+        self.reporter.spinner(label)
+    }
+
     /// Starts to report the progress of a transfer.
     pub fn meter(&self, label: &str) -> Meter {
         self.reporter.meter(label)

@@ -18,6 +18,11 @@ pub trait Reporter: Debug + Send + Sync {
     /// The start of a transfer.
     fn meter(&self, label: &str) -> Meter;
 
+    /// The start of work of unknown length; the returned guard is dropped at its end.
+    fn spinner(&self, _label: &str) -> Box<dyn Send> {
+        Box::new(())
+    }
+
     /// A message that is to be stored, without the secret values that this program was given.
     fn redact(&self, message: &str) -> String {
         message.to_owned()

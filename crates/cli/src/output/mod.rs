@@ -43,6 +43,10 @@ impl Reporter for Terminal {
     fn meter(&self, label: &str) -> Meter {
         meter::start(label)
     }
+
+    fn spinner(&self, label: &str) -> Box<dyn Send> {
+        Box::new(spinner::start(label.to_owned()))
+    }
 }
 
 /// For commands that only read, and may never end: a closed standard output ends them with success. All others go on without

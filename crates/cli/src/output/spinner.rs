@@ -2,15 +2,21 @@
 
 use std::time::Duration;
 
-use indicatif::ProgressBar;
+use indicatif::{ProgressBar, ProgressFinish};
 
 const REDRAW: Duration = Duration::from_millis(100);
 
 /// Shows a spinner until the work has ended; only on a terminal.
 pub(crate) async fn waiting<T>(message: String, work: impl Future<Output = T>) -> T {
-    let spinner = ProgressBar::new_spinner().with_message(message);
+    let _spinner = start(message);
+    work.await
+}
+
+/// Dropping the spinner clears it.
+pub(super) fn start(message: String) -> ProgressBar {
+    let spinner = ProgressBar::new_spinner()
+        .with_message(message)
+        .with_finish(ProgressFinish::AndClear);
     spinner.enable_steady_tick(REDRAW);
-    let outcome = work.await;
-    spinner.finish_and_clear();
-    outcome
+    spinner
 }

@@ -1,5 +1,6 @@
 //! Installs a bundle: its images, and then its manifests and charts as a release of an application.
 
+pub mod create;
 mod images;
 mod room;
 mod upload;

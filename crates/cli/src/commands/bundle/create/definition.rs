@@ -6,9 +6,10 @@ use anyhow::{Context as _, anyhow, bail};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use skep_client::text::{parse_one, read_text};
+use skep_deploy::bundle::create::is_remote_chart;
 use skep_deploy_bundle::{Tool, ToolFile};
 
-use super::{CreateArgs, charts, part_size};
+use super::args::{ChartsArgs, CreateArgs, part_size};
 
 /// The fields that were not taken yet.
 struct Definition {
@@ -89,10 +90,10 @@ impl Definition {
         Ok(())
     }
 
-    fn add_chart(&self, chart: &Chart, args: &mut charts::ChartsArgs) {
+    fn add_chart(&self, chart: &Chart, args: &mut ChartsArgs) {
         let release = &chart.release;
         let namespace = String::from_iter(chart.namespace.iter().map(|name| format!("{name}/")));
-        let place = match charts::is_remote(&chart.chart) {
+        let place = match is_remote_chart(&chart.chart) {
             true => chart.chart.clone(),
             false => self.directory.join(&chart.chart).display().to_string(),
         };

@@ -1,18 +1,11 @@
-//! Reads and validates a bundle's manifests without a cluster: a mistake should show before the bundle travels.
+//! Reads the manifests and Compose files that the flags name.
 
 use std::path::PathBuf;
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{bail, ensure};
 use serde_json::Value;
-use skep_api::{
-    Kind, Object,
-    admit::{self, Validation},
-};
-use skep_client::{
-    Context,
-    documents::{check_names, explain_foreign},
-    format::object_name,
-};
+use skep_client::Context;
+use skep_deploy::bundle::create::check_manifest;
 
 use crate::{commands::stack::ProjectArgs, failures::Failures, manifests::FileArgs};
 
@@ -32,7 +25,7 @@ pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>
         objects.extend(
             values
                 .into_iter()
-                .filter_map(|value| failures.keep(checked(&origin, value, ctx))),
+                .filter_map(|value| failures.keep(check_manifest(&origin, value, ctx))),
         );
     }
     ensure!(!failures.any(), "no bundle was written");
@@ -70,44 +63,4 @@ pub(super) fn convert(files: &[PathBuf], project: &ProjectArgs, ctx: &Context) -
     );
     eprintln!("Warning: whoever has the bundle can read the services' variables, also those from .env");
     Ok(stack.objects)
-}
-
-pub(super) fn warn_of_secrets(objects: &[Value]) {
-    for secret in objects.iter().filter(|object| object["kind"] == "Secret") {
-        eprintln!("Warning: whoever has the bundle can read {}", object_name(secret));
-    }
-}
-
-fn checked(origin: &str, document: Value, ctx: &Context) -> anyhow::Result<Value> {
-    let kind = kind_of(origin, &document)?;
-    check_names(origin, kind, &document)?;
-    ensure!(
-        document["metadata"]["name"].is_string(),
-        "{origin}: a {kind} lacks metadata.name"
-    );
-    let mut placed = document.clone();
-    if kind.namespaced() && placed["metadata"]["namespace"].is_null() {
-        placed["metadata"]["namespace"] = ctx.namespace().into();
-    }
-    if !kind.is_custom()
-        && let Err(errors) = admit::decode(placed.clone(), Validation::Strict)
-    {
-        let errors: String = errors.iter().map(|error| format!("\n* {error}")).collect();
-        bail!("{origin}: {} is invalid:{errors}", object_name(&document));
-    }
-    Ok(if ctx.namespace_is_given() {
-        placed
-    } else {
-        document
-    })
-}
-
-/// Any custom kind passes: only the cluster knows its definitions.
-fn kind_of(origin: &str, document: &Value) -> anyhow::Result<Kind> {
-    let text = |field: &str| document[field].as_str().unwrap_or_default();
-    let custom = Kind::provisional(text("apiVersion"), text("kind"), true)
-        .filter(|_| document["metadata"].is_object());
-    custom
-        .map_or_else(|| Object::kind_of(document), Ok)
-        .map_err(|error| explain_foreign(origin, document).unwrap_or_else(|| anyhow!("{origin}: {error}")))
 }

@@ -1,4 +1,4 @@
-//! The flags that name a bundle's charts and their values.
+//! Fetches a bundle's charts, and renders them with their values.
 
 use std::{
     fs,
@@ -6,29 +6,27 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use clap::Args;
 use skep_client::Context;
-use skep_deploy::chart::{
+
+use crate::chart::{
     by_release,
     helm::{Helm, capture},
     packaged::Packaged,
     read_values,
 };
 
-#[derive(Args, Debug)]
-pub(super) struct ChartsArgs {
-    /// A Helm chart's directory or .tgz, or REPOSITORY-URL/NAME:VERSION, also with oci://; can be repeated [default release: the chart's name]
-    #[arg(long, value_name = "[[NAMESPACE/]RELEASE=]PATH")]
-    pub(super) chart: Vec<String>,
-    /// A chart's values file; can be repeated
-    #[arg(long, value_name = "[RELEASE:]FILE")]
-    pub(super) values: Vec<String>,
-    /// A chart's value, as Helm's --set; can be repeated
-    #[arg(long, value_name = "[RELEASE:]KEY=VALUE")]
-    pub(super) set: Vec<String>,
+/// The Helm charts of a bundle.
+#[derive(Clone, Debug)]
+pub struct ChartOptions {
+    /// Each is `[[NAMESPACE/]RELEASE=]PATH`, where the path may be a URL.
+    pub chart: Vec<String>,
+    /// Values files, as `[RELEASE:]FILE`.
+    pub values: Vec<String>,
+    /// Single values, as `[RELEASE:]KEY=VALUE`.
+    pub set: Vec<String>,
 }
 
-impl ChartsArgs {
+impl ChartOptions {
     pub(super) fn is_empty(&self) -> bool {
         self.chart.is_empty()
     }
@@ -79,7 +77,7 @@ impl ChartsArgs {
 }
 
 /// True for a chart that Helm fetches.
-pub(super) fn is_remote(place: &str) -> bool {
+pub fn is_remote_chart(place: &str) -> bool {
     ["oci://", "https://", "http://"]
         .iter()
         .any(|scheme| place.starts_with(scheme))
@@ -88,7 +86,7 @@ pub(super) fn is_remote(place: &str) -> bool {
 async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> anyhow::Result<Packaged> {
     let (name, place) = argument
         .split_once('=')
-        .filter(|_| !Path::new(argument).exists() && !is_remote(argument))
+        .filter(|_| !Path::new(argument).exists() && !is_remote_chart(argument))
         .unzip();
     let (namespace, release) = name.and_then(|name| name.split_once('/')).unzip();
     let namespace = namespace
@@ -97,8 +95,8 @@ async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> any
     let place = place.unwrap_or(argument);
     let directory = tempfile::tempdir()?;
     // An absolute path, which Helm cannot mistake for a flag or a repository.
-    let path = match is_remote(place) {
-        true => pull(place, helm, insecure, directory.path()).await?,
+    let path = match is_remote_chart(place) {
+        true => pull(place, helm, insecure, directory.path(), ctx).await?,
         false => fs::canonicalize(place).ok().context(
             "there is no such directory or file: a repository's chart is written https://HOST/PATH/NAME:VERSION",
         )?,
@@ -107,7 +105,13 @@ async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> any
 }
 
 /// With the logins that Helm has. Returns the package's path.
-async fn pull(url: &str, helm: &Helm, insecure: bool, directory: &Path) -> anyhow::Result<PathBuf> {
+async fn pull(
+    url: &str,
+    helm: &Helm,
+    insecure: bool,
+    directory: &Path,
+    ctx: &Context,
+) -> anyhow::Result<PathBuf> {
     let (repository, last) = url
         .rsplit_once('/')
         .filter(|(start, _)| start.contains("://"))
@@ -131,7 +135,7 @@ async fn pull(url: &str, helm: &Helm, insecure: bool, directory: &Path) -> anyho
     } else {
         command.args(["--repo", repository, "--", name]);
     }
-    eprintln!("Fetching the chart {last}");
+    ctx.note(format_args!("Fetching the chart {last}"));
     capture(&mut command).await?;
     Ok(fs::read_dir(directory)?
         .next()

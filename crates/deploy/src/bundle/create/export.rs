@@ -6,8 +6,6 @@ use std::{cmp::Reverse, collections::BTreeMap, num::NonZero, thread};
 use futures::future::try_join_all;
 use skep_image_registry::{Archive, Engine, EngineFiles, EngineImage, Error, Reference};
 
-use crate::output::waiting;
-
 /// Bounds the temporary space for layers that several batches repeat.
 const BATCHES_MAX: usize = 4;
 
@@ -27,25 +25,22 @@ pub(super) async fn export(
     engine: &Engine,
     images: Vec<(Reference, EngineImage)>,
 ) -> Result<(Option<EngineFiles>, Vec<Archive>), Error> {
-    let work = async {
-        // A proxy in front of the engine's socket may refuse the question.
-        let mut files = engine.files().await.ok().flatten();
-        let mut others = Vec::new();
-        for (name, image) in images {
-            if let Some(files) = &mut files {
-                let Err(error) = files.add(&name, &image).await else {
-                    continue;
-                };
-                tracing::debug!(%name, %error, "cannot read an image in the engine's directory");
-            }
-            others.push((name, image));
+    // A proxy in front of the engine's socket may refuse the question.
+    let mut files = engine.files().await.ok().flatten();
+    let mut others = Vec::new();
+    for (name, image) in images {
+        if let Some(files) = &mut files {
+            let Err(error) = files.add(&name, &image).await else {
+                continue;
+            };
+            tracing::debug!(%name, %error, "cannot read an image in the engine's directory");
         }
-        let cores = thread::available_parallelism().map_or(1, NonZero::get);
-        let batches = batches(&others, cores.min(BATCHES_MAX));
-        let exports = try_join_all(batches.iter().map(|batch| engine.save(&batch.names)));
-        Ok((files, exports.await?))
-    };
-    waiting("exporting".to_owned(), work).await
+        others.push((name, image));
+    }
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    let batches = batches(&others, cores.min(BATCHES_MAX));
+    let exports = try_join_all(batches.iter().map(|batch| engine.save(&batch.names)));
+    Ok((files, exports.await?))
 }
 
 /// At most `count` batches of similar size, none of them empty.

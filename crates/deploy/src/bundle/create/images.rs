@@ -3,44 +3,36 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
-use clap::Args;
 use futures::{StreamExt, stream};
 use serde_json::Value;
 use skep_api::Kind;
-use skep_client::{Context, Reporter, metered, reads::Listing};
+use skep_client::{Context, errors::describe, metered, reads::Listing};
 use skep_deploy_bundle::{Builder, Bundle, Layers, ToolFile};
 use skep_image_registry::{
     Archive, Auth, CopyOptions, Error, NamedImages, Platform, Progress, Reference, Remote,
 };
 
 use super::origins::{Found, Origin, REGISTRY, find, of_engine};
-use crate::{failures::Failures, output::Terminal};
 
 const PARALLEL_LOOKUPS: usize = 8;
 
-#[derive(Args, Debug)]
-pub(super) struct ImagesArgs {
-    /// A further image; can be repeated
-    #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    pub(super) image: Vec<Reference>,
-    /// Add the images of the pods in this namespace of the current cluster, such as those that operators start
-    #[arg(long, value_name = "NAMESPACE", value_delimiter = ',')]
-    images_of: Vec<String>,
-    /// Leave out an image that the manifests name; can be repeated
-    #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    pub(super) exclude_image: Vec<Reference>,
-    /// Look for images in this OCI layout or file of `docker save` first; can be repeated
-    #[arg(long, value_name = "PATH")]
-    pub(super) archive: Vec<PathBuf>,
-    /// Take images from their registries, with their signatures, even if the local engine has them
-    #[arg(long)]
-    pub(super) pull: bool,
-    /// Allow registries without TLS
-    #[arg(long)]
-    pub(super) insecure: bool,
-    /// Such as linux/arm64; can be repeated [default: those of the skep programs]
-    #[arg(long, value_name = "PLATFORM", value_delimiter = ',')]
-    pub(super) platform: Vec<Platform>,
+/// The images of a bundle besides those that its objects name, and their sources.
+#[derive(Clone, Debug)]
+pub struct ImageOptions {
+    /// Further images.
+    pub image: Vec<Reference>,
+    /// Namespaces of the current cluster whose pods' images are added.
+    pub images_of: Vec<String>,
+    /// Images to leave out.
+    pub exclude_image: Vec<Reference>,
+    /// OCI layouts and files of `docker save`, which are searched first.
+    pub archive: Vec<PathBuf>,
+    /// Ignores the images of the local engine.
+    pub pull: bool,
+    /// Allows registries without TLS, also for charts.
+    pub insecure: bool,
+    /// Empty for the platforms of the skep programs.
+    pub platform: Vec<Platform>,
 }
 
 /// A guessed name may turn out to be no image.
@@ -50,7 +42,7 @@ enum Certainty {
     Required,
 }
 
-impl ImagesArgs {
+impl ImageOptions {
     /// Finds all images, and reports every missing one.
     pub(super) async fn resolve(
         &self,
@@ -60,7 +52,7 @@ impl ImagesArgs {
         ctx: &Context,
     ) -> anyhow::Result<Vec<Found>> {
         let wanted = self.names(documents, ctx).await?;
-        let origins = self.origins(wanted.keys(), base).await?;
+        let origins = self.origins(wanted.keys(), base, ctx).await?;
         let options = CopyOptions {
             platforms: self.platforms(programs),
             signatures: true,
@@ -68,21 +60,22 @@ impl ImagesArgs {
         let lookups = stream::iter(wanted.keys()).map(|name| find(name, &origins, &options));
         let results: Vec<_> = lookups.buffered(PARALLEL_LOOKUPS).collect().await;
         let mut found = Vec::new();
-        let mut failures = Failures::default();
+        let mut is_complete = true;
         for ((name, certainty), result) in wanted.iter().zip(results) {
             match (result, certainty) {
                 (Ok(image), _) => found.push(image),
-                (Err(error), Certainty::Guessed) => eprintln!(
-                    "Warning: {} looks like an image, but is left out: {error}",
+                (Err(error), Certainty::Guessed) => ctx.warn(format_args!(
+                    "{} looks like an image, but is left out: {error}",
                     name.familiar()
-                ),
+                )),
                 (Err(error), Certainty::Required) => {
-                    failures.add(&anyhow!("image {}: {error}", name.familiar()));
+                    ctx.note(describe(&anyhow!("image {}: {error}", name.familiar())));
+                    is_complete = false;
                 }
             }
         }
         ensure!(
-            !failures.any(),
+            is_complete,
             "no bundle was written: build or pull the missing images, or pass --archive or --exclude-image"
         );
         Ok(found)
@@ -138,6 +131,7 @@ impl ImagesArgs {
         &self,
         names: impl Iterator<Item = &Reference>,
         base: Option<&Bundle>,
+        ctx: &Context,
     ) -> anyhow::Result<Vec<Origin>> {
         let mut origins = Vec::new();
         for path in &self.archive {
@@ -145,7 +139,7 @@ impl ImagesArgs {
             origins.push(Origin::new(&name, Archive::open(path).await?, Layers::Compress));
         }
         if !self.pull {
-            origins.extend(of_engine(names, base).await?);
+            origins.extend(of_engine(names, base, ctx).await?);
         }
         origins.push(Origin::new(
             REGISTRY,
@@ -156,7 +150,7 @@ impl ImagesArgs {
     }
 }
 
-pub(super) async fn add(images: Vec<Found>, builder: &mut Builder) -> anyhow::Result<()> {
+pub(super) async fn add(images: Vec<Found>, builder: &mut Builder, ctx: &Context) -> anyhow::Result<()> {
     let count = images.len();
     for (
         number,
@@ -169,21 +163,16 @@ pub(super) async fn add(images: Vec<Found>, builder: &mut Builder) -> anyhow::Re
     {
         let name = plan.image.familiar();
         let progress = Progress::default();
-        eprintln!("Adding {name} ({number} of {count})");
+        ctx.note(format_args!("Adding {name} ({number} of {count})"));
         if !missing_platforms.is_empty() {
-            eprintln!(
-                "Warning: {name} from the {} is not built for {}",
+            ctx.warn(format_args!(
+                "{name} from the {} is not built for {}",
                 origin.name,
                 missing_platforms.join(" or ")
-            );
+            ));
         }
         let adding = builder.add_image(&*origin.source, plan, &origin.name, origin.layers, &progress);
-        let added = metered(
-            Terminal.meter(&name),
-            || (progress.done(), progress.total()),
-            adding,
-        )
-        .await;
+        let added = metered(ctx.meter(&name), || (progress.done(), progress.total()), adding).await;
         added.map_err(|error| {
             let remedy = match error {
                 Error::Corrupt(_) => origin.remedy_for_damage(),

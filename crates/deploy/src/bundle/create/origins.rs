@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use skep_client::Context;
 use skep_deploy_bundle::{Bundle, Layers, platforms_of};
 use skep_image_registry::{CopyOptions, Digest, Engine, Error, Plan, Platform, Reference, Source};
 
@@ -90,6 +91,7 @@ pub(super) async fn find(
 pub(super) async fn of_engine(
     names: impl Iterator<Item = &Reference>,
     base: Option<&Bundle>,
+    ctx: &Context,
 ) -> Result<Vec<Origin>, Error> {
     let engine = Engine::from_env();
     let mut changed = Vec::new();
@@ -102,7 +104,7 @@ pub(super) async fn of_engine(
             }
             (Ok(Some(image)), _) => changed.push((name.clone(), image)),
             (Err(error), _) => {
-                eprintln!("Warning: local images are not used: {error}");
+                ctx.warn(format_args!("local images are not used: {error}"));
                 return Ok(Vec::new());
             }
         }
@@ -112,7 +114,11 @@ pub(super) async fn of_engine(
         ..Origin::new(ENGINE, base.clone(), Layers::Keep)
     }));
     if !changed.is_empty() {
-        eprintln!("Exporting {} of the images from the engine", changed.len());
+        ctx.note(format_args!(
+            "Exporting {} of the images from the engine",
+            changed.len()
+        ));
+        let _spinner = ctx.spinner("exporting");
         let (files, archives) = export(&engine, changed).await?;
         origins.extend(files.map(|files| Origin::new(ENGINE, files, Layers::Compress)));
         let archives = archives.into_iter();

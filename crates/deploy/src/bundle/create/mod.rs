@@ -1,0 +1,179 @@
+//! Creates a bundle: checks all input first, then fetches and packs it.
+
+mod charts;
+mod export;
+mod images;
+mod manifests;
+mod origins;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use serde_json::Value;
+use skep_api::Time;
+use skep_client::Context;
+use skep_deploy_bundle::{Builder, Bundle, MANIFESTS, Release, SigningKey, Tool, ToolFile, Trust};
+use skep_image_registry::Platform;
+
+pub use self::{
+    charts::{ChartOptions, is_remote_chart},
+    images::ImageOptions,
+    manifests::check_manifest,
+};
+use crate::chart::helm::Helm;
+
+/// The contents of a bundle besides its objects, and its file.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The file to write.
+    pub output: PathBuf,
+    /// The largest size of a part, in bytes; `None` for a single file.
+    pub split: Option<u64>,
+    /// The charts and their values.
+    pub charts: ChartOptions,
+    /// Further images, and the sources of all.
+    pub images: ImageOptions,
+    /// The base of a delta, whose layers and programs are left out.
+    pub since: Option<PathBuf>,
+    /// The skep program of each architecture; empty for the running one.
+    pub program: Vec<ToolFile>,
+    /// The Helm program of each architecture; empty for the one that renders the charts.
+    pub helm: Vec<ToolFile>,
+    /// Leaves out skep and Helm, unless `program` or `helm` name them.
+    pub no_programs: bool,
+    /// Docker's packages, for machines without it.
+    pub engine: Vec<ToolFile>,
+}
+
+/// Writes one bundle, by options that have been checked.
+#[derive(Debug)]
+pub struct Packer {
+    options: Options,
+    base: Option<Bundle>,
+}
+
+impl Packer {
+    /// Checks the options, and opens the base of a delta.
+    ///
+    /// # Errors
+    /// If the output is no file, values are given without a chart, or the base cannot be read.
+    pub fn new(options: Options) -> anyhow::Result<Self> {
+        options.check_output()?;
+        options.charts.check()?;
+        let base = options
+            .since
+            .as_ref()
+            .map(|path| Bundle::open(path, Trust::Anyone))
+            .transpose()?;
+        Ok(Self { options, base })
+    }
+
+    /// Writes the bundle, and opens it. `signing_key` may create a key, so it is called only once charts and programs are checked.
+    ///
+    /// # Errors
+    /// If a chart, a program, an image or the key is missing, or the file cannot be written.
+    pub async fn pack(
+        self,
+        objects: Vec<Value>,
+        signing_key: impl FnOnce() -> anyhow::Result<SigningKey>,
+        ctx: &Context,
+    ) -> anyhow::Result<Bundle> {
+        let Self { options, base } = self;
+        let output = options.output.as_path();
+        manifests::warn_of_secrets(&objects, ctx);
+        let helm = options.rendering_helm(ctx)?;
+        let releases = match &helm {
+            Some(helm) => options.charts.render(helm, options.images.insecure, ctx).await?,
+            None => Vec::new(),
+        };
+        let programs = options.or_default(&options.program, Tool::Skep, Some(std::env::current_exe()?))?;
+        let skep = Release::of(&programs)?;
+        let helms = options.or_default(&options.helm, Tool::Helm, helm.map(|helm| helm.0))?;
+        let key = signing_key()?;
+        let documents = objects
+            .iter()
+            .chain(releases.iter().flat_map(|release| &release.objects));
+        let images = options
+            .images
+            .resolve(documents, &programs, base.as_ref(), ctx)
+            .await?;
+
+        // With milliseconds: sites order bundles by it, and a script makes several in a second.
+        let created = Time::from(jiff::Timestamp::now()).to_string();
+        let mut builder = Builder::new(output, created, skep, base).await?;
+        options
+            .split
+            .into_iter()
+            .for_each(|part_bytes| builder.split(part_bytes));
+        builder.add_file(MANIFESTS, Value::from(objects).to_string())?;
+        releases
+            .into_iter()
+            .try_for_each(|release| release.add_to(&mut builder))?;
+        images::add(images, &mut builder, ctx).await?;
+        ctx.note(format_args!("Packing {}", output.display()));
+        for tools in [&programs, &helms, &options.engine] {
+            builder.add_tools(tools).await?;
+        }
+        builder.finish(&key).await?;
+        Ok(Bundle::open(output, Trust::Anyone)?)
+    }
+}
+
+impl Options {
+    fn check_output(&self) -> anyhow::Result<()> {
+        let path = self.output.as_path();
+        let shown = path.display();
+        let directory = std::path::absolute(path)?.with_file_name("");
+        ensure!(
+            directory.is_dir(),
+            "cannot write {shown}: there is no directory {}",
+            directory.display()
+        );
+        ensure!(
+            path.is_file() || !path.exists() && !shown.to_string().ends_with('/'),
+            "--output {shown} must name a file, such as shop.bundle"
+        );
+        // Of a bundle in parts, only the first one has to exist.
+        let first = |path: &Path| {
+            path.canonicalize()
+                .or_else(|_| path.with_added_extension("001").canonicalize())
+                .ok()
+        };
+        let base = self.since.as_deref().and_then(first);
+        ensure!(
+            base.is_none() || base != first(path),
+            "the delta would replace its base {shown}: choose another --output"
+        );
+        Ok(())
+    }
+
+    /// `None` without charts.
+    fn rendering_helm(&self, ctx: &Context) -> anyhow::Result<Option<Helm>> {
+        if self.charts.is_empty() {
+            return Ok(None);
+        }
+        match self
+            .helm
+            .iter()
+            .find(|file| file.architecture == Platform::host().architecture)
+        {
+            Some(file) => Ok(Some(Helm(std::path::absolute(&file.path)?))),
+            None => Helm::find(ctx, None).map(Some),
+        }
+    }
+
+    fn or_default(
+        &self,
+        given: &[ToolFile],
+        tool: Tool,
+        default: Option<PathBuf>,
+    ) -> anyhow::Result<Vec<ToolFile>> {
+        let Some(default) = default.filter(|_| given.is_empty() && !self.no_programs) else {
+            return Ok(given.to_vec());
+        };
+        let file = tool.parse(&default.to_string_lossy());
+        Ok(vec![file.context(
+            "name the programs to bundle with --program and --helm, or pass --no-programs",
+        )?])
+    }
+}
