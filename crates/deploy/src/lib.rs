@@ -1,4 +1,5 @@
 //! Brings applications to a cluster and pods off its nodes, as a client: bundles, charts, stacks, waves over a fleet, drain, the data of volumes.
+//! Also creates bundles and support bundles.
 //!
 //! Nothing here parses arguments or prints: progress and warnings go to the [`skep_client::Reporter`] of the context.
 
@@ -20,4 +21,5 @@ pub mod rollout;
 pub mod running;
 pub mod stack;
 pub mod upgrade;
+pub mod support_bundle;
 pub mod volume;

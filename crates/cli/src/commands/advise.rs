@@ -56,12 +56,7 @@ pub(crate) async fn run(args: AdviseArgs, ctx: &Context) -> anyhow::Result<ExitC
         kind: kind.to_owned(),
         name: name.to_owned(),
     };
-    let documents = super::top::client(ctx)
-        .await?
-        .advise(request)
-        .await?
-        .into_inner()
-        .advice;
+    let documents = ctx.metrics().await?.advise(request).await?.into_inner().advice;
     let all: Vec<Advice> =
         serde_json::from_value(documents.into_iter().map(convert::value_from_struct).collect())?;
     ensure!(

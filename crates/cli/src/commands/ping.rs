@@ -74,7 +74,7 @@ impl End {
 /// If the server or the agent cannot be reached, or an end does not run.
 pub(crate) async fn run(args: PingArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let request = request(args.from, args.to, ctx.namespace())?;
-    let mut client = super::top::client(ctx).await?;
+    let mut client = ctx.metrics().await?;
     let mut lookups = Vec::new();
     let mut trips = Vec::new();
     for round in 1..=args.count {

@@ -75,7 +75,7 @@ async fn refresh(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> 
 
 /// With true if nothing needs attention.
 async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<(String, bool)> {
-    let answer = super::top::client(ctx).await?.summary(SummaryRequest {}).await?;
+    let answer = ctx.metrics().await?.summary(SummaryRequest {}).await?;
     let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
     let summary: Summary = serde_json::from_value(document.clone())?;
     let text = match format {

@@ -6,14 +6,12 @@ use std::{cmp::Reverse, process::ExitCode};
 
 use anyhow::bail;
 use clap::{Args, Subcommand, ValueEnum};
-use skep_client::{Connection, Context};
-use skep_grpc::metrics_client::MetricsClient;
+use skep_client::Context;
 use skep_observe_metrics::top::amounts;
 use skep_proto::{NetworkCounters, TopRow, UsageQuery};
 
 use crate::output::{self, Table, size};
 
-const ANSWER_BYTES_MAX: usize = 256 << 20;
 const UNKNOWN: &str = "<unknown>";
 const WIDE: [&str; 7] = [
     "RECEIVE",
@@ -106,7 +104,8 @@ type Line<'a> = (Vec<&'a str>, &'a TopRow);
 pub(crate) async fn run(args: TopArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.subject {
         Subject::Nodes(common) => {
-            let rows = client(ctx)
+            let rows = ctx
+                .metrics()
                 .await?
                 .top_nodes(common.query(""))
                 .await?
@@ -124,17 +123,12 @@ pub(crate) async fn run(args: TopArgs, ctx: &Context) -> anyhow::Result<ExitCode
     Ok(ExitCode::SUCCESS)
 }
 
-/// A client of `skep.v1.Metrics`.
-pub(super) async fn client(ctx: &Context) -> anyhow::Result<MetricsClient<Connection>> {
-    Ok(MetricsClient::new(ctx.connection().await?).max_decoding_message_size(ANSWER_BYTES_MAX))
-}
-
 impl Pods {
     async fn run(self, ctx: &Context) -> anyhow::Result<()> {
         let query = self
             .common
             .query(if self.all_namespaces { "" } else { ctx.namespace() });
-        let pods = client(ctx).await?.top_pods(query).await?.into_inner().rows;
+        let pods = ctx.metrics().await?.top_pods(query).await?.into_inner().rows;
         if let (Some(name), []) = (&self.common.name, &pods[..]) {
             bail!("pod \"{name}\" is not running: `skep describe pod {name}` says why");
         }

@@ -14,10 +14,7 @@ use super::{
     contexts::Labels,
     members::{MemberArgs, within},
 };
-use crate::{
-    commands::top,
-    output::{self, Table},
-};
+use crate::output::{self, Table};
 
 #[derive(Args, Debug)]
 pub(super) struct StatusArgs {
@@ -106,7 +103,8 @@ async fn row<'a>(args: &MemberArgs, member: &'a Member) -> Row<'a> {
 }
 
 async fn health(ctx: &Context) -> anyhow::Result<ClusterHealth> {
-    let answer = top::client(ctx)
+    let answer = ctx
+        .metrics()
         .await?
         .summary(SummaryRequest {})
         .await?

@@ -3,13 +3,12 @@
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use skep_api::mtls::LABEL;
-use skep_client::Context;
+use skep_client::{Context, MESSAGE_BYTES_MAX};
 use skep_grpc::mesh_client::MeshClient;
 use skep_observe_metrics::flows::{latency, names};
 use skep_proto::{ConnectionsQuery, Flow, FlowCounters};
 use tonic::Code;
 
-use super::ANSWER_BYTES_MAX;
 use crate::output::{self, Table, size};
 
 const BASIC: [&str; 11] = [
@@ -47,7 +46,8 @@ enum SortBy {
 impl Connections {
     pub(super) async fn run(self, ctx: &Context) -> anyhow::Result<()> {
         let namespace = if self.all_namespaces { "" } else { ctx.namespace() }.to_owned();
-        let mut client = MeshClient::new(ctx.connection().await?).max_decoding_message_size(ANSWER_BYTES_MAX);
+        let mut client =
+            MeshClient::new(ctx.connection().await?).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let mut flows = match client.top_connections(ConnectionsQuery { namespace }).await {
             Err(status) if status.code() == Code::Unimplemented => {
                 bail!("this server does not count connections: upgrade it")

@@ -1,26 +1,23 @@
-//! `skep support-bundle`: one file with the cluster's state and without its secrets, for somebody who helps from afar.
+//! A support bundle: one file with the cluster's state and without its secrets, for somebody who helps from afar.
 //!
 //! It is wanted most when things are broken, so a part that cannot be had is named in `missing.txt`, and the rest is written.
 
 mod redact;
 
-use std::{path::PathBuf, process::ExitCode, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, anyhow, ensure};
-use clap::Args;
 use flate2::{Compression, write::GzEncoder};
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
-use skep_api::{Kind, convert::value_from_struct, yaml};
-use skep_client::{Context, discovery, reads::Listing};
-use skep_deploy::fleet::one_line;
-use skep_proto::{LogsRequest, SummaryRequest};
+use skep_api::{Kind, Time, convert::value_from_struct, yaml};
+use skep_client::{Context, discovery, format::Table, reads::Listing};
+use skep_proto::{InfoRequest, LogsRequest, SummaryRequest};
 use skep_sys::file::{Draft, Durability, Mode};
 use tokio::process::Command;
 
 use self::redact::Redactor;
-use super::{ca::now, top, version::info};
-use crate::output::{self, Table};
+use crate::fleet::one_line;
 
 /// For each request and each program.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -43,18 +40,13 @@ const MACHINE: [(&str, &str); 7] = [
     ("engine", "docker version"),
 ];
 
-/// Arguments of `skep support-bundle`.
-#[derive(Args, Debug)]
-#[command(after_help = "\
-The file has the objects, the status, and this machine's journal. It has no values of Secrets, ConfigMaps, variables, arguments and
-annotations. Run it on a machine that has trouble; it also works while no server answers.")]
-pub(crate) struct SupportBundleArgs {
-    /// The file to write
-    #[arg(short, long, value_name = "FILE", default_value = "skep-support.tar.gz")]
-    output: PathBuf,
-    /// Add the last lines of each container's log. The cluster's Secrets are masked in them; anything else that a program prints is not
-    #[arg(long)]
-    logs: bool,
+/// The file of a support bundle, and its optional parts.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The file to write.
+    pub output: PathBuf,
+    /// Adds the last lines of each container's log.
+    pub logs: bool,
 }
 
 /// The archive while it is written.
@@ -66,18 +58,18 @@ struct Archive {
     missing: Vec<String>,
 }
 
-/// Writes the file.
+/// Writes the file. Returns the number of parts that its `missing.txt` names.
 ///
 /// # Errors
 /// If it cannot be written.
-pub(crate) async fn run(args: SupportBundleArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let shown = args.output.display();
+pub async fn write(ctx: &Context, options: &Options) -> anyhow::Result<usize> {
+    let shown = options.output.display();
     ensure!(
-        args.output.is_file() || !args.output.exists(),
+        options.output.is_file() || !options.output.exists(),
         "--output {shown} must name a file"
     );
     let draft =
-        Draft::unique(&args.output, Mode::PRIVATE).with_context(|| format!("cannot write {shown}"))?;
+        Draft::unique(&options.output, Mode::PRIVATE).with_context(|| format!("cannot write {shown}"))?;
     let tar = tar::Builder::new(GzEncoder::new(draft, Compression::default()));
     let mut archive = Archive {
         tar,
@@ -87,7 +79,7 @@ pub(crate) async fn run(args: SupportBundleArgs, ctx: &Context) -> anyhow::Resul
     };
     if let Some(about) = archive.attempt("the cluster", about(ctx)).await {
         archive.add("cluster.yaml", &yaml::to_string(&about))?;
-        archive.add_cluster(ctx, args.logs).await?;
+        archive.add_cluster(ctx, options.logs).await?;
     }
     ctx.note("reading this machine");
     if !archive.knows_secrets {
@@ -106,13 +98,8 @@ pub(crate) async fn run(args: SupportBundleArgs, ctx: &Context) -> anyhow::Resul
         .tar
         .into_inner()?
         .finish()?
-        .commit(&args.output, Durability::Synced)?;
-    let size = output::size(args.output.metadata()?.len());
-    let count = archive.missing.len();
-    output::write(&format!(
-        "Wrote {shown}: {size}. Parts that could not be had, and are named in its missing.txt: {count}\n"
-    ))?;
-    Ok(ExitCode::SUCCESS)
+        .commit(&options.output, Durability::Synced)?;
+    Ok(archive.missing.len())
 }
 
 impl Archive {
@@ -218,7 +205,7 @@ impl Archive {
         let mut header = tar::Header::new_gnu();
         header.set_size(text.len() as u64);
         header.set_mode(0o600);
-        header.set_mtime(u64::try_from(now().as_millis() / 1000).unwrap_or(0));
+        header.set_mtime(u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0));
         self.tar
             .append_data(&mut header, format!("skep-support/{name}"), text.as_bytes())
             .context("cannot write the file")
@@ -232,9 +219,9 @@ async fn within<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Res
 }
 
 async fn about(ctx: &Context) -> anyhow::Result<Value> {
-    let info = info(ctx).await?;
+    let info = ctx.client().await?.info(InfoRequest {}).await?.into_inner();
     Ok(json!({
-        "time": now(),
+        "time": Time::from(jiff::Timestamp::now()),
         "client": env!("CARGO_PKG_VERSION"),
         "server": info.version,
         "format": info.format,
@@ -247,7 +234,8 @@ async fn about(ctx: &Context) -> anyhow::Result<Value> {
 }
 
 async fn summary(ctx: &Context) -> anyhow::Result<Value> {
-    let answer = top::client(ctx)
+    let answer = ctx
+        .metrics()
         .await?
         .summary(SummaryRequest {})
         .await?
