@@ -16,7 +16,6 @@ mod past;
 
 pub use args::taint::parse_taint;
 pub use client_command::ClientCommand;
-pub use commands::member::server_urls;
 pub use failures::exit_code;
 pub use past::parse_age;
 use skep_api::duration;

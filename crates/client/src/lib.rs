@@ -10,6 +10,7 @@ pub mod errors;
 pub mod format;
 mod id;
 pub mod live;
+pub mod members;
 mod metrics;
 mod networks;
 pub mod reads;

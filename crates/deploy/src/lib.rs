@@ -3,6 +3,7 @@
 //!
 //! Nothing here parses arguments or prints: progress and warnings go to the [`skep_client::Reporter`] of the context.
 
+pub mod api_address;
 pub mod app;
 pub mod apply;
 pub mod bundle;

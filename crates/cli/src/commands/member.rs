@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, process::ExitCode};
 
 use clap::{Args, Subcommand};
-use skep_client::{Connection, Context};
+use skep_client::{
+    Connection, Context,
+    members::{list, remember},
+};
 use skep_grpc::members_client::MembersClient;
 use skep_proto::{ListMembersRequest, ListMembersResponse, MemberInfo, MemberRequest};
 
@@ -88,11 +91,6 @@ pub(crate) async fn run(args: MemberArgs, ctx: &Context) -> anyhow::Result<ExitC
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) async fn list(ctx: &Context) -> anyhow::Result<ListMembersResponse> {
-    let mut client = MembersClient::new(ctx.connection().await?);
-    Ok(client.list(ListMembersRequest {}).await?.into_inner())
-}
-
 async fn transfer(client: &mut MembersClient<Connection>, member: &str) -> anyhow::Result<()> {
     let members = client
         .transfer_leader(request(member))
@@ -118,21 +116,6 @@ fn request(member: &str) -> MemberRequest {
 fn done(ctx: &Context, answer: &ListMembersResponse, what: &str) -> anyhow::Result<()> {
     output::write(&format!("{what}\n"))?;
     remember(ctx, answer)
-}
-
-/// Updates the server addresses in the config, so that the client can fail over.
-pub(super) fn remember(ctx: &Context, listed: &ListMembersResponse) -> anyhow::Result<()> {
-    ctx.remember_servers(server_urls(listed))
-}
-
-/// The URL of the API's address, if there is one, and those of the servers.
-pub fn server_urls(listed: &ListMembersResponse) -> Vec<String> {
-    let members = listed.members.iter().map(|member| &member.address);
-    let servers = [&listed.api_address]
-        .into_iter()
-        .chain(members)
-        .filter(|address| !address.is_empty());
-    servers.map(|address| format!("https://{address}")).collect()
 }
 
 /// The newest state format that the server's program supports; empty if it does not answer.

@@ -39,11 +39,11 @@ pub(crate) async fn run(args: StatusArgs, ctx: &Context) -> anyhow::Result<ExitC
     if !args.watch {
         output::write(&text)?;
         // Not everybody who may see the summary may list the servers.
-        if let Ok(listed) = member::list(ctx).await {
+        if let Ok(listed) = skep_client::members::list(ctx).await {
             member::warn_of_disagreements(ctx, &listed.members);
         }
         // Without a quorum, its request would wait.
-        drop(tokio::time::timeout(REFRESH, super::api_address::warn_of_stranded(ctx)).await);
+        drop(tokio::time::timeout(REFRESH, skep_deploy::api_address::warn_of_stranded(ctx)).await);
         return Ok(ExitCode::from(if args.check && !is_ok { 2 } else { 0 }));
     }
     output::end_with_reader();

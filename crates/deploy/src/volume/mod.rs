@@ -3,6 +3,7 @@
 mod abandon;
 mod copy;
 mod fill;
+pub mod lost;
 mod relocate;
 pub mod restore;
 mod sole;

@@ -5,9 +5,9 @@ use std::{
     time::Duration,
 };
 
-use skep_cli::server_urls;
 use skep_client::{
     config::{ClusterEntry, Config, UserEntry, admin_request, entries, may_go},
+    members::server_urls,
     target::Target,
 };
 use skep_grpc::{members_client::MembersClient, trust_client::TrustClient};
