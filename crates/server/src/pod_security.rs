@@ -3,9 +3,9 @@
 //! New pods are checked by `skep_controllers::admission`.
 
 use skep_access::Caller;
+use skep_admission_pod_security::{Policy, harden_ephemeral};
 use skep_api::{Kind, Object, Pod, SecurityLevel};
 use skep_controllers::admission::{future_pod, pod_security_refusal};
-use skep_standards::{Policy, harden_ephemeral};
 use skep_state::State;
 
 use crate::failure::Failure;

@@ -1,7 +1,7 @@
 //! Applies the Pod Security Standards to new pods, and warns the authors of workloads and namespaces.
 
+use skep_admission_pod_security::{Policy, Standard, harden, ineffective_labels};
 use skep_api::{FieldError, Namespace, Pod, PodSecurityConfiguration, Reason};
-use skep_standards::{Policy, Standard, harden, ineffective_labels};
 use skep_state::State;
 
 use super::apparmor;

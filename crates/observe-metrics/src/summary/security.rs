@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use skep_admission_pod_security::Policy;
 use skep_api::{
     AlertPolicy, Event, ImagePolicy, Namespace, Pod, ScanReport, Secret, SecurityLevel, Time,
     VulnerabilitySeverity, mtls::Mode, tunnels::Encryption,
 };
-use skep_standards::Policy;
 use skep_state::State;
 
 use super::{Health, text::counted};

@@ -1,8 +1,8 @@
 //! Alert policies and the pod security configuration.
 
 use serde_json::json;
+use skep_admission_pod_security::Policy;
 use skep_api::{AlertPolicy, PodSecurityConfiguration};
-use skep_standards::Policy;
 
 use super::{labels, names, page::Page};
 

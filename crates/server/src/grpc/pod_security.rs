@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use skep_access::Attributes;
+use skep_admission_pod_security::audit::Report;
 use skep_api::{Kind, ObjectKey, convert};
 use skep_grpc::pod_security_server::PodSecurity;
 use skep_proto::{PodAuditRequest, PodAuditResponse};
-use skep_standards::audit::Report;
 use tonic::{Request, Response, Status};
 
 use crate::{

@@ -1,7 +1,7 @@
 //! The text of `skep audit`.
 
 use expect_test::expect;
-use skep_standards::audit::Report;
+use skep_admission_pod_security::audit::Report;
 use skep_test_kit::{namespace, pod};
 
 use crate::{standard, state};

@@ -3,8 +3,8 @@
 use std::ptr;
 
 use serde_json::{Value, json};
+use skep_admission_pod_security::{CONTROLS, Control, Standard, audit::Report};
 use skep_api::{Object, Pod, SecurityLevel, SecurityVersion, yaml};
-use skep_standards::{CONTROLS, Control, Standard, audit::Report};
 
 use crate::{object, pod, standard, state};
 

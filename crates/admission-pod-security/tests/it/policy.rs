@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 use serde_json::json;
+use skep_admission_pod_security::{Policy, harden, ineffective_labels};
 use skep_api::validate;
-use skep_standards::{Policy, harden, ineffective_labels};
 use skep_test_kit::namespace;
 
 use crate::{object, pod, standard, state};

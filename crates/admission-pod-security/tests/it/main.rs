@@ -6,11 +6,11 @@ mod controls;
 mod policy;
 
 use serde_json::{Value, json};
+use skep_admission_pod_security::Standard;
 use skep_api::{
     Object, Pod, Resource,
     admit::{Validation, decode},
 };
-use skep_standards::Standard;
 use skep_state::{Change, Entry, Format, State, Verb};
 use skep_test_kit::{at, namespace};
 
