@@ -1,4 +1,4 @@
-//! Field-by-field differences between two versions of an object.
+//! Field-by-field differences between two versions of an object, for the history and for plans.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,18 +6,45 @@ use serde_json::Value;
 use skep_api::{Secret, merge::LAST_APPLIED};
 use skep_proto::FieldChange;
 
-/// Longer values are cut.
+/// The history cuts longer values.
 const VALUE_CHARS_MAX: usize = 200;
 
-/// The differences of two JSON documents, without the status and the server's bookkeeping.
-pub(crate) fn differences(before: &str, after: &str) -> Vec<FieldChange> {
-    let mut changes = Vec::new();
-    compare(&desired(before), &desired(after), "", &mut changes);
-    changes
+/// The most field changes that a plan shows for an object.
+const PLAN_CHANGES_MAX: usize = 200;
+
+/// How a diff presents changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiffStyle {
+    /// For plans: list items by index, and added keys last. A list of another length, or an added or removed mapping, is one
+    /// change. The number of changes is limited.
+    Plan,
+    /// For the history: list items by name, and each field of an added or removed mapping. Long values are cut.
+    History,
 }
 
-fn desired(document: &str) -> Value {
-    let mut value: Value = serde_json::from_str(document).unwrap_or_default();
+/// A comparison in progress.
+struct Diff {
+    style: DiffStyle,
+    changes: Vec<FieldChange>,
+}
+
+/// The fields in which two versions of an object differ, without the status and the server's bookkeeping.
+pub fn diff_fields(before: Value, after: Value, style: DiffStyle) -> Vec<FieldChange> {
+    let mut diff = Diff {
+        style,
+        changes: Vec::new(),
+    };
+    diff.compare(&desired(before, style), &desired(after, style), "");
+    diff.changes
+}
+
+/// As [`diff_fields`], for two JSON documents of the journal.
+pub(crate) fn differences(before: &str, after: &str) -> Vec<FieldChange> {
+    let parse = |document: &str| serde_json::from_str::<Value>(document).unwrap_or_default();
+    diff_fields(parse(before), parse(after), DiffStyle::History)
+}
+
+fn desired(mut value: Value, style: DiffStyle) -> Value {
     let ignored = [
         ("", "status"),
         ("/metadata", "resourceVersion"),
@@ -26,7 +53,11 @@ fn desired(document: &str) -> Value {
         ("/metadata/annotations", LAST_APPLIED),
         ("/metadata/annotations", Secret::CHANGED_AT),
     ];
-    for (parent, name) in ignored {
+    let identity: &[(&str, &str)] = match style {
+        DiffStyle::Plan => &[("/metadata", "uid"), ("/metadata", "creationTimestamp")],
+        DiffStyle::History => &[],
+    };
+    for &(parent, name) in ignored.iter().chain(identity) {
         if let Some(Value::Object(fields)) = value.pointer_mut(parent) {
             fields.remove(name);
         }
@@ -34,43 +65,78 @@ fn desired(document: &str) -> Value {
     value
 }
 
-fn compare(before: &Value, after: &Value, path: &str, changes: &mut Vec<FieldChange>) {
-    match (before, after) {
-        _ if before == after => {}
-        (Value::Object(_) | Value::Null, Value::Object(_) | Value::Null)
-            if !is_empty_marker(before, after, path) =>
-        {
-            let maps = [before, after].into_iter().filter_map(Value::as_object);
-            for name in maps.flat_map(serde_json::Map::keys).collect::<BTreeSet<_>>() {
-                let dot = if path.is_empty() { "" } else { "." };
-                compare(
-                    &before[name],
-                    &after[name],
-                    &format!("{path}{dot}{name}"),
-                    changes,
-                );
+impl Diff {
+    fn compare(&mut self, before: &Value, after: &Value, path: &str) {
+        let is_plan = self.style == DiffStyle::Plan;
+        if before == after || (is_plan && self.changes.len() >= PLAN_CHANGES_MAX) {
+            return;
+        }
+        match (before, after) {
+            (Value::Object(_), Value::Object(_)) => self.compare_mappings(before, after, path),
+            (Value::Object(_), Value::Null) | (Value::Null, Value::Object(_))
+                if !is_plan && !is_empty_marker(before, after, path) =>
+            {
+                self.compare_mappings(before, after, path);
+            }
+            (Value::Array(old), Value::Array(new)) if !is_plan || old.len() == new.len() => {
+                self.compare_lists(old, new, path);
+            }
+            _ => self.changes.push(FieldChange {
+                field: path.to_owned(),
+                before: shown(before, self.style),
+                after: shown(after, self.style),
+            }),
+        }
+    }
+
+    fn compare_mappings(&mut self, before: &Value, after: &Value, path: &str) {
+        let added = keys(after).filter(|name| before.get(*name).is_none());
+        let mut names: Vec<&String> = keys(before).chain(added).collect();
+        if self.style == DiffStyle::History {
+            names.sort();
+        }
+        let dot = if path.is_empty() { "" } else { "." };
+        for name in names {
+            self.compare(&before[name], &after[name], &format!("{path}{dot}{name}"));
+        }
+    }
+
+    fn compare_lists(&mut self, old: &[Value], new: &[Value], path: &str) {
+        let found = self.changes.len();
+        if self.style == DiffStyle::History {
+            self.compare_by_name(old, new, path);
+        }
+        // The history falls back to indexes if the items have no names, or only their order differs.
+        if self.changes.len() == found {
+            for index in 0..old.len().max(new.len()) {
+                let before = old.get(index).unwrap_or(&Value::Null);
+                let after = new.get(index).unwrap_or(&Value::Null);
+                self.compare(before, after, &format!("{path}[{index}]"));
             }
         }
-        (Value::Array(old), Value::Array(new)) => {
-            let found = changes.len();
-            compare_by_name(old, new, path, changes);
-            // The items have no names, or only their order differs.
-            if changes.len() == found {
-                for index in 0..old.len().max(new.len()) {
-                    compare(
-                        &before[index],
-                        &after[index],
-                        &format!("{path}[{index}]"),
-                        changes,
-                    );
-                }
-            }
+    }
+
+    fn compare_by_name(&mut self, old: &[Value], new: &[Value], path: &str) {
+        let (Some(old), Some(new)) = (by_name(old), by_name(new)) else {
+            return;
+        };
+        for name in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
+            let before = old.get(name).copied().unwrap_or(&Value::Null);
+            let after = new.get(name).copied().unwrap_or(&Value::Null);
+            self.compare(before, after, &format!("{path}[{name}]"));
         }
-        _ => changes.push(FieldChange {
-            field: path.to_owned(),
-            before: shown(before),
-            after: shown(after),
-        }),
+    }
+}
+
+fn keys(value: &Value) -> impl Iterator<Item = &String> {
+    value.as_object().into_iter().flat_map(serde_json::Map::keys)
+}
+
+fn shown(value: &Value, style: DiffStyle) -> String {
+    match style {
+        _ if value.is_null() => String::new(),
+        DiffStyle::Plan => value.to_string(),
+        DiffStyle::History => shortened(value.to_string()),
     }
 }
 
@@ -80,16 +146,6 @@ fn is_empty_marker(before: &Value, after: &Value, path: &str) -> bool {
     is_empty(before) && is_empty(after) && path != "metadata.annotations"
 }
 
-fn compare_by_name(old: &[Value], new: &[Value], path: &str, changes: &mut Vec<FieldChange>) {
-    let (Some(old), Some(new)) = (by_name(old), by_name(new)) else {
-        return;
-    };
-    for name in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
-        let [before, after] = [&old, &new].map(|items| items.get(name).copied().unwrap_or(&Value::Null));
-        compare(before, after, &format!("{path}[{name}]"), changes);
-    }
-}
-
 /// `None` unless every item has a unique name.
 fn by_name(items: &[Value]) -> Option<BTreeMap<&str, &Value>> {
     let named: BTreeMap<_, _> = items
@@ -97,14 +153,6 @@ fn by_name(items: &[Value]) -> Option<BTreeMap<&str, &Value>> {
         .filter_map(|item| Some((item["name"].as_str()?, item)))
         .collect();
     (named.len() == items.len()).then_some(named)
-}
-
-fn shown(value: &Value) -> String {
-    if value.is_null() {
-        String::new()
-    } else {
-        shortened(value.to_string())
-    }
 }
 
 pub(crate) fn shortened(mut text: String) -> String {
@@ -148,6 +196,15 @@ mod tests {
             r#"init[1].name: "b" > "a""#,
         ];
         assert_eq!(lines(&before, &after), expected);
+    }
+
+    #[test]
+    fn a_plan_names_items_by_index_and_added_keys_last() {
+        let before = json!({"env": [{"name": "A", "value": 1}], "ports": [1]});
+        let after = json!({"added": {"a": 1}, "env": [{"name": "A", "value": 2}], "ports": [1, 2]});
+        let changes = diff_fields(before, after, DiffStyle::Plan);
+        let fields: Vec<&str> = changes.iter().map(|change| change.field.as_str()).collect();
+        assert_eq!(fields, ["env[0].value", "ports", "added"]);
     }
 
     #[test]

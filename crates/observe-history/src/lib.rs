@@ -17,6 +17,7 @@ mod segment;
 
 pub use archive::Archive;
 pub use changes::{Query, Scope};
+pub use diff::{DiffStyle, diff_fields};
 pub use error::HistoryError;
 pub use file::reseal;
 pub use journal::{Continuity, Journal, Retention};

@@ -14,7 +14,6 @@ mod commit;
 mod converted;
 mod cuts;
 mod delete;
-mod differences;
 mod edit;
 mod editor;
 mod evict;

@@ -7,15 +7,16 @@ use sha2::{Digest, Sha256};
 use skep_access::{Attributes, Caller};
 use skep_api::{Kind, Object, ObjectKey, Struct, convert};
 use skep_controllers::{Placed, Preempted, Settings, forecast};
+use skep_observe_history::{DiffStyle, diff_fields};
 use skep_proto::{
-    ApplyPlanRequest, ApplyPlanResponse, ObjectRef, PlanRequest, PlanResponse, PlannedObject,
+    ApplyPlanRequest, ApplyPlanResponse, FieldChange, ObjectRef, PlanRequest, PlanResponse, PlannedObject,
     PlannedPlacement, PlannedPreemption, WriteOptions, WriteResponse, WriteResult,
 };
 use skep_state::{Change, Entry, Outcome, Refusal, State, Verb};
 
 use super::{
-    ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, differences::differences, edit::Edit,
-    editor::Editor, fingerprint::Fingerprints, three_way_options,
+    ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, edit::Edit, editor::Editor,
+    fingerprint::Fingerprints, three_way_options,
 };
 use crate::{blocking, clock::now, failure::Failure, format, write::Writer};
 
@@ -267,4 +268,29 @@ fn preemption(preempted: &Preempted) -> PlannedPreemption {
         why: preempted.why.clone(),
         violates_budget: preempted.violates_budget,
     }
+}
+
+/// The changed fields of an object; none for a new one.
+fn differences(before: Option<&Object>, after: &Object, secrets: Fingerprints) -> Vec<FieldChange> {
+    let Some(before) = before else {
+        return Vec::new();
+    };
+    diff_fields(
+        redacted(before, secrets),
+        redacted(after, secrets),
+        DiffStyle::Plan,
+    )
+}
+
+/// The object's document, with fingerprints in place of the values of a Secret.
+fn redacted(object: &Object, secrets: Fingerprints) -> Value {
+    let mut value = object.to_value();
+    for name in ["data", "stringData"] {
+        if let (Object::Secret(_), Some(data)) = (object, value[name].as_object_mut()) {
+            for text in data.values_mut() {
+                *text = secrets.hide(text.as_str().unwrap_or_default()).into();
+            }
+        }
+    }
+    value
 }
