@@ -3,10 +3,11 @@
 
 use std::{borrow::Cow, sync::Arc};
 
+use skep_admission::owners::controller_of;
 use skep_api::{Kind, LabelSelector, Object, ObjectKey, ObjectMeta, OwnerReference, Resource, well_known};
 use skep_state::{Change, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled, owners::controller_of, stateful_set};
+use crate::{Context, Controller, Reconciled, stateful_set};
 
 /// Sets and removes owner references. Its keys are uids.
 #[derive(Clone, Copy, Debug)]

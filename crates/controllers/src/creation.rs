@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_state::{Change, DeleteOptions, Entry, Refusal, State};
 
-use crate::{Context, EventNote, Reconciled, admission};
+use crate::{Context, EventNote, Reconciled};
 
 /// Condition of an owner that cannot create all of its pods.
 pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
@@ -30,13 +30,13 @@ pub(crate) fn is_open(state: &State, namespace: &str) -> bool {
 /// # Errors
 /// Why it is refused, for people.
 pub(crate) fn admitted(ctx: &Context<'_>, mut pod: Pod) -> Result<Pod, String> {
-    match admission::pod(ctx.state, &mut pod) {
+    match skep_admission::pod(ctx.state, &mut pod) {
         Ok(_) => {
-            admission::tolerate_outages(ctx.state, ctx.settings, &mut pod);
+            skep_admission::add_default_tolerations(ctx.state, ctx.settings.default_toleration, &mut pod);
             Ok(pod)
         }
         Err(errors) => {
-            let what = if admission::forbids(&errors) {
+            let what = if skep_admission::forbids(&errors) {
                 "forbidden"
             } else {
                 "invalid"
@@ -177,7 +177,7 @@ pub(crate) fn write_claim(state: &State, claim: PersistentVolumeClaim) -> Result
     let key = claim.key();
     let mut object = claim.into_object();
     let refused = |why: String| format!("claim {} is forbidden: {why}", key.name);
-    admission::object(state, &mut object).map_err(|errors| {
+    skep_admission::object(state, &mut object).map_err(|errors| {
         refused(
             errors
                 .iter()

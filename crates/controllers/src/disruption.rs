@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use skep_admission::owners::controllers_of;
 use skep_api::{
     Condition, ConditionStatus, IntOrString, Kind, Object, ObjectKey, Pod, PodDisruptionBudget,
     PodDisruptionBudgetStatus, ReplicaSet, Resource, Time,
@@ -13,7 +14,6 @@ use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled,
-    owners::controllers_of,
     pods::{dependents, versions},
 };
 

@@ -6,12 +6,13 @@ use std::{
     time::Duration,
 };
 
+use skep_admission::owners::topmost_owner;
 use skep_api::{
     Condition, ConditionStatus, Kind, Node, ObjectKey, Pod, PodPhase, ReplicaSet, Resource, Time,
 };
 use skep_state::{Change, DeleteOptions, Entry, Precondition, State, Verb};
 
-use crate::{Fate, Lease, Manager, Moment, Replicated, Settings, owners::controllers_of};
+use crate::{Fate, Lease, Manager, Moment, Replicated, Settings};
 
 /// Limit on the number of rounds; every rollout that converges needs fewer.
 const ROUNDS_MAX: usize = 2000;
@@ -263,12 +264,6 @@ fn ready(pod: &Pod) -> Pod {
     };
     Condition::set(&mut pod.status.conditions, condition);
     pod
-}
-
-/// The topmost owner, or the pod itself.
-pub fn topmost_owner(state: &State, pod: &Pod) -> (Kind, ObjectKey) {
-    let topmost = controllers_of(state, &pod.metadata).last();
-    topmost.map_or_else(|| (Kind::Pod, pod.key()), |owner| (owner.kind(), owner.key()))
 }
 
 /// Replica sets that fail to create their pods, and did not before.

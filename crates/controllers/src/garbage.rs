@@ -2,16 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use skep_admission::owners::{Presence, may_own};
 use skep_api::{Object, ObjectKey, ObjectMeta, OwnerReference};
 use skep_state::{
     Change, DeleteOptions, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Precondition, Propagation, State,
     StateEvent,
 };
 
-use crate::{
-    Context, Controller, Reconciled,
-    owners::{Presence, may_own},
-};
+use crate::{Context, Controller, Reconciled};
 
 /// The most dependents handled in one pass; the next one continues.
 const DEPENDENTS_PER_PASS_MAX: usize = 500;

@@ -5,7 +5,6 @@
 //! state, and their changes are batched in one log entry.
 
 mod access;
-pub mod admission;
 mod adoption;
 mod allocation;
 mod allowance;
@@ -37,7 +36,6 @@ mod node;
 pub mod node_autoscaler;
 mod node_pool;
 mod outside;
-mod owners;
 mod pod_garbage;
 mod pod_reviews;
 mod pods;
@@ -53,6 +51,7 @@ mod run_once;
 mod settings;
 mod start_order;
 mod stateful_set;
+mod status_warnings;
 mod storage;
 mod tier_budget;
 mod transaction;
@@ -63,11 +62,10 @@ pub use access::missing_default_account;
 pub use allocation::{Allocation, ServiceRanges};
 pub use controller::{Context, Controller, EventNote, Lease, Reconciled, Shared};
 pub use defaults::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, missing_defaults};
-pub use forecast::{Forecast, Placed, Preempted, forecast, topmost_owner};
+pub use forecast::{Forecast, Placed, Preempted, forecast};
 pub use job::retries_at;
 pub use manager::{Draft, Fate, Manager, Moment, Observer, Origin, Step, Work};
 pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_renewal};
-pub use outside::serves;
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use pods::status_change;
 pub use ready_pods::ready_pods;
@@ -76,7 +74,9 @@ pub use replacement::{Replacement, keep_up, replaceable, replacement};
 pub use replicated::Replicated;
 pub use rollout::checks;
 pub use settings::{Rebalancing, Settings, heartbeat};
+pub use skep_admission::{owners::topmost_owner, plugins::ingress::serves};
 pub use skep_scheduler::Scoring;
+pub use status_warnings::status_warnings;
 pub use transaction::Transaction;
 
 /// All controllers.

@@ -1,17 +1,12 @@
 //! Helpers for controllers that deal with pods.
 
+pub(crate) use skep_admission::owners::is_active;
+use skep_admission::owners::may_own;
 use skep_api::{
     Condition, ConditionStatus, Kind, LabelSelector, Object, ObjectKey, ObjectMeta, Pod, PodTemplateSpec,
     ReplicaSet, Resource, Time, rollout, well_known,
 };
 use skep_state::{Change, Precondition, State, StateEvent};
-
-use crate::owners::may_own;
-
-/// True for a pod that counts as a replica: neither terminated nor being deleted.
-pub(crate) fn is_active(pod: &Pod) -> bool {
-    !pod.is_terminal() && !pod.metadata.is_deleting()
-}
 
 /// A count as statuses hold it.
 pub(crate) fn number(count: usize) -> i32 {

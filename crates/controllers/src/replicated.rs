@@ -2,10 +2,9 @@
 
 use std::{borrow::Cow, ops::Deref};
 
+use skep_admission::owners::controller_of;
 use skep_api::{Kind, Object, Pod, ReplicaSet, ReplicaSetSpec, ReplicaSetStatus, ReplicationController};
 use skep_state::State;
-
-use crate::owners::controller_of;
 
 /// A ReplicaSet, or a ReplicationController, which differs from one only in the form of its selector.
 ///

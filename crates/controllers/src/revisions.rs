@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub(crate) use skep_admission::well_known::REVISION_HASH;
 use skep_api::{
     ControllerRevision, ControllerRevisionData, ControllerRevisionSpec, Kind, ObjectKey, ObjectMeta,
     OwnerReference, Pod, PodTemplateSpec, Resource,
@@ -10,9 +11,6 @@ use skep_api::{
 use skep_state::{Change, DeleteOptions, State};
 
 use crate::{Context, Reconciled, pods::dependents, rollout::is_inherited};
-
-/// Label of pods: the revision that they belong to. A daemon set's revisions have it too.
-pub(crate) const REVISION_HASH: &str = "controller-revision-hash";
 
 /// Label of a stateful set's revisions: their hash.
 const STATEFUL_REVISION_HASH: &str = "controller.kubernetes.io/hash";

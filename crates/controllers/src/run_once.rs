@@ -1,17 +1,16 @@
 //! Services of a stack that run to their end without being Jobs. Their pod stays, and a drain or a lost node would replace it and
 //! run the task again. So its owner remembers the completion, and a successor of the same template waits behind a scheduling gate.
 
+use skep_admission::plugins::run_once::{is_done, is_held_back, sole_owner, template_hash};
 use skep_api::{
-    Kind, Object, ObjectKey, Pod, PodSchedulingGate, Resource,
+    Kind, ObjectKey, Pod, Resource,
     stack::{COMPLETED, CONTAINER_OPTIONS, ContainerOptions, Restart},
 };
 use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled,
-    deployment::POD_TEMPLATE_HASH,
     pods::{is_active, versions},
-    revisions::REVISION_HASH,
 };
 
 /// Sets the annotation [`COMPLETED`], and opens the gate once somebody has removed it. Its keys are those of pods.
@@ -56,23 +55,6 @@ impl Controller for RunOnceController {
     }
 }
 
-/// Gives a new pod the gate, if its task is done.
-pub(crate) fn hold_back(state: &State, pod: &mut Pod) {
-    if pod.metadata.annotations.contains_key(CONTAINER_OPTIONS) && is_done(state, pod) && !is_held_back(pod) {
-        pod.spec.scheduling_gates.push(PodSchedulingGate {
-            name: COMPLETED.to_owned(),
-        });
-    }
-}
-
-/// True if the pod stands for one that has completed.
-pub(crate) fn is_held_back(pod: &Pod) -> bool {
-    pod.spec
-        .scheduling_gates
-        .iter()
-        .any(|gate| gate.name == COMPLETED)
-}
-
 fn next(state: &State, pod: &Pod) -> Option<Change> {
     if is_done(state, pod) {
         return None;
@@ -102,25 +84,4 @@ fn has_completed(pod: &Pod) -> bool {
                 && ContainerOptions::of(&pod.metadata, &status.name)
                     .is_some_and(|options| options.restart != Restart::Always)
         })
-}
-
-fn is_done(state: &State, pod: &Pod) -> bool {
-    let completed = sole_owner(state, pod).and_then(|owner| owner.meta().annotations.get(COMPLETED));
-    completed.is_some() && completed == template_hash(pod)
-}
-
-/// The pod's owner, if that has no other replica: of several, nobody knows which one a new pod replaces.
-fn sole_owner<'a>(state: &'a State, pod: &Pod) -> Option<&'a Object> {
-    let owner = state.by_uid(&pod.metadata.controller()?.uid)?.as_ref();
-    let replicas = match owner {
-        Object::ReplicaSet(set) => set.spec.replicas,
-        Object::StatefulSet(set) => set.spec.replicas,
-        _ => return None,
-    };
-    (replicas == 1).then_some(owner)
-}
-
-fn template_hash(pod: &Pod) -> Option<&String> {
-    let labels = &pod.metadata.labels;
-    labels.get(POD_TEMPLATE_HASH).or(labels.get(REVISION_HASH))
 }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use skep_admission::plugins::run_once::is_held_back;
 use skep_api::{
     Condition, Job, Kind, ObjectKey, Pod, PodPhase, Resource,
     stack::{SERVICE, StartCondition},
 };
 use skep_state::{Change, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled, run_once::is_held_back};
+use crate::{Context, Controller, Reconciled};
 
 /// Removes the gates of [`StartCondition`]. Its keys are namespaces.
 #[derive(Clone, Copy, Debug)]

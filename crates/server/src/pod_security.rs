@@ -1,11 +1,11 @@
 //! The server's part in the Pod Security Standards: updates of pods, and the mode `audit`.
 //!
-//! New pods are checked by `skep_controllers::admission`.
+//! New pods are checked by `skep_admission`.
 
 use skep_access::Caller;
+use skep_admission::{future_pod, pod_security_refusal};
 use skep_admission_pod_security::{Policy, harden_ephemeral};
 use skep_api::{Kind, Object, Pod, SecurityLevel};
-use skep_controllers::admission::{future_pod, pod_security_refusal};
 use skep_state::State;
 
 use crate::failure::Failure;

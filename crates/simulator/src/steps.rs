@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rand::seq::IndexedRandom;
 use skep_api::{FieldError, Kind, Namespace, Node, Object, ObjectKey, Pod, Resource};
-use skep_controllers::{admission, missing_defaults};
+use skep_controllers::missing_defaults;
 use skep_state::{Change, DeleteOptions, Format, Verb};
 
 use crate::{
@@ -102,7 +102,7 @@ pub(crate) fn apply(simulation: &mut Simulation, mut object: Object) -> Taken {
     ensure_namespace(simulation, &key)?;
     let change = match simulation.state.object(object.kind(), &key) {
         None => {
-            admission::object(&simulation.state, &mut object).map_err(|causes| told(&causes))?;
+            skep_admission::object(&simulation.state, &mut object).map_err(|causes| told(&causes))?;
             // Objects exported from a cluster are created as new ones.
             let meta = object.meta_mut();
             (meta.uid, meta.resource_version) = Default::default();

@@ -5,17 +5,18 @@
 
 mod annotated;
 mod content;
-mod issuer;
 mod next;
+mod readiness;
 mod secret;
 mod solver;
 mod status;
 
-pub(crate) use annotated::{AnnotatedController, Applicant};
+pub(crate) use annotated::AnnotatedController;
 pub use content::{Content, key_of, names};
-pub use issuer::{AnyIssuer, OWN_CA, own_issuer};
 pub use next::{Found, Step, acme_names, check_issued, next};
+pub use readiness::issuer_warning;
 pub use secret::{TLS_SECRET, filled, labelled};
+pub use skep_admission::certificates::{AnyIssuer, OWN_CA, own_issuer};
 pub use solver::{Challenge, challenge};
 pub use status::{failed, issued, issuer_status, issuing, next_try, status};
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use skep_admission::certificates::reference;
 use skep_api::{
     AcmeIssuer, Certificate, CertificateSpec, ObjectKey, Secret, Time, X509Subject, names as texts,
 };
@@ -10,7 +11,7 @@ use skep_state::State;
 use super::{
     AnyIssuer, Content,
     content::names,
-    issuer::reference,
+    readiness::why_not_ready,
     secret::{TLS_SECRET, holder, is_issued_for},
     solver::challenge,
     status::next_try,
@@ -136,7 +137,7 @@ fn obstacle(state: &State, certificate: &Certificate) -> Option<(&'static str, S
     if let Some(message) = acme.and_then(|acme| not_for_acme(certificate, acme)) {
         return Some(("NotSupported", message));
     }
-    let why = issuer.not_ready()?;
+    let why = why_not_ready(issuer)?;
     let (kind, key) = reference(certificate);
     Some((
         "IssuerNotReady",

@@ -9,7 +9,7 @@ use skep_state::State;
 
 use super::nodes::Missing;
 use crate::{
-    admission, failed_pods,
+    failed_pods,
     pods::controlled_by,
     revisions::{REVISION_HASH, hash_of},
 };
@@ -80,7 +80,7 @@ pub(crate) fn pod_on(state: &State, set: &DaemonSet, node: &Node) -> Option<Pod>
         ..Pod::default()
     };
     tolerate(&mut pod.spec);
-    admission::pod(state, &mut pod).ok()?;
+    skep_admission::pod(state, &mut pod).ok()?;
     let is_there = state
         .pods_on(name)
         .any(|pod| controlled_by(&pod.metadata, &set.metadata.uid));

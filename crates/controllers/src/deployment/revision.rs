@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub(crate) use skep_admission::well_known::POD_TEMPLATE_HASH;
 use skep_api::{Deployment, Kind, ObjectMeta, OwnerReference, ReplicaSet, ReplicaSetSpec, ReplicaSetStatus};
 
 use super::{
@@ -15,9 +16,6 @@ use crate::{
     revisions::{FreeName, free_name},
     rollout::is_inherited,
 };
-
-/// The label that distinguishes a deployment's replica sets and their pods.
-pub(crate) const POD_TEMPLATE_HASH: &str = "pod-template-hash";
 
 pub(super) const REVISION: &str = "deployment.kubernetes.io/revision";
 const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";

@@ -1,14 +1,13 @@
 //! GatewayClasses: their status, and the one that exists as soon as a Gateway names it.
 
 use serde_json::{Value, json};
+use skep_admission::gateway::OWN_CLASS;
 use skep_api::{CustomObject, ObjectKey, ObjectMeta};
 use skep_net_gateway::{CONTROLLER, GatewayKind, Name, check_class};
 use skep_state::{Change, State};
 
 use super::conditions::Conditions;
 use crate::Context;
-
-pub(super) const OWN: &str = "skep";
 
 /// The features of the conformance profiles that skep has, sorted as the API asks.
 const FEATURES: &str = "BackendTLSPolicy BackendTLSPolicySANValidation GRPCRoute GRPCRouteNamedRouteRule Gateway GatewayAddressEmpty \
@@ -24,9 +23,9 @@ UDPRoute";
 
 /// skep's own class, if a Gateway names it and it does not exist.
 pub(super) fn missing(state: &State) -> Option<Name> {
-    let name = GatewayKind::GatewayClass.named(ObjectKey::cluster(OWN));
+    let name = GatewayKind::GatewayClass.named(ObjectKey::cluster(OWN_CLASS));
     let mut gateways = GatewayKind::Gateway.list(state, None);
-    let is_named = gateways.any(|gateway| gateway.text("spec.gatewayClassName") == OWN);
+    let is_named = gateways.any(|gateway| gateway.text("spec.gatewayClassName") == OWN_CLASS);
     (is_named && name.get(state).is_none()).then_some(name)
 }
 
@@ -35,7 +34,7 @@ pub(super) fn create(state: &State, name: &Name) -> Option<Change> {
     Some(Change::create(CustomObject {
         kind: name.kind.kind(),
         metadata: ObjectMeta {
-            name: OWN.to_owned(),
+            name: OWN_CLASS.to_owned(),
             ..ObjectMeta::default()
         },
         fields: [("spec".to_owned(), json!({ "controllerName": CONTROLLER }))]

@@ -13,7 +13,7 @@ use skep_api::{ObjectKey, custom::GATEWAYS_SINCE};
 use skep_net_gateway::{GatewayKind, Name};
 use skep_state::{State, StateEvent};
 
-pub(crate) use self::{service::future_service, warnings::warnings};
+pub(crate) use self::warnings::warnings;
 use crate::{Context, Controller, Reconciled, outside};
 
 const NAME: &str = "gateway-controller";

@@ -1,25 +1,21 @@
 //! The Service of a Gateway. It is a LoadBalancer like any other, so pools, shared addresses and privileges apply. Its endpoints are
 //! the proxies, each at its node's address in the pod network and at the Service's node ports.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::net::IpAddr;
 
+use skep_admission::gateway::desired_service;
 use skep_api::{
-    Cidr, Condition, CustomObject, Endpoint, EndpointConditions, EndpointPort, Exposure, FieldError,
-    IpFamily, IpFamilyPolicy, Kind, Node, NodeCondition, NodeConditionType, Object, ObjectKey,
-    OwnerReference, Protocol, Resource, Service, ServicePort, ServiceType, TrafficDistribution, default,
-    hash, names, validate,
+    Cidr, Condition, Endpoint, EndpointConditions, EndpointPort, Exposure, FieldError, IpFamily, Kind, Node,
+    NodeCondition, NodeConditionType, OwnerReference, Resource, Service, hash, validate,
 };
-use skep_net_gateway::{Fault, Gateway, GatewayKind, check_class, spec::GatewaySpec};
+use skep_net_gateway::{Fault, Gateway};
 use skep_state::{Change, State};
 
-use super::{NAME, class};
+use super::NAME;
 use crate::{
     Allocation, Context,
     endpoints::{Group, Slices},
 };
-
-/// The label by which the Gateway API finds what was made for a Gateway.
-const GATEWAY_NAME: &str = "gateway.networking.k8s.io/gateway-name";
 
 /// Keeps the Service and its endpoints, and returns its addresses.
 ///
@@ -39,7 +35,7 @@ pub(super) fn reconcile(
             "exists already, and is not the Gateway's: rename one of them",
         ));
     }
-    let mut wanted = wanted(ctx.state, gateway.object, &gateway.spec, present);
+    let mut wanted = desired_service(ctx.state, gateway.object, &gateway.spec, present);
     if Some(&wanted) != present {
         complete(ctx, &mut wanted)
             .map_err(|errors| unassigned(&format!("cannot be written: {}", errors[0])))?;
@@ -67,73 +63,6 @@ pub(super) fn reconcile(
     has_proxies
         .then_some(addresses)
         .ok_or_else(|| Fault::new("NoResources", message))
-}
-
-/// The Service that a Gateway has or will get, for admission; `None` if it is another controller's.
-pub(crate) fn future_service(state: &State, object: &CustomObject, spec: &GatewaySpec) -> Option<Service> {
-    let class = GatewayKind::GatewayClass.named(ObjectKey::cluster(&spec.gateway_class_name));
-    let is_own = class
-        .get(state)
-        .map_or(class.key.name == class::OWN, |class| check_class(class).is_some());
-    is_own.then(|| wanted(state, object, spec, Gateway::service(state, object)))
-}
-
-/// Fields that the Gateway has no word for, such as `loadBalancerSourceRanges`, stay as somebody has set them.
-fn wanted(state: &State, gateway: &CustomObject, spec: &GatewaySpec, present: Option<&Service>) -> Service {
-    let mut service = present.cloned().unwrap_or_default();
-    let meta = &mut service.metadata;
-    let owner = &gateway.metadata;
-    ObjectKey {
-        namespace: meta.namespace,
-        name: meta.name,
-    } = Gateway::service_key(&owner.key());
-    meta.owner_references = vec![OwnerReference::controller_of(GatewayKind::Gateway.kind(), owner)];
-    meta.annotations.clone_from(&spec.infrastructure.annotations);
-    meta.labels.clone_from(&spec.infrastructure.labels);
-    if names::label_value(&owner.name).is_none() {
-        meta.labels.insert(GATEWAY_NAME.to_owned(), owner.name.clone());
-    }
-    let asked = spec.addresses.iter().find(|address| !address.value.is_empty());
-    service.spec.load_balancer_ip = asked.map(|address| address.value.clone()).unwrap_or_default();
-    if present.is_none() && state.ip_families().len() > 1 {
-        service.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
-        let first = service.spec.load_balancer_ip.parse().map(IpFamily::of);
-        service.spec.ip_families.extend(first);
-    }
-    service.spec.r#type = ServiceType::LoadBalancer;
-    service.spec.selector.clear();
-    service.spec.allocate_load_balancer_node_ports = Some(true);
-    service.spec.traffic_distribution = Some(TrafficDistribution::PreferSameNode);
-    service.spec.ports = ports(spec, &service.spec.ports);
-    let mut object = Object::from(service);
-    default::apply(&mut object);
-    Service::from_object(&object)
-        .expect("defaults keep the kind")
-        .clone()
-}
-
-fn ports(spec: &GatewaySpec, present: &[ServicePort]) -> Vec<ServicePort> {
-    let listeners = spec.listeners.iter();
-    let ports = listeners
-        .filter_map(|listener| Some((listener.port, listener.protocol()?.transport() == Protocol::Udp)));
-    let port = |(number, is_udp): (u16, bool)| {
-        let (protocol, label) = if is_udp {
-            (Protocol::Udp, "udp")
-        } else {
-            (Protocol::Tcp, "tcp")
-        };
-        let known = present
-            .iter()
-            .find(|known| known.port == i32::from(number) && known.protocol == protocol);
-        ServicePort {
-            name: format!("{label}-{number}"),
-            protocol,
-            port: number.into(),
-            node_port: known.map_or(0, |known| known.node_port),
-            ..ServicePort::default()
-        }
-    };
-    BTreeSet::from_iter(ports).into_iter().map(port).collect()
 }
 
 /// Gateways that are reconciled together may choose the same port: the state refuses one, and its next try has another seed.

@@ -1,10 +1,11 @@
 //! Pods whose job no longer counts them: it has ended, is being deleted, or does not exist.
 
+use skep_admission::owners::controller_of;
 use skep_api::{Job, Kind, Object, ObjectKey, Pod, Resource};
 use skep_state::{State, StateEvent};
 
 use super::pods::{is_tracked, released};
-use crate::{Context, Controller, Reconciled, owners::controller_of};
+use crate::{Context, Controller, Reconciled};
 
 /// Removes the job's finalizer from such pods, which could not be deleted otherwise. Its keys are pods.
 #[derive(Clone, Copy, Debug)]

@@ -14,17 +14,15 @@ mod waiting;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skep_api::{Object, ObjectKey, Pod, Time};
-use skep_scheduler::Scheduler;
-use skep_state::{Refusal, State, StateEvent, Verb};
-
-use crate::{
-    Context, Controller, Lease, Outages, Reconciled, Settings, Shared, admission, events, incidents, node,
-};
 use placing::Placing;
 use queue::Queue;
 use rebalancing::Rebalancing;
+use skep_api::{Object, ObjectKey, Pod, Time};
+use skep_scheduler::Scheduler;
+use skep_state::{Refusal, State, StateEvent, Verb};
 use steps::Steps;
+
+use crate::{Context, Controller, Lease, Outages, Reconciled, Settings, Shared, events, incidents, node};
 
 pub use draft::{Draft, Fate, Origin};
 pub use queue::Work;
@@ -306,7 +304,7 @@ impl Manager {
                 continue;
             }
             let before = pod.clone();
-            if admission::pod(moment.state, pod).is_err() {
+            if skep_admission::pod(moment.state, pod).is_err() {
                 refused.push(index);
             } else if *pod == before {
                 // Keeps sharing the spec with the other pods.

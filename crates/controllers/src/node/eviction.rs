@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
+use skep_admission::{
+    owners::{controller_of, recreates_pods},
+    well_known::{NOT_READY, UNREACHABLE},
+};
 use skep_api::{
     Condition, ConditionStatus, Kind, Node, Pod, Resource, StatefulSet, Taint, TaintEffect, Time,
 };
 use skep_state::{Change, DeleteOptions, Precondition, State};
 
-use super::{
-    NAME,
-    taints::{NOT_READY, UNREACHABLE},
-};
-use crate::{Context, EventNote, Reconciled, Replicated, Settings, owners::controller_of, pods::disrupted};
+use super::NAME;
+use crate::{Context, EventNote, Reconciled, Settings, pods::disrupted};
 
 /// Reason of a pod that is not ready because its node is lost.
 const NODE_NOT_READY: &str = "NodeNotReady";
@@ -175,11 +176,6 @@ fn patience_with_outage(state: &State, settings: &Settings, pod: &Pod, taint: &T
 pub(super) fn is_made_again(state: &State, pod: &Pod) -> bool {
     let owner = controller_of(state, &pod.metadata);
     owner.is_some_and(|owner| recreates_pods(owner.kind().as_str()))
-}
-
-/// True for the kinds of owners that replace a pod of a lost node by one with another name.
-pub(crate) fn recreates_pods(kind: &str) -> bool {
-    Replicated::is_kind(kind) || kind == Kind::Job.as_str()
 }
 
 /// True if the pod was marked as not ready because its node was lost, until its agent reports again.

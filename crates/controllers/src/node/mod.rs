@@ -21,9 +21,8 @@ use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
 
 pub(crate) use address::Addresses;
 pub(crate) use elsewhere::Elsewhere;
-pub(crate) use eviction::{outage_deadline, recreates_pods, stranded_pods};
+pub(crate) use eviction::{outage_deadline, stranded_pods};
 pub(crate) use lease::NodeLeaseController;
-pub(crate) use taints::{NOT_READY, UNREACHABLE};
 
 pub(crate) const NAME: &str = "node-controller";
 

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
+use skep_admission::well_known::{NOT_READY, UNREACHABLE};
 use skep_api::{ConditionStatus, Node, NodeCondition, NodeConditionType, Taint, TaintEffect};
 
 use super::eviction;
 use crate::Context;
 
-pub(crate) const NOT_READY: &str = "node.kubernetes.io/not-ready";
-pub(crate) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const MEMORY_PRESSURE: &str = "node.kubernetes.io/memory-pressure";
 const DISK_PRESSURE: &str = "node.kubernetes.io/disk-pressure";
 const PID_PRESSURE: &str = "node.kubernetes.io/pid-pressure";

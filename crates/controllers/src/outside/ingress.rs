@@ -1,5 +1,6 @@
 //! The addresses of Ingresses: those of the nodes that serve them.
 
+use skep_admission::plugins::ingress::serves;
 use skep_api::{Ingress, IngressClass, Kind, ObjectKey, Resource};
 use skep_state::{State, StateEvent};
 
@@ -78,9 +79,4 @@ fn names_skep(state: &State, ingress: &Ingress) -> bool {
         .class()
         .and_then(|name| state.get::<IngressClass>(&ObjectKey::cluster(name)));
     class.is_some_and(|class| class.spec.controller == IngressClass::CONTROLLER)
-}
-
-/// True where skep serves the Ingress.
-pub fn serves(state: &State, ingress: &Ingress) -> bool {
-    IngressClass::serves(ingress.class(), state.list(None))
 }

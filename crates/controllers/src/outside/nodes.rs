@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use skep_admission::load_balancer::proxy_ports::serve_ingresses_at;
 use skep_api::{
     Exposure, LoadBalancerIngress, Node, NodeAddressType, NodeCondition, NodeConditionType, ObjectKey,
     PortStatus, Protocol, Service,
 };
 use skep_state::{Claim, State, StateEvent};
 
-use super::listed;
 use crate::pods::versions;
 
 /// The ports for HTTP and HTTPS that clients take where none is stated.
@@ -73,14 +73,6 @@ pub(super) fn has_address(state: &State, address: &str) -> bool {
     addresses.any(|one| one.address == address)
 }
 
-/// True if the proxy for Ingresses of a node listens on this port.
-pub(super) fn serve_ingresses_at(state: &State, port: i32) -> bool {
-    let mut serving = state
-        .list::<Node>(None)
-        .filter_map(|node| node.status.ingress.as_ref());
-    serving.any(|ingress| [ingress.http_port, ingress.https_port].contains(&port))
-}
-
 fn open(port: i32) -> PortStatus {
     PortStatus {
         port,
@@ -125,4 +117,13 @@ fn of_type<'a>(nodes: impl Iterator<Item = &'a Node>, r#type: NodeAddressType) -
         .filter(|address| address.r#type == r#type)
         .filter_map(|address| address.address.parse().ok())
         .collect()
+}
+
+/// Addresses as a status has them.
+pub(super) fn listed(addresses: impl IntoIterator<Item = IpAddr>) -> Vec<LoadBalancerIngress> {
+    let listed = |address: IpAddr| LoadBalancerIngress {
+        ip: address.to_string(),
+        ..LoadBalancerIngress::default()
+    };
+    addresses.into_iter().map(listed).collect()
 }

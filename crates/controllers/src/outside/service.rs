@@ -2,6 +2,14 @@
 
 use std::{net::IpAddr, time::Duration};
 
+use skep_admission::{
+    grants::{Grants, Setting},
+    load_balancer::{
+        demand::{Demand, Unmet},
+        metallb::is_installed as is_metallb_installed,
+        proxy_ports, request, sharing,
+    },
+};
 use skep_api::{
     ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, IpFamily, Kind, Namespace,
     ObjectKey, Protocol, Resource, Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
@@ -9,18 +17,11 @@ use skep_api::{
 use skep_state::{Claim, State, StateEvent};
 
 use super::{
-    demand::{Demand, Unmet},
-    foreign, listed, metallb, nodes, proxy_ports,
-    request::{self, Request},
-    sharing,
+    foreign, metallb,
+    nodes::{self, listed},
     vacancies::Vacancies,
 };
-use crate::{
-    Context, Controller, EventNote, Reconciled,
-    admission::privileges::{Grants, Setting},
-    events::is_recorded,
-    pods::versions,
-};
+use crate::{Context, Controller, EventNote, Reconciled, events::is_recorded, pods::versions};
 
 const NAME: &str = "service-lb-controller";
 
@@ -94,7 +95,7 @@ impl Controller for LoadBalancerController {
         let is_ours = service.spec.r#type == ServiceType::LoadBalancer
             && service.spec.load_balancer_class.is_none()
             && !service.metadata.is_deleting();
-        let is_metallbs = is_ours && metallb::is_installed(ctx.state);
+        let is_metallbs = is_ours && is_metallb_installed(ctx.state);
         if is_metallbs {
             let note = EventNote::normal(
                 service,
@@ -137,29 +138,6 @@ impl Controller for LoadBalancerController {
         }
         result
     }
-}
-
-/// True if skep serves the ports of a Service at the addresses of all nodes, once they are free.
-pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
-    let spec = &service.spec;
-    spec.r#type == ServiceType::LoadBalancer
-        && spec.load_balancer_class.is_none()
-        && !metallb::is_installed(state)
-        && matches!(
-            Demand::of(state, service, service.families()[0]),
-            Ok(Demand::Nodes)
-        )
-}
-
-/// The address that a Service asks for, if only Services of other namespaces have it.
-pub(crate) fn foreign_address(state: &State, service: &Service) -> Option<IpAddr> {
-    let families = service.families().iter();
-    let mut asked = families.filter_map(|&family| Request::of(service, family).ok()?.address);
-    let is_foreign =
-        |address: &IpAddr| sharing::is_foreign(service, &Vec::from_iter(state.services_at(*address)));
-    asked
-        .find(is_foreign)
-        .filter(|_| service.spec.r#type == ServiceType::LoadBalancer)
 }
 
 /// The events that are news: why the Service has no address or not the requested one, and annotations without effect.

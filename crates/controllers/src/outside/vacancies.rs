@@ -5,15 +5,16 @@ use std::{
     net::IpAddr,
 };
 
+use skep_admission::load_balancer::{
+    demand::{Demand, Unmet},
+    sharing,
+};
 use skep_api::{
     AddressPool, BackupSchedule, Exposure, IpFamily, Node, ObjectKey, Resource, Service, ServiceType,
 };
 use skep_state::State;
 
-use super::{
-    demand::{Demand, Unmet},
-    foreign, sharing,
-};
+use super::foreign;
 
 /// Addresses for the Services that wait for one at the same time, though all look at the same state. Those that ask for a certain
 /// address come first; otherwise the order is by age, then by name.

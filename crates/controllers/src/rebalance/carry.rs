@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use skep_admission::owners::controllers_of;
 use skep_api::{EventType, ObjectKey, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time, well_known};
 use skep_scheduler::Scheduler;
 use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
@@ -9,7 +10,6 @@ use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
 use super::{COMPONENT, Move, Moving, is_better, told};
 use crate::{
     EventNote, Replicated,
-    owners::controllers_of,
     pods::{dependents, is_active},
     replacement::{self, Replacement, replaceable},
 };

@@ -5,12 +5,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use skep_admission::owners::topmost_owner;
 use skep_api::{ObjectKey, Pod, Quantity, Resource, Time};
 use skep_scheduler::{NodeFullness, Relocation, Scheduler, Scoring, Unmoved};
 use skep_state::State;
 
 use super::{Held, MARGIN, Move, Moving, is_better, movable, told};
-use crate::forecast;
 
 /// The most pods tried in one search; the next search follows soon.
 const TRIES_MAX: usize = 256;
@@ -238,7 +238,7 @@ impl<'a> Chooser<'a> {
         self.choice.moves.push(Move {
             pod: pod.key(),
             uid: pod.metadata.uid.clone(),
-            owner: forecast::topmost_owner(self.state, pod),
+            owner: topmost_owner(self.state, pod),
             set,
             from: to.from,
             to: to.to,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use skep_admission::owners::controller_of;
 use skep_api::{
     Deployment, DeploymentStrategyType, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time, Volume,
     duration, well_known,
@@ -10,7 +11,6 @@ use skep_state::State;
 
 use crate::{
     Replicated,
-    owners::controller_of,
     pods::{dependents, is_active, is_replaced},
     replacement::replaceable,
     storage::holds_image_volume,

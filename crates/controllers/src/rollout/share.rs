@@ -4,13 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use skep_admission::owners::controller_of;
 use skep_api::{
     IpFamily, Kind, Object, ObjectKey, Pod,
     rollout::{CANARY, Policy, RolloutPhase, RolloutStatus, TrafficShare},
 };
 use skep_state::{State, StateEvent};
-
-use crate::owners::controller_of;
 
 /// The pods of a workload whose traffic is limited.
 #[derive(Clone, Copy, PartialEq)]

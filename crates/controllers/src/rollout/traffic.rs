@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use skep_admission::owners::controller_of;
 use skep_api::{
     Kind, Object, ObjectKey, Pod, ReplicaSet, Service,
     rollout::{Policy, RolloutPhase, RolloutStatus, Step, Strategy},
@@ -12,7 +13,7 @@ use skep_api::{
 use skep_state::{State, StateEvent};
 
 use super::spec;
-use crate::{owners::controller_of, pods::dependents};
+use crate::pods::dependents;
 
 /// Finds the pods that a rollout keeps out of a Service.
 pub(crate) struct Traffic<'a> {

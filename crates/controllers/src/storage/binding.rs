@@ -2,6 +2,10 @@
 
 use std::cell::OnceCell;
 
+use skep_admission::{
+    plugins::claim::class_of,
+    well_known::{CLAIM_PROTECTION, VOLUME_PROTECTION},
+};
 use skep_api::{
     AccessMode, ClaimPhase, Kind, LabelSelector, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim,
     Resource, StorageClass, VolumeBindingMode, VolumeData, hash::fnv, well_known,
@@ -9,9 +13,9 @@ use skep_api::{
 use skep_state::{Change, State};
 
 use super::{
-    claim, class_of, csi, external,
+    csi, external,
     provision::{Provision, check_topology, is_from_backup, is_populated},
-    transaction, volume, with_finalizer,
+    transaction, with_finalizer,
 };
 use crate::controller::reference;
 
@@ -188,9 +192,9 @@ impl<'a> Candidates<'a> {
 
     /// Both sides change together or not at all, so that no volume is bound twice.
     fn bind(&self, volume: &PersistentVolume) -> Change {
-        let mut volume = with_finalizer(volume, volume::PROTECTION);
+        let mut volume = with_finalizer(volume, VOLUME_PROTECTION);
         volume.spec.claim_ref = Some(reference(Kind::PersistentVolumeClaim, &self.claim.metadata));
-        let mut claim = with_finalizer(self.claim, claim::PROTECTION);
+        let mut claim = with_finalizer(self.claim, CLAIM_PROTECTION);
         claim.spec.volume_name.clone_from(&volume.metadata.name);
         claim
             .spec

@@ -1,5 +1,6 @@
 //! The life of a claim: binding, status, expansion, and protection while pods use it.
 
+use skep_admission::well_known::CLAIM_PROTECTION;
 use skep_api::{
     ClaimPhase, Condition, ConditionStatus, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim,
     PersistentVolumeClaimStatus, Pod, Resource, STORAGE, VolumeData, VolumeSnapshot, well_known,
@@ -14,9 +15,6 @@ use crate::{
     Context, Controller, EventNote, Reconciled,
     pods::{status_change, versions},
 };
-
-/// Finalizer: the claim stays while a pod on a node names it.
-pub(super) const PROTECTION: &str = "kubernetes.io/pvc-protection";
 
 const FIRST_CONSUMER: &str = "WaitForFirstConsumer";
 
@@ -235,8 +233,8 @@ fn moved(candidates: &Candidates<'_>, claim: &PersistentVolumeClaim) -> Result<C
 }
 
 fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Step {
-    if !has_finalizer(claim, PROTECTION) {
-        return Step::Write(Change::update(with_finalizer(claim, PROTECTION)));
+    if !has_finalizer(claim, CLAIM_PROTECTION) {
+        return Step::Write(Change::update(with_finalizer(claim, CLAIM_PROTECTION)));
     }
     let Some(manager) = volume.manager() else {
         let failure = csi::expansion::failure(claim, volume);
@@ -325,7 +323,7 @@ fn start_over(claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Chang
 }
 
 fn deleted(state: &State, claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> Step {
-    if !has_finalizer(claim, PROTECTION) {
+    if !has_finalizer(claim, CLAIM_PROTECTION) {
         return Step::Done;
     }
     if let Some(pod) = state
@@ -350,6 +348,6 @@ fn deleted(state: &State, claim: &PersistentVolumeClaim, volume: Option<&Persist
         volume
             .map(volume::reclaim)
             .into_iter()
-            .chain([without_finalizer(claim, PROTECTION)]),
+            .chain([without_finalizer(claim, CLAIM_PROTECTION)]),
     ))
 }

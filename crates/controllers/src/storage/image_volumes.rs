@@ -3,21 +3,19 @@
 
 use std::collections::BTreeMap;
 
+use skep_admission::plugins::image_volumes::lifetime;
 use skep_api::{
     AccessMode, Condition, CsiVolumeSource, Kind, NodeSelector, ObjectKey, OwnerReference, PersistentVolume,
-    PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, PersistentVolumeSpec, Pod, Quantity,
-    ReclaimPolicy, Resource, STORAGE, StorageDriver, Volume, VolumeMount, VolumeNodeAffinity,
-    stack::{self, CONTAINER_OPTIONS, ContainerOptions, IMAGE_VOLUMES, Lifetime, MOUNT_PATH, SERVICE, STACK},
+    PersistentVolumeClaim, PersistentVolumeSpec, Pod, Quantity, ReclaimPolicy, Resource, STORAGE,
+    StorageDriver, VolumeNodeAffinity,
+    stack::{self, IMAGE_VOLUMES, Lifetime, MOUNT_PATH, SERVICE, STACK},
     well_known::COPY_FROM_IMAGE,
 };
 use skep_state::{Change, State, StateEvent};
 
 use super::{provision::managed, transaction};
 use crate::{
-    Context, Controller, EventNote, Reconciled,
-    controller::reference,
-    creation, events,
-    pods::{is_active, versions},
+    Context, Controller, EventNote, Reconciled, controller::reference, creation, events, pods::versions,
 };
 
 const NAME: &str = "image-volume-controller";
@@ -85,51 +83,6 @@ impl Controller for ImageVolumeController {
     }
 }
 
-/// Mounts the service's claims in a new pod, unless another pod goes on with them.
-pub(crate) fn mount_claims(state: &State, pod: &mut Pod) {
-    if !pod.metadata.annotations.contains_key(CONTAINER_OPTIONS) {
-        return;
-    }
-    for claim in state.list::<PersistentVolumeClaim>(Some(&pod.metadata.namespace)) {
-        let meta = &claim.metadata;
-        let (Some(service), Some(path)) = (meta.labels.get(SERVICE), meta.annotations.get(MOUNT_PATH)) else {
-            continue;
-        };
-        if meta.is_deleting()
-            || lifetime(pod, service) != Lifetime::Stack
-            || is_held(state, pod, claim, service, path)
-        {
-            continue;
-        }
-        let container = pod
-            .spec
-            .containers
-            .iter_mut()
-            .find(|container| container.name == *service);
-        let Some(mounts) = container.map(|container| &mut container.volume_mounts) else {
-            continue;
-        };
-        if mounts.iter().any(|mount| mount.mount_path == *path) {
-            continue;
-        }
-        let name = stack::anonymous_claim(service, path);
-        mounts.push(VolumeMount {
-            name: name.clone(),
-            mount_path: path.clone(),
-            ..VolumeMount::default()
-        });
-        let source = PersistentVolumeClaimVolumeSource {
-            claim_name: meta.name.clone(),
-            read_only: false,
-        };
-        pod.spec.volumes.push(Volume {
-            name,
-            persistent_volume_claim: Some(source),
-            ..Volume::default()
-        });
-    }
-}
-
 /// True if the pod has an image's volume of its service. A successor gets that only if it is created after this pod's end has begun.
 pub(crate) fn holds_image_volume(state: &State, pod: &Pod) -> bool {
     let mut claims = pod
@@ -141,19 +94,6 @@ pub(crate) fn holds_image_volume(state: &State, pod: &Pod) -> bool {
             .any(|container| lifetime(pod, container) == Lifetime::Stack)
 }
 
-/// True if an active pod mounts the claim, or is the one that its volume was created in.
-fn is_held(state: &State, new: &Pod, claim: &PersistentVolumeClaim, container: &str, path: &str) -> bool {
-    let mut labels = new.metadata.labels.clone();
-    labels.retain(|key, _| key == SERVICE);
-    let is_origin =
-        |pod: &Pod| stack::image_volume(&pod.metadata.uid, container, path) == claim.spec.volume_name;
-    let siblings = state.pods_labelled(&claim.metadata.namespace, &labels);
-    siblings
-        .filter(|pod| is_origin(pod))
-        .chain(state.pods_claiming(&claim.key()))
-        .any(is_active)
-}
-
 fn report(pod: &Pod) -> Option<&str> {
     Condition::find(&pod.status.conditions, IMAGE_VOLUMES).map(|condition| condition.message.as_str())
 }
@@ -162,15 +102,6 @@ fn report(pod: &Pod) -> Option<&str> {
 fn reported(pod: &Pod) -> BTreeMap<String, Vec<String>> {
     let paths = report(pod).and_then(|text| serde_json::from_str(text).ok());
     paths.unwrap_or_default()
-}
-
-/// A pod that is no replica of a service has no successor.
-fn lifetime(pod: &Pod, container: &str) -> Lifetime {
-    let options = ContainerOptions::of(&pod.metadata, container).unwrap_or_default();
-    match options.image_volumes {
-        Lifetime::Stack if !pod.metadata.labels.contains_key(SERVICE) => Lifetime::Pod,
-        stated => stated,
-    }
 }
 
 /// Creates the persistent volume and the claim for a Docker volume, unless that is done.

@@ -17,43 +17,21 @@ mod room;
 mod snapshot;
 mod volume;
 
-use skep_api::{Node, Object, ObjectKey, PersistentVolumeClaim, Resource, StorageClass};
-use skep_state::{Change, State, StateEvent, Verb};
+use skep_api::{Node, Resource};
+use skep_state::{Change, StateEvent, Verb};
+
+use crate::pods::versions;
 
 pub(crate) use self::{
     claim::ClaimController,
     csi::{AttachmentController, CsiNodeController},
     ephemeral::EphemeralController,
-    image_volumes::{ImageVolumeController, holds_image_volume, mount_claims},
+    image_volumes::{ImageVolumeController, holds_image_volume},
     placement::Restriction,
     replicas::ReplicaController,
     snapshot::SnapshotController,
     volume::VolumeController,
 };
-use crate::pods::versions;
-
-/// The claim's class, or else the newest default class.
-pub(crate) fn class_of<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> Option<&'a StorageClass> {
-    match &claim.spec.storage_class_name {
-        Some(name) => state.get(&ObjectKey::cluster(name)),
-        None => state
-            .list::<StorageClass>(None)
-            .filter(|class| class.is_default())
-            .max_by_key(|class| (class.metadata.creation_timestamp, class.metadata.revision())),
-    }
-}
-
-/// Gives a claim or volume the finalizer that keeps it while it is in use.
-pub(crate) fn protect(object: &mut Object) {
-    let finalizer = match object {
-        Object::PersistentVolumeClaim(_) => claim::PROTECTION,
-        _ => volume::PROTECTION,
-    };
-    let meta = object.meta_mut();
-    if !meta.is_deleting() && meta.finalizers.iter().all(|name| name != finalizer) {
-        meta.finalizers.push(finalizer.to_owned());
-    }
-}
 
 /// True if a node has come, gone, or changed in a way that matters to volumes.
 fn is_node_change(event: &StateEvent) -> bool {

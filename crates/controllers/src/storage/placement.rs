@@ -3,6 +3,7 @@
 
 use std::{borrow::Cow, collections::BTreeSet};
 
+use skep_admission::owners::is_garbage;
 use skep_api::{
     AccessMode, Kind, Node, NodeSelector, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource,
     Volume, VolumeMode,
@@ -16,7 +17,7 @@ use super::{
     csi::placement::{Drivers, driver_of},
     external, transaction,
 };
-use crate::{node::out_of_service, owners::is_garbage, pods::controlled_by};
+use crate::{node::out_of_service, pods::controlled_by};
 
 /// Where a pod's volumes allow it to run.
 pub(crate) struct Restriction<'a> {

@@ -1,5 +1,6 @@
 //! New volumes: whether a class can provision one for a claim, on which nodes, and the object for it.
 
+use skep_admission::{plugins::claim::class_of, well_known::VOLUME_PROTECTION};
 use skep_api::{
     CsiVolumeSource, Kind, Node, NodeSelector, ObjectKey, ObjectMeta, PersistentVolume,
     PersistentVolumeClaim, PersistentVolumeSpec, PersistentVolumeStatus, ReclaimPolicy, STORAGE,
@@ -8,7 +9,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{class_of, csi, room, snapshot};
+use super::{csi, room, snapshot};
 
 const LACKS_DRBD: &str = "lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd";
 
@@ -225,7 +226,7 @@ pub(super) fn managed(
 ) -> PersistentVolume {
     let mut metadata = ObjectMeta {
         name,
-        finalizers: vec![super::volume::PROTECTION.to_owned()],
+        finalizers: vec![VOLUME_PROTECTION.to_owned()],
         ..ObjectMeta::default()
     };
     let annotations = &mut metadata.annotations;

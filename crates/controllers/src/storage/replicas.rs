@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use skep_admission::owners::controller_of;
 use skep_api::{
     CopyDisk, CopyState, Handover, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolume,
     PersistentVolumeClaim, Pod, PodPhase, Resource, StorageClass, StorageDriver, VolumeCopy, VolumeData,
@@ -16,7 +17,6 @@ use super::{is_node_change, room};
 use crate::{
     Context, Controller, EventNote, Reconciled,
     node::outage_deadline,
-    owners::controller_of,
     pods::{disrupted, status_change, versions},
 };
 

@@ -1,5 +1,6 @@
 //! The life of a persistent volume: its phase, protection while it is bound, and removal once its data is erased.
 
+use skep_admission::well_known::VOLUME_PROTECTION;
 use skep_api::{
     Kind, Node, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, Resource,
     VolumeData, VolumePhase, well_known,
@@ -10,9 +11,6 @@ use super::{
     external, has_finalizer, is_node_change, snapshot, transaction, with_finalizer, without_finalizer,
 };
 use crate::{Context, Controller, Reconciled, pods::status_change};
-
-/// Finalizer: the volume stays while it is bound or being erased.
-pub(super) const PROTECTION: &str = "kubernetes.io/pv-protection";
 
 /// Keeps the phase of volumes, and removes those that are done with.
 #[derive(Clone, Copy, Debug)]
@@ -66,9 +64,9 @@ impl Controller for VolumeController {
 
 fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
     let is_deleting = volume.metadata.is_deleting();
-    let is_protected = has_finalizer(volume, PROTECTION);
+    let is_protected = has_finalizer(volume, VOLUME_PROTECTION);
     if !is_protected {
-        return (!is_deleting).then(|| Change::update(with_finalizer(volume, PROTECTION)));
+        return (!is_deleting).then(|| Change::update(with_finalizer(volume, VOLUME_PROTECTION)));
     }
     let manager = volume
         .manager()
@@ -193,5 +191,9 @@ fn released(volume: &PersistentVolume, why: &str) -> Change {
 pub(super) fn remove(volume: &PersistentVolume) -> Change {
     let delete = (!volume.metadata.is_deleting())
         .then(|| Change::delete(&volume.clone().into(), DeleteOptions::default()));
-    transaction([without_finalizer(volume, PROTECTION)].into_iter().chain(delete))
+    transaction(
+        [without_finalizer(volume, VOLUME_PROTECTION)]
+            .into_iter()
+            .chain(delete),
+    )
 }

@@ -2,16 +2,15 @@
 
 use serde_json::{Value, json};
 use skep_api::{Job, Object, Pod};
-use skep_controllers::admission;
 use skep_test_kit::{job, replica_set};
 
 use crate::sim::{Sim, manifest};
 
 fn admitted(sim: &Sim, text: &str) -> Result<Value, String> {
     let mut object = manifest(text);
-    admission::object(&sim.state, &mut object).map_err(|errors| errors[0].to_string())?;
+    skep_admission::object(&sim.state, &mut object).map_err(|errors| errors[0].to_string())?;
     let mut again = object.clone();
-    admission::object(&sim.state, &mut again).unwrap();
+    skep_admission::object(&sim.state, &mut again).unwrap();
     assert_eq!(again, object, "admission is idempotent");
     Ok(object.to_value())
 }

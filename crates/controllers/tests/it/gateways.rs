@@ -1,8 +1,9 @@
 //! The conditions of Gateways and routes. The expected reasons are those that the Gateway API's conformance tests ask for.
 
 use serde_json::Value;
+use skep_admission::privileges::{Request, check};
 use skep_api::{Node, NodeAddress, NodeAddressType, NodeIngress, Object, ObjectKey, admit::Validation, yaml};
-use skep_controllers::admission::privileges::{Request, check, warnings};
+use skep_controllers::status_warnings;
 use skep_net_gateway::GatewayKind;
 use skep_test_kit::{namespace, service};
 
@@ -198,7 +199,7 @@ fn a_route_says_why_it_is_not_served() {
     );
     add(&mut sim, "HTTPRoute", "name: lost", "parentRefs: [{name: none}]");
     let line = "HTTPRoute default/lost: its parent, Gateway default/none, does not exist";
-    assert!(warnings(&sim.state).iter().any(|warning| warning == line));
+    assert!(status_warnings(&sim.state).iter().any(|warning| warning == line));
 }
 
 #[test]

@@ -3,11 +3,8 @@
 use std::collections::BTreeSet;
 
 use expect_test::expect;
+use skep_admission::privileges::{Request, check};
 use skep_api::{AddressPool, Namespace, Node, Object, Service, admit::Validation, yaml};
-use skep_controllers::admission::{
-    outlook,
-    privileges::{Request, check},
-};
 use skep_state::{Change, DeleteOptions, Propagation};
 use skep_test_kit::namespace;
 
@@ -173,7 +170,7 @@ fn annotations_without_effect_are_reported_at_the_write_and_as_events() {
     let annotations = "metallb.io/ip-allocated-from-pool: office, metallb.io/address-pool: office,
         metallb.universe.tf/address-pool: attic, metallb.io/loadBalancerIPs: '192.168.1.9,fd00::9'";
     let service = balancer("web", annotations, &port(80));
-    let warnings = outlook(&sim.state, &service).unwrap();
+    let warnings = skep_admission::check(&sim.state, &service).unwrap();
     expect![[r#"
         metadata.annotations[metallb.io/ip-allocated-from-pool]: has no effect: of MetalLB's annotations, skep honours loadBalancerIPs, address-pool, allow-shared-ip
         metadata.annotations[metallb.io/loadBalancerIPs]: has an address of IPv6, which is left out: it is not in the Service's ipFamilies
@@ -190,7 +187,7 @@ fn annotations_without_effect_are_reported_at_the_write_and_as_events() {
         annotations,
         "ports: [{port: 80}], loadBalancerClass: example.com/lb",
     );
-    assert_eq!(outlook(&sim.state, &theirs).unwrap(), [""; 0]);
+    assert_eq!(skep_admission::check(&sim.state, &theirs).unwrap(), [""; 0]);
 }
 
 #[test]
@@ -370,7 +367,7 @@ fn apply(sim: &mut Sim, kind: &str, name: &str, rest: &str) -> Vec<String> {
     );
     let document = yaml::documents(&text).unwrap().remove(0);
     let mut object = sim.state.decode(document, Validation::Strict).unwrap().object;
-    let warnings = outlook(&sim.state, &object).unwrap();
+    let warnings = skep_admission::check(&sim.state, &object).unwrap();
     match sim.state.object(object.kind(), &object.key()) {
         Some(live) => {
             *object.meta_mut() = live.meta().clone();

@@ -7,7 +7,6 @@ use skep_api::{
     AddressPool, Exposure, Ingress, IngressClass, Node, NodeAddress, NodeAddressType, NodeIngress, Service,
     ServiceType,
 };
-use skep_controllers::admission;
 use skep_state::Propagation;
 use skep_test_kit::{ServiceBuilder, service};
 
@@ -249,7 +248,7 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
         });
     });
     let at_write =
-        |sim: &Sim, service: &Service| admission::outlook(&sim.state, &service.clone().into()).unwrap();
+        |sim: &Sim, service: &Service| skep_admission::check(&sim.state, &service.clone().into()).unwrap();
     assert_eq!(at_write(&sim, &sim.get("edge")), [""; 0]);
     sim.delete::<Service>("edge", Propagation::Background);
     sim.settle();
@@ -257,7 +256,7 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
     expect!["the Service gets no address, as port 80 of the nodes belongs to the proxy for Ingresses: choose another port, add an AddressPool, or take it from skep's Ingresses with the annotation skep.io/take-ingress-ports=true"].assert_eq(&warning);
     sim.create(edge.clone());
     sim.settle();
-    let in_status = admission::privileges::warnings(&sim.state);
+    let in_status = skep_controllers::status_warnings(&sim.state);
     assert_eq!(in_status, [format!("Service default/edge: {warning}")]);
 
     edge.metadata.annotations = [("skep.io/take-ingress-ports".to_owned(), "true".to_owned())].into();

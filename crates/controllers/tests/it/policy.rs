@@ -6,7 +6,7 @@ use skep_api::{
     APPARMOR_ANNOTATION, Condition, Deployment, Node, NodePool, Object, Pod, PodDisruptionBudget, ReplicaSet,
     ResourceQuota, Time, well_known,
 };
-use skep_controllers::{admission, missing_defaults};
+use skep_controllers::missing_defaults;
 use skep_state::{Change, DeleteOptions, Propagation, Verb};
 use skep_test_kit::{deployment, node, pod};
 
@@ -116,7 +116,7 @@ fn what_a_pod_says_itself_wins() {
         .requests
         .insert("cpu".to_owned(), "300m".parse().unwrap());
     let before = own.clone();
-    assert_eq!(admission::pod(&sim.state, &mut own), Ok(vec![]));
+    assert_eq!(skep_admission::pod(&sim.state, &mut own), Ok(vec![]));
     assert_eq!(own.spec.priority, Some(-1_000_000));
     own.spec.priority = None;
     own.spec.preemption_policy = None;
@@ -144,9 +144,9 @@ fn admission_again_changes_nothing() {
         .resources
         .limits
         .insert("cpu".to_owned(), "2".parse().unwrap());
-    admission::pod(&sim.state, &mut one).unwrap();
+    skep_admission::pod(&sim.state, &mut one).unwrap();
     let admitted = one.clone();
-    assert_eq!(admission::pod(&sim.state, &mut one), Ok(vec![]));
+    assert_eq!(skep_admission::pod(&sim.state, &mut one), Ok(vec![]));
     assert_eq!(one, admitted);
 }
 
@@ -154,7 +154,7 @@ fn admission_again_changes_nothing() {
 fn an_unknown_tier_is_told_with_those_there_are_and_a_replica_set_says_so() {
     let mut sim = tiered();
     let mut lost = pod("lost").label(well_known::TIER, "gold").build();
-    let errors = admission::pod(&sim.state, &mut lost).unwrap_err();
+    let errors = skep_admission::pod(&sim.state, &mut lost).unwrap_err();
     expect![
         "metadata.labels[skep.io/tier]: `gold` is not a tier of this cluster: write one of business-critical, mission-critical, non-critical"
     ]
@@ -272,7 +272,7 @@ fn a_limit_range_gives_defaults_and_keeps_bounds() {
         }] },
     })));
     let mut silent = pod("silent").build();
-    admission::pod(&sim.state, &mut silent).unwrap();
+    skep_admission::pod(&sim.state, &mut silent).unwrap();
     let resources = &silent.spec.containers[0].resources;
     assert_eq!(resources.limits["cpu"].to_string(), "500m");
     assert_eq!(resources.requests["cpu"].to_string(), "100m");
@@ -281,7 +281,7 @@ fn a_limit_range_gives_defaults_and_keeps_bounds() {
         .resources
         .limits
         .insert("cpu".to_owned(), "2".parse().unwrap());
-    let errors = admission::pod(&sim.state, &mut greedy).unwrap_err();
+    let errors = skep_admission::pod(&sim.state, &mut greedy).unwrap_err();
     let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
     expect![[r#"
         spec.containers[0].resources: maximum cpu usage per Container is 1, but limit is 2 (limit range l)
@@ -297,7 +297,7 @@ fn what_asks_for_more_than_the_default_limit_is_limited_to_that() {
         "spec": { "limits": [{ "type": "Container", "default": { "cpu": "500m" }, "defaultRequest": { "cpu": "500m" } }] },
     })));
     let mut asking: Object = pod("asking").cpu("700m").build().into();
-    let told = admission::object(&sim.state, &mut asking).unwrap();
+    let told = skep_admission::object(&sim.state, &mut asking).unwrap();
     let Object::Pod(asking) = asking else { panic!() };
     assert_eq!(
         asking.spec.containers[0].resources.limits["cpu"].to_string(),
@@ -324,13 +324,13 @@ fn pods_keep_to_the_security_level_of_their_namespace() {
         web.spec.host_network = host_network;
         web
     };
-    admission::pod(&sim.state, &mut web(false)).unwrap();
-    let errors = admission::pod(&sim.state, &mut web(true)).unwrap_err();
-    assert!(admission::forbids(&errors));
+    skep_admission::pod(&sim.state, &mut web(false)).unwrap();
+    let errors = skep_admission::pod(&sim.state, &mut web(true)).unwrap_err();
+    assert!(skep_admission::forbids(&errors));
     expect![[r#"spec: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)"#]]
         .assert_eq(&errors[0].to_string());
     sim.create(web(false));
-    let told = admission::outlook(&sim.state, &namespace("restricted")).unwrap();
+    let told = skep_admission::check(&sim.state, &namespace("restricted")).unwrap();
     assert!(told[0].ends_with("(see skep audit -n safe): web"), "{told:?}");
 }
 
@@ -347,7 +347,7 @@ fn apparmor_annotations_become_fields_and_count_for_the_standards() {
         web.metadata
             .annotations
             .insert(format!("{APPARMOR_ANNOTATION}{container}"), profile.to_owned());
-        match admission::pod(&sim.state, &mut web) {
+        match skep_admission::pod(&sim.state, &mut web) {
             Ok(_) => json!(web.spec.containers[0].security_context).to_string(),
             Err(errors) => errors[0].message.clone(),
         }
@@ -368,7 +368,7 @@ fn what_metadata_asks_for_in_vain_is_told() {
             { "apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": "4f3c" },
         ] },
     }));
-    let told = admission::outlook(&sim.state, &exported).unwrap();
+    let told = skep_admission::check(&sim.state, &exported).unwrap();
     assert!(
         told[0].contains("there is no Deployment `web` with the uid 4f3c"),
         "{told:?}"
@@ -379,7 +379,7 @@ fn what_metadata_asks_for_in_vain_is_told() {
 fn what_a_tier_or_a_pod_names_and_there_is_not_is_told_to_its_author() {
     let sim = tiered();
     let told = |document: serde_json::Value| {
-        admission::outlook(&sim.state, &object(document))
+        skep_admission::check(&sim.state, &object(document))
             .unwrap()
             .join("\n")
     };
@@ -406,10 +406,10 @@ fn what_a_tier_or_a_pod_names_and_there_is_not_is_told_to_its_author() {
         }))
     };
     let first = class("first", 5);
-    assert_eq!(admission::outlook(&sim.state, &first).unwrap(), [""; 0]);
+    assert_eq!(skep_admission::check(&sim.state, &first).unwrap(), [""; 0]);
     sim.create(first.clone());
-    assert_eq!(admission::outlook(&sim.state, &first).unwrap(), [""; 0]);
-    let second = admission::outlook(&sim.state, &class("second", 7)).unwrap();
+    assert_eq!(skep_admission::check(&sim.state, &first).unwrap(), [""; 0]);
+    let second = skep_admission::check(&sim.state, &class("second", 7)).unwrap();
     expect!["globalDefault: `first` is the class of pods that name none already: of several the one of the least value counts, which is `first`; set globalDefault: false in the others"].assert_eq(&second.join("\n"));
 }
 
@@ -420,7 +420,7 @@ fn a_pods_priority_is_that_of_its_class() {
         let mut one = pod("one").build();
         one.spec.priority_class_name = class.to_owned();
         one.spec.priority = priority;
-        admission::pod(&sim.state, &mut one).unwrap_err()[0].to_string()
+        skep_admission::pod(&sim.state, &mut one).unwrap_err()[0].to_string()
     };
     assert_eq!(
         refused("high-priority", Some(7)),

@@ -1,7 +1,8 @@
 //! What a namespace's users get from the built-in load balancer, Ingress proxy and issuers, and what they do not.
 
+use skep_admission::privileges::{Request, check};
 use skep_api::{Namespace, Object, admit, yaml};
-use skep_controllers::admission::privileges::{Request, check, warnings};
+use skep_controllers::status_warnings;
 use skep_test_kit::namespace;
 
 use crate::sim::Sim;
@@ -285,7 +286,7 @@ fn an_object_keeps_its_privileges_gains_none_and_is_named_until_they_are_granted
 
     let named = |sim: &Sim| {
         Vec::from_iter(
-            warnings(&sim.state)
+            status_warnings(&sim.state)
                 .iter()
                 .map(|line| line.split(':').next().unwrap().to_owned()),
         )

@@ -19,7 +19,7 @@ pub(crate) async fn summary(usage: &Usage) -> Summary {
         summary.store = Some(store);
         let incidents = skep_controllers::incidents::current(&state, now);
         summary.incidents = incidents.iter().map(ToString::to_string).collect();
-        summary.security_warnings = skep_controllers::admission::privileges::warnings(&state);
+        summary.security_warnings = skep_controllers::status_warnings(&state);
         for (subject, not_after) in join::expiries(&usage.membership, &state) {
             summary.note_expiry(subject, not_after, now);
         }

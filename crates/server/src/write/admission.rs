@@ -11,7 +11,7 @@ use skep_api::{
     format::AS_STATED_SINCE,
     validate,
 };
-use skep_controllers::{Settings, admission as rules};
+use skep_controllers::Settings;
 use skep_proto::request::Target;
 use skep_state::State;
 
@@ -85,17 +85,17 @@ pub(super) fn complete_new(
     if let Object::Pod(pod) = object {
         super::pod::check_new(pod)?;
     }
-    let warnings = rules::object_by(state, object, Some(&caller.user.name))
+    let warnings = skep_admission::object_by(state, object, Some(&caller.user.name))
         .map_err(|causes| not_admitted(kind, key, causes))?;
     if let Object::Pod(pod) = object {
-        rules::tolerate_outages(state, settings, pod);
+        skep_admission::add_default_tolerations(state, settings.default_toleration, pod);
     }
     Ok(warnings)
 }
 
 /// Violations of limits and priority classes are `Forbidden`; other errors are `Invalid`.
 pub(super) fn not_admitted(kind: Kind, key: ObjectKey, causes: Vec<FieldError>) -> Failure {
-    if !rules::forbids(&causes) {
+    if !skep_admission::forbids(&causes) {
         return invalid(Some(kind), key, causes);
     }
     let causes: Vec<String> = causes.iter().map(ToString::to_string).collect();
@@ -128,7 +128,7 @@ pub(super) fn outlook(state: &State, object: &Object) -> Result<Vec<String>, Fai
     if object.kind() == Kind::Pod {
         return Ok(Vec::new());
     }
-    rules::outlook(state, object).map_err(|causes| not_admitted(object.kind(), object.key(), causes))
+    skep_admission::check(state, object).map_err(|causes| not_admitted(object.kind(), object.key(), causes))
 }
 
 /// Adds the finalizer for the namespace's contents to those of its author.

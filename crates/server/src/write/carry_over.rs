@@ -1,7 +1,8 @@
 //! What a client's write leaves as it is in the live object.
 
+use skep_admission::keep_additions;
 use skep_api::{Namespace, Object, Secret, VolumePhase, default::NAMESPACE_FINALIZER, rollout};
-use skep_controllers::{admission::keep_additions, autoscaler::autoscaler_of};
+use skep_controllers::autoscaler::autoscaler_of;
 use skep_state::State;
 
 /// Copies server-set fields from the live object to the new one.

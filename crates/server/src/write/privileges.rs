@@ -1,8 +1,8 @@
 //! Checks what a write gives an object beyond its namespace, by the rights of its author.
 
 use skep_access::{Attributes, Caller, allows};
+use skep_admission::privileges::{self, Request};
 use skep_api::{Kind, Object};
-use skep_controllers::admission::privileges::{self, Request};
 use skep_state::State;
 
 use super::admission::not_admitted;

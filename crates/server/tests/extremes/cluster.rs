@@ -8,7 +8,7 @@ use skep_api::{
     Time, admit::Validation, validate, well_known,
 };
 use skep_controllers::{
-    Allocation, Fate, Lease, Manager, Moment, Settings, Transaction, admission,
+    Allocation, Fate, Lease, Manager, Moment, Settings, Transaction,
     autoscaler::{self, History, Readings, Series, Usage},
     forecast, missing_defaults,
     node_autoscaler::NodeAutoscaler,
@@ -74,13 +74,13 @@ impl Cluster {
         let mut object = self.state.decode(sent, Validation::Strict)?.object;
         object.meta_mut().uid = uid_of(document);
         match self.state.object(object.kind(), &object.key()) {
-            None => drop(admission::object(&self.state, &mut object)?),
+            None => drop(skep_admission::object(&self.state, &mut object)?),
             Some(live) => {
                 let errors = validate::update(live, &object);
                 if !errors.is_empty() {
                     return Err(errors);
                 }
-                admission::outlook(&self.state, &object)?;
+                skep_admission::check(&self.state, &object)?;
             }
         }
         if let Object::Service(service) = &mut object {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_admission::plugins::claim::class_of;
 use skep_api::{
     Kind, LabelSelector, Node, Object, ObjectKey, PersistentVolumeClaim, Pod, Quantity, Resource,
     StorageClass,
@@ -10,7 +11,6 @@ use skep_api::{
 use skep_state::State;
 
 use super::driver_spec;
-use crate::storage::class_of;
 
 /// The drivers of a pod, each with the claims that it serves.
 pub(in crate::storage) struct Drivers(BTreeMap<String, BTreeSet<ObjectKey>>);

@@ -5,7 +5,6 @@ use skep_api::{
     ClaimPhase, Condition, ConditionStatus, Node, OwnerReference, PersistentVolume,
     PersistentVolumeClaim as Claim, Pod, Resource, STORAGE, Secret, StatefulSet, VolumeSnapshot, well_known,
 };
-use skep_controllers::admission;
 use skep_state::Change;
 use skep_test_kit::{quantity, secret};
 
@@ -223,7 +222,7 @@ fn a_limit_range_and_the_class_bound_the_size() {
         .resources
         .requests
         .insert(STORAGE.to_owned(), quantity("3Gi"));
-    let errors = admission::outlook(&store.led.state, &larger.into()).unwrap_err();
+    let errors = skep_admission::check(&store.led.state, &larger.into()).unwrap_err();
     expect![[r#"
         spec.resources.requests[storage]: maximum storage usage per PersistentVolumeClaim is 2Gi, but limit is 3Gi (limit range r)
         spec.resources.requests[storage]: storage class fixed needs `allowVolumeExpansion: true` for this

@@ -136,8 +136,7 @@ fn any_rollout_can_be_aborted_and_requests_without_one_change_nothing() {
 #[test]
 fn settings_are_refused_while_a_server_would_ignore_them() {
     let old = skep_state::State::default();
-    let admit =
-        |web: skep_test_kit::DeploymentBuilder| skep_controllers::admission::object(&old, &mut web.object());
+    let admit = |web: skep_test_kit::DeploymentBuilder| skep_admission::object(&old, &mut web.object());
     assert!(admit(deployment("web", 1)).is_ok());
     let errors = admit(deployment("web", 1).annotation(AUTO.0, AUTO.1)).unwrap_err();
     assert_eq!(errors[0].message, "rollout settings need all servers at format 4");

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use skep_api::{Condition, ConditionStatus, Kind, ObjectKey, ObjectMeta, Secret, Time};
 use skep_controllers::{
-    certificates::{AnyIssuer, OWN_CA, TLS_SECRET, issuer_status},
+    certificates::{AnyIssuer, OWN_CA, TLS_SECRET, issuer_status, issuer_warning},
     status_change,
 };
 use skep_server_certificates::Authority;
@@ -60,7 +60,7 @@ pub(super) async fn look(
         status.acme = account;
     }
     if status != *issuer.status() {
-        let notes = outcome.err().map(|problem| issuer.warning(&problem));
+        let notes = outcome.err().map(|problem| issuer_warning(issuer, &problem));
         let change = status_change(issuer.with_status(status));
         let written = record::write(replica, vec![change], notes.as_slice())
             .await?

@@ -1,0 +1,7 @@
+//! The issuer of a Certificate, and the Certificates that annotations ask for.
+
+mod applicant;
+mod issuer;
+
+pub use applicant::Applicant;
+pub use issuer::{AnyIssuer, OWN_CA, own_issuer, reference};

@@ -1,0 +1,26 @@
+//! Metadata without effect: owner references to missing objects.
+
+use skep_api::ObjectMeta;
+use skep_state::State;
+
+use crate::owners::{Presence, is_garbage};
+
+/// Warns of an object whose owners are all missing: it is garbage-collected at once. Exported manifests have the uids of
+/// another cluster. Also of an owner that cannot be looked up.
+pub(crate) fn warning(state: &State, meta: &ObjectMeta) -> Option<String> {
+    let mut owners = meta.owner_references.iter();
+    if is_garbage(state, meta) {
+        let owner = owners.next()?;
+        return Some(format!(
+            "metadata.ownerReferences: there is no {} `{}` with the uid {}, so the object is removed at once as one whose owner is \
+             gone; leave ownerReferences out to keep it",
+            owner.kind, owner.name, owner.uid
+        ));
+    }
+    let owner = owners.find(|owner| Presence::of(state, meta, owner) == Presence::Unresolvable)?;
+    Some(format!(
+        "metadata.ownerReferences: the {} `{}` cannot be looked up, so the object is not garbage-collected; an owner has to be of \
+         a served kind, and cluster-scoped if the object is",
+        owner.kind, owner.name
+    ))
+}

@@ -1,0 +1,183 @@
+//! Privileges: what the built-in load balancer, Ingress proxy and issuers give an object beyond its own namespace.
+//!
+//! A write may add a privilege if its author is an administrator, or if an annotation of the namespace grants it. An object keeps
+//! the privileges that it has, whoever updates it; [`warnings()`] names those that no annotation covers.
+
+mod backends;
+mod certificates;
+mod gateway;
+mod hosts;
+mod ingress;
+mod service;
+mod warnings;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+};
+
+use skep_api::{FieldError, Kind, Object, Reason};
+use skep_state::State;
+
+use self::hosts::Hosts;
+pub use self::warnings::warnings;
+use crate::grants::{self, Grants, Setting};
+
+/// The kinds that have privileges, or grant them.
+pub fn kinds() -> [Kind; 7] {
+    let gateway = skep_net_gateway::GatewayKind::Gateway.kind();
+    [
+        Kind::Service,
+        Kind::Ingress,
+        Kind::Certificate,
+        Kind::Issuer,
+        Kind::Application,
+        Kind::Namespace,
+        gateway,
+    ]
+}
+
+/// The most privileges that a refusal or the warnings of a write name.
+const NAMED_MAX: usize = 10;
+
+/// The beginning of the advice about a privilege.
+const REMEDY: &str = "an administrator allows it";
+
+/// The circumstances of a write.
+#[derive(Clone, Copy, Debug)]
+pub struct Request<'a> {
+    /// True if the author needs no grant.
+    pub is_administrator: bool,
+    /// The TCP ports on which the servers serve the API.
+    pub api_ports: &'a [u16],
+}
+
+/// One thing that an object takes beyond its namespace.
+#[derive(Clone, Debug)]
+struct Privilege {
+    /// The annotation that grants it, if it lists `value`.
+    setting: Setting,
+    value: String,
+    field: String,
+    /// Why it is a privilege.
+    why: String,
+    /// What the object does with it, such as the paths of a host. An update that adds to these needs the privilege anew.
+    uses: Rc<BTreeSet<String>>,
+}
+
+impl Privilege {
+    fn new(setting: Setting, value: &str, field: &str, why: String) -> Self {
+        Self {
+            setting,
+            value: value.to_owned(),
+            field: field.to_owned(),
+            why,
+            uses: Rc::default(),
+        }
+    }
+
+    fn used_for(self, uses: impl Into<Rc<BTreeSet<String>>>) -> Self {
+        Self {
+            uses: uses.into(),
+            ..self
+        }
+    }
+
+    fn remedy(&self, namespace: &str) -> String {
+        let value = self.value.escape_debug();
+        let annotation = self.setting.annotation();
+        format!("{REMEDY} with `{value}` in the annotation {annotation} of namespace {namespace}")
+    }
+}
+
+/// Checks a write, and returns warnings for its author. `live` is `None` for a new object.
+///
+/// # Errors
+/// The object takes a port of skep, or gains a privilege that its author may not give it.
+pub fn check(
+    state: &State,
+    request: Request<'_>,
+    live: Option<&Object>,
+    new: &Object,
+) -> Result<Vec<String>, Vec<FieldError>> {
+    let mut warnings = match new {
+        Object::Namespace(namespace) => return grants::check(request.is_administrator, live, namespace),
+        Object::Service(service) => {
+            service::check_reserved(state, request, live, service).map(|()| Vec::new())?
+        }
+        Object::Ingress(ingress) => ingress::annotation_warnings(state, ingress),
+        Object::Custom(_) => {
+            let live = live
+                .and_then(|live| gateway::service_of(state, live))
+                .map(Object::from);
+            let own = gateway::service_of(state, new);
+            let checked = own.map_or(Ok(()), |own| {
+                service::check_reserved(state, request, live.as_ref(), &own)
+            });
+            let at_listeners = |error| FieldError {
+                field: "spec.listeners".to_owned(),
+                ..error
+            };
+            checked.map_err(|errors| Vec::from_iter(errors.into_iter().map(at_listeners)))?;
+            Vec::new()
+        }
+        _ => Vec::new(),
+    };
+    let hosts = Hosts::new(state);
+    let namespace = &new.meta().namespace;
+    let held = live
+        .map(|live| ungranted(state, &hosts, live))
+        .unwrap_or_default();
+    let held: BTreeMap<_, _> = held
+        .iter()
+        .map(|one| ((one.setting, &one.value, &one.why), &one.uses))
+        .collect();
+    let is_gained = |one: &Privilege| {
+        let uses = held.get(&(one.setting, &one.value, &one.why));
+        uses.is_none_or(|uses| !one.uses.is_subset(uses))
+    };
+    let gained = ungranted(state, &hosts, new)
+        .into_iter()
+        .filter(is_gained)
+        .take(NAMED_MAX);
+    if request.is_administrator {
+        // An administrator may not know of the other namespace.
+        let shared = gained.filter(|one| one.setting == Setting::Hosts && one.value != grants::ALL);
+        warnings.extend(shared.map(|one| format!("{}: {}", one.field, one.why)));
+        return Ok(warnings);
+    }
+    let refusal = |one: Privilege| {
+        let message = format!("{}; {}", one.why, one.remedy(namespace));
+        FieldError::new(one.field, Reason::Forbidden, message)
+    };
+    let errors: Vec<FieldError> = gained.map(refusal).collect();
+    if errors.is_empty() {
+        Ok(warnings)
+    } else {
+        Err(errors)
+    }
+}
+
+/// The privileges of an object that its namespace does not grant.
+fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege> {
+    let mut privileges = match object {
+        Object::Service(service) => {
+            let mut privileges = service::privileges(state, service);
+            privileges.extend(backends::of_service(state, service));
+            privileges
+        }
+        Object::Ingress(ingress) => ingress::privileges(state, hosts, ingress),
+        Object::Certificate(certificate) => certificates::of_certificate(state, hosts, certificate),
+        Object::Issuer(issuer) => certificates::of_issuer(state, hosts, issuer),
+        Object::Application(app) => Vec::from_iter(app.spec.source.iter().map(|source| {
+            let (field, value) = source.location();
+            let why = "the servers would fetch it from their own machines".to_owned();
+            Privilege::new(Setting::Sources, value, &format!("spec.source.{field}"), why)
+        })),
+        Object::Custom(_) => gateway::privileges(state, hosts, object),
+        _ => Vec::new(),
+    };
+    let grants = Grants::of(state, &object.meta().namespace);
+    privileges.retain(|one| !grants.allows(one.setting, &one.value));
+    privileges
+}

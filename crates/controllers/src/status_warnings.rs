@@ -1,0 +1,11 @@
+//! The warnings of `skep status` about privileges, ports and routes.
+
+use skep_admission::privileges;
+use skep_state::State;
+
+use crate::gateway;
+
+/// One line for each object with a privilege that its namespace does not grant, or that is not served as it is written.
+pub fn status_warnings(state: &State) -> Vec<String> {
+    privileges::warnings(state, gateway::warnings(state))
+}
