@@ -12,8 +12,8 @@ use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Settings,
+    load_balancer::Vacancies,
     node::{Addresses, Elsewhere, Outages},
-    outside::Vacancies,
 };
 
 /// Computes the changes that an object needs, from the current state.

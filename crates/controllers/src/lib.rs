@@ -28,14 +28,15 @@ mod forecast;
 mod garbage;
 mod gateway;
 pub mod incidents;
+mod ingress;
 mod job;
+mod load_balancer;
 mod manager;
 mod names;
 mod namespace;
 mod node;
 pub mod node_autoscaler;
 mod node_pool;
-mod outside;
 mod pod_garbage;
 mod pod_reviews;
 mod pods;
@@ -117,11 +118,11 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(endpoints::EndpointSliceController),
         Box::new(endpoints::EndpointsController),
         Box::new(endpoints::MirrorController),
-        Box::new(outside::LoadBalancerController),
-        Box::new(outside::AddressPoolController),
-        Box::new(outside::MetallbPoolController),
-        Box::new(outside::IngressController),
-        Box::new(outside::IngressClassController),
+        Box::new(load_balancer::LoadBalancerController),
+        Box::new(load_balancer::AddressPoolController),
+        Box::new(load_balancer::MetallbPoolController),
+        Box::new(ingress::IngressController),
+        Box::new(ingress::IngressClassController),
         Box::new(gateway::GatewayController),
         Box::new(certificates::AnnotatedController(Kind::Ingress)),
         Box::new(certificates::AnnotatedController(

@@ -14,7 +14,10 @@ use skep_net_gateway::{GatewayKind, Name};
 use skep_state::{State, StateEvent};
 
 pub(crate) use self::warnings::warnings;
-use crate::{Context, Controller, Reconciled, outside};
+use crate::{
+    Context, Controller, Reconciled,
+    load_balancer::{foreign, nodes},
+};
 
 const NAME: &str = "gateway-controller";
 
@@ -31,7 +34,7 @@ impl Controller for GatewayController {
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
-        if outside::concerns_nodes(event) {
+        if nodes::concerns(event) {
             let gateways = GatewayKind::Gateway.list(state, None);
             return gateways
                 .map(|one| GatewayKind::Gateway.named(one.metadata.key()).to_key())
@@ -72,7 +75,7 @@ impl Controller for GatewayController {
         if let Some(status) = status.filter(|status| Some(status) != object.field("status")) {
             let mut object = object.clone();
             object.fields.insert("status".to_owned(), status);
-            result.changes.push(outside::update_status(object));
+            result.changes.push(foreign::update_status(object));
         }
         result
     }

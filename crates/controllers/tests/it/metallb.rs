@@ -9,7 +9,7 @@ use skep_state::{Change, DeleteOptions, Propagation};
 use skep_test_kit::namespace;
 
 use crate::{
-    outside::{cluster, pool, told},
+    load_balancers::{cluster, pool, told},
     sim::{Sim, manifest},
 };
 

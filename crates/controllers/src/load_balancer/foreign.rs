@@ -7,7 +7,7 @@ use crate::EventNote;
 
 /// The field manager of `status.loadBalancer.ingress`. Only writes through the API record one, so it is never skep's controller.
 /// The addresses themselves tell nothing: a controller behind a LoadBalancer publishes those of the nodes, too.
-pub(super) fn publisher(meta: &ObjectMeta) -> Option<&str> {
+pub(crate) fn publisher(meta: &ObjectMeta) -> Option<&str> {
     let mut of_status = meta
         .managed_fields
         .iter()
@@ -25,7 +25,7 @@ pub(super) fn of_service(service: &Service) -> Option<&str> {
 }
 
 /// The event for an object that skep would publish addresses for.
-pub(super) fn note(object: &impl Resource, component: &str, publisher: &str) -> EventNote {
+pub(crate) fn note(object: &impl Resource, component: &str, publisher: &str) -> EventNote {
     let message = format!(
         "{publisher} has written status.loadBalancer, so skep leaves it alone: if that controller is gone, clear the field \
          with kubectl patch --subresource=status"

@@ -22,7 +22,7 @@ pub(super) fn addresses(state: &State) -> BTreeSet<IpAddr> {
 
 /// As [`addresses`], of the nodes that serve Ingresses, with their ports where these are not 80 and 443. A port that a Service
 /// holds does not count: its connections never reach the proxy.
-pub(super) fn serving(state: &State) -> Vec<LoadBalancerIngress> {
+pub(crate) fn serving(state: &State) -> Vec<LoadBalancerIngress> {
     let ports = |node: &Node| {
         let ingress = node.status.ingress.as_ref()?;
         let ports =
@@ -44,7 +44,7 @@ pub(super) fn serving(state: &State) -> Vec<LoadBalancerIngress> {
 }
 
 /// A port of the nodes' proxies that a Service holds, and that Service.
-pub(super) fn taken_from_ingresses(state: &State) -> Option<(i32, &ObjectKey)> {
+pub(crate) fn taken_from_ingresses(state: &State) -> Option<(i32, &ObjectKey)> {
     let serving = state
         .list::<Node>(None)
         .filter_map(|node| node.status.ingress.as_ref());
@@ -53,7 +53,7 @@ pub(super) fn taken_from_ingresses(state: &State) -> Option<(i32, &ObjectKey)> {
 }
 
 /// True if the event is about a Service with a port of the nodes' proxies.
-pub(super) fn may_take_from_ingresses(state: &State, event: &StateEvent) -> bool {
+pub(crate) fn may_take_from_ingresses(state: &State, event: &StateEvent) -> bool {
     let (before, after) = versions::<Service>(event).unwrap_or_default();
     let balancers = before
         .into_iter()
@@ -68,7 +68,7 @@ fn holder(state: &State, port: i32) -> Option<&ObjectKey> {
 }
 
 /// True if a node has the address.
-pub(super) fn has_address(state: &State, address: &str) -> bool {
+pub(crate) fn has_address(state: &State, address: &str) -> bool {
     let mut addresses = state.list::<Node>(None).flat_map(|node| &node.status.addresses);
     addresses.any(|one| one.address == address)
 }

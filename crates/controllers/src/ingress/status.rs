@@ -4,8 +4,11 @@ use skep_admission::plugins::ingress::serves;
 use skep_api::{Ingress, IngressClass, Kind, ObjectKey, Resource};
 use skep_state::{State, StateEvent};
 
-use super::{foreign, nodes};
-use crate::{Context, Controller, EventNote, Reconciled, events, pods::versions};
+use crate::{
+    Context, Controller, EventNote, Reconciled, events,
+    load_balancer::{foreign, nodes},
+    pods::versions,
+};
 
 const NAME: &str = "ingress-status-controller";
 
