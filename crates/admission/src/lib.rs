@@ -3,7 +3,9 @@
 pub mod certificates;
 pub mod gateway;
 pub mod grants;
+pub mod image_policies;
 pub mod load_balancer;
+pub mod older_agents;
 pub mod owners;
 pub mod plugins;
 pub mod privileges;

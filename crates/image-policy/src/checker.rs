@@ -70,7 +70,7 @@ impl Checker<'_> {
         for policy in self
             .policies
             .iter()
-            .filter(|policy| rules::applies_to(&policy.spec, image))
+            .filter(|policy| policy.spec.applies_to(image))
         {
             match rules::check_name(&policy.spec, image) {
                 Ok(reference) => remaining.extend(policy.spec.needs_digest().then_some((*policy, reference))),

@@ -10,13 +10,6 @@ use skep_image_registry::Reference;
 /// The most findings that a message names.
 const FINDINGS_SHOWN: usize = 3;
 
-/// False if the policy exempts the image.
-pub fn applies_to(policy: &ImagePolicySpec, image: &str) -> bool {
-    !image
-        .parse()
-        .is_ok_and(|image| is_below_any(&policy.exempt, &image))
-}
-
 pub(crate) fn check_name(policy: &ImagePolicySpec, image: &str) -> Result<Reference, String> {
     let reference: Reference = image
         .parse()
@@ -24,7 +17,7 @@ pub(crate) fn check_name(policy: &ImagePolicySpec, image: &str) -> Result<Refere
     if is_image_id(image) {
         return Err("may be the ID of any local image: name its repository and tag".to_owned());
     }
-    if !policy.registries.is_empty() && !is_below_any(&policy.registries, &reference) {
+    if !policy.allows_registry_of(&reference) {
         return Err(format!(
             "is not from an allowed registry: {}",
             policy.registries.join(", ")
@@ -42,21 +35,6 @@ fn is_image_id(image: &str) -> bool {
         .trim_start_matches("sha256:")
         .bytes()
         .all(|byte| byte.is_ascii_hexdigit())
-}
-
-/// Prefixes match whole path components, after the normalization that images get.
-fn is_below_any(prefixes: &[String], image: &Reference) -> bool {
-    let repository = format!("{}/", image.repository());
-    // Two components, since a single one would gain `library/` in the default registry.
-    let mut samples = prefixes
-        .iter()
-        .filter_map(|prefix| format!("{prefix}/a/b").parse::<Reference>().ok());
-    samples.any(|sample| {
-        sample
-            .repository()
-            .strip_suffix("a/b")
-            .is_some_and(|prefix| repository.starts_with(prefix))
-    })
 }
 
 pub(crate) fn check_scan(rule: &ScanRule, report: Option<&ScanReportSpec>, at: Time) -> Result<(), String> {

@@ -12,6 +12,7 @@ pub mod ingress;
 mod limit_ranger;
 mod memory_pressure;
 mod missing_owners;
+pub mod mutual_tls;
 mod pod_security;
 mod priority;
 pub mod run_once;

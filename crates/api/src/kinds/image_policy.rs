@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    LabelSelector, ObjectMeta, VulnerabilitySeverity, duration, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
+    LabelSelector, ObjectMeta, VulnerabilitySeverity, duration, errors::Errors, image::Reference, is_default,
+    kind::Rules, path::Path, validate,
 };
 
 /// Restricts the images of pods. An image has to pass every policy that applies to it: on admission, and on its node before
@@ -90,6 +90,18 @@ pub struct ScanRule {
 }
 
 impl ImagePolicySpec {
+    /// False if the policy exempts the image.
+    pub fn applies_to(&self, image: &str) -> bool {
+        !image
+            .parse()
+            .is_ok_and(|image| is_below_any(&self.exempt, &image))
+    }
+
+    /// True if the image is from one of the policy's registries, or the policy names none.
+    pub fn allows_registry_of(&self, image: &Reference) -> bool {
+        self.registries.is_empty() || is_below_any(&self.registries, image)
+    }
+
     /// True if violations are refused.
     pub fn is_enforced(&self) -> bool {
         self.mode == ImagePolicyMode::Enforce
@@ -123,4 +135,19 @@ impl Rules for ImagePolicy {
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::image_policy::check(self, root, errors);
     }
+}
+
+/// Prefixes match whole path components, after the normalization that images get.
+fn is_below_any(prefixes: &[String], image: &Reference) -> bool {
+    let repository = format!("{}/", image.repository());
+    // Two components, since a single one would gain `library/` in the default registry.
+    let mut samples = prefixes
+        .iter()
+        .filter_map(|prefix| format!("{prefix}/a/b").parse::<Reference>().ok());
+    samples.any(|sample| {
+        sample
+            .repository()
+            .strip_suffix("a/b")
+            .is_some_and(|prefix| repository.starts_with(prefix))
+    })
 }

@@ -1,7 +1,8 @@
 //! Image policies and scan reports.
 
+use skep_admission::image_policies::selected_pods;
 use skep_api::{ImagePolicy, ScanReport, ScanRule, Time};
-use skep_policy::images::violating_pods;
+use skep_image_policy::violating_pods;
 use skep_state::State;
 
 use super::{labels, names, page::Page};
@@ -28,7 +29,13 @@ pub(super) fn policy(page: &mut Page, state: &State, policy: &ImagePolicy, now: 
     if let Some(rule) = &spec.scan {
         scan_rule(page, rule);
     }
-    page.list(0, "Violations", violating_pods(state, policy, now));
+    let violations = violating_pods(
+        policy,
+        &selected_pods(state, policy),
+        &|key| state.get::<ScanReport>(key),
+        now,
+    );
+    page.list(0, "Violations", violations);
 }
 
 fn scan_rule(page: &mut Page, rule: &ScanRule) {

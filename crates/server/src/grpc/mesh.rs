@@ -2,11 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_admission::plugins::mutual_tls::is_meshed;
 use skep_api::{Kind, ObjectKey, Pod, mtls::SpiffeId};
 use skep_grpc::mesh_server::Mesh;
 use skep_observe_metrics::flows;
 use skep_pki::{Certificate, Identity, Validity};
-use skep_policy::mesh::is_meshed;
 use skep_proto::{ConnectionsQuery, ConnectionsResponse, MeshCertificate, MeshCertificateRequest};
 use skep_state::State;
 use tonic::{Request, Response, Status};

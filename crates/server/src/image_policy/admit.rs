@@ -2,13 +2,15 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use skep_admission::image_policies::policies_of;
 use skep_api::{FieldError, Kind, Object, PodSpec, Reason, ScanReport, image::Reference};
 use skep_image_policy::{Checker, Lookup, Signatures};
-use skep_policy::images::{self, evidence::Stored, policies_of};
 use skep_state::State;
 use tokio::time::Instant;
 
 use super::{
+    evidence::Stored,
+    impact,
     pins::{self, Pins},
     source::Sources,
 };
@@ -35,7 +37,7 @@ pub(crate) async fn admit(
     new: &mut Object,
 ) -> Result<Vec<String>, Failure> {
     match new {
-        Object::ImagePolicy(policy) => Ok(long(|| images::warnings(state, policy, now()))),
+        Object::ImagePolicy(policy) => Ok(long(|| impact::warnings(state, policy, now()))),
         Object::ScanReport(report) => check_scan_time(report).map(|()| Vec::new()),
         _ => admit_images(images, state, live, new).await,
     }
@@ -77,7 +79,6 @@ async fn admit_images(
         evidence: &Stored {
             state,
             meta: new.meta(),
-            with_neighbours: true,
         },
         at: now(),
     };

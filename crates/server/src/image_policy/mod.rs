@@ -1,6 +1,8 @@
 //! Admission by image policies: checks the images of pods and workloads, pins their tags, and attaches their signatures.
 
 mod admit;
+mod evidence;
+mod impact;
 mod pins;
 mod source;
 

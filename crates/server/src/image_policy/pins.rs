@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use skep_admission::image_policies::policies_of;
 use skep_api::{Container, ImagePolicy, Object, Pod, PodSpec, Resource as _};
-use skep_image_policy::applies_to;
-use skep_policy::images::policies_of;
 use skep_state::State;
 
 /// Pinned images, by the image as written.
@@ -64,7 +63,7 @@ fn unpinned<'a>(policies: &[&ImagePolicy], spec: &'a PodSpec) -> impl Iterator<I
     images.filter(|image| {
         let mut specs = policies.iter().map(|policy| &policy.spec);
         !image.contains('@')
-            && specs.any(|spec| spec.is_enforced() && spec.needs_digest() && applies_to(spec, image))
+            && specs.any(|spec| spec.is_enforced() && spec.needs_digest() && spec.applies_to(image))
     })
 }
 

@@ -4,11 +4,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use http::Extensions;
 use skep_access::Attributes;
+use skep_admission::older_agents::older_format;
 use skep_api::{Kind, Node, NodeCondition, NodeConditionType, image::Reference, well_known};
 use skep_grpc::image_peer_client::ImagePeerClient;
 use skep_image_transfer::{Access, Backend, Member, RunningImages, Settings, Tracker};
 use skep_pki::Identity;
-use skep_policy::older_agents::older_format;
 use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, RelayBlobRequest};
 use skep_state::{Change, Refusal, Verb};
 use tonic::{Response, Status};

@@ -1,12 +1,12 @@
 //! A node joins: its object is made, or brought up to date.
 
 use serde_json::Value;
+use skep_admission::{older_agents, plugins::mutual_tls};
 use skep_api::{
     FieldError, Kind, Node, NodeSpec, Object, ObjectKey, ObjectMeta, Reason, convert, names, node_label,
     tunnels::Tunnels,
 };
 use skep_pki::Certificate;
-use skep_policy::{mesh, older_agents};
 use skep_proto::Hello;
 use skep_state::{Change, Refusal, State, Verb};
 use skep_upgrade::SERVER_NAME_ANNOTATION;
@@ -49,10 +49,12 @@ pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
         .annotations
         .retain(|key, _| !node_label::is_ours(key));
     tunnels::take_report(report.as_ref(), &mut node);
-    node.metadata.annotations.extend(older_agents::annotation(hello));
     node.metadata
         .annotations
-        .extend(mesh::pod_network_annotation(hello));
+        .extend(older_agents::annotation(hello.format));
+    node.metadata
+        .annotations
+        .extend(mutual_tls::pod_network_annotation(hello.format, hello.network));
     if names::dns_subdomain(&hello.server_name).is_none() {
         let annotations = &mut node.metadata.annotations;
         annotations.insert(SERVER_NAME_ANNOTATION.to_owned(), hello.server_name.clone());
@@ -160,7 +162,7 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
     let mut changed = metadata_change(state, stored, reported);
     for key in [
         older_agents::ANNOTATION,
-        mesh::POD_NETWORK_ANNOTATION,
+        mutual_tls::POD_NETWORK_ANNOTATION,
         SERVER_NAME_ANNOTATION,
         Tunnels::ANNOTATION,
     ] {

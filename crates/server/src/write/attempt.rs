@@ -3,12 +3,12 @@
 
 use serde_json::Value;
 use skep_access::Attributes;
+use skep_admission::plugins::mutual_tls;
 use skep_api::{
     Kind, Object, OperationType,
     admit::{Decoded, Validation},
     merge::managed::{self, FieldManager, ManagedFieldsEntry},
 };
-use skep_policy::mesh;
 use skep_proto::request::{Subresource, Target};
 use skep_state::{Change, Precondition, State, Verb};
 
@@ -208,7 +208,7 @@ impl<'a> Attempt<'a> {
     async fn apply_policies(&self, new: &mut Object) -> Result<Vec<String>, Failure> {
         let View { state, live, .. } = &self.view;
         let Editor { writer, caller, .. } = self.editor;
-        mesh::check_namespace(state, new)
+        mutual_tls::check_namespace(state, new)
             .map_err(|why| Failure::Forbidden(Kind::Namespace, new.key(), why))?;
         image_policy::keep_pins(state, *live, new);
         let mut warnings = Vec::from_iter(pod_security::check_update(state, caller, *live, new)?);

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
+use skep_admission::older_agents::older_format;
 use skep_api::{Condition, FieldError, Kind, Pod, Reason, names};
-use skep_policy::older_agents::older_format;
 use skep_state::State;
 
 use crate::{clock::now, failure::Failure};

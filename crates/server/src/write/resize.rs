@@ -1,8 +1,7 @@
 //! Admission for `pods/resize`, by the rules of Kubernetes 1.33. Quotas are checked where the change is applied.
 
-use skep_admission::beyond_limit_ranges;
+use skep_admission::{beyond_limit_ranges, older_agents::older_format};
 use skep_api::{Container, Kind, Pod, ResizeRestartPolicy, ResourceList, ResourceRequirements};
-use skep_policy::older_agents::older_format;
 use skep_state::State;
 
 use super::{admission::not_admitted, pod::invalid};

@@ -7,7 +7,7 @@ use skep_agent_node::{clock, objects::PolicyInputs, spec::pull_credentials};
 use skep_api::{
     Container, ImagePolicy, Kind, ObjectKey, ObjectMeta, Resource as _, ScanReport, image::Digest,
 };
-use skep_image_policy::{Checker, Evidence, FirstOf, Lookup, Signature, Signatures, Verdict, applies_to};
+use skep_image_policy::{Checker, Evidence, FirstOf, Lookup, Signature, Signatures, Verdict};
 use tokio::time::Instant;
 
 use super::{execute::Job, image::secrets, outcome::Problem};
@@ -86,7 +86,7 @@ impl<'a> Assigned<'a> {
             .filter(|ImagePolicy { spec, .. }| {
                 let is_selected =
                     namespace.is_none_or(|one| spec.namespace_selector.matches(&one.meta().labels));
-                spec.is_enforced() && is_selected && applies_to(spec, image)
+                spec.is_enforced() && is_selected && spec.applies_to(image)
             })
             .collect()
     }

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{anyhow, ensure};
 use skep_api::{ImagePolicy, Kind, Namespace, PublicKey, ScanReport};
 use skep_client::{Context, ResourceId, live, reads, text::read_text};
-use skep_image_policy::{Checker, Evidence, Lookup, Signature, applies_to};
+use skep_image_policy::{Checker, Evidence, Lookup, Signature};
 use skep_image_registry::{Auth, Digest, Reference, Remote, Source, fetch_manifest};
 use skep_image_transfer::Cluster;
 use tokio::time::Instant;
@@ -114,7 +114,7 @@ async fn policies_for(image: &str, ctx: &Context) -> anyhow::Result<Vec<ImagePol
     let namespace: Namespace = live::get_as(ctx, &ResourceId::new(Kind::Namespace, "", name)).await?;
     let mut policies: Vec<ImagePolicy> = live::list_as(ctx, "", "").await?;
     policies.retain(|ImagePolicy { spec, .. }| {
-        spec.namespace_selector.matches(&namespace.metadata.labels) && applies_to(spec, image)
+        spec.namespace_selector.matches(&namespace.metadata.labels) && spec.applies_to(image)
     });
     ensure!(
         !policies.is_empty(),

@@ -28,7 +28,7 @@ pub(crate) fn waits(state: &State, pod: &Pod, now: Time) -> Vec<String> {
     if let Some(wait) = node(state, pod, now) {
         return vec![wait];
     }
-    if let Some(field) = skep_policy::older_agents::unsupported_field(state, pod) {
+    if let Some(field) = skep_admission::older_agents::unsupported_field(state, pod) {
         return vec![format!(
             "an upgrade of skep on the node \"{}\": {field} needs a newer agent",
             pod.spec.node_name

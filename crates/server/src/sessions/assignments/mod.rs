@@ -5,8 +5,8 @@ use std::{
     sync::Arc,
 };
 
+use skep_admission::older_agents;
 use skep_api::{Kind, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource as _, csi};
-use skep_policy::older_agents;
 use skep_state::State;
 
 use super::{

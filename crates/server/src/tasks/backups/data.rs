@@ -7,12 +7,15 @@ use std::{
     time::Duration,
 };
 
-use futures::{Stream, StreamExt, TryStreamExt, stream, stream::BoxStream};
+use futures::{
+    Stream, StreamExt, TryStreamExt,
+    stream::{self, BoxStream},
+};
+use skep_admission::older_agents;
 use skep_api::{
     BackupSchedule, Node, ObjectKey, Pod, Resource, Time,
     format::{NODE_DATA_SINCE, VOLUME_CHANGES_SINCE},
 };
-use skep_policy::older_agents;
 use skep_proto::{
     ArchiveForm, LISTING_BYTES_MAX, VolumeContent, VolumeOperation, VolumeStart, exec_input::Input,
     exec_output::Output,

@@ -6,9 +6,9 @@ use std::{future::pending, sync::Arc, time::Duration};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use skep_access::Caller;
+use skep_admission::image_policies::enforced_on;
 use skep_api::{Kind, ObjectKey, OperationType, Pod};
 use skep_controllers::{Draft, Manager, Moment, PodReviews, ReviewedPod, Work};
-use skep_policy::images::enforced_on;
 use tokio::{sync::Semaphore, task::JoinSet};
 
 use crate::{

@@ -4,10 +4,7 @@ use skep_api::{
     Namespace, Node, Object, ObjectKey, Pod, PodPhase,
     mtls::{LABEL, Mode},
 };
-use skep_proto::Hello;
 use skep_state::State;
-
-use crate::older_agents::older_format;
 
 /// Node annotation: present if the container engine connects the node's pods.
 pub const POD_NETWORK_ANNOTATION: &str = skep_api::well_known::POD_NETWORK;
@@ -15,10 +12,9 @@ pub const POD_NETWORK_ANNOTATION: &str = skep_api::well_known::POD_NETWORK;
 /// The first format whose servers and agents support mutual TLS.
 const SINCE: u32 = 6;
 
-/// The annotation for the node of this agent, if it needs one.
-pub fn pod_network_annotation(hello: &Hello) -> Option<(String, String)> {
-    (hello.format >= SINCE && !hello.network)
-        .then(|| (POD_NETWORK_ANNOTATION.to_owned(), "engine".to_owned()))
+/// The annotation for the node of an agent, if it needs one. `has_network` is true if the agent connects pods itself.
+pub fn pod_network_annotation(agent_format: u32, has_network: bool) -> Option<(String, String)> {
+    (agent_format >= SINCE && !has_network).then(|| (POD_NETWORK_ANNOTATION.to_owned(), "engine".to_owned()))
 }
 
 /// Why a pod must not start on its node. Any agent can remove a pod.
@@ -65,7 +61,7 @@ fn mode(state: &State, namespace: &str) -> Option<Mode> {
 
 fn node_problem(state: &State, name: &str) -> Option<String> {
     let node = state.get::<Node>(&ObjectKey::cluster(name))?;
-    let remedy = if older_format(state, name).is_some_and(|format| format < SINCE) {
+    let remedy = if node.older_agent_format().is_some_and(|format| format < SINCE) {
         "upgrade skep there"
     } else if node.metadata.annotations.contains_key(POD_NETWORK_ANNOTATION) {
         "start its agent without --pod-network engine"

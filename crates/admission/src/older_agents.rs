@@ -1,10 +1,9 @@
 //! Agents of an earlier release ignore fields that they do not know. They must not start pods that depend on such fields.
 
 use skep_api::{Kind, Node, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert, format};
-use skep_proto::Hello;
 use skep_state::State;
 
-use crate::{images, mesh};
+use crate::{image_policies, plugins::mutual_tls};
 
 /// Node annotation: the newest format of its agent; absent if that is the server's.
 pub const ANNOTATION: &str = skep_api::well_known::AGENT_FORMAT;
@@ -12,9 +11,9 @@ pub const ANNOTATION: &str = skep_api::well_known::AGENT_FORMAT;
 /// The last format whose agents do not state theirs, and have no cgroups for pods.
 const UNSTATED: u32 = 3;
 
-/// The annotation for the node of this agent, if it is older than the server.
-pub fn annotation(hello: &Hello) -> Option<(String, String)> {
-    let format = hello.format.max(UNSTATED);
+/// The annotation for the node of an agent, if it is older than the server.
+pub fn annotation(agent_format: u32) -> Option<(String, String)> {
+    let format = agent_format.max(UNSTATED);
     (format < format::NEWEST).then(|| (ANNOTATION.to_owned(), format.to_string()))
 }
 
@@ -43,7 +42,7 @@ pub fn document(object: &Object, obstacle: Option<String>) -> Struct {
 pub fn obstacle(state: &State, pod: &Pod) -> Option<String> {
     unsupported_field(state, pod)
         .map(|field| format!("{field} needs a newer agent: upgrade skep on this node"))
-        .or_else(|| mesh::obstacle(state, pod))
+        .or_else(|| mutual_tls::obstacle(state, pod))
 }
 
 /// The first field of a pod that its agent would ignore. Any agent can remove a pod.
@@ -52,7 +51,9 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
     if format == UNSTATED && needs_cgroup(&pod.spec) {
         return Some("spec.resources.limits".to_owned());
     }
-    if let Some(policy) = images::enforced_on(state, pod).filter(|_| format < Kind::ImagePolicy.since()) {
+    if let Some(policy) =
+        image_policies::enforced_on(state, pod).filter(|_| format < Kind::ImagePolicy.since())
+    {
         return Some(format!("ImagePolicy {}", policy.metadata.name));
     }
     let mut pod = pod.clone();

@@ -1,15 +1,9 @@
-//! The image policies that apply to a pod, and the evidence about its images.
-
-pub mod evidence;
-mod impact;
+//! The image policies that apply to a pod.
 
 use std::collections::BTreeMap;
 
 use skep_api::{ImagePolicy, Namespace, ObjectKey, Pod};
-use skep_image_policy::applies_to;
 use skep_state::State;
-
-pub use self::impact::*;
 
 /// An enforced policy that applies to one of the pod's images.
 pub fn enforced_on<'a>(state: &'a State, pod: &Pod) -> Option<&'a ImagePolicy> {
@@ -17,8 +11,7 @@ pub fn enforced_on<'a>(state: &'a State, pod: &Pod) -> Option<&'a ImagePolicy> {
         .into_iter()
         .find(|policy| {
             let mut containers = pod.spec.containers_with_ephemeral();
-            policy.spec.is_enforced()
-                && containers.any(|container| applies_to(&policy.spec, &container.image))
+            policy.spec.is_enforced() && containers.any(|container| policy.spec.applies_to(&container.image))
         })
 }
 
@@ -26,6 +19,13 @@ pub fn enforced_on<'a>(state: &'a State, pod: &Pod) -> Option<&'a ImagePolicy> {
 pub fn policies_of<'a>(state: &'a State, namespace: &str) -> Vec<&'a ImagePolicy> {
     let all = state.list::<ImagePolicy>(None);
     all.filter(|policy| selects(state, policy, namespace)).collect()
+}
+
+/// The pods that have not ended, in the namespaces that the policy selects.
+pub fn selected_pods<'a>(state: &'a State, policy: &ImagePolicy) -> Vec<&'a Pod> {
+    let pods = state.list::<Pod>(None);
+    pods.filter(|pod| !pod.is_terminal() && selects(state, policy, &pod.metadata.namespace))
+        .collect()
 }
 
 fn selects(state: &State, policy: &ImagePolicy, namespace: &str) -> bool {

@@ -23,19 +23,17 @@ const CARRIERS: [Kind; 8] = [
 const BORROWED_MAX: usize = 16;
 
 /// The evidence for one object.
-pub struct Stored<'a> {
+pub(super) struct Stored<'a> {
     /// Has the scan reports, and the other objects of the namespace.
     pub state: &'a State,
     /// Of the object that is checked.
     pub meta: &'a ObjectMeta,
-    /// Whether the other objects of the namespace count. A node sees only its pod.
-    pub with_neighbours: bool,
 }
 
 impl Stored<'_> {
     fn neighbours(&self) -> impl Iterator<Item = &Object> {
-        let kinds = CARRIERS.into_iter().filter(|_| self.with_neighbours);
-        kinds
+        CARRIERS
+            .into_iter()
             .flat_map(|kind| self.state.objects(kind, Some(&self.meta.namespace)))
             .map(|object| &**object)
     }
