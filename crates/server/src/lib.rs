@@ -12,6 +12,7 @@ mod blocking;
 mod clock;
 mod config;
 mod dashboard;
+mod dynamic_admission;
 mod error;
 mod failure;
 mod format;
@@ -43,7 +44,6 @@ mod streams;
 mod tasks;
 mod telemetry;
 mod usage;
-mod webhooks;
 mod write;
 
 pub use audit::AuditConfig;

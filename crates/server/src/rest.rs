@@ -27,6 +27,7 @@ use tonic::body::Body;
 use crate::{
     authorize::{self, Authorizer, audit_reads},
     clock::now,
+    dynamic_admission,
     failure::Failure,
     metrics,
     outbound::{self, conversion},
@@ -34,7 +35,6 @@ use crate::{
     replica::Replica,
     streams::{self, Streams},
     usage::{self, Usage},
-    webhooks,
     write::{self, Writer},
 };
 
@@ -201,11 +201,11 @@ impl Backend for ServerBackend {
     }
 
     async fn admit_proxy(&self, kind: Kind, key: &ObjectKey, options: Value) -> Result<()> {
-        let request = webhooks::Request {
+        let request = dynamic_admission::Request {
             subresource: "proxy",
-            ..webhooks::Request::new(OperationType::Connect, kind, key, &self.caller.user)
+            ..dynamic_admission::Request::new(OperationType::Connect, kind, key, &self.caller.user)
         };
-        webhooks::review(&self.rest.streams, &self.view(), request, options, Value::default).await?;
+        dynamic_admission::review(&self.rest.streams, &self.view(), request, options, Value::default).await?;
         Ok(())
     }
 
@@ -234,7 +234,7 @@ impl Backend for ServerBackend {
 async fn connect(streams: Arc<Streams>, caller: Caller, mut inputs: Inputs) -> tonic::Result<Outputs> {
     let first = inputs.next().await.transpose()?.unwrap_or_default();
     if let Some(start) = &first.input {
-        webhooks::connect(&streams, &caller, start).await?;
+        dynamic_admission::connect(&streams, &caller, start).await?;
     }
     let inputs = tokio_stream::once(Ok(first)).chain(inputs).boxed();
     Ok(streams::exec(&streams, inputs).await?.boxed())

@@ -22,6 +22,7 @@ use super::{Answer, answer, writes};
 use crate::{
     authorize::{Authorizer, caller, of_list, of_pod, of_stream, of_table, restricted_description},
     clock::now,
+    dynamic_admission,
     failure::Failure,
     membership::Membership,
     network::{Network, requests_for},
@@ -30,7 +31,6 @@ use crate::{
     replica::Replica,
     streams::{self, Streams},
     usage::Usage,
-    webhooks,
     write::{self, Writer},
 };
 
@@ -209,7 +209,7 @@ impl Cluster for ClusterService {
             needed
                 .iter()
                 .try_for_each(|permission| self.authorizer.authorize(&caller, permission))?;
-            webhooks::connect(&self.streams, &caller, input).await?;
+            dynamic_admission::connect(&self.streams, &caller, input).await?;
         }
         let inputs: streams::Inputs = Box::pin(tokio_stream::once(Ok(first)).chain(rest));
         streams::exec(&self.streams, inputs).await.map(Response::new)

@@ -22,10 +22,10 @@ use super::{
 };
 use crate::{
     clock::now,
+    dynamic_admission::{Chain, Request},
     failure::Failure,
     image_policy, pod_security,
     stamp::stamp,
-    webhooks::{Chain, Request},
 };
 
 /// The field manager of clients that name none.

@@ -14,8 +14,8 @@ use super::{
     editor::{Editor, written},
 };
 use crate::{
+    dynamic_admission::{self, Request},
     failure::Failure,
-    webhooks::{self, Request},
     write::Writer,
 };
 
@@ -41,7 +41,8 @@ pub(crate) async fn bind(writer: &Arc<Writer>, caller: &Caller, request: Bind) -
         dry_run: commit.dry_run,
         ..Request::new(OperationType::Create, Kind::Pod, &pod, &caller.user)
     };
-    let warnings = webhooks::review(&writer.streams, &state, review, document, Value::default).await?;
+    let warnings =
+        dynamic_admission::review(&writer.streams, &state, review, document, Value::default).await?;
     Ok(written(
         commit.write(&writer.membership, &state, change).await?,
         warnings,

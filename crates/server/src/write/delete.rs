@@ -11,9 +11,9 @@ use skep_state::{Applied, Change, DeleteOptions, Effect, Precondition, Propagati
 
 use super::{admission, commit::Commit, reserved};
 use crate::{
+    dynamic_admission::{self, Request},
     failure::Failure,
     read::Filter,
-    webhooks::{self, Request},
     write::Writer,
 };
 
@@ -115,7 +115,7 @@ impl<'a> Deleter<'a> {
             dry_run: self.commit.dry_run,
             ..Request::new(OperationType::Delete, kind, &key, &self.caller.user)
         };
-        let warnings = webhooks::review(&self.writer.streams, state, review, Value::Null, || {
+        let warnings = dynamic_admission::review(&self.writer.streams, state, review, Value::Null, || {
             skep_server_rest::document(object)
         })
         .await?;

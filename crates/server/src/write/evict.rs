@@ -16,10 +16,10 @@ use super::{
 };
 use crate::{
     clock::now,
+    dynamic_admission::{self, Request},
     failure::Failure,
     replica::Replica,
     streams::Streams,
-    webhooks::{self, Request},
     write::Writer,
 };
 
@@ -87,7 +87,7 @@ async fn review(
         "metadata": { "namespace": pod.namespace, "name": pod.name },
         "deleteOptions": { "gracePeriodSeconds": options.grace_seconds },
     });
-    webhooks::review(streams, state, review, eviction, Value::default).await
+    dynamic_admission::review(streams, state, review, eviction, Value::default).await
 }
 
 /// Start-first: succeeds if the replacement is ready, is not needed, or cannot be created (returns the reason); otherwise

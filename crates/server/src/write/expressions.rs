@@ -9,8 +9,8 @@ use skep_cel::{CompileError, Program, rules};
 
 use super::{admission, view::View};
 use crate::{
+    dynamic_admission::expressions::{OF_POLICIES, OF_WEBHOOKS},
     failure::Failure,
-    webhooks::expressions::{OF_POLICIES, OF_WEBHOOKS},
 };
 
 /// An expression that does not compile, by its path.

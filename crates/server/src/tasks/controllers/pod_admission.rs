@@ -12,9 +12,9 @@ use skep_controllers::{Draft, Manager, Moment, PodReviews, ReviewedPod, Work};
 use tokio::{sync::Semaphore, task::JoinSet};
 
 use crate::{
+    dynamic_admission::{Request, policies, webhooks},
     failure::Failure,
     image_policy,
-    webhooks::{Request, matching, policies},
     write::{self, Writer},
 };
 
@@ -49,7 +49,7 @@ impl PodAdmission {
         self.collect(manager, moment.at);
         let any = ObjectKey::cluster("");
         let request = Request::new(OperationType::Create, Kind::Pod, &any, &self.caller.user);
-        let hooks = matching::hooks(moment.state, &request);
+        let hooks = webhooks::hooks(moment.state, &request);
         let policies = policies::bound(moment.state, &request);
         let is_bound = |pod: &Pod| {
             let key = pod.metadata.key();

@@ -7,7 +7,7 @@ use skep_access::Caller;
 use skep_api::{Kind, ObjectKey, OperationType, default::NAMESPACE};
 use skep_proto::exec_input::Input;
 
-use super::{Request, review};
+use super::{chain::review, request::Request};
 use crate::{failure::Failure, streams::Streams};
 
 /// Reviews the first message of a stream. A copy counts as the `tar` that `kubectl cp` would run.

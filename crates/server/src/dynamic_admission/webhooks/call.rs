@@ -9,24 +9,26 @@ use serde_json::{Value, json};
 use skep_api::{OperationType, Webhook};
 use skep_http::{FetchError, Options, Trust};
 
-use super::{Request, matching::Hook};
+use super::hook::Hook;
 use crate::{
+    dynamic_admission::{
+        request::{Request, admission_request},
+        text::{message, printable},
+    },
     failure::Failure,
     outbound::{self, Route, conversion::Converter},
-    stamp::uid,
     streams::Streams,
 };
 
 /// Room for the request's two objects, which many webhooks echo, and a patch.
 const ANSWER_BYTES_MAX: usize = 8 << 20;
 
-const MESSAGE_CHARS_MAX: usize = 4096;
 const WARNINGS_MAX: usize = 16;
 const WARNING_CHARS_MAX: usize = 256;
 
 /// A webhook's answer.
 #[derive(Default)]
-pub(super) struct Verdict {
+pub(crate) struct Verdict {
     /// The `Status` of a refusal.
     denial: Option<Value>,
     patch: Option<Value>,
@@ -35,7 +37,7 @@ pub(super) struct Verdict {
 
 /// # Errors
 /// Why there is no usable answer: a case for the failure policy.
-pub(super) async fn call(
+pub(crate) async fn call(
     streams: &Arc<Streams>,
     hook: &Hook,
     request: &Request<'_>,
@@ -121,55 +123,6 @@ fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Va
     review
 }
 
-/// The request, with its objects in this version.
-pub(super) fn admission_request(version: &str, request: &Request<'_>, object: &Value, old: &Value) -> Value {
-    let Request { kind, key, .. } = *request;
-    let resource =
-        |version: &str| json!({ "group": kind.group(), "version": version, "resource": kind.plural() });
-    // The versions of a custom kind differ in name only.
-    let converted = |document: &Value| {
-        let mut document = document.clone();
-        if version != request.version && document["kind"] == kind.as_str() {
-            document["apiVersion"] = format!("{}/{}", kind.group(), version).into();
-        }
-        document
-    };
-    let subject = if object.is_null() { old } else { object };
-    json!({
-        "uid": uid(),
-        "kind": group_version_kind(&converted(subject)),
-        "resource": resource(version),
-        "subResource": request.subresource,
-        "requestKind": group_version_kind(subject),
-        "requestResource": resource(request.version),
-        "requestSubResource": request.subresource,
-        "name": subject["metadata"]["name"].as_str().unwrap_or(&key.name),
-        "namespace": key.namespace,
-        "operation": request.operation,
-        "userInfo": request.user,
-        "object": converted(object),
-        "oldObject": converted(old),
-        "dryRun": request.dry_run,
-        "options": options(request),
-    })
-}
-
-fn group_version_kind(document: &Value) -> Value {
-    let api_version = document["apiVersion"].as_str().unwrap_or_default();
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    json!({ "group": group, "version": version, "kind": document["kind"] })
-}
-
-fn options(request: &Request<'_>) -> Value {
-    let kind = match request.operation {
-        OperationType::Create => "CreateOptions",
-        OperationType::Update => "UpdateOptions",
-        OperationType::Delete => "DeleteOptions",
-        OperationType::Connect | OperationType::All => return Value::Null,
-    };
-    json!({ "apiVersion": "meta.k8s.io/v1", "kind": kind, "dryRun": request.dry_run.then_some(["All"]) })
-}
-
 impl Verdict {
     fn of(response: &Value) -> Result<Self, String> {
         if response["allowed"] != true {
@@ -199,7 +152,7 @@ impl Verdict {
         })
     }
 
-    pub(super) fn warning(text: String) -> Self {
+    pub(crate) fn warning(text: String) -> Self {
         Self {
             warnings: vec![text],
             ..Self::default()
@@ -208,7 +161,7 @@ impl Verdict {
 
     /// # Errors
     /// The denial, with the webhook's status code if that is one of an error.
-    pub(super) fn allowing(self, webhook: &str) -> Result<Self, Failure> {
+    pub(crate) fn allowing(self, webhook: &str) -> Result<Self, Failure> {
         let Some(status) = &self.denial else {
             return Ok(self);
         };
@@ -224,7 +177,7 @@ impl Verdict {
     }
 
     /// The object after the verdict's patch; `None` if that changes nothing.
-    pub(super) fn patched(&self, object: &Value) -> Result<Option<Value>, String> {
+    pub(crate) fn patched(&self, object: &Value) -> Result<Option<Value>, String> {
         let Some(patch) = &self.patch else {
             return Ok(None);
         };
@@ -232,16 +185,4 @@ impl Verdict {
         skep_api::merge::json_patch::apply(&mut patched, patch)?;
         Ok(Some(patched).filter(|patched| patched != object))
     }
-}
-
-pub(super) fn message(text: &str) -> String {
-    printable(text, MESSAGE_CHARS_MAX)
-}
-
-/// The text ends up on terminals.
-fn printable(text: &str, chars_max: usize) -> String {
-    text.chars()
-        .filter(|c| !c.is_control() || *c == '\n')
-        .take(chars_max)
-        .collect()
 }

@@ -1,16 +1,13 @@
 //! Decides which webhooks a request concerns.
 
-use std::collections::BTreeMap;
-
-use serde::Deserialize;
 use serde_json::Value;
-use skep_api::{
-    Certificate, Kind, LabelSelector, Namespace, Object, ObjectKey, OperationType, RuleScope,
-    RuleWithOperations, Secret, Service, Webhook, WebhookMatchPolicy,
-};
+use skep_api::{Certificate, Kind, Object, ObjectKey, Secret, Service, Webhook};
 use skep_state::State;
 
-use super::Request;
+use crate::dynamic_admission::{
+    matching::{labels, selects, selects_namespace, version},
+    request::Request,
+};
 
 /// No webhook reviews these, so that any webhook can be removed.
 const CONFIGURATIONS: [Kind; 2] = [
@@ -20,8 +17,6 @@ const CONFIGURATIONS: [Kind; 2] = [
 
 /// The annotation by which charts made for cert-manager name the Certificate of their webhooks.
 const CA_FROM: &str = "cert-manager.io/inject-ca-from";
-
-type Labels = BTreeMap<String, String>;
 
 /// A webhook with a rule that matches a request.
 pub(crate) struct Hook {
@@ -80,51 +75,6 @@ fn with_ca(state: &State, configuration: &Object, mut webhook: Webhook) -> Webho
     webhook
 }
 
-/// The version in which the rules want to see the request; `None` if not at all.
-pub(super) fn version(
-    state: &State,
-    rules: &[RuleWithOperations],
-    policy: WebhookMatchPolicy,
-    request: &Request<'_>,
-) -> Option<String> {
-    let mut versions = vec![request.version];
-    if let (WebhookMatchPolicy::Equivalent, Some(definition)) =
-        (policy, state.catalog().definition(request.kind))
-    {
-        versions.extend(
-            definition
-                .versions()
-                .into_iter()
-                .map(|version| version.name.as_str()),
-        );
-    }
-    let is_named = |version: &&str| rules.iter().any(|rule| matches(rule, request, version));
-    versions.into_iter().find(is_named).map(str::to_owned)
-}
-
-fn matches(rule: &RuleWithOperations, request: &Request<'_>, version: &str) -> bool {
-    let fits = |pattern: &str, text: &str| pattern == "*" || pattern == text;
-    let scope = if request.kind.namespaced() {
-        RuleScope::Namespaced
-    } else {
-        RuleScope::Cluster
-    };
-    [RuleScope::All, scope].contains(&rule.scope)
-        && rule
-            .operations
-            .iter()
-            .any(|one| [OperationType::All, request.operation].contains(one))
-        && rule
-            .api_groups
-            .iter()
-            .any(|group| fits(group, request.kind.group()))
-        && rule.api_versions.iter().any(|one| fits(one, version))
-        && rule.resources.iter().any(|pattern| {
-            let (resource, subresource) = pattern.split_once('/').unwrap_or((pattern, ""));
-            fits(resource, request.kind.plural()) && fits(subresource, request.subresource)
-        })
-}
-
 impl Hook {
     /// True if both selectors match. `versions` are the new and the old object, or `null`.
     pub(crate) fn selects(&self, state: &State, request: &Request<'_>, versions: [&Value; 2]) -> bool {
@@ -168,32 +118,4 @@ impl Hook {
                 !selector.is_empty() && selector.iter().all(|(key, value)| labels.get(key) == Some(value))
             })
     }
-}
-
-/// As [`Hook::selects`], for any two selectors.
-pub(super) fn selects(
-    state: &State,
-    request: &Request<'_>,
-    versions: [&Value; 2],
-    namespaces: &LabelSelector,
-    objects: &LabelSelector,
-) -> bool {
-    let own = versions
-        .iter()
-        .filter(|version| version.get("metadata").is_some());
-    let own: Vec<Labels> = own.map(|version| labels(version)).collect();
-    let in_namespace = match request.kind {
-        Kind::Namespace => own.first().is_none_or(|labels| namespaces.matches(labels)),
-        _ => selects_namespace(state, &request.key.namespace, namespaces),
-    };
-    in_namespace && (objects.is_empty() || own.iter().any(|labels| objects.matches(labels)))
-}
-
-fn selects_namespace(state: &State, name: &str, selector: &LabelSelector) -> bool {
-    let namespace = state.get::<Namespace>(&ObjectKey::cluster(name));
-    namespace.is_none_or(|namespace| selector.matches(&namespace.metadata.labels))
-}
-
-fn labels(document: &Value) -> Labels {
-    Labels::deserialize(&document["metadata"]["labels"]).unwrap_or_default()
 }

@@ -1,42 +1,19 @@
 //! Admission webhooks and policies: finds those that a request concerns, asks them, and applies their verdicts.
 
-mod connect;
-pub(crate) mod expressions;
-pub(crate) mod matching;
-pub(crate) mod policies;
-mod review;
-
 use std::sync::Arc;
 
 use futures::future::join_all;
 use serde_json::Value;
-use skep_access::{User, audit::Trail};
-use skep_api::{Kind, ObjectKey, OperationType, ReinvocationPolicy, WebhookFailurePolicy};
+use skep_api::{ReinvocationPolicy, WebhookFailurePolicy};
 use skep_state::State;
 
-pub(crate) use self::connect::connect;
-use self::{
-    expressions::{Compiled, Subject},
-    matching::Hook,
-    policies::Bound,
-    review::Verdict,
+use super::{
+    expressions::{self, Compiled, Subject},
+    policies::{self, Bound},
+    request::Request,
+    webhooks::{self, Hook, Verdict},
 };
 use crate::{failure::Failure, streams::Streams};
-
-/// A request, as the rules of webhooks see it.
-#[derive(Clone, Copy)]
-pub(crate) struct Request<'a> {
-    pub operation: OperationType,
-    pub kind: Kind,
-    pub key: &'a ObjectKey,
-    /// Without the group.
-    pub version: &'a str,
-    pub subresource: &'a str,
-    pub user: &'a User,
-    pub dry_run: bool,
-    /// The request's entry in the audit log.
-    pub trail: Option<&'a Trail>,
-}
 
 /// The webhooks and policies whose rules match a request.
 pub(crate) struct Chain<'a> {
@@ -52,22 +29,6 @@ pub(crate) struct Chain<'a> {
     warnings: Vec<String>,
 }
 
-impl<'a> Request<'a> {
-    /// A request for the object itself, in its kind's own version.
-    pub(crate) fn new(operation: OperationType, kind: Kind, key: &'a ObjectKey, user: &'a User) -> Self {
-        Self {
-            operation,
-            kind,
-            key,
-            version: kind.version(),
-            subresource: "",
-            user,
-            dry_run: false,
-            trail: None,
-        }
-    }
-}
-
 impl<'a> Chain<'a> {
     /// `None` if no rule matches. `state` may be a plan's trial state: webhooks are only taken from the committed one.
     pub(crate) fn of(
@@ -77,7 +38,7 @@ impl<'a> Chain<'a> {
         old: impl FnOnce() -> Value,
     ) -> Option<Self> {
         let committed = streams.replica.view();
-        let [mutating, validating] = matching::hooks(&committed, &request);
+        let [mutating, validating] = webhooks::hooks(&committed, &request);
         let policies = policies::bound(&committed, &request);
         (!mutating.is_empty() || !policies.is_empty() || !validating.is_empty()).then(|| Self {
             streams,
@@ -152,7 +113,7 @@ impl<'a> Chain<'a> {
         }
         let name = &hook.webhook.name;
         let verdict = match self.meets_conditions(hook, object) {
-            Ok(true) => review::call(self.streams, hook, &self.request, object, &self.old).await,
+            Ok(true) => webhooks::call(self.streams, hook, &self.request, object, &self.old).await,
             Ok(false) => Ok(Verdict::default()),
             Err(why) => Err(format!("matchConditions: {why}")),
         };

@@ -6,7 +6,7 @@ use skep_api::{MatchCondition, ObjectKey};
 use skep_cel::{Access, Authorizer, CompileError, Program, Scope};
 use skep_state::State;
 
-use super::{Request, review};
+use super::request::{Request, admission_request};
 
 /// The variables of a webhook's conditions.
 pub(crate) const OF_WEBHOOKS: &[&str] = &["object", "oldObject", "request", "authorizer"];
@@ -39,7 +39,7 @@ impl<'a> Subject<'a> {
     ) -> Self {
         let user = request.user;
         Self {
-            request: review::admission_request(version, request, object, old),
+            request: admission_request(version, request, object, old),
             authorizer: Box::new(move |access| decide(state, user, access)),
             own: Access {
                 group: request.kind.group().to_owned(),

@@ -12,9 +12,9 @@ use skep_cel::Scope;
 use skep_state::State;
 
 use super::{
-    Request,
     expressions::{Compiled, Subject, all_hold},
     matching,
+    request::Request,
 };
 use crate::failure::Failure;
 
@@ -267,7 +267,7 @@ impl Bound {
             );
         }
         let subject = format!("ValidatingAdmissionPolicy '{policy}' with binding '{binding}'");
-        let printable = super::review::message;
+        let printable = super::text::message;
         if actions.contains(&ValidationAction::Deny) {
             let resource = request.kind.qualified();
             let name = &request.key.name;

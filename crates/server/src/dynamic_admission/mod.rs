@@ -1,0 +1,16 @@
+//! Dynamic admission control: the webhooks and the validating admission policies that objects of the cluster configure.
+
+mod chain;
+mod connect;
+pub(crate) mod expressions;
+mod matching;
+pub(crate) mod policies;
+mod request;
+mod text;
+pub(crate) mod webhooks;
+
+pub(crate) use self::{
+    chain::{Chain, review},
+    connect::connect,
+    request::Request,
+};

@@ -1,0 +1,7 @@
+//! Admission webhooks: finds those that a request concerns, and calls them.
+
+mod call;
+mod hook;
+
+pub(super) use call::{Verdict, call};
+pub(crate) use hook::{Hook, hooks};
