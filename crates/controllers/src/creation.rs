@@ -30,11 +30,9 @@ pub(crate) fn is_open(state: &State, namespace: &str) -> bool {
 /// # Errors
 /// Why it is refused, for people.
 pub(crate) fn admitted(ctx: &Context<'_>, mut pod: Pod) -> Result<Pod, String> {
-    match skep_admission::pod(ctx.state, &mut pod) {
-        Ok(_) => {
-            skep_admission::add_default_tolerations(ctx.state, ctx.settings.default_toleration, &mut pod);
-            Ok(pod)
-        }
+    let review = skep_admission::review(ctx.state).with_default_toleration(ctx.settings.default_toleration);
+    match review.admit_pod(&mut pod) {
+        Ok(_) => Ok(pod),
         Err(errors) => {
             let what = if skep_admission::forbids(&errors) {
                 "forbidden"

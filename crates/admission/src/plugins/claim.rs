@@ -1,21 +1,33 @@
 //! Admission of claims: the default class, limit ranges, and whether a volume may grow.
 
-use skep_api::{FieldError, ObjectKey, PersistentVolumeClaim, Reason, Resource, StorageClass};
+use skep_api::{FieldError, Object, ObjectKey, PersistentVolumeClaim, Reason, Resource, StorageClass};
 use skep_state::State;
 
 use super::limit_ranger;
+use crate::review::{Outcome, Review};
 
 const SIZE: &str = "spec.resources.requests[storage]";
 
 /// Names the default class in a new claim, so that quotas of that class count it.
-pub(crate) fn default_class(state: &State, claim: &mut PersistentVolumeClaim) {
+pub(crate) fn default_class(review: &mut Review<'_>, object: &mut Object) {
+    let Object::PersistentVolumeClaim(claim) = object else {
+        return;
+    };
+    let state = review.state;
     if claim.spec.storage_class_name.is_none() && claim.spec.volume_name.is_empty() {
         claim.spec.storage_class_name = class_of(state, claim).map(|class| class.metadata.name.clone());
     }
 }
 
 /// Checks the size of a new claim, or the new size of a stored one.
-pub(crate) fn check(state: &State, claim: &PersistentVolumeClaim) -> Result<(), Vec<FieldError>> {
+pub(crate) fn check(review: &Review<'_>, object: &Object) -> Outcome {
+    if let Object::PersistentVolumeClaim(claim) = object {
+        check_size(review.state, claim)?;
+    }
+    Ok(Vec::new())
+}
+
+fn check_size(state: &State, claim: &PersistentVolumeClaim) -> Result<(), Vec<FieldError>> {
     let stored = state.get::<PersistentVolumeClaim>(&claim.key());
     if stored.is_some_and(|stored| stored.spec.size() == claim.spec.size()) {
         return Ok(());

@@ -1,18 +1,19 @@
 //! The default tolerations: how long a pod stays on a node that is not ready or lost.
 
-use std::time::Duration;
-
 use skep_api::{Pod, TaintEffect, Toleration, TolerationOperator};
-use skep_state::State;
 
 use crate::{
     owners::recreates_pods,
+    review::{DefaultTolerations, Review},
     well_known::{ADDITIONS_SINCE, NOT_READY, UNREACHABLE},
 };
 
 /// Adds the two tolerations that the pod does not state itself. They have no limit if no owner would recreate the pod.
-pub fn add(state: &State, limit: Option<Duration>, pod: &mut Pod) {
-    if state.format() < ADDITIONS_SINCE {
+pub(crate) fn add(review: &mut Review<'_>, pod: &mut Pod) {
+    let DefaultTolerations::Add(limit) = review.tolerations else {
+        return;
+    };
+    if review.state.format() < ADDITIONS_SINCE {
         return;
     }
     let is_recreated = pod

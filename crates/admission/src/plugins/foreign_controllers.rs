@@ -4,6 +4,8 @@
 
 use skep_api::{FieldError, Kind, Object, Reason};
 
+use crate::review::{Outcome, Review};
+
 /// The name of a Lease, the program that elects its leader with it, and the kinds that it would act on.
 const LEASES: [(&str, &str, &str); 2] = [
     (
@@ -20,12 +22,12 @@ const LEASES: [(&str, &str, &str); 2] = [
 
 /// # Errors
 /// If the object is the Lease of such a controller.
-pub(crate) fn check(object: &Object) -> Result<(), FieldError> {
+pub(crate) fn check(_: &Review<'_>, object: &Object) -> Outcome {
     let is_named = |name: &str| object.kind() == Kind::Lease && object.meta().name == name;
     let Some((_, program, kinds)) = LEASES.into_iter().find(|(name, ..)| is_named(name)) else {
-        return Ok(());
+        return Ok(Vec::new());
     };
     let message =
         format!("skep serves {kinds} itself, so {program} stays on standby: it may be scaled to zero");
-    Err(FieldError::new("metadata.name", Reason::Forbidden, message))
+    Err(vec![FieldError::new("metadata.name", Reason::Forbidden, message)])
 }

@@ -6,10 +6,11 @@ use skep_api::{
 };
 use skep_state::State;
 
-use crate::owners::is_active;
+use crate::{owners::is_active, review::Review};
 
 /// Mounts the service's claims in a new pod, unless another pod goes on with them.
-pub(crate) fn mount_claims(state: &State, pod: &mut Pod) {
+pub(crate) fn mount_claims(review: &mut Review<'_>, pod: &mut Pod) {
+    let state = review.state;
     if !pod.metadata.annotations.contains_key(CONTAINER_OPTIONS) {
         return;
     }

@@ -1,12 +1,14 @@
 //! Admission of Ingresses: the default class.
 
-use skep_api::{Ingress, IngressClass};
+use skep_api::{Ingress, IngressClass, Object};
 use skep_state::State;
 
-use crate::well_known::ADDITIONS_SINCE;
+use crate::{review::Review, well_known::ADDITIONS_SINCE};
 
 /// Names the newest default class in a new Ingress, so that it stays with that controller when the classes change.
-pub(crate) fn default_class(state: &State, ingress: &mut Ingress) {
+pub(crate) fn default_class(review: &mut Review<'_>, object: &mut Object) {
+    let Object::Ingress(ingress) = object else { return };
+    let state = review.state;
     let is_stated = ingress.spec.ingress_class_name.is_some()
         || ingress.metadata.annotations.contains_key(Ingress::CLASS);
     if is_stated || state.format() < ADDITIONS_SINCE {

@@ -6,6 +6,8 @@ use skep_api::{
 };
 use skep_state::State;
 
+use crate::review::Review;
+
 fn items<'a>(
     state: &'a State,
     namespace: &'a str,
@@ -36,7 +38,8 @@ fn containers(pod: &mut Pod) -> impl Iterator<Item = &mut Container> {
 }
 
 /// Sets missing limits to the default, or to the request if that is higher: a limit below the request would be invalid.
-pub(crate) fn default_limits(state: &State, pod: &mut Pod) {
+pub(crate) fn default_limits(review: &mut Review<'_>, pod: &mut Pod) {
+    let state = review.state;
     let namespace = pod.metadata.namespace.clone();
     for item in items(state, &namespace, LimitType::Container) {
         for container in containers(pod) {
@@ -54,14 +57,14 @@ pub(crate) fn default_limits(state: &State, pod: &mut Pod) {
 
 /// Reports containers whose request is above the default limit, and the limit that they get.
 pub(crate) fn raised(state: &State, pod: &Pod) -> Vec<String> {
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     for (range, item) in named_items(state, &pod.metadata.namespace, LimitType::Container) {
         for container in pod.spec.all_containers() {
             for (name, amount) in &item.default {
                 let resources = &container.resources;
                 let request = resources.requests.get(name).filter(|request| *request > amount);
                 if let (Some(request), None) = (request, resources.limits.get(name)) {
-                    told.push(format!(
+                    warnings.push(format!(
                         "container {} asks for {request} of {name}, more than the default limit {amount} (limit range {range}): \
                          its limit is {request}; state one to choose it",
                         container.name
@@ -70,11 +73,12 @@ pub(crate) fn raised(state: &State, pod: &Pod) -> Vec<String> {
             }
         }
     }
-    told
+    warnings
 }
 
 /// Sets missing requests to the default, or to the limit if that is lower.
-pub(crate) fn default_requests(state: &State, pod: &mut Pod) {
+pub(crate) fn default_requests(review: &mut Review<'_>, pod: &mut Pod) {
+    let state = review.state;
     let namespace = pod.metadata.namespace.clone();
     for item in items(state, &namespace, LimitType::Container) {
         for container in containers(pod) {
@@ -200,4 +204,9 @@ pub(crate) fn check_claim(state: &State, claim: &PersistentVolumeClaim, path: &s
     items
         .flat_map(|(range, item)| beyond(range, item, &resources, path))
         .collect()
+}
+
+/// Refuses a pod that exceeds the limit ranges of its namespace.
+pub(crate) fn admit(review: &mut Review<'_>, pod: &mut Pod) {
+    review.errors.extend(check(review.state, pod));
 }

@@ -1,13 +1,20 @@
 //! Metadata without effect: owner references to missing objects.
 
-use skep_api::ObjectMeta;
+use skep_api::{Object, ObjectMeta};
 use skep_state::State;
 
-use crate::owners::{Presence, is_garbage};
+use crate::{
+    owners::{Presence, is_garbage},
+    review::{Outcome, Review},
+};
 
 /// Warns of an object whose owners are all missing: it is garbage-collected at once. Exported manifests have the uids of
 /// another cluster. Also of an owner that cannot be looked up.
-pub(crate) fn warning(state: &State, meta: &ObjectMeta) -> Option<String> {
+pub(crate) fn check(review: &Review<'_>, object: &Object) -> Outcome {
+    Ok(Vec::from_iter(warning(review.state, object.meta())))
+}
+
+fn warning(state: &State, meta: &ObjectMeta) -> Option<String> {
     let mut owners = meta.owner_references.iter();
     if is_garbage(state, meta) {
         let owner = owners.next()?;

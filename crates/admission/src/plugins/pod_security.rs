@@ -5,6 +5,7 @@ use skep_api::{FieldError, Namespace, Pod, PodSecurityConfiguration, Reason};
 use skep_state::State;
 
 use super::apparmor;
+use crate::review::Review;
 
 /// The most pods or namespaces that a warning names.
 const NAMES_MAX: usize = 10;
@@ -80,4 +81,9 @@ fn existing_pods(state: &State, namespace: &Namespace, standard: Standard) -> Op
     (!names.is_empty()).then(|| {
         format!("existing pods violate PodSecurity \"{standard}\" and keep running (see skep audit -n {namespace}): {}", names.join(", "))
     })
+}
+
+/// Refuses a pod that violates its namespace's standard, unless its author is exempt.
+pub(crate) fn enforce(review: &mut Review<'_>, pod: &mut Pod) {
+    review.errors.extend(admit(review.state, pod, review.user));
 }

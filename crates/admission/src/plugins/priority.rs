@@ -1,12 +1,12 @@
 //! Resolves a pod's priority class.
 
-use skep_api::{FieldError, ObjectKey, PodSpec, PriorityClass, Reason};
+use skep_api::{FieldError, ObjectKey, Pod, PodSpec, PriorityClass, Reason};
 use skep_state::State;
 
-use crate::well_known::ADDITIONS_SINCE;
+use crate::{review::Review, well_known::ADDITIONS_SINCE};
 
 /// Sets priority and preemption policy from the pod's class, or from the global default class.
-pub(crate) fn resolve(state: &State, spec: &mut PodSpec) -> Option<FieldError> {
+fn resolve(state: &State, spec: &mut PodSpec) -> Option<FieldError> {
     let class = if spec.priority_class_name.is_empty() {
         let defaults = state
             .list::<PriorityClass>(None)
@@ -57,4 +57,9 @@ pub(crate) fn unknown(state: &State, name: &str) -> FieldError {
         classes.join(", ")
     );
     FieldError::new("spec.priorityClassName", Reason::Invalid, message)
+}
+
+/// Sets the pod's priority, or refuses the pod.
+pub(crate) fn admit(review: &mut Review<'_>, pod: &mut Pod) {
+    review.errors.extend(resolve(review.state, &mut pod.spec));
 }

@@ -6,10 +6,14 @@ use skep_api::{
 };
 use skep_state::State;
 
-use crate::well_known::{POD_TEMPLATE_HASH, REVISION_HASH};
+use crate::{
+    review::Review,
+    well_known::{POD_TEMPLATE_HASH, REVISION_HASH},
+};
 
 /// Gives a new pod the gate, if its task is done.
-pub(crate) fn hold_back(state: &State, pod: &mut Pod) {
+pub(crate) fn hold_back(review: &mut Review<'_>, pod: &mut Pod) {
+    let state = review.state;
     if pod.metadata.annotations.contains_key(CONTAINER_OPTIONS) && is_done(state, pod) && !is_held_back(pod) {
         pod.spec.scheduling_gates.push(PodSchedulingGate {
             name: COMPLETED.to_owned(),

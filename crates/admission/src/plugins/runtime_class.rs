@@ -1,11 +1,13 @@
 //! Gives a pod the overhead, node selector and tolerations of its RuntimeClass.
 
-use skep_api::{FieldError, ObjectKey, PodSpec, Reason, RuntimeClass};
+use skep_api::{FieldError, ObjectKey, Pod, PodSpec, Reason, RuntimeClass};
 use skep_state::State;
+
+use crate::{review::Review, well_known::ADDITIONS_SINCE};
 
 /// # Errors
 /// If the class does not exist, or the pod contradicts it.
-pub(crate) fn resolve(state: &State, spec: &mut PodSpec) -> Result<(), FieldError> {
+fn resolve(state: &State, spec: &mut PodSpec) -> Result<(), FieldError> {
     let refused = |field: &str, message: String| FieldError::new(field, Reason::Forbidden, message);
     let Some(name) = spec.runtime_class_name.clone() else {
         return Ok(());
@@ -50,4 +52,10 @@ pub(crate) fn resolve(state: &State, spec: &mut PodSpec) -> Result<(), FieldErro
         }
     }
     Ok(())
+}
+
+pub(crate) fn admit(review: &mut Review<'_>, pod: &mut Pod) {
+    if review.state.format() >= ADDITIONS_SINCE {
+        review.errors.extend(resolve(review.state, &mut pod.spec).err());
+    }
 }

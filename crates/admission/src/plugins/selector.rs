@@ -5,14 +5,21 @@ use std::collections::BTreeSet;
 use skep_api::{Kind, LabelSelector, Object, Pod, rollout::KINDS};
 use skep_state::State;
 
-use crate::owners::{is_active, topmost_owner};
+use crate::{
+    owners::{is_active, topmost_owner},
+    review::Review,
+};
 
 /// The most pods that are looked at, and the most objects in a warning.
 const PODS_MAX: usize = 1000;
 const NAMES_MAX: usize = 3;
 
 /// A selector cannot change later, so only new workloads are checked.
-pub(crate) fn overlaps(state: &State, workload: &Object) -> Vec<String> {
+pub(crate) fn warn(review: &mut Review<'_>, object: &mut Object) {
+    review.warnings.extend(overlaps(review.state, object));
+}
+
+fn overlaps(state: &State, workload: &Object) -> Vec<String> {
     let (Some(selector), Some((template, _))) = (workload.pod_selector(), workload.pod_template()) else {
         return Vec::new();
     };

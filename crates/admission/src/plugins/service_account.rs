@@ -3,10 +3,10 @@
 use skep_api::{FieldError, Kind, ObjectKey, Pod, Reason, ServiceAccount};
 use skep_state::State;
 
-use crate::well_known::ADDITIONS_SINCE;
+use crate::{review::Review, well_known::ADDITIONS_SINCE};
 
 /// Names the account in the pod. Only `default` need not exist yet: it follows its namespace by a moment.
-pub(crate) fn resolve(state: &State, pod: &mut Pod) -> Option<FieldError> {
+fn resolve(state: &State, pod: &mut Pod) -> Option<FieldError> {
     if state.format() < Kind::ServiceAccount.since() {
         return None;
     }
@@ -34,4 +34,9 @@ pub(crate) fn resolve(state: &State, pod: &mut Pod) -> Option<FieldError> {
             .clone_from(&account.image_pull_secrets);
     }
     None
+}
+
+/// Refuses a pod whose account does not exist.
+pub(crate) fn admit(review: &mut Review<'_>, pod: &mut Pod) {
+    review.errors.extend(resolve(review.state, pod));
 }

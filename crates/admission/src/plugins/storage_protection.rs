@@ -1,13 +1,15 @@
 //! The finalizers of new claims and volumes.
 
 use skep_api::Object;
-use skep_state::State;
 
-use crate::well_known::{ADDITIONS_SINCE, CLAIM_PROTECTION, VOLUME_PROTECTION};
+use crate::{
+    review::Review,
+    well_known::{ADDITIONS_SINCE, CLAIM_PROTECTION, VOLUME_PROTECTION},
+};
 
 /// Gives a claim or volume the finalizer that keeps it while it is in use.
-pub(crate) fn protect(state: &State, object: &mut Object) {
-    if state.format() < ADDITIONS_SINCE {
+pub(crate) fn protect(review: &mut Review<'_>, object: &mut Object) {
+    if review.state.format() < ADDITIONS_SINCE {
         return;
     }
     let finalizer = match object {

@@ -1,38 +1,16 @@
-//! Warnings about a workload's future pods, for its author.
+//! Warnings about a workload's future pods, and about the effect of other objects, for their author.
 
 use skep_api::{
     FieldError, LabelSelector, Node, NodePool, Object, ObjectKey, ObjectMeta, Pod, PodSpec, PodTemplateSpec,
-    PriorityClass, Reason, UnsatisfiableConstraintAction, WorkloadTier,
-    rollout::{self, Policy},
-    well_known,
+    PriorityClass, UnsatisfiableConstraintAction, WorkloadTier, well_known,
 };
 use skep_state::State;
 
-use super::{claim, foreign_controllers, limit_ranger, missing_owners, pod, pod_security, priority, tier};
-use crate::load_balancer;
-
-/// Describes what the workload's pods get from their tier, and what would prevent them from running; empty for other kinds.
-///
-/// # Errors
-/// If the template names an unknown tier, some server could not follow its rollout settings, or a controller that
-/// competes with skep's wants its Lease.
-pub fn check(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError>> {
-    if state.format() < rollout::FORMAT
-        && rollout::KINDS.contains(&object.kind())
-        && Policy::of(object).supervised
-    {
-        let message = format!("rollout settings need all servers at format {}", rollout::FORMAT);
-        return Err(vec![FieldError::new(
-            "metadata.annotations",
-            Reason::NotSupported,
-            message,
-        )]);
-    }
-    foreign_controllers::check(object).map_err(|error| vec![error])?;
-    let mut warnings = of_kind(state, object)?;
-    warnings.extend(missing_owners::warning(state, object.meta()));
-    Ok(warnings)
-}
+use super::{limit_ranger, pod_security, priority, tier};
+use crate::{
+    load_balancer,
+    review::{Outcome, Review},
+};
 
 /// A pod of the workload as the Pod Security Standards will see it; `None` for other kinds.
 pub fn future_pod(state: &State, workload: &Object) -> Option<Pod> {
@@ -41,7 +19,13 @@ pub fn future_pod(state: &State, workload: &Object) -> Option<Pod> {
     Some(pod)
 }
 
-fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError>> {
+/// Describes what a workload's pods get from their tier, and what would prevent them from running; for other kinds, the
+/// settings that will have no effect.
+///
+/// # Errors
+/// If the template names an unknown tier.
+pub(crate) fn check(review: &Review<'_>, object: &Object) -> Outcome {
+    let state = review.state;
     let (template, path) = match object {
         Object::Pod(pod) => {
             let tier = tier_of(state, &pod.metadata);
@@ -53,7 +37,6 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
         }
         Object::Namespace(namespace) => return Ok(pod_security::of_namespace(state, namespace)),
         Object::PodSecurityConfiguration(one) => return Ok(pod_security::of_configuration(state, one)),
-        Object::PersistentVolumeClaim(one) => return claim::check(state, one).map(|()| Vec::new()),
         Object::Custom(custom) => {
             let of_metallb = load_balancer::metallb::warnings(state, custom).into_iter();
             return Ok(of_metallb
@@ -85,7 +68,7 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
         warnings.push(in_template(path, &priority::unknown(state, class)));
         return Ok(warnings);
     }
-    if let Err(errors) = pod(state, &mut sample.clone()) {
+    if let Err(errors) = Review::new(state, review.steps).admit_pod(&mut sample.clone()) {
         let beyond = errors
             .iter()
             .filter(|error| error.field != "spec.priorityClassName");

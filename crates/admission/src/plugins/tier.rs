@@ -6,7 +6,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use crate::owners::controller_of;
+use crate::{owners::controller_of, review::Review};
 
 /// The label that distinguishes the revisions of a deployment's pods.
 const TEMPLATE_HASH: &str = "pod-template-hash";
@@ -17,7 +17,7 @@ pub(crate) fn name(meta: &ObjectMeta) -> Option<&str> {
 }
 
 /// The pod's tier; `None` if it has no tier label.
-pub(crate) fn of_pod<'a>(state: &'a State, pod: &Pod) -> Result<Option<&'a WorkloadTier>, FieldError> {
+fn of_pod<'a>(state: &'a State, pod: &Pod) -> Result<Option<&'a WorkloadTier>, FieldError> {
     let label = format!("metadata.labels[{}]", well_known::TIER);
     name(&pod.metadata)
         .map(|name| find(state, name, &label))
@@ -46,7 +46,7 @@ pub(crate) fn find<'a>(state: &'a State, name: &str, place: &str) -> Result<&'a 
 }
 
 /// Selects the pods to spread: the owner's selector, or else the pod's own labels.
-pub(crate) fn selector_of(state: &State, pod: &Pod) -> LabelSelector {
+fn selector_of(state: &State, pod: &Pod) -> LabelSelector {
     let owner = controller_of(state, &pod.metadata);
     match owner.and_then(|owner| owner.pod_selector()) {
         Some(selector) => selector.into_owned(),
@@ -123,7 +123,7 @@ pub(crate) fn requests(tier: &WorkloadTier, pod: &mut Pod) -> Vec<String> {
 }
 
 /// Records in an annotation what the tier has set.
-pub(crate) fn note(pod: &mut Pod, filled: &[String]) {
+fn note(pod: &mut Pod, filled: &[String]) {
     if !filled.is_empty() {
         let annotations = &mut pod.metadata.annotations;
         annotations.insert(well_known::TIER_FILLED.to_owned(), filled.join(", "));
@@ -226,4 +226,25 @@ fn constraint(
         match_label_keys: revisions.into_iter().collect(),
         ..TopologySpreadConstraint::default()
     })
+}
+
+/// Looks up the pod's tier, and applies its placement.
+pub(crate) fn admit_placement(review: &mut Review<'_>, pod: &mut Pod) {
+    let state = review.state;
+    match of_pod(state, pod) {
+        Ok(tier) => review.tier = tier,
+        Err(error) => review.errors.push(error),
+    }
+    if let Some(tier) = review.tier {
+        let selector = selector_of(state, pod);
+        review.tier_defaults.extend(placement(state, tier, pod, selector));
+    }
+}
+
+/// Applies the requests of the pod's tier, and records all that the tier has set.
+pub(crate) fn admit_requests(review: &mut Review<'_>, pod: &mut Pod) {
+    if let Some(tier) = review.tier {
+        review.tier_defaults.extend(requests(tier, pod));
+        note(pod, &review.tier_defaults);
+    }
 }

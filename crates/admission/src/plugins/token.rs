@@ -3,7 +3,9 @@
 use std::sync::LazyLock;
 
 use serde_json::json;
-use skep_api::{FromValue, PodSpec, ServiceAccount, Volume, VolumeMount};
+use skep_api::{FromValue, Pod, PodSpec, ServiceAccount, Volume, VolumeMount};
+
+use crate::{review::Review, well_known::ADDITIONS_SINCE};
 
 /// Kubernetes ends the name with random letters. A fixed one lets pods share their volumes in memory.
 pub(crate) const VOLUME_NAME: &str = "kube-api-access-token";
@@ -20,7 +22,7 @@ static VOLUME: LazyLock<Volume> = LazyLock::new(|| {
 });
 
 /// Mounts the token into each container that has no mount of its own in the way.
-pub(crate) fn mount(spec: &mut PodSpec) {
+fn mount(spec: &mut PodSpec) {
     if !spec.mounts_api_token() {
         return;
     }
@@ -41,5 +43,11 @@ pub(crate) fn mount(spec: &mut PodSpec) {
     if is_needed && spec.volumes.iter().all(|volume| volume.name != VOLUME_NAME) {
         spec.volumes.reserve_exact(1);
         spec.volumes.push(VOLUME.clone());
+    }
+}
+
+pub(crate) fn admit(review: &mut Review<'_>, pod: &mut Pod) {
+    if review.state.format() >= ADDITIONS_SINCE {
+        mount(&mut pod.spec);
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use serde_json::Value;
+use skep_admission::{STEPS, ServerStep, Step};
 use skep_api::{ReinvocationPolicy, WebhookFailurePolicy};
 use skep_state::State;
 
@@ -70,18 +71,28 @@ impl<'a> Chain<'a> {
         Ok(changes > 0)
     }
 
-    /// Enforces the policies, then calls the validating webhooks side by side; returns the warnings of the whole chain.
-    pub(crate) async fn validate(mut self, object: &Value) -> Result<Vec<String>, Failure> {
+    /// Evaluates the validating admission policies.
+    pub(crate) fn enforce_policies(&mut self, object: &Value) -> Result<(), Failure> {
         for policy in &self.policies {
             self.warnings
                 .extend(policy.enforce(self.state, &self.request, [object, &self.old])?);
         }
+        Ok(())
+    }
+
+    /// Calls the validating webhooks side by side.
+    pub(crate) async fn validate(&mut self, object: &Value) -> Result<(), Failure> {
         let hooks = std::mem::take(&mut self.validating);
         let calls: Vec<_> = hooks.iter().map(|hook| self.ask(hook, object)).collect();
         for verdict in join_all(calls).await {
             self.warnings.extend(verdict?.warnings);
         }
-        Ok(self.warnings)
+        Ok(())
+    }
+
+    /// The warnings of all webhooks and policies.
+    pub(crate) fn into_warnings(self) -> Vec<String> {
+        self.warnings
     }
 
     async fn mutate_by(&mut self, hook: &Hook, object: &mut Value) -> Result<bool, Failure> {
@@ -151,10 +162,21 @@ pub(crate) async fn review(
     let Some(mut chain) = Chain::of(streams, state, request, old) else {
         return Ok(Vec::new());
     };
-    if chain.mutate(&mut object).await? {
-        let message =
-            "an admission webhook sent a patch, but this request can only be allowed or denied".to_owned();
-        return Err(Failure::Webhook { code: 500, message });
+    for step in STEPS {
+        match step {
+            Step::Server(ServerStep::MutatingAdmissionWebhook) => {
+                let is_patched = chain.mutate(&mut object).await?;
+                if is_patched {
+                    let message =
+                        "an admission webhook sent a patch, but this request can only be allowed or denied"
+                            .to_owned();
+                    return Err(Failure::Webhook { code: 500, message });
+                }
+            }
+            Step::Server(ServerStep::ValidatingAdmissionPolicy) => chain.enforce_policies(&object)?,
+            Step::Server(ServerStep::ValidatingAdmissionWebhook) => chain.validate(&object).await?,
+            _ => {}
+        }
     }
-    chain.validate(&object).await
+    Ok(chain.into_warnings())
 }

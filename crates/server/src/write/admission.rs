@@ -1,4 +1,4 @@
-//! Admission of documents: schema, defaults, validation and the cluster's policies.
+//! Decoding and validation of documents, and the failures of admission.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use skep_api::{
     format::AS_STATED_SINCE,
     validate,
 };
-use skep_controllers::Settings;
 use skep_proto::request::Target;
 use skep_state::State;
 
@@ -73,26 +72,6 @@ pub(super) fn admit(
     Ok(decoded)
 }
 
-/// Applies tiers, limit ranges and priority classes to a new object; returns warnings for its author.
-pub(super) fn complete_new(
-    state: &State,
-    caller: &Caller,
-    settings: &Settings,
-    object: &mut Object,
-) -> Result<Vec<String>, Failure> {
-    let kind = object.kind();
-    let key = object.key();
-    if let Object::Pod(pod) = object {
-        super::pod::check_new(pod)?;
-    }
-    let warnings = skep_admission::object_by(state, object, Some(&caller.user.name))
-        .map_err(|causes| not_admitted(kind, key, causes))?;
-    if let Object::Pod(pod) = object {
-        skep_admission::add_default_tolerations(state, settings.default_toleration, pod);
-    }
-    Ok(warnings)
-}
-
 /// Violations of limits and priority classes are `Forbidden`; other errors are `Invalid`.
 pub(super) fn not_admitted(kind: Kind, key: ObjectKey, causes: Vec<FieldError>) -> Failure {
     if !skep_admission::forbids(&causes) {
@@ -121,14 +100,6 @@ pub(super) fn stands_alone(kind: Kind) -> bool {
                 | Kind::ImagePolicy
                 | Kind::CustomResourceDefinition
         )
-}
-
-/// Warnings about the future pods of a changed workload.
-pub(super) fn outlook(state: &State, object: &Object) -> Result<Vec<String>, Failure> {
-    if object.kind() == Kind::Pod {
-        return Ok(Vec::new());
-    }
-    skep_admission::check(state, object).map_err(|causes| not_admitted(object.kind(), object.key(), causes))
 }
 
 /// Adds the finalizer for the namespace's contents to those of its author.

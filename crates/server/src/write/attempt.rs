@@ -1,15 +1,13 @@
-//! [`Attempt`]: the admission of one edit on one state, in the order of Kubernetes: decoding, field management, mutating
-//! webhooks, the cluster's own rules, validating webhooks.
+//! [`Attempt`]: one edit on one state, in the order of Kubernetes: decoding, field management, the steps of admission.
 
 use serde_json::Value;
 use skep_access::Attributes;
-use skep_admission::plugins::mutual_tls;
 use skep_api::{
-    Kind, Object, OperationType,
+    Object, OperationType,
     admit::{Decoded, Validation},
     merge::managed::{self, FieldManager, ManagedFieldsEntry},
 };
-use skep_proto::request::{Subresource, Target};
+use skep_proto::request::Target;
 use skep_state::{Change, Precondition, State, Verb};
 
 use super::{
@@ -17,15 +15,13 @@ use super::{
     converted::Converted,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
-    expressions, privileges, reserved, strategy,
+    steps::Admission,
     view::{View, check_subresource},
 };
 use crate::{
     clock::now,
     dynamic_admission::{Chain, Request},
     failure::Failure,
-    image_policy, pod_security,
-    stamp::stamp,
 };
 
 /// The field manager of clients that name none.
@@ -124,12 +120,16 @@ impl<'a> Attempt<'a> {
             carry_over::after_apply(self.view.state, live, &mut new);
         }
         let managers = self.managers(ownership, &new)?;
-        warnings.extend(self.mutate(&mut new).await?);
-        new.meta_mut().managed_fields = managers;
-        warnings.extend(self.apply_policies(&mut new).await?);
-        if let Some(webhooks) = self.webhooks.take() {
-            warnings.extend(webhooks.validate(&self.view.encode(&new)?).await?);
-        }
+        let Editor { writer, caller, .. } = self.editor;
+        let admission = Admission::new(
+            writer,
+            caller,
+            self.edit,
+            &self.view,
+            self.webhooks.take(),
+            managers,
+        );
+        warnings.extend(admission.run(&mut new).await?);
         let change = match self.converted {
             Some(converted) => converted.change(&new, self.view.live.is_none()).await?,
             None => self.change(new),
@@ -179,82 +179,6 @@ impl<'a> Attempt<'a> {
         Ok(entries)
     }
 
-    /// Returns warnings about the fields that webhooks have added.
-    async fn mutate(&mut self, new: &mut Object) -> Result<Vec<String>, Failure> {
-        let Some(webhooks) = &mut self.webhooks else {
-            return Ok(Vec::new());
-        };
-        let mut shown = new.clone();
-        let settings = &self.editor.writer.replica.settings;
-        // Sidecar injectors look for what the cluster's own rules add. Violations count only after the webhooks.
-        if self.view.live.is_none()
-            && admission::complete_new(self.view.state, self.editor.caller, settings, &mut shown).is_err()
-        {
-            shown = new.clone();
-        }
-        let mut document = self.view.encode(&shown)?;
-        if !webhooks.mutate(&mut document).await? {
-            return Ok(Vec::new());
-        }
-        let decoded = self
-            .view
-            .decode(document, Validation::Warn)
-            .map_err(blame_webhooks)?;
-        *new = decoded.object;
-        Ok(decoded.warnings)
-    }
-
-    /// Image policies come last: a request that is refused anyway asks no registry.
-    async fn apply_policies(&self, new: &mut Object) -> Result<Vec<String>, Failure> {
-        let View { state, live, .. } = &self.view;
-        let Editor { writer, caller, .. } = self.editor;
-        mutual_tls::check_namespace(state, new)
-            .map_err(|why| Failure::Forbidden(Kind::Namespace, new.key(), why))?;
-        image_policy::keep_pins(state, *live, new);
-        let mut warnings = Vec::from_iter(pod_security::check_update(state, caller, *live, new)?);
-        let admitted = self.apply_rules(new);
-        pod_security::annotate(state, caller, new);
-        warnings.extend(admitted?);
-        warnings.extend(expressions::admit(&self.view, new)?);
-        if self.view.target.subresource.is_none() || self.is_status_with_metadata(new) {
-            warnings.extend(privileges::check(&writer.membership, state, caller, *live, new)?);
-        }
-        warnings.extend(image_policy::admit(&writer.images, state, *live, new).await?);
-        Ok(warnings)
-    }
-
-    fn apply_rules(&self, new: &mut Object) -> Result<Vec<String>, Failure> {
-        let View {
-            state, live, target, ..
-        } = self.view;
-        skep_access::admit(state, self.editor.caller, self.view.subresource(), live, new)
-            .map_err(|why| Failure::Forbidden(target.kind, target.key.clone(), why))?;
-        let Some(live) = live else {
-            if self.edit.is_server_side() {
-                admission::check_applied_anew(new)?;
-            }
-            admission::check_new(new)?;
-            let warnings = admission::complete_new(
-                state,
-                self.editor.caller,
-                &self.editor.writer.replica.settings,
-                new,
-            )?;
-            let meta = new.meta_mut();
-            (meta.uid, meta.creation_timestamp) = Default::default();
-            stamp(meta, now());
-            return Ok(warnings);
-        };
-        managed::keep_times(live, new);
-        if !matches!(target.subresource, None | Some(Subresource::Scale))
-            && !self.is_status_with_metadata(new)
-        {
-            return reserved::check_update(live, new).map(|()| Vec::new());
-        }
-        admission::check_update(live, new)?;
-        admission::outlook(state, new)
-    }
-
     fn change(&self, mut new: Object) -> Change {
         let Some(live) = self.view.live else {
             return Change::create(new);
@@ -262,7 +186,7 @@ impl<'a> Attempt<'a> {
         if !self.view.is_status() {
             return Change::update(new);
         }
-        let metadata = self.is_status_with_metadata(&new).then(|| new.clone());
+        let metadata = self.view.is_status_with_metadata(&new).then(|| new.clone());
         let managers = std::mem::take(&mut new.meta_mut().managed_fields);
         let mut status = new.only_status();
         status.meta_mut().managed_fields = managers;
@@ -276,21 +200,4 @@ impl<'a> Attempt<'a> {
             None => status,
         }
     }
-
-    fn is_status_with_metadata(&self, new: &Object) -> bool {
-        let differs = |live: &Object| strategy::differs_in_metadata(live.meta(), new.meta());
-        self.view.is_status() && self.view.live.is_some_and(differs)
-    }
-}
-
-/// The author would look for the errors in the manifest in vain.
-fn blame_webhooks(mut failure: Failure) -> Failure {
-    if let Failure::Invalid { causes, .. } = &mut failure {
-        for cause in causes {
-            cause
-                .message
-                .push_str(" (after the changes of a mutating webhook)");
-        }
-    }
-    failure
 }

@@ -1,7 +1,7 @@
 //! Write requests, over any protocol: from a document to a change in the log.
 //!
 //! `editor` repeats an `attempt` until it wins the race for the object. An attempt turns the `edit` into a document, decodes
-//! it in the client's `view`, records field managers, runs admission, and hands the change to `commit`.
+//! it in the client's `view`, records field managers, runs the `steps` of admission, and hands the change to `commit`.
 //!
 //! The functions here expect the request's verb to be authorized already; plans authorize each of their documents.
 
@@ -27,6 +27,7 @@ mod rebalance;
 mod reserved;
 mod resize;
 mod scale;
+mod steps;
 mod strategy;
 mod view;
 

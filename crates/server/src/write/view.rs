@@ -38,6 +38,12 @@ impl<'a> View<'a> {
         view
     }
 
+    /// True for a write of the status that also changes the object's metadata.
+    pub(super) fn is_status_with_metadata(&self, new: &Object) -> bool {
+        let differs = |live: &Object| strategy::differs_in_metadata(live.meta(), new.meta());
+        self.is_status() && self.live.is_some_and(differs)
+    }
+
     /// The version of documents, without the group: the client's for a custom kind, otherwise the kind's own.
     pub(super) fn version(&self) -> &'a str {
         let stated = self
