@@ -10,21 +10,22 @@ mod table;
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use columns::CustomColumns;
 use prost::Message as _;
 use serde_json::{Value, json};
 use skep_api::{
     FieldSelector, Kind, Object, Quantity, Time,
     admit::{self, Validation},
-    convert, explain as explained,
-    jsonpath::{self, JsonPath},
-    labels, merge as merging, yaml,
+    convert, explain as explained, labels, merge as merging, yaml,
 };
 use skep_cel::{Program, Scope};
 use skep_deploy_compose::{Input, Options, Report, Source};
+use skep_jsonpath::{self as jsonpath, JsonPath};
+use skep_net_gateway::nginx;
 use skep_pki::{Bundle, Ca, Certificate, Identity, KeyPairFile, Token, Validity};
 use skep_proto::CreateRequest;
 use skep_server_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
+
+use columns::CustomColumns;
 use table::Table;
 
 /// A target, and the name of its seeds' directory.
@@ -176,7 +177,7 @@ pub fn annotations(bytes: &[u8]) {
         if let Ok(Object::Ingress(ingress)) =
             admit::decode(document, Validation::Warn).map(|decoded| decoded.object)
         {
-            assert!(ingress.unknown_guards().all(|key| annotations.contains_key(key)));
+            assert!(nginx::unknown_guards(&ingress).all(|key| annotations.contains_key(key)));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use skep_api::jsonpath::show;
+use skep_jsonpath::show;
 
 use crate::{
     Step,

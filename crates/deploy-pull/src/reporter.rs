@@ -6,10 +6,9 @@ use std::{
     sync::Mutex,
 };
 
-use skep_api::terminal;
 use skep_client::{Meter, Reporter};
 use skep_deploy::redact::Redactor;
-use skep_sys::Locked;
+use skep_sys::{Locked, terminal};
 
 /// Standard output is for the outcome, and standard error for the causes of a failure or the warnings of an installation.
 #[derive(Debug)]

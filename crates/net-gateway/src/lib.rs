@@ -12,6 +12,7 @@ mod gateway;
 pub mod hostname;
 mod kind;
 mod listener;
+pub mod nginx;
 pub mod plan;
 mod prose;
 mod references;

@@ -3,6 +3,7 @@
 
 mod changes;
 mod flow;
+pub mod pod_messages;
 pub mod request;
 mod resource;
 

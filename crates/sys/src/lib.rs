@@ -8,6 +8,7 @@ mod error;
 pub mod file;
 mod lock;
 pub mod mountinfo;
+pub mod terminal;
 mod token;
 
 pub use token::random_token;

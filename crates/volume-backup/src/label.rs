@@ -5,9 +5,9 @@ use std::fmt;
 use skep_api::{
     ObjectKey, Time,
     hash::{fnv, word},
-    terminal::escape,
 };
 use skep_proto::{VolumeOperation, VolumeStart};
+use skep_sys::terminal::escape;
 use url::form_urlencoded;
 
 /// Identifies a backup in a repository, which several clusters and schedules may share.

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::{Ingress, OptionSupport};
+use skep_api::Ingress;
+use skep_net_gateway::nginx::{self, OptionSupport};
 use skep_state::State;
 
 use super::{Hosts, NAMED_MAX, Privilege, backends, certificates};
@@ -90,7 +91,7 @@ fn uses_by_host(ingress: &Ingress) -> BTreeMap<&str, (usize, BTreeSet<String>)> 
     let traits = [
         (is_regex, "regex"),
         (ingress.option("canary") != Some("true"), "routes"),
-        (ingress.unknown_guards().next().is_some(), "closed"),
+        (nginx::unknown_guards(ingress).next().is_some(), "closed"),
         (is_set("auth-tls-secret"), "client certificates"),
         (is_set("ssl-passthrough"), "passthrough"),
         (spec.default_backend.is_some(), "default backend"),
@@ -117,15 +118,15 @@ pub(super) fn annotation_warnings(state: &State, ingress: &Ingress) -> Vec<Strin
     if !serves(state, ingress) {
         return Vec::new();
     }
-    let guards: BTreeSet<&str> = ingress.unknown_guards().collect();
+    let guards: BTreeSet<&str> = nginx::unknown_guards(ingress).collect();
     let ignored = ingress.metadata.annotations.iter().filter_map(|(key, value)| {
         let name = key
             .strip_prefix(Ingress::OPTION)
             .filter(|_| !guards.contains(key.as_str()))?;
         let is_off = ["", "false", "off"].contains(&value.trim());
-        let is_ignored = !is_off && matches!(Ingress::support(name), None | Some(OptionSupport::Missing));
+        let is_ignored = !is_off && matches!(nginx::support(name), None | Some(OptionSupport::Missing));
         let remedy = || {
-            Ingress::meant_option(name)
+            nginx::meant_option(name)
                 .map_or("remove it".to_owned(), |meant| format!("did you mean `{meant}`?"))
         };
         is_ignored.then(|| format!("metadata.annotations[{key}]: has no effect in skep: {}", remedy()))
@@ -140,7 +141,7 @@ pub(super) fn annotation_warnings(state: &State, ingress: &Ingress) -> Vec<Strin
 }
 
 pub(super) fn closed_by(key: &str) -> String {
-    if let Some(meant) = key.strip_prefix(Ingress::OPTION).and_then(Ingress::meant_option) {
+    if let Some(meant) = key.strip_prefix(Ingress::OPTION).and_then(nginx::meant_option) {
         return format!(
             "metadata.annotations[{key}]: is unknown and looks like a guard, so the routes answer 503: did you mean `{meant}`?"
         );

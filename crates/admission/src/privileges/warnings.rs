@@ -1,6 +1,7 @@
 //! Warnings for `skep status`: objects of earlier releases and of administrators go on, and are named here.
 
 use skep_api::{Event, Kind, Object};
+use skep_net_gateway::nginx;
 use skep_state::State;
 
 use super::{Hosts, REMEDY, backends, ingress, kinds, service, ungranted};
@@ -49,7 +50,9 @@ fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> 
             .first()
             .map(ToString::to_string)
             .or_else(|| waits_for_proxy(state, one)),
-        Object::Ingress(one) if serves(state, one) => one.unknown_guards().next().map(ingress::closed_by),
+        Object::Ingress(one) if serves(state, one) => {
+            nginx::unknown_guards(one).next().map(ingress::closed_by)
+        }
         _ => None,
     };
     unserved.or_else(|| {

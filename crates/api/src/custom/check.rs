@@ -8,9 +8,10 @@ use std::{
 
 use regex_lite::{Regex, RegexBuilder};
 use serde_json::{Map, Number, Value};
+use skep_jsonpath as jsonpath;
 
 use super::{Schema, formats};
-use crate::{Reason, admit, errors::Errors, jsonpath, path::Path};
+use crate::{Reason, admit, errors::Errors, path::Path};
 
 /// The most pairs of value and schema that are compared for one document: `anyOf` and its like multiply them.
 const STEPS_MAX: usize = 2_000_000;

@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
+use skep_jsonpath as jsonpath;
 
-use crate::{Kind, Object, ObjectMeta, errors::Errors, jsonpath, kind::stored, path::Path};
+use crate::{Kind, Object, ObjectMeta, errors::Errors, kind::stored, path::Path};
 
 /// An object of a kind that a CustomResourceDefinition adds, or of a built-in kind that is only stored.
 #[derive(Clone, Debug, PartialEq, Serialize)]

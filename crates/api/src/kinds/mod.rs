@@ -34,11 +34,8 @@ mod foreign_source;
 mod image;
 mod image_policy;
 mod ingress;
-mod ingress_guards;
-mod ingress_options;
 mod ingress_pattern;
 mod ingress_references;
-mod ingress_snippet;
 mod job;
 mod job_policy;
 mod limit_range;
@@ -87,6 +84,7 @@ mod volume_snapshot;
 mod webhook;
 mod workload_tier;
 
+use crate::kind::{Row, kinds, row};
 pub use address_pool::*;
 pub use address_range::*;
 pub use address_sharing::*;
@@ -120,10 +118,8 @@ pub use foreign_source::*;
 pub use image::*;
 pub use image_policy::*;
 pub use ingress::*;
-pub use ingress_options::*;
 pub use ingress_pattern::*;
 pub use ingress_references::*;
-pub use ingress_snippet::*;
 pub use job::*;
 pub use job_policy::*;
 pub use limit_range::*;
@@ -165,8 +161,6 @@ pub use volume_replication::*;
 pub use volume_snapshot::*;
 pub use webhook::*;
 pub use workload_tier::*;
-
-use crate::kind::{Row, kinds, row};
 
 // `Kind: Type` declares a kind with a Rust type, which implements `Rules`; `{ status }` if the status is written apart.
 // `Kind: "file.json"` declares a kind that is only stored, by its schema in `stored/`.

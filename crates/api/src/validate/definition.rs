@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use skep_jsonpath::JsonPath;
+
 use super::{meta, structural, update::same, webhook};
 use crate::{
     ConversionStrategy, CustomResourceColumnDefinition as Column, CustomResourceDefinition,
     CustomResourceDefinitionNames as Names, CustomResourceDefinitionSpec as Spec,
     CustomResourceDefinitionVersion as Version, CustomResourceSubresourceScale as Scale, Reason,
-    custom::Schema, errors::Errors, jsonpath::JsonPath, names, path::Path,
+    custom::Schema, errors::Errors, names, path::Path,
 };
 
 /// The most versions, short names, categories or columns.

@@ -139,7 +139,7 @@ pub(super) fn compare(
         .context_radius(3)
         .header(&format!("live/{name}"), &format!("merged/{name}"))
         .to_string();
-    let unified = skep_api::terminal::escape(&unified);
+    let unified = skep_sys::terminal::escape(&unified);
     Ok(if color {
         colored(&unified)
     } else {

@@ -13,14 +13,15 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
+pub(crate) use skep_client::format::{Table, size};
+use skep_client::{Meter, Reporter};
+pub(crate) use skep_jsonpath::{self as jsonpath, JsonPath};
+use skep_sys::terminal;
+
 pub(crate) use bytes::{counter, progress};
 pub(crate) use columns::CustomColumns;
 pub(crate) use format::{OutputArgs, OutputFormat};
 pub(crate) use json::json;
-pub(crate) use skep_api::jsonpath::{self, JsonPath};
-use skep_api::terminal;
-pub(crate) use skep_client::format::{Table, size};
-use skep_client::{Meter, Reporter};
 pub(crate) use spinner::waiting;
 pub(crate) use yaml::yaml;
 

@@ -68,7 +68,7 @@ fn one_line(cell: String) -> String {
     if !cell.contains(char::is_control) {
         return cell;
     }
-    skep_api::terminal::escape(&cell).replace(['\n', '\t'], " ")
+    skep_sys::terminal::escape(&cell).replace(['\n', '\t'], " ")
 }
 
 fn line(text: &mut String, cells: &[String], widths: &[usize], paint: impl Fn(&str) -> Option<&'static str>) {

@@ -1,9 +1,10 @@
 //! The annotations of an Ingress as filters, and the notes about those that have no counterpart.
 
 use serde_json::{Map, Value, json};
-use skep_api::{HeaderDirective, HeaderEffect, Ingress, OptionSupport};
+use skep_api::Ingress;
 
 use super::Notes;
+use crate::nginx::{self, HeaderDirective, HeaderEffect, OptionSupport};
 
 pub(super) const ACCESS_LOG: &str = "skep.io/access-log";
 
@@ -38,7 +39,7 @@ impl<'a> Options<'a> {
             ingress,
             filters: Vec::new(),
             redirect: None,
-            lost_guards: ingress.unknown_guards().collect(),
+            lost_guards: nginx::unknown_guards(ingress).collect(),
         };
         for (key, value) in &ingress.metadata.annotations {
             options.check(key, value.trim(), notes);
@@ -94,7 +95,7 @@ impl<'a> Options<'a> {
         if is_handled || self.lost_guards.contains(&key) || ["", "false", "off"].contains(&value) {
             return;
         }
-        let remedy = match (name, Ingress::support(name)) {
+        let remedy = match (name, nginx::support(name)) {
             (_, Some(OptionSupport::Needless)) => return,
             (_, Some(OptionSupport::Guard | OptionSupport::MissingGuard)) => {
                 return self.lost_guards.push(key);

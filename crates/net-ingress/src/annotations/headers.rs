@@ -1,7 +1,7 @@
 //! The headers that a snippet sets.
 
 use http::HeaderName;
-use skep_api::{HeaderDirective, HeaderEffect};
+use skep_net_gateway::nginx::{HeaderDirective, HeaderEffect};
 
 use super::{AnnotationError, Template, values};
 

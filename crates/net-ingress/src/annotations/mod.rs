@@ -17,25 +17,26 @@ mod warning;
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-pub(crate) use affinity::{Affinity, cookie};
-pub(crate) use auth::{Auth, ClientCertificates, External, Requirement};
-pub(crate) use canary::Canary;
-pub(crate) use cors::Cors;
-pub(crate) use headers::HeaderRule;
 use http::StatusCode;
-pub(crate) use limits::Limiter;
-pub(crate) use protocol::Protocol;
-use retries::Retries;
-use skep_api::{Cidr, Ingress, OptionSupport, names};
-pub(crate) use template::{Template, Variable};
-use warning::AnnotationError;
-pub(crate) use warning::Warning;
+use skep_api::{Cidr, Ingress, names};
+use skep_net_gateway::nginx::{self, OptionSupport};
 
 use crate::{
     block,
     routes::Rewrite,
     upstream::{Endpoints, VerifiedTls},
 };
+pub(crate) use affinity::{Affinity, cookie};
+pub(crate) use auth::{Auth, ClientCertificates, External, Requirement};
+pub(crate) use canary::Canary;
+pub(crate) use cors::Cors;
+pub(crate) use headers::HeaderRule;
+pub(crate) use limits::Limiter;
+pub(crate) use protocol::Protocol;
+use retries::Retries;
+pub(crate) use template::{Template, Variable};
+use warning::AnnotationError;
+pub(crate) use warning::Warning;
 
 /// Asks for an access log, on an Ingress or on a class.
 pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
@@ -147,7 +148,7 @@ impl Options {
     /// Parses the annotations of an Ingress, and returns those that have no effect.
     pub(crate) fn read(ingress: &Ingress) -> (Self, Vec<Warning>) {
         let annotations = &ingress.metadata.annotations;
-        let unknown_guards: BTreeSet<&str> = ingress.unknown_guards().collect();
+        let unknown_guards: BTreeSet<&str> = nginx::unknown_guards(ingress).collect();
         let mut options = Self::default();
         let mut warnings = Vec::new();
         options.access_log = annotations.get(ACCESS_LOG).is_some_and(|value| value == "true");
@@ -163,7 +164,7 @@ impl Options {
             };
             let is_missing_guard = unknown_guards.contains(key.as_str());
             let error = error.or(is_missing_guard.then_some(AnnotationError::Name));
-            let support = name.and_then(Ingress::support);
+            let support = name.and_then(nginx::support);
             warnings
                 .extend(error.and_then(|error| Warning::of(key, value, error, support, is_missing_guard)));
         }
@@ -303,7 +304,7 @@ impl Options {
                     .find_map(problem)
                     .map_or(Ok(()), |problem| Err(AnnotationError::Partly(problem)))?;
             }
-            _ if Auth::reads(name) && Ingress::support(name) == Some(OptionSupport::Guard) => {}
+            _ if Auth::reads(name) && nginx::support(name) == Some(OptionSupport::Guard) => {}
             _ if name.starts_with("proxy-next-upstream") => self.retries.set(name, value)?,
             "limit-burst-multiplier" => self.burst = values::number(value)?,
             "limit-rps" => self.limit(values::number(value)?, Duration::from_secs(1)),

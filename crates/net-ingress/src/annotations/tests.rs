@@ -1,3 +1,5 @@
+use skep_net_gateway::nginx;
+
 use super::*;
 
 const PREFIX: &str = Ingress::OPTION;
@@ -87,7 +89,7 @@ fn a_guard_with_a_wrong_value_closes_the_routes() {
 }
 
 fn listed() -> impl Iterator<Item = (&'static str, OptionSupport)> {
-    let rows = Ingress::OPTIONS.iter();
+    let rows = nginx::OPTIONS.iter();
     rows.flat_map(|(names, support, _)| names.split(' ').map(|name| (name, *support)))
 }
 
@@ -117,7 +119,7 @@ fn the_list_of_options_says_what_is_implemented() {
 #[test]
 fn the_manual_has_the_list_of_options() {
     let mut page = format!(
-        "# Annotations of ingress-nginx\n\nGenerated from `Ingress::OPTIONS`. Each name has the prefix `{PREFIX}`; [Ingress](../network/ingress.md) explains them.\n"
+        "# Annotations of ingress-nginx\n\nGenerated from `nginx::OPTIONS`. Each name has the prefix `{PREFIX}`; [Ingress](../network/ingress.md) explains them.\n"
     );
     for (wanted, title) in [
         (
@@ -142,10 +144,7 @@ fn the_manual_has_the_list_of_options() {
         ),
     ] {
         page += &format!("\n## {title}\n\n| annotations | note |\n|---|---|\n");
-        for (names, _, note) in Ingress::OPTIONS
-            .iter()
-            .filter(|(_, support, _)| *support == wanted)
-        {
+        for (names, _, note) in nginx::OPTIONS.iter().filter(|(_, support, _)| *support == wanted) {
             page += &format!("| `{}` | {note} |\n", names.replace(' ', "`, `"));
         }
     }

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, StatusCode};
-use skep_api::{HeaderDirective, duration};
+use skep_api::duration;
+use skep_net_gateway::nginx::HeaderDirective;
 
 use super::{AnnotationError, Template};
 

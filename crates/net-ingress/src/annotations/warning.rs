@@ -1,6 +1,6 @@
 //! What is said about an annotation that does not apply.
 
-use skep_api::OptionSupport;
+use skep_net_gateway::nginx::OptionSupport;
 
 use crate::report::cut;
 

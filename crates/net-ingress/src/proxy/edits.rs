@@ -1,7 +1,7 @@
 //! Changes to the headers of a response, collected while its request is handled.
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use skep_api::HeaderEffect;
+use skep_net_gateway::nginx::HeaderEffect;
 
 /// The statuses to which nginx's `add_header` applies without `always`.
 const SUCCESSES: [u16; 10] = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308];

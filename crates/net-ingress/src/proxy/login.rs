@@ -6,7 +6,7 @@ use http::{
     HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Uri,
     header::{AUTHORIZATION, HOST, SET_COOKIE, WWW_AUTHENTICATE},
 };
-use skep_api::HeaderEffect;
+use skep_net_gateway::nginx::HeaderEffect;
 
 use super::{
     attempts::Passed,

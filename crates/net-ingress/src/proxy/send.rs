@@ -6,7 +6,7 @@ use http::{
     uri::{Authority, PathAndQuery, Scheme},
 };
 use hyper::body::Body;
-use skep_api::HeaderEffect;
+use skep_net_gateway::nginx::HeaderEffect;
 
 use super::{
     REQUEST_ID,

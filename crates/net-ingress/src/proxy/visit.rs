@@ -10,7 +10,7 @@ use http::{
     header::{AUTHORIZATION, ORIGIN},
 };
 use hyper::body::Body;
-use skep_api::HeaderEffect;
+use skep_net_gateway::nginx::HeaderEffect;
 
 use super::{
     Reply, Worker, attempts::Passed, direct::Direct, edits::Edits, entry::Entry, forwarded::Origin, gate,

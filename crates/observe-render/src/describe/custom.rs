@@ -1,9 +1,8 @@
 //! Describes CustomResourceDefinitions, and objects field by field.
 
 use serde_json::Value;
-use skep_api::{
-    CustomResourceDefinition, CustomResourceDefinitionVersion as Version, Kind, Object, jsonpath,
-};
+use skep_api::{CustomResourceDefinition, CustomResourceDefinitionVersion as Version, Kind, Object};
+use skep_jsonpath as jsonpath;
 use skep_state::State;
 
 use super::{Page, controlled_by, labels, names};

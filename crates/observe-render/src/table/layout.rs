@@ -1,11 +1,8 @@
 //! [`Layout`]: the table of any kind; for a kind without a Rust type, the printer columns of its definition or schema.
 
 use serde_json::Value;
-use skep_api::{
-    CustomResourceColumnDefinition, Kind, Object, Time,
-    custom::Definition,
-    jsonpath::{self, JsonPath},
-};
+use skep_api::{CustomResourceColumnDefinition, Kind, Object, Time, custom::Definition};
+use skep_jsonpath::{self as jsonpath, JsonPath};
 use skep_proto::TableColumn;
 use skep_state::State;
 

@@ -3,8 +3,9 @@
 use skep_agent_runtime::RunState;
 use skep_api::{
     Container, ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
-    ContainerStatus, Time, pod_messages,
+    ContainerStatus, Time,
 };
+use skep_proto::pod_messages;
 
 use super::{
     Desired, Failure, Observed, Role, Run, Work, backoff, ephemeral,

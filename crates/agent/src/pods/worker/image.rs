@@ -8,7 +8,8 @@ use std::{
 
 use skep_agent_node::spec::{Sources, pull_credentials};
 use skep_agent_runtime::{ImageInfo, RuntimeError};
-use skep_api::{Container, ImagePullPolicy, Secret, image::Reference, pod_messages::PULL_FAILED};
+use skep_api::{Container, ImagePullPolicy, Secret, image::Reference};
+use skep_proto::pod_messages::PULL_FAILED;
 
 use super::{
     execute::{Done, Job},

@@ -4,11 +4,12 @@ use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use skep_api::{duration, terminal};
+use skep_api::duration;
 use skep_client::{Context, text::read_text};
 use skep_deploy::fleet::channel::{self, Channel, Rollout};
 use skep_deploy_pull_plan::short_revision;
 use skep_http::ServerTls;
+use skep_sys::terminal;
 use tokio::net::TcpListener;
 
 use super::WaveArgs;

@@ -73,7 +73,7 @@ impl Progress {
             }
             match &self.spinner {
                 Some(spinner) => {
-                    spinner.set_message(skep_api::terminal::escape(&lines.join("\n")).into_owned());
+                    spinner.set_message(skep_sys::terminal::escape(&lines.join("\n")).into_owned());
                 }
                 None => lines
                     .iter()

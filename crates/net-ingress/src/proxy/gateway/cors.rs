@@ -8,8 +8,7 @@ use http::{
         ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, ORIGIN, VARY,
     },
 };
-use skep_api::HeaderEffect;
-use skep_net_gateway::spec::Cors;
+use skep_net_gateway::{nginx::HeaderEffect, spec::Cors};
 
 use crate::{
     proxy::{edits::Edits, hop},

@@ -10,8 +10,7 @@ use http::{
     HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode,
     header::{COOKIE, HOST},
 };
-use skep_api::HeaderEffect;
-use skep_net_gateway::{GatewayKind, RequestHead, plan::Protocol};
+use skep_net_gateway::{GatewayKind, RequestHead, nginx::HeaderEffect, plan::Protocol};
 use tokio::time::timeout;
 
 use super::{

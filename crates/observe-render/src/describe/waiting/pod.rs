@@ -4,8 +4,8 @@ use skep_api::{
     Condition, ConditionStatus, Container, ContainerState, ContainerStateTerminated, ContainerStateWaiting,
     ContainerStatus, Event, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, Probe, Time,
     duration,
-    pod_messages::{PULL_FAILED, back_off, parse_back_off},
 };
+use skep_proto::pod_messages::{PULL_FAILED, back_off, parse_back_off};
 use skep_state::State;
 
 use super::source;

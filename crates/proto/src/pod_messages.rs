@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::duration;
+use skep_api::duration;
 
 /// The start of the event about a failed image pull.
 pub const PULL_FAILED: &str = "Failed to pull image";
@@ -20,22 +20,4 @@ pub fn back_off(delay: Duration) -> String {
 /// The delay in a message that starts with [`back_off`].
 pub fn parse_back_off(message: &str) -> Option<Duration> {
     duration::parse(message.strip_prefix(BACK_OFF)?.split_whitespace().next()?).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_back_off_is_read_as_it_was_written() {
-        for (seconds, text) in [
-            (10, "back-off 10s"),
-            (80, "back-off 1m20s"),
-            (300, "back-off 5m0s"),
-        ] {
-            let delay = Duration::from_secs(seconds);
-            assert_eq!(back_off(delay), text);
-            assert_eq!(parse_back_off(&format!("{text} restarting")), Some(delay));
-        }
-    }
 }

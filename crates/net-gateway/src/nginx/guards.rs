@@ -2,7 +2,9 @@
 //!
 //! Vendors are many and add annotations with each release, so a guard is recognized by the words of its key.
 
-use crate::{AuthUrl, HeaderDirective, Ingress, OptionSupport};
+use skep_api::{AuthUrl, Ingress};
+
+use super::{HeaderDirective, OptionSupport, meant_option, support};
 
 /// Domains of programs that read Ingresses without serving them.
 const BYSTANDERS: &str = "argoproj.io cert-manager.io checksum external-dns.alpha.kubernetes.io fluxcd.io \
@@ -34,13 +36,11 @@ const INVERTED: &str = "allow anonymous disable* no public skip";
 /// The entry points of Traefik that stand for the public ports 80 and 443.
 const PUBLIC_ENTRY_POINTS: &str = "http https web websecure";
 
-impl Ingress {
-    /// The keys of its annotations that restrict access in a way that skep does not implement.
-    pub fn unknown_guards(&self) -> impl Iterator<Item = &str> {
-        let annotations = self.metadata.annotations.iter();
-        let guards = annotations.filter(|(key, value)| is_unknown_guard(key, value));
-        guards.map(|(key, _)| key.as_str())
-    }
+/// The keys of an Ingress's annotations that restrict access in a way that skep does not implement.
+pub fn unknown_guards(ingress: &Ingress) -> impl Iterator<Item = &str> {
+    let annotations = ingress.metadata.annotations.iter();
+    let guards = annotations.filter(|(key, value)| is_unknown_guard(key, value));
+    guards.map(|(key, _)| key.as_str())
 }
 
 /// For an option that ingress-nginx has or may get: true if it is a guard that skep lacks, at least with this value.
@@ -50,11 +50,9 @@ fn is_missing_option(name: &str, value: &str) -> Option<bool> {
         "auth-url" => Some(AuthUrl::parse(value).is_err()),
         "configuration-snippet" | "auth-snippet" => Some(HeaderDirective::parse_all(value).is_err()),
         _ => {
-            let known = Ingress::support(name).map(|support| support == OptionSupport::MissingGuard);
+            let known = support(name).map(|support| support == OptionSupport::MissingGuard);
             let is_login = |name: &str| name.starts_with("auth-");
-            known.or_else(|| {
-                (is_login(name) || Ingress::meant_option(name).is_some_and(is_login)).then_some(true)
-            })
+            known.or_else(|| (is_login(name) || meant_option(name).is_some_and(is_login)).then_some(true))
         }
     }
 }
