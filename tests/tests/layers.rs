@@ -10,84 +10,31 @@ use std::{
 
 use serde_json::Value;
 
-/// The crates of this workspace that each crate may depend on, without the prefix `skep-`.
-const MAY_USE: &[(&str, &str)] = &[
-    ("access", "api state"),
-    (
-        "agent",
-        "alerts api csi dataplane exchange gateway grpc http ingress metrics netd network proto provenance \
-registry replication resolver sys trust upgrade",
-    ),
-    ("alerts", "api"),
-    ("api", ""),
-    ("backup", "api proto"),
-    ("bundle", "delta provenance registry sys"),
-    ("cel", "api"),
-    ("certificates", "api controllers http network resolver sys"),
-    (
-        "cli",
-        "agent api backup bundle client compose deploy exchange gateway grpc http ingress kustomize metrics netd proto \
-provenance registry secrets server simulator sys trust upgrade",
-    ),
-    ("client", "api grpc proto sys trust"),
-    ("compose", "api"),
-    ("controllers", "api gateway replication scheduler standards state"),
-    ("csi", ""),
-    ("dataplane", "network sys"),
-    ("delta", ""),
-    (
-        "deploy",
-        "api backup bundle client compose exchange grpc http proto provenance registry sys",
-    ),
-    ("exchange", "api delta grpc proto registry sys trust"),
-    ("gateway", "api state"),
-    ("grpc", "api proto"),
-    ("history", "access api proto state store sys"),
-    ("http", ""),
-    ("ingress", "api gateway http proto sys"),
-    ("kustomize", "api"),
-    ("mesh", "api dataplane network proto sys trust"),
-    ("metrics", "alerts api proto standards state"),
-    ("netd", "api dataplane http mesh network proto resolver sys trust"),
-    ("network", "api gateway proto"),
-    ("policy", "api proto provenance registry state"),
-    ("proto", "api"),
-    ("provenance", "api registry"),
-    ("providers", "api"),
-    ("registry", "api http sys"),
-    (
-        "render",
-        "alerts api controllers gateway history metrics policy proto standards state trust",
-    ),
-    ("replication", "api"),
-    ("resolver", "network sys"),
-    ("rest", "access api grpc http proto state sys"),
-    ("scheduler", "api"),
-    ("secrets", "access api state sys"),
-    (
-        "server",
-        "access alerts api backup cel certificates controllers exchange gateway grpc history http metrics network \
-policy proto provenance providers registry render replication rest secrets simulator standards state \
-store sys telemetry trust upgrade",
-    ),
-    ("simulator", "api controllers state"),
-    ("standards", "api state"),
-    ("state", "api"),
-    ("store", "api state sys"),
-    ("sys", ""),
-    ("telemetry", "api proto sys"),
-    ("trust", "api grpc proto sys"),
-    ("upgrade", "api proto registry sys"),
+/// The families of crates, from the top. A crate depends only on its own family and those after it.
+///
+/// A word stands for the crate of that name, and for all whose name begins with it and a hyphen.
+const FAMILIES: &[&str] = &[
+    "test tests bench",
+    "skep",
+    "cli",
+    "server",
+    "agent",
+    "deploy client",
+    "observe",
+    "simulator controllers scheduler admission access",
+    "net",
+    "volume",
+    "image upgrade",
+    "pki grpc proto",
+    "store state cel api",
+    "http jsonpath sys",
 ];
 
-/// Not part of the program, or a replacement for another project's crate.
-const UNCONSTRAINED: [&str; 6] = [
-    "base2histogram",
-    "skep-bench",
-    "skep-test-sim",
-    "skep-test-operator",
-    "skep-test-kit",
-    "skep-tests",
+/// Crates that the first must not reach, although their rank allows it: the daemons and the client talk through the API alone.
+const APART: [(&str, &str); 3] = [
+    ("cli", "server agent agent-node net-daemon net-ingress"),
+    ("server", "agent agent-node client"),
+    ("agent", "client store controllers"),
 ];
 
 /// The server's modules by level, from the top. A module imports only those after it.
@@ -95,7 +42,7 @@ const SERVER: &[&str] = &[
     "run offline seal",
     "listeners dashboard hooks rest grpc metrics",
     "tasks",
-    "sessions telemetry alerts write webhooks image_policy pod_security images usage history read outbound streams agents network",
+    "sessions telemetry alerts write dynamic_admission image_policy pod_security images usage history read outbound streams agents network",
     "authorize join members format membership identity shared_settings peers",
     "replica config audit clock stamp blocking failure error",
 ];
@@ -104,26 +51,29 @@ const SERVER: &[&str] = &[
 const AGENT: &[&str] = &[
     "run",
     "reset session local upgrade",
-    "pods status eviction usage log_shipping alerts streams images storage network devices engine membership",
-    "node",
-    "checkpoint documents volumes spec archive lock gauges config error runtime blocking clock",
+    "pods status eviction usage log_shipping alerts streams images network devices engine membership",
+    "lock error",
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 13] = [
-    "replication",
-    "proto",
-    "gateway",
+const PURE: [&str; 17] = [
     "access",
-    "alerts",
-    "standards",
+    "admission",
+    "admission-pod-security",
     "api",
-    "compose",
-    "metrics",
-    "state",
-    "network",
-    "scheduler",
+    "cel",
     "controllers",
+    "deploy-compose",
+    "deploy-pull-plan",
+    "jsonpath",
+    "net-gateway",
+    "net-plan",
+    "observe-alerts",
+    "observe-metrics",
+    "proto",
+    "scheduler",
+    "state",
+    "volume-replication",
 ];
 
 const IMPURE_DEPENDENCIES: [&str; 7] = [
@@ -155,7 +105,16 @@ fn root() -> PathBuf {
         .to_owned()
 }
 
-/// The dependencies of each crate, without dev-dependencies.
+/// The index of a crate's family.
+fn rank(name: &str) -> usize {
+    let prefix = name.split('-').next().unwrap_or_default();
+    let found = FAMILIES
+        .iter()
+        .position(|family| family.split(' ').any(|word| word == prefix));
+    found.unwrap_or_else(|| panic!("{name} has no family: begin its name with a word of FAMILIES"))
+}
+
+/// The dependencies between skep's own crates, without dev-dependencies.
 fn dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--no-deps", "--offline"])
@@ -171,19 +130,22 @@ fn dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let packages = metadata["packages"].as_array().expect("packages");
     packages
         .iter()
-        .map(|package| (name(package), normal_dependencies(package)))
+        .filter_map(|package| Some((own_name(package)?, normal_dependencies(package))))
         .collect()
 }
 
-fn name(value: &Value) -> String {
-    value["name"].as_str().expect("a name").to_owned()
+/// A package's name without `skep-`; `None` for the package of another project.
+fn own_name(package: &Value) -> Option<String> {
+    let name = package["name"].as_str().expect("a name");
+    name.starts_with("skep")
+        .then(|| name.trim_start_matches("skep-").to_owned())
 }
 
 fn normal_dependencies(package: &Value) -> BTreeSet<String> {
     let all = package["dependencies"].as_array().expect("dependencies");
     all.iter()
         .filter(|dependency| dependency["kind"].is_null())
-        .map(name)
+        .filter_map(own_name)
         .collect()
 }
 
@@ -282,21 +244,53 @@ fn against_the_order(name: &str, levels: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn crates_depend_only_on_what_the_table_allows() {
+fn crates_depend_only_on_their_own_family_and_those_below() {
     let mut wrong = Vec::new();
-    for (name, uses) in dependencies()
-        .iter()
-        .filter(|(name, _)| !UNCONSTRAINED.contains(&name.as_str()))
-    {
-        let row = MAY_USE
-            .iter()
-            .find(|(listed, _)| name.strip_prefix("skep-") == Some(listed));
-        let (_, may_use) = row.unwrap_or_else(|| panic!("{name} has no row in MAY_USE"));
-        let ours = uses.iter().filter_map(|used| used.strip_prefix("skep-"));
-        let forbidden = ours.filter(|used| !may_use.split_whitespace().any(|allowed| allowed == *used));
-        wrong.extend(forbidden.map(|used| format!("{name} uses {used}")));
+    for (name, uses) in dependencies() {
+        let own = rank(&name);
+        wrong.extend(
+            uses.iter()
+                .filter(|used| rank(used) < own)
+                .map(|used| format!("{name} uses {used}")),
+        );
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn the_daemons_and_the_client_do_not_import_each_other() {
+    let graph = dependencies();
+    for (name, forbidden) in APART {
+        let mut reached = BTreeSet::new();
+        let mut pending = vec![name];
+        while let Some(next) = pending.pop() {
+            pending.extend(
+                graph[next]
+                    .iter()
+                    .map(String::as_str)
+                    .filter(|used| reached.insert(*used)),
+            );
+        }
+        for other in forbidden.split(' ') {
+            assert!(graph.contains_key(other), "there is no crate {other}");
+            assert!(!reached.contains(other), "{name} depends on {other}");
+        }
+    }
+}
+
+#[test]
+fn the_table_of_the_architecture_lists_each_crate_by_rank() {
+    let page = fs::read_to_string(root().join("docs/develop/architecture.md")).unwrap();
+    let rows = page
+        .lines()
+        .skip_while(|line| !line.starts_with('|'))
+        .take_while(|line| line.starts_with('|'));
+    let cells = rows.filter_map(|row| row.split('|').nth(2));
+    let listed = Vec::from_iter(cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)));
+    assert!(listed.is_sorted_by_key(|name| rank(name)), "{listed:?}");
+    let crates = fs::read_dir(root().join("crates")).unwrap();
+    let names = BTreeSet::from_iter(crates.map(|entry| entry.unwrap().file_name().into_string().unwrap()));
+    assert_eq!(BTreeSet::from_iter(listed.into_iter().map(str::to_owned)), names);
 }
 
 #[test]
@@ -324,6 +318,8 @@ fn pure_crates_depend_on_nothing_impure_however_indirectly() {
             "--prefix",
             "none",
         ])
+        // The `cel` crate always links this parser, and skep uses its other one.
+        .args(["--prune", "antlr4rust"])
         .args(PURE.map(|name| format!("--package=skep-{name}")))
         .current_dir(root())
         .output()
