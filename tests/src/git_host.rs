@@ -40,7 +40,7 @@ impl GitHost {
         let web = free_port();
         let ssh = free_port();
         let write = |name: &str, text: String| {
-            fs::write(directory.join(name), text).expect("the directory is writable")
+            fs::write(directory.join(name), text).expect("the directory is writable");
         };
         write("password", format!("{PASSWORD}\n"));
         write("users", format!("ci:{{PLAIN}}{PASSWORD}\n"));

@@ -6,20 +6,26 @@ use skep_api::{Object, ObjectKey, Struct, convert};
 
 /// What a message of a server brings.
 pub struct Documents {
+    /// The documents that were decoded.
     pub objects: Vec<Object>,
+    /// The others.
     pub unread: Vec<Unread>,
 }
 
 /// An object that cannot be read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unread {
+    /// As the document states it.
     pub kind: String,
+    /// Its namespace and name.
     pub key: ObjectKey,
+    /// Its `metadata.uid`.
     pub uid: String,
     /// Why, in words.
     pub why: String,
 }
 
+/// Decodes each document on its own, so that an unreadable one does not affect the others.
 pub fn read(documents: Vec<Struct>) -> Documents {
     let mut all = Documents {
         objects: Vec::with_capacity(documents.len()),

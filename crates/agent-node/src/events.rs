@@ -28,6 +28,7 @@ pub struct Events {
 }
 
 impl Events {
+    /// Sends the events of this node through the outbox.
     pub fn new(node_name: &str, outbox: Arc<Outbox>) -> Self {
         Self {
             node_name: node_name.to_owned(),

@@ -27,17 +27,21 @@ const PRODUCT: &str = "sys/class/dmi/id/product_name";
 pub struct MachineFacts {
     /// `cpu`, `memory`, `ephemeral-storage`, `pods`.
     pub capacity: ResourceList,
+    /// The part of the capacity that pods may request.
     pub allocatable: ResourceList,
     /// Machine, kernel and distribution; the engine's version is added later.
     pub info: NodeSystemInfo,
+    /// The kernel's host name, which may differ from the node's name.
     pub host_name: String,
     /// The model as the firmware reports it, such as `t3.large` or `PowerEdge-R640`; empty if unknown.
     pub instance_type: String,
+    /// The interface with the node's address.
     pub uplink: Option<Uplink>,
     /// The uplink's global IPv6 address.
     pub ipv6: Option<Ipv6Addr>,
     /// Set while the machine lacks the configured address or interface.
     pub address_error: Option<String>,
+    /// All memory of the machine.
     pub memory_bytes: u64,
     storage_bytes: u64,
     /// The node's DNS configuration, for the engine.

@@ -7,16 +7,20 @@ use nix::sys::statvfs::statvfs;
 /// Memory in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
+    /// The size of the memory.
     pub total_bytes: u64,
+    /// Available without swapping.
     pub available_bytes: u64,
 }
 
 /// A file system's space in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Disk {
+    /// The size of the file system.
     pub total_bytes: u64,
     /// Available to unprivileged users.
     pub available_bytes: u64,
+    /// Used and free ones.
     pub inodes: u64,
     /// Available to unprivileged users.
     pub inodes_free: u64,
@@ -37,10 +41,12 @@ pub struct Pids {
     pub used: u64,
 }
 
+/// The machine's memory at this moment.
 pub fn memory() -> Memory {
     parse_memory(&fs::read_to_string("/proc/meminfo").unwrap_or_default())
 }
 
+/// The machine's process ids at this moment.
 pub fn pids() -> Pids {
     let max = |path: &str| {
         fs::read_to_string(path)

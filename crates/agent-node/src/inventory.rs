@@ -25,8 +25,11 @@ struct Known {
 /// One run of a container; totals start again with the next.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Run {
+    /// The engine's id of the container.
     pub id: ContainerId,
+    /// Its first process.
     pub pid: i32,
+    /// The pod that it belongs to.
     pub pod_uid: String,
     /// `None` for the holder of the pod's namespaces.
     pub name: Option<String>,
@@ -62,6 +65,7 @@ impl Inventory {
         }
     }
 
+    /// A snapshot of the running containers.
     pub fn runs(&self) -> Vec<Arc<Run>> {
         self.lock().runs.values().cloned().collect()
     }

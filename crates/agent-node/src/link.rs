@@ -163,6 +163,7 @@ impl Link {
         }
     }
 
+    /// Follows the changes of the upstream server.
     pub fn upstream(&self) -> watch::Receiver<Upstream> {
         self.upstream.subscribe()
     }
@@ -198,6 +199,7 @@ impl Link {
         matches!(self.state(), LinkState::Up(_))
     }
 
+    /// The state at this moment.
     pub fn state(&self) -> LinkState {
         self.state.locked().clone()
     }

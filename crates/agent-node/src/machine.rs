@@ -28,7 +28,9 @@ struct Server {
 
 /// How the node's address and uplink differ after a refresh.
 pub struct MachineChange {
+    /// The node's address before the change.
     pub old: Option<IpAddr>,
+    /// The node's address after the change.
     pub new: Option<IpAddr>,
     /// The uplink has changed.
     pub has_moved: bool,
@@ -50,10 +52,12 @@ impl Machine {
         }
     }
 
+    /// The facts as they were last read.
     pub fn facts(&self) -> Arc<MachineFacts> {
         Arc::clone(&self.facts.borrow())
     }
 
+    /// Follows the changes of the facts.
     pub fn subscribe(&self) -> watch::Receiver<Arc<MachineFacts>> {
         self.facts.subscribe()
     }

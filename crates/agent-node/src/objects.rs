@@ -101,14 +101,17 @@ impl Objects {
         }
     }
 
+    /// The objects that image policies are evaluated with.
     pub fn policy_inputs(&self) -> Arc<PolicyInputs> {
         Arc::clone(&self.read().policy_inputs)
     }
 
+    /// A claim that is assigned to the node.
     pub fn claim(&self, key: &ObjectKey) -> Option<Arc<PersistentVolumeClaim>> {
         self.read().claims.get(key).cloned()
     }
 
+    /// A volume that is assigned to the node.
     pub fn volume(&self, name: &str) -> Option<Arc<PersistentVolume>> {
         self.read().volumes.get(&ObjectKey::cluster(name)).cloned()
     }
@@ -118,6 +121,7 @@ impl Objects {
         self.read().csi.get(&(kind, key)).cloned()
     }
 
+    /// All volumes that are assigned to the node.
     pub fn volumes(&self) -> Vec<Arc<PersistentVolume>> {
         self.read().volumes.values().cloned().collect()
     }

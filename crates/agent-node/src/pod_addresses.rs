@@ -49,6 +49,7 @@ pub enum Bridge {
 }
 
 impl PodAddresses {
+    /// No address is allocated yet.
     pub fn new(
         config: Arc<AgentConfig>,
         identity: Arc<NodeIdentity>,

@@ -46,6 +46,7 @@ impl Roster {
         list.pods.get(key).map(|pod| pod.metadata.uid.clone())
     }
 
+    /// `None` if the node has no such pod.
     pub fn by_uid(&self, uid: &str) -> Option<Arc<Pod>> {
         self.lock()
             .pods

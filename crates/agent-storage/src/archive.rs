@@ -27,9 +27,12 @@ const CREATE: [&str; 5] = [
 /// tar's exit code if files have changed or gone while it read them. Errors of the disk give 2.
 const FILES_DIFFER: i32 = 1;
 
+/// The compression of a tar archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compression {
+    /// For a repository, which deduplicates and compresses by itself.
     None,
+    /// For a file that a user keeps.
     Gzip,
 }
 
@@ -46,6 +49,7 @@ pub(super) enum Selection<'a> {
 /// A message of a transfer, which may have several files.
 #[derive(Debug)]
 pub enum Piece {
+    /// The next bytes of a file.
     Data(Vec<u8>),
     /// Of a file.
     End,

@@ -30,6 +30,7 @@ const SPARE_BYTES: u64 = 48 << 20;
 /// The form of a source's file; see [`changes`](super::changes).
 #[derive(Debug)]
 pub enum Form {
+    /// One archive of all files.
     Whole(Compression),
     /// The changes since the base with this listing.
     Changes(Listing),

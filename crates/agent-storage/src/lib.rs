@@ -50,7 +50,7 @@ pub use self::{
     mounts::clear as clear_mounts,
     pause::resume_paused,
     reconciler::reconcile,
-    restore::{Upload, restore, restore_in_place},
+    restore::{Pieces, Upload, restore, restore_in_place},
     source::Source,
     strays::report_strays,
 };
@@ -77,10 +77,12 @@ pub struct Storage {
     objects: Arc<Objects>,
     runtime: Arc<dyn Runtime>,
     volumes: Volumes,
+    /// The node's CSI drivers.
     pub csi: csi::Csi,
 }
 
 impl Storage {
+    /// No volume is assigned yet.
     pub fn new(
         config: Arc<AgentConfig>,
         events: Arc<Events>,

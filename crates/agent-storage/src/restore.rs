@@ -32,15 +32,17 @@ use super::{
 };
 
 /// The messages of a client.
-pub(crate) trait Pieces: Stream<Item = Result<Piece>> + Unpin {}
+pub trait Pieces: Stream<Item = Result<Piece>> + Unpin {}
 
 impl<S: Stream<Item = Result<Piece>> + Unpin> Pieces for S {}
 
 /// The files that a client sends.
 pub struct Upload<S> {
+    /// The client's messages.
     pub pieces: S,
     /// True for a base and its changes; false for one archive.
     pub has_changes: bool,
+    /// The treatment of files that are at the target already.
     pub existing: ExistingFiles,
 }
 

@@ -21,14 +21,17 @@ use super::{
 /// The most mount points in an answer.
 const MOUNTS_MAX: usize = 20;
 
+/// Data that can be measured, saved and restored.
 #[derive(Debug)]
 pub enum Source {
+    /// The data of a claim.
     Volume(Box<PersistentVolume>),
     /// A directory or a single file of the node.
     Path(String),
 }
 
 impl Source {
+    /// Measures the space that the data takes.
     pub async fn usage(&self, storage: &Storage) -> Result<VolumeUsage> {
         if let Self::Volume(volume) = self
             && volume.external().is_some()

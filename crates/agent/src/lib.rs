@@ -33,9 +33,18 @@ mod usage;
 use std::sync::Arc;
 
 use skep_agent_docker::Docker;
-use tokio_util::sync::CancellationToken;
-pub use skep_agent_node::{Uplink, checkpoint::check_checkpoint, config::{AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig, ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles, host_name, parse_grace_periods, parse_thresholds}, identity::remembered_node_name};
+pub use skep_agent_node::{
+    Uplink,
+    checkpoint::check_checkpoint,
+    config::{
+        AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig,
+        ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles,
+        host_name, parse_grace_periods, parse_thresholds,
+    },
+    identity::remembered_node_name,
+};
 pub use skep_net_dns::DomainServers;
+use tokio_util::sync::CancellationToken;
 
 pub use devices::{Gpu, parse_cpu_list};
 pub use error::AgentError;

@@ -21,6 +21,6 @@ pub mod release;
 pub mod rollout;
 pub mod running;
 pub mod stack;
-pub mod upgrade;
 pub mod support_bundle;
+pub mod upgrade;
 pub mod volume;

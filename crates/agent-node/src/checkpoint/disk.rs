@@ -91,6 +91,7 @@ impl Disk {
 }
 
 impl Place {
+    /// `check` is the command that reads the store first, in a child process.
     pub fn new(data_dir: &Path, check: &[String]) -> Self {
         Self {
             data_dir: data_dir.to_owned(),

@@ -5,18 +5,25 @@ use std::{io, path::PathBuf};
 /// Why a checkpoint cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
+    /// A file operation has failed.
     #[error("cannot use {path}")]
     File {
+        /// The file or directory.
         path: PathBuf,
+        /// The cause.
         #[source]
         source: io::Error,
     },
+    /// The node's key is unusable.
     #[error("its key cannot be used")]
     Key(#[source] skep_pki::SealError),
+    /// An error of sled.
     #[error("the store failed")]
     Store(#[source] sled::Error),
+    /// sled still holds its lock; a retry will succeed.
     #[error("the store is still being closed")]
     Busy,
+    /// With the free bytes.
     #[error("the disk has {0} bytes left: free some space")]
     DiskFull(u64),
 }

@@ -17,6 +17,7 @@ mod writer;
 mod tests;
 
 pub use disk::{Disk, Place};
+pub use error::CheckpointError;
 pub use handle::Checkpoint;
 pub use saved::{Owner, Saved};
 pub use trial::check_checkpoint;

@@ -16,6 +16,7 @@ pub(super) const OWNER: &str = "Owner";
 pub struct Owner {
     /// The cluster's id.
     pub cluster_id: String,
+    /// The name of its Node.
     pub node_name: String,
 }
 

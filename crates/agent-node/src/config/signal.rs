@@ -24,8 +24,11 @@ pub enum Signal {
 /// A pressure condition of the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pressure {
+    /// `MemoryPressure`.
     Memory,
+    /// `DiskPressure`.
     Disk,
+    /// `PIDPressure`.
     Pid,
 }
 

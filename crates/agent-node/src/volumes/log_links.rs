@@ -19,7 +19,9 @@ const NAME_BYTES_MAX: usize = 255;
 
 /// The log of a run.
 pub struct Log {
+    /// The container's name in the pod.
     pub container: String,
+    /// Its run number, from 0.
     pub attempt: u32,
     /// The engine's id of the run.
     pub id: String,

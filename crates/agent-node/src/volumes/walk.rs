@@ -160,6 +160,7 @@ pub fn open_below(root: &impl std::os::fd::AsFd, path: &Path) -> nix::Result<Own
     )
 }
 
+/// Lists a directory that is open already.
 pub fn list(directory: &OwnedFd) -> io::Result<ReadDir> {
     fs::read_dir(at(directory, &OsString::new()))
 }

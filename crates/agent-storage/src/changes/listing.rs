@@ -50,6 +50,7 @@ impl Listing {
         walked.at("list", data).map(|_| unchanged)
     }
 
+    /// Reads fingerprints of eight bytes each, and ignores a remainder.
     pub fn from_bytes(bytes: &[u8]) -> Self {
         let mut all = Vec::from_iter(bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes));
         all.sort_unstable();

@@ -31,7 +31,7 @@ pub(crate) struct Unchanged {
 
 /// Changes a base that is unpacked in a directory which nobody else uses. The volume never holds both versions of a file, and tar unpacks
 /// into an empty directory, where no symlink can lead it out.
-pub async fn apply(data: &Path, changes: impl Stream<Item = Result<Vec<u8>>>) -> Result<()> {
+pub(crate) async fn apply(data: &Path, changes: impl Stream<Item = Result<Vec<u8>>>) -> Result<()> {
     let mut changes = pin!(changes);
     let (unchanged, first) = Unchanged::read(&mut changes).await?;
     let directory = data.to_owned();
@@ -46,12 +46,12 @@ pub async fn apply(data: &Path, changes: impl Stream<Item = Result<Vec<u8>>>) ->
 }
 
 impl Unchanged {
-    pub fn lines(&self) -> &[u8] {
+    pub(crate) fn lines(&self) -> &[u8] {
         &self.lines
     }
 
     /// The start of the changes, before their archive.
-    pub fn head(&self) -> impl AsyncRead + Unpin {
+    pub(crate) fn head(&self) -> impl AsyncRead + Unpin {
         AsyncReadExt::chain(self.lines(), &b"\n"[..])
     }
 

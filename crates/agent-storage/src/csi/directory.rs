@@ -28,7 +28,7 @@ const VOLUMES: &str = "plugins/kubernetes.io/csi";
 const DESCRIPTION: &str = "vol_data.json";
 
 /// If the pod mounts the kubelet's directory or a part of it: creates it on a shared mount, and starts to register drivers.
-pub async fn prepare(storage: &Arc<Storage>, pod: &Pod) -> Result<()> {
+pub(crate) async fn prepare(storage: &Arc<Storage>, pod: &Pod) -> Result<()> {
     let mut paths = pod.spec.volumes.iter().flat_map(|volume| &volume.host_path);
     let root = storage.config.kubelet_dir.clone();
     let Some(root) = root.filter(|root| paths.any(|one| Path::new(&absolute(&one.path)).starts_with(root)))

@@ -34,7 +34,7 @@ pub(super) struct Calls<'a> {
 }
 
 /// Idempotent.
-pub async fn publish(storage: &Arc<Storage>, wanted: &Wanted, record: &Use) -> Result<Published> {
+pub(crate) async fn publish(storage: &Arc<Storage>, wanted: &Wanted, record: &Use) -> Result<Published> {
     check_lifecycle(wanted)?;
     wait(storage, || storage.csi.socket(&wanted.source.driver)).await?;
     let calls = Calls::new(storage, wanted).await?;

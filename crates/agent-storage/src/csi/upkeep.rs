@@ -121,7 +121,7 @@ pub(super) async fn expand(calls: &Calls<'_>, publication: &Publication) -> Resu
 }
 
 /// The driver's figures for a volume that a pod of this node has.
-pub async fn usage(storage: &Storage, volume: &PersistentVolume) -> Result<VolumeUsage> {
+pub(crate) async fn usage(storage: &Storage, volume: &PersistentVolume) -> Result<VolumeUsage> {
     let name = volume.external().map(skep_api::CsiVolumeSource::unique_name);
     let is_it = |one: &&Publication| one.progress == Progress::Published && Some(one.unique_name()) == name;
     let publication = storage

@@ -20,7 +20,7 @@ const TOKEN_SECONDS: i64 = 3600;
 
 /// A pod's volume at a CSI driver.
 #[derive(Clone)]
-pub struct Wanted {
+pub(crate) struct Wanted {
     pub(super) pod: Arc<Pod>,
     /// The volume's name in the pod.
     pub(super) name: String,
@@ -32,7 +32,7 @@ pub struct Wanted {
 
 impl Wanted {
     /// `None` if the volume is of another sort, or its objects have not arrived.
-    pub fn of(storage: &Storage, pod: &Arc<Pod>, volume: &Volume) -> Option<Self> {
+    pub(crate) fn of(storage: &Storage, pod: &Arc<Pod>, volume: &Volume) -> Option<Self> {
         let (bound, source) = match pod.claim_of(volume) {
             Some(key) => {
                 let claim = storage.objects.claim(&key)?;

@@ -35,9 +35,13 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// The handles used by the copies.
 pub struct Handles {
+    /// Has the assigned volumes.
     pub storage: Arc<Storage>,
+    /// Gives a copy its address.
     pub addresses: Arc<PodAddresses>,
+    /// The node's conditions.
     pub health: Arc<NodeHealth>,
+    /// The connection to a server.
     pub link: Arc<Link>,
 }
 

@@ -5,7 +5,10 @@
 use std::io;
 
 use futures::{StreamExt, future::ready};
-use skep_agent_node::{Roster, spec::{self, ContainerLabels}};
+use skep_agent_node::{
+    Roster,
+    spec::{self, ContainerLabels},
+};
 use skep_agent_runtime::{Container, Runtime};
 use skep_proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel_up::Message as Up};
 use skep_sys_archive::{Destination, Packed, Root};

@@ -2,7 +2,11 @@
 
 mod context;
 
-use std::{io::{self, IsTerminal, Write}, path::{Path, PathBuf}, process::ExitCode};
+use std::{
+    io::{self, IsTerminal, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use anyhow::bail;
 use clap::Args;
@@ -10,8 +14,11 @@ use serde_json::Value;
 use skep_agent::reset::{Elsewhere, Found, Reset};
 use skep_agent_docker::Docker;
 use skep_agent_runtime::Runtime;
-use skep_client::{Context, format::{Table, size}};
 use skep_cli::output;
+use skep_client::{
+    Context,
+    format::{Table, size},
+};
 
 use super::server::DATA_DIR;
 

@@ -12,7 +12,7 @@ use skep_image_registry::{CopyOptions, Plan};
 use skep_upgrade::MANUAL_INSTALL;
 
 use super::progress;
-use crate::{commands::bundle::TrustArgs, output, args::write::{DryRun, Validate}};
+use crate::{commands::bundle::TrustArgs, output};
 
 #[derive(Args, Debug)]
 pub(super) struct StartArgs {
