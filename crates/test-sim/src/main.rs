@@ -4,10 +4,8 @@
 
 mod child;
 mod cluster;
-mod files;
 mod hermetic;
 mod mutant;
-mod net;
 mod parent;
 mod random;
 mod store;

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use skep_api::{ConfigMap, ObjectKey, Time};
 use skep_state::{Change, Entry, State};
-use tokio::time::{Instant, sleep};
+use skep_test_net::wait_until;
 
 use crate::hermetic;
 
 /// The longest time for any operation once the failures have ended.
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) fn entry(request_id: &str, changes: impl IntoIterator<Item = Change>) -> Entry {
     Entry {
@@ -34,10 +34,6 @@ pub(crate) fn has(state: &State, name: &str) -> bool {
 }
 
 /// Waits until a condition holds; panics with its name if it never does.
-pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !holds().await {
-        assert!(Instant::now() < deadline, "it never came to this: {what}");
-        sleep(Duration::from_millis(5)).await;
-    }
+pub(crate) async fn until(what: &str, holds: impl AsyncFnMut() -> bool) {
+    wait_until(TIMEOUT, what, holds).await;
 }

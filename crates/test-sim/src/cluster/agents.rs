@@ -11,6 +11,7 @@ use std::{
 use skep_agent::{AgentConfig, AgentError, ServerAddress, TlsFiles};
 use skep_net_kernel::Memory;
 use skep_pki::Wire;
+use skep_test_net::Alive;
 use tokio::{task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -19,7 +20,7 @@ use super::{
     invariants::{copies::Copies, volumes::Volumes},
     wires::Wires,
 };
-use crate::{net::Alive, trace::note};
+use crate::trace::note;
 
 /// How long an agent runs without its data directory.
 const WITHOUT_DATA: Duration = Duration::from_secs(20);

@@ -17,6 +17,7 @@ use skep_agent_runtime::{
     Container, ContainerEvent, ContainerEventKind, ContainerSpec, Credentials, EngineInfo, Exec, ExecSpec,
     FoundNetwork, ImageInfo, LogOptions, Network, Output, RunState, Runtime, RuntimeError, Usage,
 };
+use skep_test_net::Alive;
 use tokio::{
     sync::{broadcast, watch},
     time::sleep,
@@ -24,7 +25,7 @@ use tokio::{
 use tokio_stream::wrappers::BroadcastStream;
 
 use super::invariants::{copies::Copies, volumes::Volumes};
-use crate::{net::Alive, random, trace::note, world::now};
+use crate::{random, trace::note, world::now};
 
 /// Begins the names of images that do not exist.
 pub(super) const BROKEN: &str = "broken:";

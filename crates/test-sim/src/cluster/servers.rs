@@ -10,11 +10,12 @@ use std::{
 use skep_pki::Wire;
 use skep_server::{Begin, ClusterConfig, Ready, ServerConfig, ServerError};
 use skep_sys::file::{self, Durability};
+use skep_test_net::copy;
 use tokio::{sync::oneshot, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::wires::Wires;
-use crate::{files::copy, trace::note};
+use crate::trace::note;
 
 /// Timeout for a server to become ready: it may have to wait for others.
 const READY_WITHIN: Duration = Duration::from_secs(90);

@@ -3,10 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use skep_store::{MembershipError, Store};
+use skep_test_net::{Impairments, member};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Shared, servers::member};
-use crate::{net::Weather, random, trace::note};
+use super::Shared;
+use crate::{random, trace::note};
 
 /// Timeout of a membership change, which may wait for a quorum that does not exist.
 const CHANGE_LIMIT: Duration = Duration::from_secs(2);
@@ -48,7 +49,7 @@ impl Chaos {
                 20..40 => self.restart().await,
                 40..55 => self.cut().await,
                 55..70 => self.heal().await,
-                70..85 => self.change_weather().await,
+                70..85 => self.impair().await,
                 85..90 => self.transfer().await,
                 90..92 => self.renumber().await,
                 _ => self.change_members().await,
@@ -63,9 +64,9 @@ impl Chaos {
     pub(super) async fn calm(&mut self) {
         let servers = self.servers.read().await;
         servers.net.heal();
-        servers.net.set_weather(Weather {
-            delay: 100..300,
-            ..Weather::default()
+        servers.net.impair(Impairments {
+            delay_micros: 100..300,
+            ..Impairments::default()
         });
         drop(servers);
         while self.restart().await == "restart" {}
@@ -147,15 +148,15 @@ impl Chaos {
         "heal"
     }
 
-    async fn change_weather(&mut self) -> &'static str {
+    async fn impair(&mut self) -> &'static str {
         let slow = random::choose(&[300, 300, 3000, 15_000, 60_000]).unwrap_or(300);
-        let weather = Weather {
+        let impairments = Impairments {
             lost: random::choose(&[0, 0, 20, 150]).unwrap_or(0),
-            doubled: random::choose(&[0, 50, 200]).unwrap_or(0),
-            delay: 100..slow,
+            duplicated: random::choose(&[0, 50, 200]).unwrap_or(0),
+            delay_micros: 100..slow,
         };
-        self.servers.read().await.net.set_weather(weather);
-        "weather"
+        self.servers.read().await.net.impair(impairments);
+        "impairments"
     }
 
     async fn transfer(&mut self) -> &'static str {

@@ -12,6 +12,7 @@ use skep_api::ConfigMap;
 use skep_state::{Change, Verb};
 use skep_store::{ProposeError, Store};
 use skep_test_kit::config_map;
+use skep_test_net::Running;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout},
@@ -20,7 +21,6 @@ use tokio::{
 use super::{
     Shared,
     history::{Call, Came, History, What},
-    servers::Running,
 };
 use crate::{
     mutant::Mutant,

@@ -19,10 +19,10 @@ use std::{
 use chaos::Chaos;
 use clients::{Clients, REGISTERS};
 use invariants::{linearizable, no_write_lost, one_leader_a_term, watch_order};
-use servers::Servers;
 use skep_state::Change;
 use skep_store::Store;
 use skep_test_kit::config_map;
+use skep_test_net::Servers;
 use tokio::sync::RwLock;
 
 use crate::{
@@ -42,7 +42,7 @@ type Shared = Arc<RwLock<Servers>>;
 /// Runs a seed; returns its statistics.
 pub(crate) async fn run(root: &Path) -> String {
     let count = if random::permille(250) { 5 } else { 3 };
-    let servers = Servers::start(count, root).await;
+    let servers = servers::start(count, root).await;
     prepare(&servers.store(1)).await;
     let from = servers.store(1).state().revision();
     let servers: Shared = Arc::new(RwLock::new(servers));
@@ -60,7 +60,7 @@ pub(crate) async fn run(root: &Path) -> String {
 
     let history = clients.finish().await;
     let mut servers = servers.write().await;
-    servers.settle().await;
+    servers::settle(&mut servers).await;
     let told = format!(
         "{count} servers, {:.1} s, {} messages; {}; {}",
         hermetic::elapsed().as_secs_f64(),

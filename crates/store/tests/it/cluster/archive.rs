@@ -10,13 +10,9 @@ use std::{
 
 use skep_api::Kind;
 use skep_store::{BackupConfig, Member, OpenError, Store, StoreConfig, Successor, inspect, recover, restore};
+use skep_test_net::{Net, Servers, fast_directory, member};
 
-use super::{
-    has,
-    net::Net,
-    servers::{Servers, fast_directory, member},
-    until, write,
-};
+use super::{has, until, write};
 
 async fn three_with(names: &[&str], net: Net) -> Servers {
     let servers = Servers::start(3, net).await;

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use skep_test_net::{Net, Servers};
 use tokio::time::Instant;
 
-use super::{has, net::Net, servers::Servers, until, write};
+use super::{has, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_stops_hands_over_first() {

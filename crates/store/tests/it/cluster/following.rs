@@ -6,13 +6,9 @@ use skep_pki::Sealer;
 use skep_state::Change;
 use skep_store::{StoreConfig, Vault, VaultError};
 use skep_test_kit::config_map;
+use skep_test_net::{Impairments, Net, Servers};
 
-use super::{
-    entry, has,
-    net::{Net, Weather},
-    servers::Servers,
-    until, write,
-};
+use super::{entry, has, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_takes_writes_and_answers_as_the_leader_would() {
@@ -31,9 +27,9 @@ async fn a_follower_takes_writes_and_answers_as_the_leader_would() {
 async fn a_request_that_arrives_twice_is_carried_out_once_even_without_an_id() {
     let servers = Servers::start(3, Net::new(7)).await;
     let follower = servers.store(servers.follower().await);
-    servers.net.set_weather(Weather {
-        doubled: 1000,
-        ..Weather::default()
+    servers.net.impair(Impairments {
+        duplicated: 1000,
+        ..Impairments::default()
     });
     for number in 0..20 {
         let change = Change::create(config_map(&format!("w{number}")));

@@ -7,9 +7,10 @@ use skep_api::Kind;
 use skep_state::{ANSWERS_MAX, Change, DeleteOptions};
 use skep_store::{ProposeError, Store};
 use skep_test_kit::config_map;
+use skep_test_net::{Net, Servers};
 use tokio::time::sleep;
 
-use super::{entry, has, key, net::Net, servers::Servers, until};
+use super::{entry, has, key, until};
 
 /// Longer than the time after which a server retransmits a proposal.
 const PAST_RETRANSMISSION: Duration = Duration::from_secs(6);

@@ -9,13 +9,9 @@ use std::{
 };
 
 use skep_store::{Member, MembershipError, Role, StoreConfig};
+use skep_test_net::{Alive, Net, Servers, fast_directory, member};
 
-use super::{
-    TIMEOUT, has,
-    net::Net,
-    servers::{Servers, fast_directory, member},
-    until, write,
-};
+use super::{TIMEOUT, has, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_servers_know_all_servers() {
@@ -219,9 +215,7 @@ async fn a_server_that_has_moved_is_found_again() {
     let moved = servers.follower().await;
     servers.stop(moved).await;
     let elsewhere = Member::new(moved, format!("server-{moved}"), "elsewhere:7443");
-    let config = StoreConfig::new(servers.dir(moved))
-        .member(elsewhere.clone())
-        .transport(servers.net.wire(moved));
+    let config = StoreConfig::new(servers.dir(moved)).member(elsewhere.clone());
     servers.run_with(config).await;
     let leader = servers.store(servers.leader().await);
     until("the leader knows the new address", async || {
@@ -239,9 +233,14 @@ async fn a_server_of_another_cluster_is_refused() {
     let dir = fast_directory();
     let stranger = StoreConfig::new(dir.path())
         .member(member(2))
-        .transport(net.wire(2));
+        .transport(net.wire(2, Alive::default()));
     let stranger = skep_store::Store::open(stranger).await.unwrap();
-    net.listen("server-2:7443", &stranger, tokio::runtime::Handle::current());
+    net.listen(
+        "server-2:7443",
+        &stranger,
+        Alive::default(),
+        tokio::runtime::Handle::current(),
+    );
     let first = servers.store(1);
     first.add_learner(member(2)).await.unwrap();
     write(&first, "a", 10).await.unwrap();
@@ -266,7 +265,6 @@ async fn a_server_that_lost_its_directory_does_not_pass_for_the_one_it_was() {
     servers.add(&member(emptied));
     let config = StoreConfig::new(servers.dir(emptied))
         .member(member(emptied))
-        .transport(servers.net.wire(emptied))
         .join();
     servers.run_with(config).await;
     let store = servers.store(leader);
@@ -296,9 +294,7 @@ async fn a_server_that_has_joined_stays_with_its_cluster_whatever_it_is_told_lat
     servers.store(1).add_learner(member(2)).await.unwrap();
     servers.store(2).joined().await;
     servers.crash(2);
-    let config = StoreConfig::new(servers.dir(2))
-        .member(member(2))
-        .transport(servers.net.wire(2));
+    let config = StoreConfig::new(servers.dir(2)).member(member(2));
     servers.run_with(config).await;
     write(&servers.store(1), "a", 10).await.unwrap();
     until("it follows", async || has(&servers.store(2).state(), "a")).await;
@@ -322,11 +318,14 @@ async fn a_copy_of_a_server_takes_no_place_while_the_other_lives() {
     let moved = Member::new(original, format!("server-{original}"), "elsewhere:7443");
     let config = StoreConfig::new(dir.path())
         .member(moved.clone())
-        .transport(servers.net.wire(original));
+        .transport(servers.net.wire(original, Alive::default()));
     let copy = skep_store::Store::open(config).await.unwrap();
-    servers
-        .net
-        .listen("elsewhere:7443", &copy, tokio::runtime::Handle::current());
+    servers.net.listen(
+        "elsewhere:7443",
+        &copy,
+        Alive::default(),
+        tokio::runtime::Handle::current(),
+    );
     let living = tokio::time::timeout(TIMEOUT, copy.displaced()).await;
     assert_eq!(living, Ok(member(original)), "the copy is told who lives");
     servers.net.hang_up("elsewhere:7443");

@@ -5,22 +5,15 @@ mod failover;
 mod following;
 mod idempotence;
 mod members;
-mod net;
-mod servers;
 mod sites;
-
-use std::time::Duration;
 
 use skep_api::Object;
 use skep_state::{Change, Entry, Outcome};
 use skep_store::{ProposeError, Store};
 use skep_test_kit::{config_map, noise, start};
-use tokio::time::{Instant, sleep};
+use skep_test_net::{TIMEOUT, wait_until};
 
 use super::{has, key};
-
-/// Timeout for all waits, also on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn entry(request_id: &str, changes: impl IntoIterator<Item = Change>) -> Entry {
     Entry {
@@ -38,10 +31,6 @@ async fn write(store: &Store, name: &str, bytes: usize) -> Result<Vec<Outcome>, 
 }
 
 /// Waits until a condition holds; panics with its name if it never does.
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !holds().await {
-        assert!(Instant::now() < deadline, "it never came to this: {what}");
-        sleep(Duration::from_millis(5)).await;
-    }
+async fn until(what: &str, holds: impl AsyncFnMut() -> bool) {
+    wait_until(TIMEOUT, what, holds).await;
 }

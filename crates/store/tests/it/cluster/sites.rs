@@ -3,14 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use skep_store::{Member, StoreConfig};
+use skep_test_net::{Impairments, Net, Servers, member};
 use tokio::time::Instant;
 
-use super::{
-    has,
-    net::{Net, Weather},
-    servers::{Servers, member},
-    until, write,
-};
+use super::{has, until, write};
 
 /// Crashes the leader; returns the time until another server has taken a write.
 async fn fail_over(servers: &mut Servers) -> Duration {
@@ -40,9 +36,9 @@ async fn a_leader_is_replaced_although_each_flush_takes_400_ms() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_reads_writes_and_elects_over_links_of_600_ms() {
     let mut servers = Servers::start(3, Net::new(22)).await;
-    servers.net.set_weather(Weather {
-        delay: 290..310,
-        ..Weather::default()
+    servers.net.impair(Impairments {
+        delay_micros: 290_000..310_000,
+        ..Impairments::default()
     });
     let store = servers.store(servers.follower().await);
     until("a write succeeds", async || write(&store, "a", 10).await.is_ok()).await;
@@ -86,9 +82,7 @@ async fn servers_that_have_all_moved_meet_again_through_one_known_address() {
     (1..=3).for_each(|id| servers.crash(id));
     for member in &moved {
         let config = StoreConfig::new(servers.dir(member.id)).member(member.clone());
-        servers
-            .run_with(config.transport(servers.net.wire(member.id)))
-            .await;
+        servers.run_with(config).await;
     }
     let hints = BTreeSet::from(["nobody:7443".to_owned(), "new-1:7443".to_owned()]);
     until("the log has the new addresses", async || {
@@ -114,6 +108,6 @@ async fn a_server_that_has_moved_returns_to_a_leader_that_joined_meanwhile() {
     write(&servers.store(4), "a", 10).await.unwrap();
     let moved = Member::new(2, "server-2", "new-2:7443");
     let config = StoreConfig::new(servers.dir(2)).member(moved);
-    servers.run_with(config.transport(servers.net.wire(2))).await;
+    servers.run_with(config).await;
     until("it has caught up", async || has(&servers.store(2).state(), "a")).await;
 }

@@ -10,21 +10,13 @@ use std::{
     time::Duration,
 };
 
+use skep_test_net::{Running, Servers};
 use tokio::{
     task::JoinHandle,
     time::{sleep, timeout},
 };
 
-use crate::{
-    mutant::Mutant,
-    random,
-    store::{
-        Shared,
-        servers::{Running, Servers},
-    },
-    trace::note,
-    world::until,
-};
+use crate::{mutant::Mutant, random, store::Shared, trace::note, world::until};
 
 const WATCHERS: u64 = 3;
 

@@ -1,15 +1,22 @@
-//! Copies directories: what remains on a disk after a crash.
+//! The directories of servers, and their copies: what remains on a disk after a crash.
 
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
 
+use tempfile::TempDir;
+
+/// A directory in memory if possible: these tests are not about disks.
+pub fn fast_directory() -> TempDir {
+    TempDir::new_in("/dev/shm").unwrap_or_else(|_| tempfile::tempdir().unwrap())
+}
+
 /// Copies a directory with its content, except for sockets.
 ///
 /// # Panics
 /// If a file cannot be copied or disappears: then a thread of a crashed server is still running.
-pub(crate) fn copy(from: &Path, to: &Path) {
+pub fn copy(from: &Path, to: &Path) {
     copy_all(from, to).unwrap_or_else(|(path, error)| panic!("{} cannot be copied: {error}", path.display()));
 }
 
