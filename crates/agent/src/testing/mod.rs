@@ -11,11 +11,10 @@ mod limit_tests;
 mod membership_tests;
 mod network_tests;
 mod offline_tests;
-mod runtime;
 mod scene;
 mod server;
 mod token_tests;
 
 pub(crate) use cluster::FakeCluster;
-pub(crate) use runtime::FakeRuntime;
 pub(crate) use server::FakeServer;
+pub(crate) use skep_test_engine::FakeRuntime;

@@ -16,7 +16,7 @@ use tokio::{task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    engine::{Door, Engine},
+    engine::Engine,
     invariants::{copies::Copies, volumes::Volumes},
     wires::Wires,
 };
@@ -114,12 +114,9 @@ impl Agents {
         let config = AgentConfig { wire, ..config };
         let alive = Alive::default();
         let shutdown = CancellationToken::new();
-        let door = Door {
-            engine: machine.engine.clone(),
-            alive: alive.clone(),
-        };
+        let runtime = machine.engine.connect(alive.clone());
         let network = machine.network.clone();
-        let runs = skep_agent::run_with(config, Arc::new(door), network, shutdown.clone());
+        let runs = skep_agent::run_with(config, Arc::new(runtime), network, shutdown.clone());
         let ended = tokio::spawn(watched(node.to_owned(), runs, shutdown.clone()));
         machine.running = Some(Running {
             alive,
@@ -141,13 +138,10 @@ impl Agents {
         let wire = Wire::through(self.wires.begin(node));
         let alive = Alive::default();
         let shutdown = CancellationToken::new();
-        let door = Door {
-            engine: machine.engine.clone(),
-            alive: alive.clone(),
-        };
+        let runtime = machine.engine.connect(alive.clone());
         let config = AgentConfig { wire, ..config };
         let network = machine.network.clone();
-        let runs = skep_agent::run_with(config, Arc::new(door), network, shutdown.clone());
+        let runs = skep_agent::run_with(config, Arc::new(runtime), network, shutdown.clone());
         let runs = tokio::spawn(runs);
         sleep(WITHOUT_DATA).await;
         alive.end();
