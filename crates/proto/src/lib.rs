@@ -2,6 +2,7 @@
 //! crates can use the messages without depending on tonic and tokio.
 
 mod changes;
+pub mod error_messages;
 mod flow;
 pub mod pod_messages;
 pub mod request;

@@ -5,6 +5,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use skep_api::Kind;
 use skep_grpc::status;
+use skep_proto::error_messages;
 use tonic::Code;
 
 use crate::{Response, protobuf::EncodeError, response};
@@ -139,17 +140,17 @@ impl ApiError {
 
     /// The message of an invalid object ends with its causes, which have gained Kubernetes' words.
     fn restate_causes(&mut self) {
-        const INVALID: &str = " is invalid:";
         let causes = &self.details.causes;
-        let Some(at) = self.message.find(INVALID).filter(|_| !causes.is_empty()) else {
+        let Some(subject) = error_messages::parse_invalid(&self.message).filter(|_| !causes.is_empty())
+        else {
             return;
         };
-        self.message.truncate(at + INVALID.len());
-        for Cause { field, message, .. } in causes {
-            let bullet = if causes.len() == 1 { " " } else { "\n* " };
+        let lines = causes.iter().map(|Cause { field, message, .. }| {
             let colon = if field.is_empty() { "" } else { ": " };
-            self.message.extend([bullet, field, colon, message]);
-        }
+            format!("{field}{colon}{message}")
+        });
+        let lines: Vec<String> = lines.collect();
+        self.message = error_messages::invalid(subject, &lines);
     }
 
     /// Names the kind of the object in the details.

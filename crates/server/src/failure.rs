@@ -2,7 +2,7 @@
 
 use skep_api::{FieldError, Kind, ObjectKey, Reason};
 use skep_grpc::status;
-use skep_proto::{ErrorDetail, ObjectRef};
+use skep_proto::{ErrorDetail, ObjectRef, error_messages};
 use skep_server_rest::ApiError;
 use skep_state::Refusal;
 use tonic::{Code, Status};
@@ -191,14 +191,7 @@ fn invalid_message(kind: Option<Kind>, key: &ObjectKey, causes: &[FieldError]) -
     } else {
         format!(" \"{}\"", key.name)
     };
-    match causes {
-        [] => format!("{what}{name} is invalid"),
-        [cause] => format!("{what}{name} is invalid: {cause}"),
-        causes => {
-            let lines: Vec<String> = causes.iter().map(|cause| format!("\n* {cause}")).collect();
-            format!("{what}{name} is invalid:{}", lines.concat())
-        }
-    }
+    error_messages::invalid(&format!("{what}{name}"), causes)
 }
 
 impl From<Failure> for Status {
@@ -239,7 +232,7 @@ impl From<Refusal> for Failure {
             Refusal::AlreadyExists { kind, key } => Self::AlreadyExists(kind, key),
             Refusal::NotFound { kind, key } => Self::NotFound(kind, key),
             Refusal::Conflict { kind, key, why } => Self::Conflict(kind, key, why),
-            Refusal::Namespace { namespace, why } if why == "does not exist" => {
+            Refusal::Namespace { namespace, .. } if refusal.is_namespace_missing() => {
                 Self::NotFound(Kind::Namespace, ObjectKey::cluster(namespace))
             }
             Refusal::Namespace { namespace, why } => Self::Forbidden(

@@ -10,6 +10,10 @@ use crate::{Format, Sent};
 /// The first format whose log names the authors of changes.
 const AUTHORS_SINCE: u32 = 5;
 
+/// The causes of [`Refusal::Namespace`]. They are text in released formats, and must not change.
+const NAMESPACE_MISSING: &str = "does not exist";
+const NAMESPACE_TERMINATING: &str = "is being deleted";
+
 /// An entry of the log: a batch of changes, each accepted or refused on its own.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -229,6 +233,27 @@ pub enum Refusal {
     Invalid(String),
 }
 
+impl Refusal {
+    /// Whether the change was refused because its namespace does not exist.
+    pub fn is_namespace_missing(&self) -> bool {
+        matches!(self, Self::Namespace { why, .. } if why == NAMESPACE_MISSING)
+    }
+
+    pub(crate) fn namespace_missing(namespace: &str) -> Self {
+        Self::Namespace {
+            namespace: namespace.to_owned(),
+            why: NAMESPACE_MISSING.to_owned(),
+        }
+    }
+
+    pub(crate) fn namespace_terminating(namespace: &str) -> Self {
+        Self::Namespace {
+            namespace: namespace.to_owned(),
+            why: NAMESPACE_TERMINATING.to_owned(),
+        }
+    }
+}
+
 impl Verb {
     /// The first format whose log may contain this verb. If only the behaviour of a verb changes, its code checks
     /// [`crate::State::format`] instead.
@@ -319,6 +344,23 @@ impl Precondition {
         Self {
             uid: Some(meta.uid.clone()).filter(|uid| !uid.is_empty()),
             revision: Some(meta.revision()).filter(|revision| *revision > 0),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Refusal;
+
+    #[test]
+    fn the_cause_of_a_namespace_refusal_is_read_as_it_was_written() {
+        for (refusal, why, is_missing) in [
+            (Refusal::namespace_missing("a"), "does not exist", true),
+            (Refusal::namespace_terminating("a"), "is being deleted", false),
+        ] {
+            let text = format!("namespace a {why}: nothing can be created in it");
+            assert_eq!(refusal.to_string(), text);
+            assert_eq!(refusal.is_namespace_missing(), is_missing);
         }
     }
 }

@@ -6,7 +6,8 @@ use skep_agent_node::{Machine, PodAddresses, Roster, config::AgentConfig};
 use skep_agent_runtime::Runtime;
 use skep_agent_storage::Storage;
 use skep_proto::{
-    OpenTunnel, TunnelDown, TunnelError, TunnelUp, open_tunnel::Purpose, tunnel_up::Message as Up,
+    OpenTunnel, TunnelDown, TunnelError, TunnelUp, error_messages::UNKNOWN_PURPOSE, open_tunnel::Purpose,
+    tunnel_up::Message as Up,
 };
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_stream::wrappers::ReceiverStream;
@@ -111,8 +112,7 @@ async fn serve(
         }
         Some(Purpose::Ping(task)) => ping::serve(&mut tunnel, task).await,
         Some(Purpose::Blob(_)) => blob::serve(&mut tunnel).await,
-        // Servers recognize an older agent by this message.
-        None => Err(Refusal::new("BadRequest", "the stream has no purpose")),
+        None => Err(Refusal::new("BadRequest", UNKNOWN_PURPOSE)),
     };
     if let Err(Refusal { reason, message }) = served {
         tunnel

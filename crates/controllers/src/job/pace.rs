@@ -71,18 +71,22 @@ pub(super) fn step(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result: &m
 fn start_or_suspend(job: &mut Job, now: Time, result: &mut Reconciled) {
     let was_suspended = Condition::is_true(&job.status.conditions, SUSPENDED);
     if job.spec.is_suspended() != was_suspended {
-        let (status, reason, message) = if job.spec.is_suspended() {
-            (ConditionStatus::True, "JobSuspended", "Job suspended")
+        let (status, reason, event, message) = if job.spec.is_suspended() {
+            (
+                ConditionStatus::True,
+                "JobSuspended",
+                "Suspended",
+                "Job suspended",
+            )
         } else {
-            (ConditionStatus::False, "JobResumed", "Job resumed")
+            (ConditionStatus::False, "JobResumed", "Resumed", "Job resumed")
         };
         let condition = Condition {
             last_transition_time: Some(now.whole_secs()),
             ..Condition::new(SUSPENDED, status, reason, message)
         };
         Condition::set(&mut job.status.conditions, condition);
-        let reason = reason.trim_start_matches("Job");
-        result.events.push(EventNote::normal(job, NAME, reason, message));
+        result.events.push(EventNote::normal(job, NAME, event, message));
     }
     if job.spec.is_suspended() {
         job.status.start_time = None;

@@ -1,4 +1,5 @@
 //! The messages, and their compatibility with released clients.
 
+mod error_messages;
 mod pod_messages;
 mod released_calls;

@@ -11,23 +11,20 @@ mod volume;
 
 use std::{sync::Arc, time::Duration};
 
-pub(crate) use blob::blob_here;
-pub(crate) use exec::{Inputs, exec, exec_here};
-pub(crate) use logs::{logs, logs_here};
-pub(crate) use ping::{ping, ping_ends, ping_here};
-use skep_proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
+use skep_proto::{OpenTunnel, TunnelError, error_messages::UNKNOWN_PURPOSE, open_tunnel::Purpose};
 use tonic::{Code, Status};
-pub(crate) use volume::volume_node;
 
 pub(crate) use self::forward::{exec_elsewhere, logs_elsewhere, ping_elsewhere, session_holder};
 use self::{target::Target, tunnels::Tunnels};
 use crate::{agents::Agents, failure::Failure, replica::Replica, streams::tunnels::Tunnel};
+pub(crate) use blob::blob_here;
+pub(crate) use exec::{Inputs, exec, exec_here};
+pub(crate) use logs::{logs, logs_here};
+pub(crate) use ping::{ping, ping_ends, ping_here};
+pub(crate) use volume::volume_node;
 
 /// Timeout for the agent to open a tunnel.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// What agents of every release answer to a kind of tunnel that they do not know.
-const UNKNOWN_PURPOSE: &str = "the stream has no purpose";
 
 /// Opens streams to pods and nodes, on whichever server their agent is connected to.
 pub(crate) struct Streams {

@@ -76,13 +76,9 @@ fn well_named(object: &Object) -> Result<(), Refusal> {
 }
 
 fn open_namespace(state: &State, namespace: &str) -> Result<(), Refusal> {
-    let refused = |why: &str| Refusal::Namespace {
-        namespace: namespace.to_owned(),
-        why: why.to_owned(),
-    };
     match state.get::<Namespace>(&ObjectKey::cluster(namespace)) {
-        None => Err(refused("does not exist")),
-        Some(namespace) if namespace.metadata.is_deleting() => Err(refused("is being deleted")),
+        None => Err(Refusal::namespace_missing(namespace)),
+        Some(found) if found.metadata.is_deleting() => Err(Refusal::namespace_terminating(namespace)),
         Some(_) => Ok(()),
     }
 }

@@ -307,10 +307,7 @@ fn image_failure(
     }
     reason(
         "ImagePullBackOff",
-        &format!(
-            "Back-off pulling image \"{}\": {}",
-            container.image, failure.message
-        ),
+        &pod_messages::pull_back_off(&container.image, &failure.message),
     )
 }
 

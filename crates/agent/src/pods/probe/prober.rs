@@ -5,6 +5,7 @@ use std::{collections::HashMap, sync::Arc};
 use skep_agent_node::{Note, clock};
 use skep_agent_runtime::ContainerId;
 use skep_api::{Probe, Time};
+use skep_proto::pod_messages;
 use tokio::{
     sync::{Semaphore, mpsc},
     task::JoinSet,
@@ -190,7 +191,7 @@ impl Watched {
             CheckError::Failed(_) => "failed",
             CheckError::NotRun(_) => "errored",
         };
-        let message = format!("{} probe {how}: {no}", kind.title());
+        let message = pod_messages::unhealthy(kind.title(), how, no);
         let now = clock::steady();
         let is_told = self
             .told

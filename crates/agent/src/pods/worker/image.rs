@@ -9,7 +9,7 @@ use std::{
 use skep_agent_node::spec::{Sources, pull_credentials};
 use skep_agent_runtime::{ImageInfo, RuntimeError};
 use skep_api::{Container, ImagePullPolicy, Secret, image::Reference};
-use skep_proto::pod_messages::PULL_FAILED;
+use skep_proto::pod_messages;
 
 use super::{
     execute::{Done, Job},
@@ -131,12 +131,7 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
         Err(error) => {
             let problem = Problem::image(&error);
             if !problem.passing {
-                job.note(
-                    name,
-                    true,
-                    "Failed",
-                    format!("{PULL_FAILED} \"{image}\": {error}"),
-                );
+                job.note(name, true, "Failed", pod_messages::pull_failed(image, &error));
             }
             Err(problem)
         }

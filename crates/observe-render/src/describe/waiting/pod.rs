@@ -5,7 +5,7 @@ use skep_api::{
     ContainerStatus, Event, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, Probe, Time,
     duration,
 };
-use skep_proto::pod_messages::{PULL_FAILED, back_off, parse_back_off};
+use skep_proto::pod_messages::{back_off, is_about_probe, is_pull_failed, parse_back_off, parse_pull_cause};
 use skep_state::State;
 
 use super::source;
@@ -245,9 +245,9 @@ impl View<'_> {
 
     /// A failed image pull, in the engine's words.
     fn image(&self, title: &str, container: &Container, message: String) -> String {
-        let said = self.last_event(container, |event| event.message.starts_with(PULL_FAILED));
+        let said = self.last_event(container, |event| is_pull_failed(&event.message));
         let said = said.map(|event| event.message.trim().to_owned());
-        let words = message.split_once(": ").map_or("", |(_, words)| words);
+        let words = parse_pull_cause(&message).unwrap_or_default();
         let said = said.filter(|said| words.is_empty() || !said.contains(words));
         let tried = self.last_event(container, |event| event.reason == "Pulling");
         let tried = tried.map(|event| {
@@ -291,7 +291,7 @@ impl View<'_> {
             container.name,
             question(probe)
         );
-        let failure = |event: &Event| event.reason == "Unhealthy" && event.message.starts_with(title);
+        let failure = |event: &Event| event.reason == "Unhealthy" && is_about_probe(&event.message, title);
         match self.last_event(container, failure) {
             Some(event) => {
                 let times = if event.count > 1 {
