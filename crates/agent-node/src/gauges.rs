@@ -37,7 +37,9 @@ impl Disk {
 /// Process ids.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pids {
+    /// The limit of the kernel.
     pub max: u64,
+    /// By processes and threads.
     pub used: u64,
 }
 
