@@ -1,29 +1,36 @@
 //! Arguments that describe this machine as a node, for `skep agent` and `skep up`.
 
+#[cfg(test)]
+mod tests;
+mod values;
+
 use std::{
-    collections::BTreeMap,
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use skep_agent::{
-    AgentConfig, Amount, CpuManager, DeviceDeclaration, DomainServers, EvictionConfig, GpuConfig,
-    ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, Signal, SoftThreshold, parse_grace_periods,
-    parse_thresholds,
+    AgentConfig, CpuManager, DeviceDeclaration, DomainServers, EvictionConfig, GpuConfig, ImageGcThresholds,
+    IngressConfig, NodeIp, PodNetwork, SoftThreshold,
 };
 use skep_api::{
-    Quantity, ResourceList, Taint, duration, names, node_label,
+    Quantity, ResourceList, Taint, duration, node_label,
     well_known::{POOL, ZONE},
 };
 use skep_cli::parse_taint;
-use skep_observe_metrics::report::{INTERVAL_MAX, INTERVAL_MIN};
+
+use self::values::{Connector, CpuList, CpuPolicy, Periods, Thresholds};
 
 /// The most GPUs that can be declared, and the most containers that can share one.
 const GPUS_MAX: u32 = 64;
 
 /// This program, also after its file was replaced.
 const CHECKPOINT_CHECK: [&str; 3] = ["/proc/self/exe", "agent", "check-checkpoint"];
+
+const NODE: &str = "The node";
+const DEVICES: &str = "Devices and CPUs";
+const PRESSURE: &str = "When the node runs short";
 
 /// Describes this machine as a node.
 #[derive(Args, Clone, Debug)]
@@ -36,31 +43,31 @@ pub(crate) struct NodeArgs {
     accept_engine: Option<String>,
     /// Address at which other nodes reach this one [default: the source address of its connection to the server; with a
     /// local server, that of the default route]
-    #[arg(long, value_name = "IP", value_parser = node_ip, help_heading = NODE)]
+    #[arg(long, value_name = "IP", value_parser = values::node_ip, help_heading = NODE)]
     node_ip: Option<IpAddr>,
     /// Take the node's address from this interface, also when it changes
-    #[arg(long, value_name = "NAME", value_parser = interface, conflicts_with = "node_ip", help_heading = NODE)]
+    #[arg(long, value_name = "NAME", value_parser = values::interface, conflicts_with = "node_ip", help_heading = NODE)]
     node_interface: Option<String>,
     /// Label of the node, KEY=VALUE; can be repeated
-    #[arg(long = "label", value_name = "LABEL", value_parser = label, value_delimiter = ',', help_heading = NODE)]
+    #[arg(long = "label", value_name = "LABEL", value_parser = values::label, value_delimiter = ',', help_heading = NODE)]
     labels: Vec<(String, String)>,
     /// Taint of the node at registration, KEY[=VALUE]:EFFECT; can be repeated
     #[arg(long = "taint", value_name = "TAINT", value_parser = parse_taint, value_delimiter = ',', help_heading = NODE)]
     taints: Vec<Taint>,
     /// Node pool: the label skep.io/pool
-    #[arg(long, value_name = "NAME", value_parser = value, help_heading = NODE)]
+    #[arg(long, value_name = "NAME", value_parser = values::value, help_heading = NODE)]
     pool: Option<String>,
     /// Zone: the label topology.kubernetes.io/zone
-    #[arg(long, value_name = "NAME", value_parser = value, help_heading = NODE)]
+    #[arg(long, value_name = "NAME", value_parser = values::value, help_heading = NODE)]
     zone: Option<String>,
     /// Machine type: the label node.kubernetes.io/instance-type [default: as reported by the firmware]
-    #[arg(long, value_name = "NAME", value_parser = value, help_heading = NODE)]
+    #[arg(long, value_name = "NAME", value_parser = values::value, help_heading = NODE)]
     instance_type: Option<String>,
     /// Maximum number of pods
     #[arg(long, value_name = "NUMBER", default_value_t = 110, help_heading = NODE)]
     max_pods: u32,
     /// Time between readings of resource usage, from 1s to 1m
-    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = metrics_interval, help_heading = NODE)]
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = values::metrics_interval, help_heading = NODE)]
     metrics_interval: Duration,
     /// Serve this node's /metrics here, over HTTP and without authentication
     #[arg(long, value_name = "IP:PORT", help_heading = NODE)]
@@ -69,10 +76,10 @@ pub(crate) struct NodeArgs {
     #[arg(long, value_name = "PORT", default_value_t = 7450, help_heading = NODE)]
     registry_port: u16,
     /// Directory whose pods/ and containers/ get links to the logs of containers, for log shippers; none for no links
-    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = directory_or_none, help_heading = NODE)]
+    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = values::directory_or_none, help_heading = NODE)]
     pod_log_dir: String,
     /// Directory that the manifests of CSI drivers take for the kubelet's; none for no CSI drivers. Untouched until a pod mounts it
-    #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = directory_or_none, help_heading = NODE)]
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = values::directory_or_none, help_heading = NODE)]
     kubelet_dir: String,
     /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
     #[arg(long, value_name = "ID", help_heading = NODE)]
@@ -97,14 +104,14 @@ pub(crate) struct NodeArgs {
     #[arg(long, conflicts_with_all = ["ingress_http", "ingress_https"], help_heading = NODE)]
     no_ingress: bool,
     /// Resources reserved for the system, such as cpu=500m,memory=1Gi,ephemeral-storage=5Gi
-    #[arg(long, value_name = "AMOUNTS", value_parser = amount, value_delimiter = ',', help_heading = NODE)]
+    #[arg(long, value_name = "AMOUNTS", value_parser = values::amount, value_delimiter = ',', help_heading = NODE)]
     system_reserved: Vec<(String, Quantity)>,
     /// Devices that pods can request: NAME=PATH[,PATH...], or NAME=COUNT for things without a file; PATH*COUNT lets COUNT
     /// containers share a device
     #[arg(long = "device", value_name = "DEVICES", help_heading = DEVICES)]
     devices: Vec<DeviceDeclaration>,
     /// GPUs that pods can request as nvidia.com/gpu, by id or index [default: detected]
-    #[arg(long = "gpu", value_name = "ID", value_delimiter = ',', value_parser = gpu, help_heading = DEVICES)]
+    #[arg(long = "gpu", value_name = "ID", value_delimiter = ',', value_parser = values::gpu, help_heading = DEVICES)]
     gpu_ids: Vec<String>,
     /// Number of GPUs, from index 0 on; 0 disables detection
     #[arg(long, value_name = "NUMBER", conflicts_with = "gpu_ids", value_parser = clap::value_parser!(u32).range(..=i64::from(GPUS_MAX)), help_heading = DEVICES)]
@@ -141,66 +148,6 @@ pub(crate) struct NodeArgs {
     /// Disk usage in percent below which removal stops
     #[arg(long, value_name = "PERCENT", default_value_t = 80, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = PRESSURE)]
     image_gc_low_threshold: u8,
-}
-
-/// Eviction thresholds.
-#[derive(Clone, Debug)]
-struct Thresholds(BTreeMap<Signal, Amount>);
-
-impl std::str::FromStr for Thresholds {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        parse_thresholds(text).map(Self)
-    }
-}
-
-/// Grace periods of soft thresholds.
-#[derive(Clone, Debug)]
-struct Periods(BTreeMap<Signal, Duration>);
-
-impl std::str::FromStr for Periods {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        parse_grace_periods(text).map(Self)
-    }
-}
-
-const NODE: &str = "The node";
-const DEVICES: &str = "Devices and CPUs";
-const PRESSURE: &str = "When the node runs short";
-
-/// Who connects pods.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Connector {
-    /// skep, with Services, policies and names of the cluster
-    #[default]
-    Skep,
-    /// The container engine, on a bridge
-    Engine,
-}
-
-/// The policy for exclusive CPUs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum CpuPolicy {
-    /// All containers share all CPUs
-    #[default]
-    None,
-    /// Containers with whole CPUs in Guaranteed pods get exclusive ones
-    Static,
-}
-
-/// CPU numbers, such as `0-1,4`.
-#[derive(Clone, Debug)]
-struct CpuList(std::collections::BTreeSet<u32>);
-
-impl std::str::FromStr for CpuList {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        skep_agent::parse_cpu_list(text).map(Self)
-    }
 }
 
 impl NodeArgs {
@@ -339,211 +286,5 @@ impl NodeArgs {
             None if self.gpu_ids.is_empty() => None,
             None => Some(self.gpu_ids.clone()),
         }
-    }
-}
-
-/// Parses an address that another machine could reach.
-fn node_ip(text: &str) -> Result<IpAddr, String> {
-    let address: IpAddr = text.parse().map_err(|_| "write an IP address of this machine")?;
-    let is_of_link = match address {
-        IpAddr::V4(address) => address.is_broadcast(),
-        IpAddr::V6(address) => address.is_unicast_link_local(),
-    };
-    if address.is_loopback() || address.is_unspecified() || address.is_multicast() || is_of_link {
-        return Err("other nodes cannot reach it: write the address of a network interface".to_owned());
-    }
-    Ok(address)
-}
-
-fn directory_or_none(text: &str) -> Result<String, String> {
-    if text == "none" || text.starts_with('/') {
-        return Ok(text.to_owned());
-    }
-    Err("write an absolute path, or none".to_owned())
-}
-
-/// Parses the name of a network interface, which need not exist yet.
-fn interface(text: &str) -> Result<String, String> {
-    if !(1..=15).contains(&text.len()) || text.contains(['/', ':', ' ']) {
-        return Err("write the name of an interface, as `ip link` shows it".to_owned());
-    }
-    Ok(text.to_owned())
-}
-
-/// Parses `KEY=VALUE`.
-fn label(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("write KEY=VALUE")?;
-    match node_label::problem(key, value) {
-        Some(problem) => Err(format!("{key} {problem}")),
-        None => Ok((key.to_owned(), value.to_owned())),
-    }
-}
-
-/// Parses a non-empty label value.
-fn value(text: &str) -> Result<String, String> {
-    match names::label_value(text) {
-        _ if text.is_empty() => Err("is empty".to_owned()),
-        Some(problem) => Err(problem),
-        None => Ok(text.to_owned()),
-    }
-}
-
-/// Parses `cpu=500m`.
-fn amount(text: &str) -> Result<(String, Quantity), String> {
-    const KNOWN: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
-    let (name, amount) = text
-        .split_once('=')
-        .ok_or("write NAME=AMOUNT, such as memory=1Gi")?;
-    if !KNOWN.contains(&name) {
-        return Err(format!(
-            "`{name}` cannot be kept back: write {}",
-            KNOWN.join(", ")
-        ));
-    }
-    let amount: Quantity = amount.parse().map_err(|error| format!("{name}: {error}"))?;
-    if amount.is_negative() {
-        return Err(format!("{name}: {amount} is below 0"));
-    }
-    Ok((name.to_owned(), amount))
-}
-
-/// Parses a GPU's id, `GPU-…` or an index.
-fn gpu(text: &str) -> Result<String, String> {
-    let fits = |c: char| c.is_ascii_alphanumeric() || c == '-';
-    if text.is_empty() || !text.chars().all(fits) {
-        return Err("write ids as `nvidia-smi -L` shows them, or indexes".to_owned());
-    }
-    Ok(text.to_owned())
-}
-
-fn metrics_interval(text: &str) -> Result<Duration, String> {
-    let interval =
-        Some(duration::parse(text)?).filter(|interval| (INTERVAL_MIN..=INTERVAL_MAX).contains(interval));
-    interval.ok_or_else(|| "must be between 1s and 1m".to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::Parser;
-
-    use super::*;
-
-    #[derive(Parser)]
-    struct Line {
-        #[command(flatten)]
-        node: NodeArgs,
-    }
-
-    fn config(line: &str) -> Result<AgentConfig, String> {
-        let words = std::iter::once("agent").chain(line.split_whitespace());
-        let line = Line::try_parse_from(words).map_err(|error| error.to_string())?;
-        line.node.check().map_err(|error| error.to_string())?;
-        let mut config = AgentConfig::default();
-        line.node.apply(&mut config);
-        Ok(config)
-    }
-
-    #[test]
-    fn a_line_says_what_the_machine_is() {
-        let config = config(
-            "--pool gpu --zone a --label disk=fast,rack=1 --taint gpu=yes:NoSchedule --system-reserved cpu=500m,memory=1Gi \
-             --device example.com/serial=/dev/ttyS0,/dev/ttyS1 --device example.com/licence=3 --gpus 2 --gpu-shares 4 \
-             --cpu-manager static --reserved-cpus 0-1",
-        )
-        .unwrap();
-        let label = |key: &str| config.labels.get(key).map(String::as_str);
-        assert_eq!(label("skep.io/pool"), Some("gpu"));
-        assert_eq!(label("topology.kubernetes.io/zone"), Some("a"));
-        assert_eq!((label("disk"), label("rack")), (Some("fast"), Some("1")));
-        assert_eq!(config.taints[0].key, "gpu");
-        assert_eq!(config.system_reserved["cpu"], Quantity::from_millis(500));
-        assert_eq!(config.devices.len(), 2);
-        assert_eq!(config.gpus.declared, Some(vec!["0".to_owned(), "1".to_owned()]));
-        assert_eq!(config.gpus.shares, 4);
-        assert_eq!(config.cpu_manager, CpuManager::Static);
-        assert_eq!(config.reserved_cpus.unwrap().len(), 2);
-    }
-
-    #[test]
-    fn what_makes_no_sense_is_refused_before_anything_starts() {
-        for (line, part) in [
-            ("--label disk", "KEY=VALUE"),
-            ("--label node-role.kubernetes.io/master=x", "protected"),
-            ("--node-ip 127.0.0.1", "cannot reach"),
-            ("--node-ip fe80::1", "cannot reach"),
-            ("--node-ip 10.0.0.2 --node-interface eth0", "cannot be used with"),
-            ("--node-interface 10.0.0.0/24", "ip link"),
-            ("--pool a/b", "letters"),
-            ("--taint gpu=yes", "EFFECT"),
-            ("--taint gpu:Never", "is no effect"),
-            ("--system-reserved pods=3", "cannot be kept back"),
-            ("--system-reserved cpu=-1", "below 0"),
-            ("--device serial=/dev/ttyS0", "example.com/serial"),
-            ("--device a.b/c=1 --device a.b/c=2", "declared twice"),
-            ("--gpu 0 --gpus 1", "cannot be used with"),
-            ("--gpu-shares 0", "1..=64"),
-            ("--gpu a/b", "nvidia-smi"),
-            ("--reserved-cpus x", "0-2,5"),
-            ("--cpu-manager dynamic", "static"),
-            ("--eviction-hard memory<1", "memory.available"),
-            (
-                "--eviction-soft memory.available<1Gi",
-                "--eviction-soft-grace-period",
-            ),
-            (
-                "--eviction-soft memory.available<1Gi --eviction-soft-grace-period pid.available=1s",
-                "lacks memory.available",
-            ),
-            ("--image-gc-high-threshold 80", "must be below"),
-            ("--image-gc-high-threshold 101", "0..=100"),
-        ] {
-            let error = config(line).unwrap_err();
-            assert!(error.contains(part), "{line}: {error}");
-        }
-    }
-
-    #[test]
-    fn a_node_serves_ingresses_where_skep_connects_pods_unless_it_is_told_not_to() {
-        let ingress = |line: &str| config(line).unwrap().ingress;
-        assert_eq!(ingress("--pod-network engine"), None);
-        assert_eq!(ingress("--pod-network skep"), Some(IngressConfig::default()));
-        assert_eq!(ingress("--pod-network skep --no-ingress"), None);
-        let http = ingress("--pod-network skep --ingress-http 10.0.0.1:8080")
-            .unwrap()
-            .http;
-        assert_eq!(http.to_string(), "10.0.0.1:8080");
-    }
-
-    #[test]
-    fn thresholds_take_the_place_of_the_usual_ones() {
-        let line = "--eviction-hard memory.available<5% --eviction-soft memory.available<1Gi \
-                    --eviction-soft-grace-period memory.available=90s --eviction-max-pod-grace-period 10 \
-                    --image-gc-high-threshold 70 --image-gc-low-threshold 60";
-        let eviction = config(line).unwrap().eviction;
-        assert_eq!(
-            eviction.hard,
-            BTreeMap::from([(Signal::MemoryAvailable, Amount::Share(500))])
-        );
-        assert_eq!(
-            eviction.soft[&Signal::MemoryAvailable].grace,
-            Duration::from_secs(90)
-        );
-        assert_eq!(eviction.pod_grace_max, Duration::from_secs(10));
-        assert!(config("--eviction-hard none").unwrap().eviction.hard.is_empty());
-    }
-
-    #[test]
-    fn without_a_word_gpus_are_looked_for_and_memory_is_kept_back() {
-        let config = config("").unwrap();
-        let expected = AgentConfig {
-            ingress: Some(IngressConfig::default()),
-            netd_program: Some("/proc/self/exe".into()),
-            checkpoint_check: CHECKPOINT_CHECK.map(str::to_owned).into(),
-            registry_listen: Some(([127, 0, 0, 1], 7450).into()),
-            log_dir: Some("/var/log".into()),
-            kubelet_dir: Some("/var/lib/kubelet".into()),
-            ..AgentConfig::default()
-        };
-        assert_eq!(config, expected);
     }
 }
