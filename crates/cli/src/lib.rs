@@ -14,7 +14,7 @@ mod manifests;
 pub mod output;
 mod past;
 
-pub use args::taint::parse_taint;
+pub use args::{taint::parse_taint, write::DryRunArgs};
 pub use client_command::ClientCommand;
 pub use failures::exit_code;
 pub use past::parse_age;

@@ -11,10 +11,17 @@ pub(crate) const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 
 /// `--dry-run`; to be flattened into a command's arguments.
 #[derive(Args, Clone, Copy, Debug, Default)]
-pub(crate) struct DryRunArgs {
+pub struct DryRunArgs {
     /// Write nothing: client only prints the object, server does everything except the write
     #[arg(long, value_enum, default_value_t, num_args = 0..=1, require_equals = true, default_missing_value = "client")]
     pub(crate) dry_run: DryRun,
+}
+
+impl DryRunArgs {
+    /// True in either mode. A command that prints a plan does not distinguish them.
+    pub fn is_on(self) -> bool {
+        self.dry_run.into()
+    }
 }
 
 /// The mode of `--dry-run`.
@@ -22,10 +29,12 @@ pub(crate) struct DryRunArgs {
 pub(crate) enum DryRun {
     /// Write normally.
     #[default]
+    #[value(alias = "false")]
     None,
     /// Send no write.
+    #[value(alias = "true")]
     Client,
-    /// The server does everything except the write.
+    /// The server does everything except the write; a plan is the same as with client.
     Server,
 }
 

@@ -1,6 +1,6 @@
 //! `skep delete`: deletes objects and waits until they are gone.
 
-use std::{collections::HashSet, process::ExitCode, time::Duration};
+use std::{collections::HashSet, process::ExitCode};
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
@@ -15,19 +15,17 @@ use tokio::time::Instant;
 use crate::{
     args::{
         Selection,
+        wait::WaitArgs,
         write::{DryRun, DryRunArgs},
     },
-    duration,
     failures::Failures,
     manifests::in_order_of_deletion,
     output,
 };
 
-/// The timeout that `--timeout 0` stands for: a week.
-const WAIT_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
-
 /// Arguments of `skep delete`.
 #[derive(Args, Debug)]
+#[command(mut_arg("wait", |arg| arg.help("Wait until the objects are gone [default: true]")))]
 pub(crate) struct DeleteArgs {
     #[command(flatten)]
     selection: Selection,
@@ -49,13 +47,8 @@ pub(crate) struct DeleteArgs {
     /// How to treat dependent objects
     #[arg(long, value_enum, default_value_t, num_args = 0..=1, require_equals = true, default_missing_value = "background")]
     cascade: Cascade,
-    /// Wait until the objects are gone
-    #[arg(long, default_value_t = true, num_args = 0..=1, require_equals = true, default_missing_value = "true",
-          action = clap::ArgAction::Set)]
-    wait: bool,
-    /// Timeout for all objects; 0 for none
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "0")]
-    timeout: Duration,
+    #[command(flatten)]
+    wait: WaitArgs,
     /// Ignore objects that do not exist
     #[arg(long)]
     ignore_not_found: bool,
@@ -135,13 +128,8 @@ pub(crate) async fn run(args: DeleteArgs, ctx: &Context) -> anyhow::Result<ExitC
     if ids.is_empty() && !failures.any() {
         eprintln!("No resources found");
     }
-    if args.wait && args.dry_run.dry_run == DryRun::None {
-        let wait = if args.timeout.is_zero() {
-            WAIT_MAX
-        } else {
-            args.timeout
-        };
-        let deadline = Instant::now() + wait;
+    if args.wait.is_on_or(true) && args.dry_run.dry_run == DryRun::None {
+        let deadline = Instant::now() + args.wait.timeout.finite();
         for end in &ending {
             failures.keep(end.wait(ctx, deadline).await);
         }

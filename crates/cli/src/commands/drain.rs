@@ -1,6 +1,6 @@
 //! `skep drain`: cordons nodes and evicts their pods within the disruption budgets, replacements first.
 
-use std::{process::ExitCode, time::Duration};
+use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
@@ -13,15 +13,12 @@ use tokio::time::Instant;
 use crate::{
     args::{
         self,
+        wait::TimeoutArgs,
         write::{DryRun, DryRunArgs},
     },
-    duration,
     failures::Failures,
     output,
 };
-
-/// The timeout that `--timeout 0` stands for: a week.
-const WAIT_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Arguments of `skep drain`.
 #[derive(Args, Debug)]
@@ -43,9 +40,8 @@ pub(crate) struct DrainArgs {
     /// Evict only pods with these labels
     #[arg(long, value_name = "LABELS", default_value = "", hide_default_value = true)]
     pod_selector: String,
-    /// Timeout, such as 10m; 0 for none
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "0")]
-    timeout: Duration,
+    #[command(flatten)]
+    timeout: TimeoutArgs,
     /// Grace period in seconds; -1 for each pod's own
     #[arg(long, value_name = "SECONDS", default_value_t = -1, allow_hyphen_values = true)]
     grace_period: i64,
@@ -83,12 +79,7 @@ pub(crate) async fn run(args: DrainArgs, ctx: &Context) -> anyhow::Result<ExitCo
     if failures.any() {
         return Ok(failures.exit_code());
     }
-    let timeout = if args.timeout.is_zero() {
-        WAIT_MAX
-    } else {
-        args.timeout
-    };
-    let deadline = Instant::now() + timeout;
+    let deadline = Instant::now() + args.timeout.finite();
     for node in &nodes {
         failures.keep(drain(ctx, node, &args, deadline).await);
     }

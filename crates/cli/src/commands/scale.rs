@@ -5,10 +5,21 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::{CustomResourceDefinition, Kind};
-use skep_client::{Context, ResourceId, live, reads};
+use skep_api::{CustomResourceDefinition, Kind, convert::proto_from_value};
+use skep_client::{
+    Context, ResourceId, live, reads,
+    writes::{Written, write_options},
+};
+use skep_proto::{PatchRequest, patch_request};
 
-use crate::{args::Selection, failures::Failures, output};
+use crate::{
+    args::{
+        Selection,
+        write::{DryRun, DryRunArgs, Validate},
+    },
+    failures::Failures,
+    output,
+};
 
 /// Arguments of `skep scale`.
 #[derive(Args, Debug)]
@@ -26,6 +37,8 @@ pub(crate) struct ScaleArgs {
     /// Only scale if this is the current number
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     current_replicas: Option<i32>,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 /// Scales workloads.
@@ -36,7 +49,7 @@ pub(crate) async fn run(args: ScaleArgs, ctx: &Context) -> anyhow::Result<ExitCo
     let mut failures = Failures::default();
     for id in args.selection.resolve(ctx).await? {
         if failures.keep(scale(&args, ctx, &id).await).is_some() {
-            output::write(&format!("{id} scaled\n"))?;
+            output::write(&format!("{id} scaled{}\n", args.dry_run.dry_run))?;
         }
     }
     Ok(failures.exit_code())
@@ -62,7 +75,17 @@ async fn scale(args: &ScaleArgs, ctx: &Context, id: &ResourceId) -> anyhow::Resu
         // A concurrent change makes the patch fail.
         patch["metadata"] = json!({ "resourceVersion": live["metadata"]["resourceVersion"] });
     }
-    live::merge(ctx, id, "scale", patch).await?;
+    if args.dry_run.dry_run == DryRun::Client {
+        return current(ctx, id).await.map(drop);
+    }
+    let request = PatchRequest {
+        r#ref: Some(id.to_ref()),
+        r#type: patch_request::Type::Merge.into(),
+        patch: Some(proto_from_value(patch)),
+        subresource: "scale".to_owned(),
+        options: Some(write_options(Validate::Strict, args.dry_run.dry_run)),
+    };
+    Written::from_response(ctx, ctx.client().await?.patch(request).await?.into_inner());
     Ok(())
 }
 

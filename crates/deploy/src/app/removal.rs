@@ -29,7 +29,7 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
     if method == ReleaseMethod::Stack {
         let options = RemoveOptions {
             volumes: pruning.delete_claims,
-            detach: false,
+            ..RemoveOptions::default()
         };
         stack::remove(ctx, &meta.namespace, options).await?;
     }
@@ -77,8 +77,8 @@ async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) ->
     }
 }
 
-/// Deletes the record of a stack, if the user can see one.
-pub(crate) async fn forget(ctx: &Context, stack: &str) -> anyhow::Result<bool> {
+/// Deletes the record of a stack, if the user can see one; true if so. A dry run only looks for it.
+pub(crate) async fn forget(ctx: &Context, stack: &str, dry_run: bool) -> anyhow::Result<bool> {
     let apps: Vec<Application> = live::list_as(ctx, stack, "").await.unwrap_or_default();
     let Some(app) = apps
         .iter()
@@ -86,6 +86,9 @@ pub(crate) async fn forget(ctx: &Context, stack: &str) -> anyhow::Result<bool> {
     else {
         return Ok(false);
     };
+    if dry_run {
+        return Ok(true);
+    }
     let id = ResourceId::new(Kind::Application, stack, &app.metadata.name);
     delete_if_present(ctx, deletion(&id)).await.map(|()| true)
 }

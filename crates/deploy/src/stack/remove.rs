@@ -13,6 +13,8 @@ pub struct RemoveOptions {
     pub volumes: bool,
     /// Does not wait until the objects are gone.
     pub detach: bool,
+    /// Only prints what would be deleted, and what would be kept.
+    pub dry_run: bool,
 }
 
 /// Removes a stack, and its namespace unless something remains in it.
@@ -25,7 +27,7 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     own.retain(|item| item.id.kind != Kind::Namespace || item.id.name == stack);
     delete(options, ctx, &own, &WORKLOADS).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
-    if !crate::app::forget(ctx, stack).await? && own.is_empty() {
+    if !crate::app::forget(ctx, stack, options.dry_run).await? && own.is_empty() {
         return Err(inventory::no_such_stack(stack));
     }
     if options.volumes {
@@ -38,11 +40,14 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
             delete(options, ctx, &own, &[kind]).await?;
         }
     }
-    let remaining = errors::if_permitted(remaining(ctx, stack).await)?.unwrap_or_else(|| {
+    let mut remaining = errors::if_permitted(remaining(ctx, stack).await)?.unwrap_or_else(|| {
         // A user who cannot see all that the namespace holds leaves it alone.
         own.retain(|item| item.id.kind == Kind::PersistentVolumeClaim && !options.volumes);
         own.clone()
     });
+    if options.dry_run && options.volumes {
+        remaining.retain(|item| !item.is_in(stack));
+    }
     let (volumes, foreign): (Vec<&Item>, Vec<&Item>) = remaining.iter().partition(|item| item.is_in(stack));
     for volume in volumes {
         let verb = if volume.annotation(DOCKER_VOLUME).is_some() {
@@ -85,6 +90,16 @@ async fn adopted_volumes(ctx: &Context, own: &[Item]) -> anyhow::Result<Vec<Item
 
 async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Kind]) -> anyhow::Result<()> {
     let items: Vec<&Item> = own.iter().filter(|item| item.is_any(kinds)).collect();
+    if options.dry_run {
+        return items.iter().try_for_each(|item| {
+            let data = if erases_data(item, own) {
+                " with its data"
+            } else {
+                ""
+            };
+            ctx.print(&format!("{} deleted{data} (dry run)\n", item.id))
+        });
+    }
     try_join_all(items.iter().map(|item| item.delete(ctx))).await?;
     for item in items {
         if !options.detach {
@@ -93,6 +108,22 @@ async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Ki
         ctx.print(&format!("{} deleted\n", item.id))?;
     }
     Ok(())
+}
+
+/// True for a claim, unless the stack's own class or volume retains its data.
+fn erases_data(item: &Item, own: &[Item]) -> bool {
+    let spec = &item.object["spec"];
+    let retains = |other: &Item| match other.id.kind {
+        Kind::StorageClass => {
+            spec["storageClassName"] == other.id.name && other.object["reclaimPolicy"] == "Retain"
+        }
+        Kind::PersistentVolume => {
+            spec["volumeName"] == other.id.name
+                && other.object["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
+        }
+        _ => false,
+    };
+    item.id.kind == Kind::PersistentVolumeClaim && !own.iter().any(retains)
 }
 
 /// The objects that deleting the namespace would take along, without those that controllers derive from others.

@@ -39,7 +39,12 @@ fn switch(commands: &[&Command], word: &OsStr) -> Option<(OsString, bool)> {
         _ => return None,
     };
     let is_meant = |argument: &Arg| match name.strip_prefix('-') {
-        Some(long) => argument.get_long() == Some(long),
+        Some(long) => {
+            argument.get_long() == Some(long)
+                || argument
+                    .get_all_aliases()
+                    .is_some_and(|aliases| aliases.contains(&long))
+        }
         None => argument
             .get_short()
             .is_some_and(|short| name == short.to_string()),
@@ -71,6 +76,7 @@ mod tests {
             "skep delete pods --all=true --force=false -n shop",
             "skep delete pods --all -n shop",
         );
+        check("skep app rm shop --volumes=true", "skep app rm shop --volumes");
         check("skep get pods -A=true --no-color=false", "skep get pods -A");
     }
 

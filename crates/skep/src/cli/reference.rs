@@ -81,11 +81,14 @@ fn meaning(arg: &Arg) -> String {
     let values = values.iter().filter(|value| takes_values && !value.is_hide_set());
     let defaults = arg.get_default_values().iter().filter_map(|value| value.to_str());
     let defaults = defaults.filter(|value| !value.is_empty() && !arg.is_hide_default_value_set());
+    let aliases = arg.get_visible_aliases().unwrap_or_default();
+    let aliases: Vec<String> = aliases.iter().map(|alias| format!("--{alias}")).collect();
     [
         prose(arg.get_help()),
         if arg.is_required_set() { " Required." } else { "" }.to_owned(),
         list("Values", values.map(clap::builder::PossibleValue::get_name)),
         list("Default", defaults),
+        list("Alias", aliases.iter().map(String::as_str)),
         list(
             "Environment",
             arg.get_env().and_then(|name| name.to_str()).into_iter(),

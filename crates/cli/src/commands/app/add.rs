@@ -18,11 +18,12 @@ use skep_deploy::{
     apply::{apply_strictly, with_word},
 };
 
-use super::change::{PruneArgs, WaitArgs};
-use crate::output;
+use super::change::{ProgressArgs, PruneArgs};
+use crate::{args::write::DryRunArgs, output};
 
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("source").required(true))]
+#[command(mut_arg("dry_run", |arg| arg.help("Only print the manifests")))]
 pub(super) struct AddArgs {
     /// The application; one that exists gets this source
     #[arg(value_parser = check_name)]
@@ -102,18 +103,17 @@ pub(super) struct AddArgs {
     #[command(flatten)]
     prune: PruneArgs,
     #[command(flatten)]
-    wait: WaitArgs,
+    wait: ProgressArgs,
     /// Drop the settings of an existing source that are not given again
     #[arg(long)]
     replace: bool,
-    /// Only print the manifests
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
     let manifests = args.manifests(ctx.namespace())?;
-    if args.dry_run {
+    if args.dry_run.is_on() {
         return output::write(&Vec::from_iter(manifests.iter().map(yaml::to_string)).join("---\n"));
     }
     let (documents, mut unknown) =

@@ -1,7 +1,5 @@
 //! `skep app sync`, `rollback` and `rm`, and the flags that they share with the installing commands.
 
-use std::time::Duration;
-
 use anyhow::ensure;
 use clap::{ArgAction, Args};
 use skep_client::Context;
@@ -10,7 +8,7 @@ use skep_deploy::{
     release::InstallOptions,
 };
 
-use crate::duration;
+use crate::args::{wait::WaitArgs, write::DryRunArgs};
 
 /// What becomes of the objects that a release drops; to be flattened into a command's arguments.
 #[derive(Args, Debug)]
@@ -35,28 +33,25 @@ struct DataArgs {
 
 /// How a release is waited for; to be flattened into a command's arguments.
 #[derive(Args, Debug)]
-pub(crate) struct WaitArgs {
-    /// Wait until workloads are ready and jobs complete; --wait=false does not
-    #[arg(long, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true",
-          action = ArgAction::Set, hide_default_value = true)]
-    wait: bool,
-    /// How long to wait for each workload, and for a lost connection; 0 for no limit
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "10m")]
-    timeout: Duration,
+#[command(mut_arg("wait", |arg| arg.help("Wait until workloads are ready and jobs complete [default: true]")))]
+#[command(mut_arg("timeout", |arg| arg.default_value("10m").help("How long to wait for each workload, and for a lost connection; 0 for no limit")))]
+pub(crate) struct ProgressArgs {
+    #[command(flatten)]
+    wait: WaitArgs,
     /// Print only progress, warnings and errors
     #[arg(short, long)]
     quiet: bool,
 }
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Only show what would change")))]
 pub(super) struct SyncArgs {
     /// The application
     name: String,
-    /// Only show what would change
-    #[arg(long)]
-    dry_run: bool,
     #[command(flatten)]
-    wait: WaitArgs,
+    dry_run: DryRunArgs,
+    #[command(flatten)]
+    wait: ProgressArgs,
     #[command(flatten)]
     prune: PruneArgs,
 }
@@ -70,12 +65,13 @@ pub(super) struct RollbackArgs {
 }
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Only show what would be deleted")))]
+#[command(mut_arg("delete_claims", |arg| arg.visible_alias("volumes")))]
 pub(super) struct RemoveArgs {
     /// The application
     name: String,
-    /// Only show what would be deleted
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
     #[command(flatten)]
     data: DataArgs,
 }
@@ -99,12 +95,12 @@ impl DataArgs {
     }
 }
 
-impl WaitArgs {
+impl ProgressArgs {
     pub(crate) fn options(&self, prune: &PruneArgs, dry_run: bool) -> InstallOptions {
         InstallOptions {
             dry_run,
-            wait: self.wait,
-            timeout: self.timeout,
+            wait: self.wait.is_on_or(true),
+            timeout: self.wait.timeout.duration(),
             pruning: prune.pruning(),
             postpones_pruning: false,
             roll_back: false,
@@ -115,12 +111,12 @@ impl WaitArgs {
 
 pub(super) async fn sync(args: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
     let app = app::get(ctx, &args.name).await?;
-    let options = args.wait.options(&args.prune, args.dry_run);
+    let options = args.wait.options(&args.prune, args.dry_run.is_on());
     if app.spec.source.is_none() {
         return app::sync(ctx, &app, &options).await;
     }
     ensure!(
-        !args.dry_run && options.pruning == Pruning::default(),
+        !args.dry_run.is_on() && options.pruning == Pruning::default(),
         "the cluster pulls {}: set keepDropped, deleteClaims or deleteDefinitions in its spec.source, and see `skep app diff` for drift",
         args.name
     );
@@ -132,8 +128,8 @@ pub(super) async fn roll_back(
     ctx: &Context,
 ) -> anyhow::Result<()> {
     let app = app::get(ctx, &common.name).await?;
-    let options = common.wait.options(&common.prune, common.dry_run);
-    if app.spec.source.is_some() && !common.dry_run {
+    let options = common.wait.options(&common.prune, common.dry_run.is_on());
+    if app.spec.source.is_some() && !common.dry_run.is_on() {
         return app::roll_back_pulled(ctx, &app, *release, &options).await;
     }
     app::roll_back(ctx, &app, *release, &options).await
@@ -142,7 +138,7 @@ pub(super) async fn roll_back(
 pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<()> {
     let app = app::get(ctx, &args.name).await?;
     let pruning = args.data.pruning();
-    if args.dry_run {
+    if args.dry_run.is_on() {
         return ctx
             .print(&(app::removal_text(ctx, &app, pruning).await? + "Nothing was changed (dry run)\n"));
     }

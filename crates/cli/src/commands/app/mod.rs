@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use skep_client::Context;
 
-pub(super) use self::change::{PruneArgs, WaitArgs};
+pub(super) use self::change::{ProgressArgs, PruneArgs};
 use crate::output;
 
 /// Arguments of `skep app`.

@@ -14,19 +14,22 @@ use skep_deploy::{
 };
 
 use super::TrustArgs;
-use crate::commands::app::{PruneArgs, WaitArgs};
+use crate::{
+    args::write::DryRunArgs,
+    commands::app::{ProgressArgs, PruneArgs},
+};
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Only show what would change, and whether the disks have room")))]
 pub(super) struct InstallArgs {
     /// The bundle's file
     bundle: PathBuf,
     #[command(flatten)]
     trust: TrustArgs,
-    /// Only show what would change, and whether the disks have room
-    #[arg(long)]
-    dry_run: bool,
     #[command(flatten)]
-    wait: WaitArgs,
+    dry_run: DryRunArgs,
+    #[command(flatten)]
+    wait: ProgressArgs,
     #[command(flatten)]
     prune: PruneArgs,
     /// The application that this is a release of [default: the one whose bundles have this name but for a version, and an object in common]
@@ -54,7 +57,7 @@ pub(super) struct InstallArgs {
 
 pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> {
     let bundle = args.trust.open(ctx, &args.bundle)?;
-    let mut options = args.wait.options(&args.prune, args.dry_run);
+    let mut options = args.wait.options(&args.prune, args.dry_run.is_on());
     options.roll_back = args.rollback_on_failure;
     let site = Site {
         app: args.app,
@@ -63,7 +66,7 @@ pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> 
         reset_values: args.reset_values,
     };
     let request = bundle::request(&bundle, &site)?;
-    let confirmation = confirm(!args.yes && !args.dry_run);
+    let confirmation = confirm(!args.yes && !args.dry_run.is_on());
     bundle::install(ctx, (&bundle, request), (&options, &args.nodes), confirmation).await
 }
 

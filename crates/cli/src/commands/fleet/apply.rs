@@ -1,6 +1,6 @@
 //! `skep fleet apply`: one release to many clusters. A wave starts once the one before it is ready.
 
-use std::{process::ExitCode, time::Duration};
+use std::process::ExitCode;
 
 use anyhow::ensure;
 use clap::Args;
@@ -10,14 +10,16 @@ use skep_deploy::{
     release::InstallOptions,
 };
 
-use super::{
-    WaveArgs,
-    members::{MemberArgs, positive_duration},
-    release::ReleaseArgs,
+use super::{WaveArgs, members::MemberArgs, release::ReleaseArgs};
+use crate::{
+    args::{wait::TimeoutArgs, write::DryRunArgs},
+    commands::app::PruneArgs,
+    output,
 };
-use crate::{commands::app::PruneArgs, output};
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Only show the waves")))]
+#[command(mut_arg("timeout", |arg| arg.default_value("10m").help("How long each cluster has to get its workloads ready; 0 for no limit")))]
 pub(super) struct ApplyArgs {
     #[command(flatten)]
     release: ReleaseArgs,
@@ -31,17 +33,15 @@ pub(super) struct ApplyArgs {
     /// Start no further wave once more clusters than this have failed
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     max_failures: usize,
-    /// How long each cluster has to get its workloads ready
-    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = positive_duration)]
-    timeout: Duration,
+    #[command(flatten)]
+    timeout: TimeoutArgs,
     #[command(flatten)]
     prune: PruneArgs,
     /// Have a cluster that fails go back to its deployed release
     #[arg(long)]
     rollback_on_failure: bool,
-    /// Only show the waves
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
@@ -58,17 +58,17 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
         parallel: args.members.parallel.into(),
         install: InstallOptions {
             wait: true,
-            timeout: args.timeout,
+            timeout: args.timeout.finite(),
             pruning: args.prune.pruning(),
             postpones_pruning: false,
             roll_back: args.rollback_on_failure,
             quiet: true,
             dry_run: false,
         },
-        dry_run: args.dry_run,
+        dry_run: args.dry_run.is_on(),
     };
     let Tally { ready, failed } = fleet::roll_out(&options, &release, &reachable, say).await;
-    if args.dry_run {
+    if args.dry_run.is_on() {
         return Ok(ExitCode::SUCCESS);
     }
     let unreachable = members.len() - reachable.len();

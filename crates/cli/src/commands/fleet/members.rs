@@ -86,7 +86,7 @@ pub(super) async fn within<T>(
     result.map_err(|_| anyhow!("no answer within {}", duration::human(limit)))?
 }
 
-pub(super) fn positive_duration(text: &str) -> Result<Duration, String> {
+fn positive_duration(text: &str) -> Result<Duration, String> {
     let duration = duration::parse(text)?;
     let fits = !duration.is_zero() && duration <= Duration::from_secs(720 * 3600);
     fits.then_some(duration)

@@ -9,6 +9,7 @@ use skep_image_transfer::Cluster;
 use skep_proto::{ImageEntry, RemoveImagesRequest};
 
 use crate::{
+    args::write::DryRunArgs,
     duration,
     output::{self, Table},
 };
@@ -35,13 +36,13 @@ pub(super) struct Remove {
 }
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Only print what would be removed")))]
 pub(super) struct Prune {
     /// Include pushed images, which may exist nowhere else
     #[arg(long)]
     all: bool,
-    /// Only print what would be removed
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 #[derive(Args, Debug)]
@@ -119,7 +120,7 @@ impl Prune {
                 references: Vec::new(),
                 unused: true,
                 force: self.all,
-                dry_run: self.dry_run,
+                dry_run: self.dry_run.is_on(),
             },
         )
         .await

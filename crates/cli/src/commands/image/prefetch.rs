@@ -7,9 +7,13 @@ use skep_image_registry::Reference;
 use skep_image_transfer::Cluster;
 use skep_proto::NodeImages;
 
-use crate::output::{self, Table};
+use crate::{
+    args::write::DryRunArgs,
+    output::{self, Table},
+};
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Only show which nodes have the images")))]
 pub(super) struct Prefetch {
     /// Names as `skep image ls` shows them
     #[arg(required = true, value_name = "IMAGE")]
@@ -17,15 +21,14 @@ pub(super) struct Prefetch {
     /// The nodes; default: all that are connected
     #[arg(long = "node", value_name = "NAME", value_delimiter = ',')]
     nodes: Vec<String>,
-    /// Only show which nodes have the images
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 impl Prefetch {
     pub(super) async fn run(self, ctx: &Context, cluster: &Cluster) -> anyhow::Result<()> {
         warn_of_outdated(ctx, cluster, &self.images).await;
-        if self.dry_run {
+        if self.dry_run.is_on() {
             return print(&cluster.survey(&self.images, &self.nodes).await?);
         }
         let bar = output::progress(0);

@@ -1,6 +1,6 @@
 //! `skep rollout status`: shows the progress of a rollout until it is complete, and explains delays.
 
-use std::{process::ExitCode, time::Duration};
+use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 use clap::Args;
@@ -9,7 +9,10 @@ use skep_client::{Context, ResourceId, live};
 use skep_deploy::rollout::{Stage, Workload, explain, look, within};
 
 use super::{progress::Progress, revisions, workloads};
-use crate::{args::Selection, duration, failures::Failures};
+use crate::{
+    args::{Selection, wait::TimeoutArgs},
+    failures::Failures,
+};
 
 /// Arguments of `skep rollout status`.
 #[derive(Args, Debug)]
@@ -23,9 +26,8 @@ pub(super) struct StatusArgs {
     #[arg(short, long, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true",
           action = clap::ArgAction::Set, hide_default_value = true)]
     watch: bool,
-    /// Timeout, such as 5m; 0 for none
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "0")]
-    timeout: Duration,
+    #[command(flatten)]
+    timeout: TimeoutArgs,
     /// Fail if this is no longer the current revision
     #[arg(long, value_name = "NUMBER", default_value_t = 0, hide_default_value = true)]
     revision: i64,
@@ -36,7 +38,7 @@ pub(super) async fn run(args: &StatusArgs, ctx: &Context) -> anyhow::Result<Exit
     for id in workloads(&args.selection, ctx).await? {
         let progress = Progress::new();
         let waited = tokio::select! {
-            waited = within(args.timeout, follow(args, ctx, &id, &progress)) => waited,
+            waited = within(args.timeout.duration(), follow(args, ctx, &id, &progress)) => waited,
             never = progress.show_pods(ctx, &id) => match never {},
         };
         progress.end();

@@ -4,15 +4,23 @@ use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 use clap::Args;
-use serde_json::Value;
-use skep_client::{Context, ResourceId, live};
+use serde_json::{Value, json};
+use skep_client::{Context, ResourceId, live, writes};
 use skep_deploy::rollout::Workload;
+use skep_proto::patch_request;
 
 use super::{
     revisions::{self, CHANGE_CAUSE, Revision},
     workloads,
 };
-use crate::{args::Selection, failures::Failures, output};
+use crate::{
+    args::{
+        Selection,
+        write::{DryRun, DryRunArgs},
+    },
+    failures::Failures,
+    output,
+};
 
 /// Arguments of `skep rollout undo`.
 #[derive(Args, Debug)]
@@ -22,19 +30,21 @@ pub(super) struct UndoArgs {
     /// Revision to return to; 0 for the previous one
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     to_revision: i64,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 pub(super) async fn run(args: &UndoArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut failures = Failures::default();
     for id in workloads(&args.selection, ctx).await? {
-        if let Some(done) = failures.keep(undo(ctx, &id, args.to_revision).await) {
+        if let Some(done) = failures.keep(undo(ctx, &id, args.to_revision, args.dry_run.dry_run).await) {
             output::write(&format!("{id} {done}\n"))?;
         }
     }
     Ok(failures.exit_code())
 }
 
-async fn undo(ctx: &Context, id: &ResourceId, number: i64) -> anyhow::Result<String> {
+async fn undo(ctx: &Context, id: &ResourceId, number: i64, dry_run: DryRun) -> anyhow::Result<String> {
     let workload = Workload::get(ctx, id).await?;
     if workload.is_paused() {
         bail!(
@@ -52,8 +62,15 @@ async fn undo(ctx: &Context, id: &ResourceId, number: i64) -> anyhow::Result<Str
             target.number
         ));
     }
-    live::edit(ctx, id, |document| go_back(document, target)).await?;
-    Ok("rolled back".to_owned())
+    if dry_run == DryRun::None {
+        live::edit(ctx, id, |document| go_back(document, target)).await?;
+        return Ok("rolled back".to_owned());
+    }
+    if dry_run == DryRun::Server {
+        let template = json!([{ "op": "replace", "path": "/spec/template", "value": target.template }]);
+        writes::patch(ctx, id, patch_request::Type::Json, template, dry_run).await?;
+    }
+    Ok(format!("rolled back to revision {}{dry_run}", target.number))
 }
 
 /// The revision with this number; for 0, the newest one before the current one.
@@ -93,7 +110,6 @@ fn go_back(document: &mut Value, target: &Revision) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use skep_api::Kind;
     use skep_test_kit::deployment;
 

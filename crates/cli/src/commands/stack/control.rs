@@ -7,7 +7,7 @@ use skep_client::Context;
 use skep_deploy::stack::Services;
 
 use super::stack_name;
-use crate::duration;
+use crate::args::wait::WaitArgs;
 
 /// Arguments of `skep stack stop`, `start` and `restart`.
 #[derive(Args, Debug)]
@@ -19,7 +19,7 @@ pub(super) struct ControlArgs {
     #[arg(value_name = "SERVICE")]
     services: Vec<String>,
     #[command(flatten)]
-    wait: WaitArgs,
+    wait: PodWaitArgs,
 }
 
 /// Arguments of `skep stack scale`.
@@ -32,17 +32,18 @@ pub(super) struct ScaleArgs {
     #[arg(value_name = "SERVICE=REPLICAS", required = true, value_parser = count)]
     counts: Vec<(String, u32)>,
     #[command(flatten)]
-    wait: WaitArgs,
+    wait: PodWaitArgs,
 }
 
 #[derive(Args, Debug)]
-struct WaitArgs {
+#[command(mut_arg("wait", |arg| arg.help("Wait for the pods [default: true]")))]
+#[command(mut_arg("timeout", |arg| arg.default_value("15m").visible_alias("wait-timeout")))]
+struct PodWaitArgs {
     /// Do not wait for the pods
     #[arg(short, long)]
     detach: bool,
-    /// How long to wait; 0 for ever
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "15m")]
-    wait_timeout: Duration,
+    #[command(flatten)]
+    wait: WaitArgs,
 }
 
 impl ControlArgs {
@@ -69,9 +70,11 @@ impl ScaleArgs {
     }
 }
 
-impl WaitArgs {
+impl PodWaitArgs {
     fn limit(&self) -> Option<Duration> {
-        (!self.detach).then_some(self.wait_timeout)
+        self.wait
+            .is_on_or(!self.detach)
+            .then_some(self.wait.timeout.duration())
     }
 }
 

@@ -1,6 +1,6 @@
 //! `skep stack deploy`: converts Compose files and applies their objects.
 
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
 use clap::{ArgAction, Args};
 use skep_client::{Context, text::read_text};
@@ -11,22 +11,24 @@ use skep_deploy::{
 use skep_deploy_compose::{Options, Site};
 
 use super::{FileArgs, registry_auth, stack_name, upload};
-use crate::duration;
+use crate::args::{wait::WaitArgs, write::DryRunArgs};
 
 /// Arguments of `skep stack deploy`.
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Print what would be created, changed, restarted or deleted, and change nothing")))]
+#[command(mut_arg("wait", |arg| arg.help("Wait until all services are healthy [default: false]")))]
+#[command(mut_arg("timeout", |arg| arg.default_value("15m").help("With --wait: how long to wait; 0 for no limit")))]
 pub(super) struct DeployArgs {
     /// Name of the stack and its namespace [default: the file's `name`, or its directory]
     #[arg(value_name = "STACK", value_parser = stack_name)]
     stack: Option<String>,
     #[command(flatten)]
     files: FileArgs,
-    /// Return at once; --detach=false waits until all services are healthy
+    /// Return at once; --detach=false is the same as --wait
     #[arg(short, long, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     detach: bool,
-    /// With --detach=false: how long to wait; 0 for ever
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "15m")]
-    timeout: Duration,
+    #[command(flatten)]
+    wait: WaitArgs,
     /// Remove services that the files no longer have; their volumes stay
     #[arg(long)]
     prune: bool,
@@ -57,9 +59,8 @@ pub(super) struct DeployArgs {
     /// Build no images, not even missing ones
     #[arg(long, conflicts_with = "build")]
     no_build: bool,
-    /// Print what would be created, changed, restarted or deleted, and change nothing
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
     /// Print only warnings and errors
     #[arg(short, long)]
     quiet: bool,
@@ -107,13 +108,14 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
         adopt: args.adopt,
         shares_paths: args.share_paths,
         quiet: args.quiet,
-        dry_run: args.dry_run,
+        dry_run: args.dry_run.is_on(),
         building: match (args.build, args.no_build) {
             (true, _) => Building::Always,
             (_, true) => Building::Never,
             _ => Building::Missing,
         },
-        wait: (!args.detach || args.rollback_on_failure).then_some(args.timeout),
+        wait: (args.wait.is_on_or(!args.detach) || args.rollback_on_failure)
+            .then_some(args.wait.timeout.duration()),
         roll_back: args.rollback_on_failure,
     };
     let builds = loaded.project.builds();

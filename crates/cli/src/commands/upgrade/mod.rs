@@ -15,7 +15,10 @@ use skep_deploy::upgrade::id;
 use skep_proto::patch_request;
 
 use super::version::info;
-use crate::{args::write::DryRun, output};
+use crate::{
+    args::{wait::WaitArgs, write::DryRun},
+    output,
+};
 
 /// Arguments of `skep upgrade`.
 #[derive(Args, Debug)]
@@ -43,21 +46,31 @@ pub(crate) struct UpgradeArgs {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// Show how far each server and node is
-    Status {
-        /// First wait until all reachable machines are done; exit with 1 after a failure
-        #[arg(long)]
-        wait: bool,
-    },
+    Status(StatusArgs),
     /// Restart no further machine; downloads go on
     Pause,
     /// Continue a paused upgrade
     Resume,
     /// Return every machine to the program from before the upgrade
-    Rollback {
-        /// Return once the rollback has begun
-        #[arg(long)]
-        detach: bool,
-    },
+    Rollback(RollbackArgs),
+}
+
+#[derive(Args, Debug)]
+#[command(mut_arg("wait", |arg| arg.help("First wait until all reachable machines are done; exit with 1 after a failure [default: false]")))]
+#[command(mut_arg("timeout", |arg| arg.requires("wait")))]
+struct StatusArgs {
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+#[derive(Args, Debug)]
+#[command(mut_arg("wait", |arg| arg.help("Wait until all reachable machines are done [default: true]")))]
+struct RollbackArgs {
+    /// Return once the rollback has begun
+    #[arg(long)]
+    detach: bool,
+    #[command(flatten)]
+    wait: WaitArgs,
 }
 
 /// Runs the command.
@@ -67,24 +80,26 @@ enum Action {
 pub(crate) async fn run(args: UpgradeArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
         None => start::run(&args.start, ctx).await,
-        Some(Action::Status { wait: true }) => progress::wait(ctx).await,
-        Some(Action::Status { wait: false }) => {
+        Some(Action::Status(StatusArgs { wait })) if wait.is_on_or(false) => {
+            progress::wait(ctx, wait.timeout).await
+        }
+        Some(Action::Status(_)) => {
             output::write(&progress::report(&get(ctx).await?, &list(ctx).await?))?;
             Ok(ExitCode::SUCCESS)
         }
         Some(Action::Pause) => steer(ctx, json!({ "paused": true }), "paused").await,
         Some(Action::Resume) => steer(ctx, json!({ "paused": false }), "resumed").await,
-        Some(Action::Rollback { detach }) => {
+        Some(Action::Rollback(RollbackArgs { detach, wait })) => {
             if let Some(obstacle) =
                 skep_upgrade::rollback_obstacle(&get(ctx).await?.status, info(ctx).await?.format)
             {
                 bail!(obstacle);
             }
             let begun = steer(ctx, json!({ "rollback": true }), "is being rolled back").await?;
-            if detach {
-                Ok(begun)
+            if wait.is_on_or(!detach) {
+                progress::wait(ctx, wait.timeout).await
             } else {
-                progress::wait(ctx).await
+                Ok(begun)
             }
         }
     }

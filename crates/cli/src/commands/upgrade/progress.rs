@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::get;
 use crate::{
+    args::wait::TimeoutArgs,
     commands::ca::now,
     output::{self, Table},
 };
@@ -19,7 +20,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const RETURN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Prints each step until all reachable machines are done, then the report.
-pub(super) async fn wait(ctx: &Context) -> anyhow::Result<ExitCode> {
+pub(super) async fn wait(ctx: &Context, timeout: TimeoutArgs) -> anyhow::Result<ExitCode> {
+    timeout
+        .limit(
+            wait_for_end(ctx),
+            "the servers go on, and `skep upgrade status` shows how far they are",
+        )
+        .await
+}
+
+async fn wait_for_end(ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut upgrade = get(ctx).await?;
     let mut shown = String::new();
     while upgrade.status.phase.is_in_progress()

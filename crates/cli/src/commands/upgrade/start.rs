@@ -12,9 +12,11 @@ use skep_image_registry::{CopyOptions, Plan};
 use skep_upgrade::MANUAL_INSTALL;
 
 use super::progress;
-use crate::{commands::bundle::TrustArgs, output};
+use crate::{commands::bundle::TrustArgs, output, args::{wait::WaitArgs, write::DryRunArgs}};
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Check and show the plan, and change nothing")))]
+#[command(mut_arg("wait", |arg| arg.help("Wait until all reachable machines are done [default: true]")))]
 pub(super) struct StartArgs {
     /// A bundle with the new programs
     #[arg(required = true)]
@@ -34,14 +36,15 @@ pub(super) struct StartArgs {
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = seconds)]
     min_ready: i32,
     /// Only download; `skep upgrade resume` begins the restarts
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["wait", "timeout"])]
     paused: bool,
     /// Return once the upgrade has begun
     #[arg(long)]
     detach: bool,
-    /// Check and show the plan, and change nothing
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    wait: WaitArgs,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
@@ -75,7 +78,7 @@ pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitC
     } else {
         output::write(&outline(&upgrade, &nodes))?;
     }
-    if args.dry_run {
+    if args.dry_run.is_on() {
         return Ok(ExitCode::SUCCESS);
     }
     push_with_progress(ctx, &bundle, &programs).await?;
@@ -83,10 +86,10 @@ pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitC
         replace(ctx, latest, upgrade).await?;
     }
     output::write("the upgrade goes on without this command: `skep upgrade status` shows it\n")?;
-    if args.detach || args.paused {
+    if args.paused || !args.wait.is_on_or(!args.detach) {
         Ok(ExitCode::SUCCESS)
     } else {
-        progress::wait(ctx).await
+        progress::wait(ctx, args.wait.timeout).await
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_api::ObjectKey;
-use skep_cli::output;
+use skep_cli::{DryRunArgs, output};
 use skep_client::Context;
 use skep_deploy::volume::restore::{self, Done, Options, Selection};
 use skep_proto::ExistingFiles;
@@ -16,6 +16,7 @@ use skep_proto::ExistingFiles;
 use super::{Source, state_of};
 
 #[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Print what would be done, and change nothing")))]
 pub(super) struct RestoreArgs {
     #[command(flatten)]
     source: Source,
@@ -46,9 +47,8 @@ pub(super) struct RestoreArgs {
     /// The node that takes the place of one of the backup; may be repeated
     #[arg(long, value_name = "OLD=NEW", value_parser = successor)]
     node: Vec<(String, String)>,
-    /// Print what would be done, and change nothing
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    dry_run: DryRunArgs,
 }
 
 pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
@@ -60,7 +60,7 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
     let (repository, backups) = args.source.open(ctx).await?;
     let backup = restore::choose(ctx, backups, args.backup.as_deref(), &options).await?;
     let mut lacks_keys = false;
-    if args.all_namespaces && !args.dry_run {
+    if args.all_namespaces && !args.dry_run.is_on() {
         let state = state_of(&repository, &backup).await;
         match state.and_then(|file| Ok(skep_server::sealing_keys(file.path())?)) {
             Ok(pem) => options.sealing_keys = pem,
@@ -87,7 +87,7 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
         } else {
             String::new()
         },
-        if args.dry_run { " (dry run)" } else { "" },
+        if args.dry_run.is_on() { " (dry run)" } else { "" },
         if is_complete {
             ""
         } else {
@@ -125,7 +125,7 @@ impl RestoreArgs {
                 (_, true) => ExistingFiles::Keep,
                 _ => ExistingFiles::Refuse,
             },
-            dry_run: self.dry_run,
+            dry_run: self.dry_run.is_on(),
             sealing_keys: String::new(),
         })
     }
