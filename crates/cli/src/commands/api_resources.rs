@@ -3,10 +3,11 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use serde_json::{Value, json};
 use skep_client::Context;
 use skep_proto::{ApiResource, ApiResourcesRequest};
 
-use crate::output::{self, Table};
+use crate::output::{self, ListFormat, Table};
 
 /// Arguments of `skep api-resources`.
 #[derive(Args, Debug)]
@@ -26,8 +27,8 @@ pub(crate) struct ApiResourcesArgs {
     /// Only kinds that have all these verbs, such as watch
     #[arg(long, value_delimiter = ',', value_name = "VERB")]
     verbs: Vec<String>,
-    /// Output format: wide or name
-    #[arg(short, long, value_parser = ["wide", "name"], hide_possible_values = true)]
+    /// Output format: wide, name, json or yaml
+    #[arg(short, long, value_parser = ["wide", "name", "json", "yaml"], hide_possible_values = true)]
     output: Option<String>,
 }
 
@@ -60,6 +61,10 @@ pub(crate) async fn run(args: ApiResourcesArgs, ctx: &Context) -> anyhow::Result
         .await?
         .into_inner();
     let resources = answer.resources.iter().filter(|resource| args.asks_for(resource));
+    if let Some(format) = ListFormat::of(args.output.as_deref()) {
+        output::write_list(format, resources.map(entry))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     if args.output.as_deref() == Some("name") {
         let names: String = resources.map(|resource| qualified(resource) + "\n").collect();
         output::write(&names)?;
@@ -98,4 +103,16 @@ fn qualified(resource: &ApiResource) -> String {
         Some((group, _)) => format!("{}.{group}", resource.name),
         None => resource.name.clone(),
     }
+}
+
+fn entry(resource: &ApiResource) -> Value {
+    json!({
+        "name": resource.name,
+        "shortNames": resource.short_names,
+        "apiVersion": resource.api_version,
+        "namespaced": resource.namespaced,
+        "kind": resource.kind,
+        "verbs": resource.verbs,
+        "categories": resource.categories,
+    })
 }

@@ -53,6 +53,7 @@ enum CertAction {
     /// Show the trusted CAs, and the expiry and issuer of every server's and node's certificate
     Status,
     /// Revoke certificates of a user, also on open connections
+    #[command(visible_aliases = ["rm", "remove"])]
     Revoke(RevokeArgs),
 }
 

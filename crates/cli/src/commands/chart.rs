@@ -63,8 +63,10 @@ enum Action {
     /// Run the tests of a release
     Test(ReleaseArgs),
     /// Remove a release
+    #[command(visible_aliases = ["rm", "remove"])]
     Uninstall(ReleaseArgs),
     /// List the releases
+    #[command(visible_alias = "ls")]
     List(HelmArgs),
 }
 

@@ -7,13 +7,13 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_client::{
     Context,
     config::{Config, Others},
 };
 
-use crate::output::{self, Table};
+use crate::output::{self, ListFormat, Table, non_empty};
 
 /// Arguments of `skep config`.
 #[derive(Args, Debug)]
@@ -38,8 +38,8 @@ enum Action {
         /// Print no headings
         #[arg(long)]
         no_headers: bool,
-        /// Output format: name
-        #[arg(short, long, value_parser = ["name"], hide_possible_values = true)]
+        /// Output format: name, json or yaml
+        #[arg(short, long, value_parser = ["name", "json", "yaml"], hide_possible_values = true)]
         output: Option<String>,
     },
     /// Show the name of the current context
@@ -86,9 +86,10 @@ pub(crate) async fn run(args: ConfigArgs, ctx: &Context) -> anyhow::Result<ExitC
     let config = ctx.config();
     match args.action {
         Action::View { raw, minify } => output::write(&view(config, raw, minify)?)?,
-        Action::GetContexts { no_headers, output } => {
-            output::write(&contexts(&config, !no_headers, output.is_some()))?;
-        }
+        Action::GetContexts { no_headers, output } => match ListFormat::of(output.as_deref()) {
+            Some(format) => output::write_list(format, context_entries(&config))?,
+            None => output::write(&contexts(&config, !no_headers, output.is_some()))?,
+        },
         Action::CurrentContext if config.current_context.is_empty() => bail!("current-context is not set"),
         Action::CurrentContext => output::write(&format!("{}\n", config.current_context))?,
         Action::Kubectl(args) => kubectl::run(args, ctx)?,
@@ -188,6 +189,18 @@ fn contexts(config: &Config, show_headers: bool, names_only: bool) -> String {
         );
     }
     table.render()
+}
+
+fn context_entries(config: &Config) -> impl Iterator<Item = Value> {
+    config.contexts.iter().map(|named| {
+        json!({
+            "name": named.name,
+            "current": named.name == config.current_context,
+            "cluster": non_empty(&named.context.cluster),
+            "user": non_empty(&named.context.user),
+            "namespace": non_empty(&named.context.namespace),
+        })
+    })
 }
 
 fn use_context(mut config: Config, name: &str, ctx: &Context) -> anyhow::Result<()> {

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Arguments of `skep get`.
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 pub(crate) struct GetArgs {
     /// TYPE, TYPE NAME..., TYPE/NAME..., TYPE1,TYPE2 or all
     #[arg(value_name = "RESOURCE")]
@@ -81,6 +81,14 @@ fn parse_path(text: &str) -> Result<JsonPath, String> {
 }
 
 impl GetArgs {
+    /// Those of `skep get nodes`.
+    pub(super) fn nodes() -> Self {
+        Self {
+            words: vec!["nodes".to_owned()],
+            ..Self::default()
+        }
+    }
+
     /// The format, unless it is a table.
     fn document_format(&self) -> Option<&OutputFormat> {
         self.output

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, process::ExitCode};
 
 use clap::{Args, Subcommand};
+use serde_json::{Value, json};
 use skep_client::{
     Connection, Context,
     members::{list, remember},
@@ -10,7 +11,7 @@ use skep_client::{
 use skep_grpc::members_client::MembersClient;
 use skep_proto::{ListMembersRequest, ListMembersResponse, MemberInfo, MemberRequest};
 
-use crate::output::{self, Table};
+use crate::output::{self, ListOutput, Table, non_empty};
 
 /// Advice after the removal of a server.
 const ROTATE: &str = "\
@@ -33,8 +34,10 @@ pub(crate) struct MemberArgs {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// List the servers, and update their addresses in the client's config
-    List,
+    #[command(visible_alias = "ls")]
+    List(ListOutput),
     /// Remove a server from the cluster, whether it runs or not
+    #[command(visible_alias = "rm")]
     Remove(Named),
     /// Promote a learner to voter
     Promote(Named),
@@ -59,9 +62,15 @@ struct Named {
 pub(crate) async fn run(args: MemberArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut client = MembersClient::new(ctx.connection().await?);
     match args.action {
-        Action::List => {
+        Action::List(args) => {
             let listed = list(ctx).await?;
-            output::write(&(table(&listed.members) + &outlook(&listed)))?;
+            match args.format {
+                Some(format) => {
+                    output::write_list(format, listed.members.iter().map(entry))?;
+                    output::write_error(outlook(&listed).trim_start());
+                }
+                None => output::write(&(table(&listed.members) + &outlook(&listed)))?,
+            }
             warn_of_disagreements(ctx, &listed.members);
             remember(ctx, &listed)?;
         }
@@ -173,12 +182,6 @@ fn table(members: &[MemberInfo]) -> String {
         "NAME", "ID", "ADDRESS", "ROLE", "STATUS", "LAG", "VERSION", "FORMAT",
     ]);
     for member in members {
-        let role = match (member.leads, member.voter) {
-            (true, _) => "leader",
-            (_, true) if member.witness => "witness",
-            (_, true) => "voter",
-            _ => "learner",
-        };
         let (status, lag) = match member.lag {
             Some(_) if member.leads => ("Ready", String::new()),
             Some(lag) => ("Ready", lag.to_string()),
@@ -188,7 +191,7 @@ fn table(members: &[MemberInfo]) -> String {
             member.name.clone(),
             member.id.to_string(),
             member.address.clone(),
-            role.to_owned(),
+            role(member).to_owned(),
             status.to_owned(),
             lag,
             member.version.clone(),
@@ -196,6 +199,28 @@ fn table(members: &[MemberInfo]) -> String {
         ]);
     }
     table.render()
+}
+
+fn role(member: &MemberInfo) -> &'static str {
+    match (member.leads, member.voter) {
+        (true, _) => "leader",
+        (_, true) if member.witness => "witness",
+        (_, true) => "voter",
+        _ => "learner",
+    }
+}
+
+fn entry(member: &MemberInfo) -> Value {
+    json!({
+        "name": member.name,
+        "id": member.id,
+        "address": member.address,
+        "role": role(member),
+        "ready": member.lag.is_some(),
+        "lag": member.lag,
+        "version": non_empty(&member.version),
+        "newestFormat": (member.newest_format != 0).then_some(member.newest_format),
+    })
 }
 
 #[cfg(test)]

@@ -157,7 +157,7 @@ pub(crate) enum Command {
     Logs(Box<logs::LogsArgs>),
     /// List, add and remove the cluster's servers
     Member(member::MemberArgs),
-    /// Remove nodes, and give up lost ones
+    /// List and remove nodes, and give up lost ones
     Node(node::NodeArgs),
     /// Patch fields of objects
     Patch(patch::PatchArgs),

@@ -1,13 +1,19 @@
-//! `skep node`: removes nodes from the cluster, and gives up the pods of lost ones.
+//! `skep node`: lists nodes, removes them from the cluster, and gives up the pods of lost ones.
 
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use skep_client::Context;
+use serde_json::{Value, json};
+use skep_api::Node;
+use skep_client::{Context, reads};
 use skep_grpc::nodes_client::NodesClient;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 
-use crate::{failures::Failures, output};
+use super::get::{self, GetArgs};
+use crate::{
+    failures::Failures,
+    output::{self, ListOutput, non_empty},
+};
 
 /// Arguments of `skep node`.
 #[derive(Args, Debug)]
@@ -23,11 +29,15 @@ pub(crate) struct NodeArgs {
 
 #[derive(Debug, Subcommand)]
 enum Action {
+    /// List the nodes
+    #[command(visible_alias = "list")]
+    Ls(ListOutput),
     /// Remove nodes from the cluster: their certificates are revoked, their pods replaced elsewhere
     #[command(long_about = "\
 Remove nodes from the cluster, whether they run or not. Their certificates are revoked, also on open connections: such a machine \
 can only join again with a new token. Their pods are replaced elsewhere at once. Containers on a running machine continue \
 until they are stopped there.")]
+    #[command(visible_alias = "rm")]
     Remove(RemoveArgs),
     /// Say that a silent node's machine is off: its pods are given up and start elsewhere
     #[command(long_about = "\
@@ -62,6 +72,7 @@ struct LostArgs {
 pub(crate) async fn run(args: NodeArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut failures = Failures::default();
     match args.action {
+        Action::Ls(args) => return list(args, ctx).await,
         Action::Remove(args) => {
             for name in &args.names {
                 failures.keep(remove(name, args.yes, ctx).await);
@@ -74,6 +85,26 @@ pub(crate) async fn run(args: NodeArgs, ctx: &Context) -> anyhow::Result<ExitCod
         }
     }
     Ok(failures.exit_code())
+}
+
+async fn list(args: ListOutput, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let Some(format) = args.format else {
+        return get::run(GetArgs::nodes(), ctx).await;
+    };
+    output::write_list(format, reads::list::<Node>(ctx).await?.iter().map(entry))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn entry(node: &Node) -> Value {
+    json!({
+        "name": node.metadata.name,
+        "ready": node.is_ready(),
+        "unschedulable": node.spec.unschedulable,
+        "version": non_empty(&node.status.node_info.kubelet_version),
+        "addresses": node.status.addresses,
+        "labels": node.metadata.labels,
+        "createdAt": node.metadata.creation_timestamp,
+    })
 }
 
 async fn remove(name: &str, even_if_ready: bool, ctx: &Context) -> anyhow::Result<()> {

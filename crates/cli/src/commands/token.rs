@@ -4,6 +4,7 @@ use std::{process::ExitCode, time::Duration};
 
 use anyhow::bail;
 use clap::{Args, Subcommand, ValueEnum};
+use serde_json::{Value, json};
 use skep_api::Time;
 use skep_client::Context;
 use skep_grpc::trust_client::TrustClient;
@@ -11,7 +12,7 @@ use skep_proto::{CreateTokenRequest, JoinRole, ListTokensRequest, RevokeTokenReq
 
 use crate::{
     duration,
-    output::{self, Table},
+    output::{self, ListOutput, Table},
 };
 
 /// Arguments of `skep token`.
@@ -33,8 +34,10 @@ enum Action {
     /// Create a token and print it; it cannot be shown again
     Create(CreateArgs),
     /// List the valid tokens, without their secrets
-    List,
+    #[command(visible_alias = "ls")]
+    List(ListOutput),
     /// Revoke a token
+    #[command(visible_aliases = ["rm", "remove"])]
     Revoke {
         /// Token or its id
         token: String,
@@ -83,13 +86,16 @@ pub(crate) async fn run(args: TokenArgs, ctx: &Context) -> anyhow::Result<ExitCo
             let token = client.create_token(request).await?.into_inner().token;
             output::write(&format!("{token}\n"))?;
         }
-        Action::List => {
+        Action::List(args) => {
             let tokens = client
                 .list_tokens(ListTokensRequest {})
                 .await?
                 .into_inner()
                 .tokens;
-            output::write(&table(&tokens, Time::from(jiff::Timestamp::now())))?;
+            match args.format {
+                Some(format) => output::write_list(format, tokens.iter().map(entry))?,
+                None => output::write(&table(&tokens, Time::from(jiff::Timestamp::now())))?,
+            }
         }
         Action::Revoke { token } => {
             let id = token.clone();
@@ -105,11 +111,6 @@ pub(crate) async fn run(args: TokenArgs, ctx: &Context) -> anyhow::Result<ExitCo
 fn table(tokens: &[TokenInfo], now: Time) -> String {
     let mut table = Table::new(["ID", "ROLE", "EXPIRES IN", "USES LEFT", "AGE"]);
     for token in tokens {
-        let role = match token.role() {
-            JoinRole::Server => "server",
-            JoinRole::Agent => "agent",
-            JoinRole::Unspecified => "<unknown>",
-        };
         let left = token
             .uses_left
             .map_or_else(|| "any".to_owned(), |left| left.to_string());
@@ -117,13 +118,31 @@ fn table(tokens: &[TokenInfo], now: Time) -> String {
         let age = now.since(Time::from_millis(token.created_millis));
         table.push([
             token.id.clone(),
-            role.to_owned(),
+            role(token).to_owned(),
             duration::human(expires),
             left,
             duration::human(age),
         ]);
     }
     table.render()
+}
+
+fn role(token: &TokenInfo) -> &'static str {
+    match token.role() {
+        JoinRole::Server => "server",
+        JoinRole::Agent => "agent",
+        JoinRole::Unspecified => "<unknown>",
+    }
+}
+
+fn entry(token: &TokenInfo) -> Value {
+    json!({
+        "id": token.id,
+        "role": role(token),
+        "usesLeft": token.uses_left,
+        "createdAt": Time::from_millis(token.created_millis),
+        "expiresAt": Time::from_millis(token.expires_millis),
+    })
 }
 
 #[cfg(test)]

@@ -6,11 +6,12 @@ use std::{cmp::Reverse, process::ExitCode};
 
 use anyhow::bail;
 use clap::{Args, Subcommand, ValueEnum};
+use serde_json::{Value, json};
 use skep_client::Context;
 use skep_observe_metrics::top::amounts;
 use skep_proto::{NetworkCounters, TopRow, UsageQuery};
 
-use crate::output::{self, Table, size};
+use crate::output::{self, ListFormat, Table, size};
 
 const UNKNOWN: &str = "<unknown>";
 const WIDE: [&str; 7] = [
@@ -76,8 +77,8 @@ struct Common {
     /// Sort by a resource, the largest first
     #[arg(long, value_name = "RESOURCE")]
     sort_by: Option<SortBy>,
-    /// Add network, disk and GPU
-    #[arg(short, long, value_name = "FORMAT", value_parser = ["wide"])]
+    /// Output format; wide adds network, disk and GPU
+    #[arg(short, long, value_name = "FORMAT", value_parser = ["wide", "json", "yaml"])]
     output: Option<String>,
     /// Leave out the header line
     #[arg(long)]
@@ -172,12 +173,15 @@ impl Common {
     }
 
     fn show(&self, what: &str, names: &[&str], mut lines: Vec<Line<'_>>) -> anyhow::Result<()> {
+        if let Some(sort_by) = self.sort_by {
+            lines.sort_by_key(|(_, row)| Reverse(sort_by.amount(row)));
+        }
+        if let Some(format) = ListFormat::of(self.output.as_deref()) {
+            return output::write_list(format, lines.iter().map(|line| entry(names, line)));
+        }
         if lines.is_empty() {
             eprintln!("No {what} found.");
             return Ok(());
-        }
-        if let Some(sort_by) = self.sort_by {
-            lines.sort_by_key(|(_, row)| Reverse(sort_by.amount(row)));
         }
         let extra = if self.output.is_some() { WIDE.len() } else { 0 };
         let mut table = Table::new(
@@ -249,4 +253,27 @@ fn wide(row: &TopRow) -> [String; WIDE.len()] {
         usage.and_then(|usage| usage.gpu_percent.map(|_| size(usage.gpu_memory_bytes))),
     ];
     cells.map(|cell| cell.map_or("-".to_owned(), |cell| cell.replace(' ', "")))
+}
+
+/// `headings` are those of the cells that name the line.
+fn entry(headings: &[&str], (names, row): &Line<'_>) -> Value {
+    let usage = row.usage;
+    let network = row.usage.and(row.network).unwrap_or_default();
+    let mut entry = json!({
+        "cpuNanocores": usage.map(|usage| usage.nanocores),
+        "cpuPercent": amounts(row).and_then(|[cpu, _]| cpu.percent),
+        "memoryBytes": usage.map(|usage| usage.working_set_bytes),
+        "memoryPercent": amounts(row).and_then(|[_, memory]| memory.percent),
+        "receivedBytesPerSecond": network.received.map(|counters| counters.bytes_rate),
+        "transmittedBytesPerSecond": network.transmitted.map(|counters| counters.bytes_rate),
+        "readBytesPerSecond": usage.map(|usage| usage.read_bytes_rate),
+        "writtenBytesPerSecond": usage.map(|usage| usage.written_bytes_rate),
+        "diskBytes": usage.and_then(|usage| usage.disk_bytes),
+        "gpuPercent": usage.and_then(|usage| usage.gpu_percent),
+        "gpuMemoryBytes": usage.and_then(|usage| usage.gpu_percent.map(|_| usage.gpu_memory_bytes)),
+    });
+    for (heading, name) in headings.iter().zip(names) {
+        entry[heading.to_lowercase()] = json!(name);
+    }
+    entry
 }

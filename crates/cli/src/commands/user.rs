@@ -4,7 +4,7 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_api::{FromValue, Kind, RoleBinding, Subject, convert::struct_from_value};
 use skep_client::{
     Context, ResourceId,
@@ -22,11 +22,13 @@ use skep_proto::{
 use crate::{
     args::write::{DryRun, Validate},
     duration,
-    output::{self, Table},
+    output::{self, ListOutput, Table},
 };
 
 /// Begins the names of the bindings that `add` creates.
 const BINDING_PREFIX: &str = "skep:user:";
+/// The table's namespace of a ClusterRoleBinding.
+const ALL_NAMESPACES: &str = "<all>";
 
 /// Arguments of `skep user`.
 #[derive(Args, Debug)]
@@ -41,7 +43,7 @@ enum Action {
     Add(Add),
     /// List the users that bindings name, with their roles
     #[command(visible_alias = "ls")]
-    List,
+    List(ListOutput),
     /// Revoke a user's certificates, and delete the bindings that `add` has created
     #[command(visible_alias = "rm")]
     Remove {
@@ -78,7 +80,7 @@ struct Add {
 pub(crate) async fn run(args: UserArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
         Action::Add(args) => add(&args, ctx).await?,
-        Action::List => list(ctx).await?,
+        Action::List(args) => list(args, ctx).await?,
         Action::Remove { name } => remove(&name, ctx).await?,
     }
     Ok(ExitCode::SUCCESS)
@@ -192,12 +194,12 @@ async fn bind(ctx: &Context, namespace: &str, user: &str, role: &ResourceId) -> 
     output::write(&format!("user {user} has the role {} in {scope}\n", role.name))
 }
 
-async fn list(ctx: &Context) -> anyhow::Result<()> {
+async fn list(args: ListOutput, ctx: &Context) -> anyhow::Result<()> {
     let mut rows = Vec::new();
     for binding in bindings(ctx).await? {
         let meta = &binding.metadata;
         let scope = if meta.namespace.is_empty() {
-            "<all>"
+            ALL_NAMESPACES
         } else {
             &meta.namespace
         };
@@ -206,9 +208,21 @@ async fn list(ctx: &Context) -> anyhow::Result<()> {
         );
     }
     rows.sort();
+    if let Some(format) = args.format {
+        return output::write_list(format, rows.iter().map(entry));
+    }
     let mut table = Table::new(["USER", "ROLE", "NAMESPACE", "BINDING"]);
     rows.into_iter().for_each(|row| table.push(row));
     output::write(&table.render())
+}
+
+fn entry([user, role, namespace, binding]: &[String; 4]) -> Value {
+    json!({
+        "user": user,
+        "role": role,
+        "namespace": (namespace != ALL_NAMESPACES).then_some(namespace),
+        "binding": binding,
+    })
 }
 
 async fn remove(name: &str, ctx: &Context) -> anyhow::Result<()> {

@@ -4,6 +4,7 @@ mod bytes;
 mod columns;
 mod format;
 mod json;
+mod list;
 mod meter;
 mod spinner;
 mod yaml;
@@ -13,6 +14,7 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
+use serde_json::Value;
 pub(crate) use skep_client::format::{Table, size};
 use skep_client::{Meter, Reporter};
 pub(crate) use skep_jsonpath::{self as jsonpath, JsonPath};
@@ -22,6 +24,8 @@ pub(crate) use bytes::{counter, progress};
 pub(crate) use columns::CustomColumns;
 pub(crate) use format::{OutputArgs, OutputFormat};
 pub(crate) use json::json;
+pub(crate) use list::non_empty;
+pub use list::{ListFormat, ListOutput};
 pub(crate) use spinner::waiting;
 pub(crate) use yaml::yaml;
 
@@ -96,6 +100,15 @@ pub(crate) fn write_data(text: &str) -> anyhow::Result<()> {
     } else {
         write_bytes(text.as_bytes())
     }
+}
+
+/// Writes a list as one array, also an empty one. An entry has camelCase keys and typed values: numbers, booleans, RFC 3339 times,
+/// and `null` for an absent value.
+///
+/// # Errors
+/// As [`write()`].
+pub fn write_list(format: ListFormat, entries: impl IntoIterator<Item = Value>) -> anyhow::Result<()> {
+    write_data(&format.render(entries.into_iter().collect())?)
 }
 
 /// As [`write()`], for text with skep's own escape sequences, in which all else is escaped already.

@@ -46,7 +46,7 @@ pub(crate) struct AgentArgs {
 #[derive(Clone, Debug, Subcommand)]
 enum Action {
     /// List the pods of this node, from the local agent
-    Pods(HereArgs),
+    Pods(local::PodsArgs),
     /// Print the logs of a container on this node, from the local agent
     Logs(local::LogsArgs),
     /// Raise alerts for Falco's JSON output, read from standard input
@@ -115,7 +115,7 @@ pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<Ex
         }
         Some(Action::Falco(here)) => falco::run(&here, ctx).await,
         Some(Action::CheckCheckpoint { directory }) => Ok(skep_agent::check_checkpoint(&directory)),
-        Some(Action::Pods(here)) => local::pods(&here, ctx).await,
+        Some(Action::Pods(pods)) => local::pods(&pods, ctx).await,
         Some(Action::Logs(logs)) => local::logs(&logs, ctx).await,
     }
 }

@@ -30,12 +30,12 @@ pub(crate) struct AppArgs {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// List the applications with their health
-    #[command(alias = "list")]
+    #[command(visible_alias = "list")]
     Ls(show::ListArgs),
     /// Show health, source, objects and releases; exit code 1 unless it is healthy
     Status(show::NameArgs),
     /// List the kept releases
-    History(show::NameArgs),
+    History(show::HistoryArgs),
     /// Show how the objects differ from a release; exit code 1 if they do, 2 after an error
     Diff(show::DiffArgs),
     /// Have the cluster pull an application from a repository, a registry, a URL, a channel or a directory
@@ -45,7 +45,7 @@ enum Action {
     /// Go back to an earlier release, with the site's values of its time
     Rollback(change::RollbackArgs),
     /// Delete an application with its objects; claims, namespaces and definitions stay
-    #[command(alias = "remove")]
+    #[command(visible_alias = "remove")]
     Rm(change::RemoveArgs),
     /// The process that a server starts for a pull
     #[command(hide = true)]

@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use serde_json::Value;
-use skep_api::{Application, Condition, Kind, duration};
+use serde_json::{Value, json};
+use skep_api::{Application, ApplicationRelease, Condition, Kind, duration};
 use skep_client::{
     Context, ResourceId, live,
     reads::{self, Listing},
@@ -17,7 +17,7 @@ use crate::{
         diff::{TROUBLE, drift_text},
     },
     failures,
-    output::{self, Table},
+    output::{self, ListOutput, Table, non_empty},
 };
 
 /// How long the leader has to judge a release that has just been recorded.
@@ -28,12 +28,22 @@ pub(super) struct ListArgs {
     /// Those of all namespaces
     #[arg(short = 'A', long)]
     all_namespaces: bool,
+    #[command(flatten)]
+    output: ListOutput,
 }
 
 #[derive(Args, Debug)]
 pub(super) struct NameArgs {
     /// The application
     name: String,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct HistoryArgs {
+    /// The application
+    name: String,
+    #[command(flatten)]
+    output: ListOutput,
 }
 
 #[derive(Args, Debug)]
@@ -46,6 +56,10 @@ pub(super) struct DiffArgs {
 
 pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     let namespace = if args.all_namespaces { "" } else { ctx.namespace() };
+    if let Some(format) = args.output.format {
+        let apps = live::list_as::<Application>(ctx, namespace, "").await?;
+        return output::write_list(format, apps.iter().map(entry));
+    }
     let answer = Listing::new(Kind::Application, namespace).table(ctx).await?;
     if answer.rows.is_empty() {
         match namespace {
@@ -92,9 +106,13 @@ pub(super) async fn status(args: &NameArgs, ctx: &Context) -> anyhow::Result<Exi
     })
 }
 
-pub(super) async fn history(args: &NameArgs, ctx: &Context) -> anyhow::Result<()> {
+pub(super) async fn history(args: &HistoryArgs, ctx: &Context) -> anyhow::Result<()> {
+    let releases = app::get(ctx, &args.name).await?.spec.releases;
+    if let Some(format) = args.output.format {
+        return output::write_list(format, releases.iter().map(release_entry));
+    }
     let mut table = Table::new(["RELEASE", "PHASE", "AGE", "SOURCE", "MESSAGE"]);
-    for release in app::get(ctx, &args.name).await?.spec.releases {
+    for release in releases {
         let age = release.time.map(|time| duration::human(now().since(time)));
         table.push([
             release.number.to_string(),
@@ -121,4 +139,27 @@ pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
         .inspect_err(failures::report)
         .unwrap_or(TROUBLE)
         .into()
+}
+
+fn entry(app: &Application) -> Value {
+    let synced = Condition::find(&app.status.conditions, Application::SYNCED);
+    json!({
+        "name": app.metadata.name,
+        "namespace": app.metadata.namespace,
+        "health": app.health().map(|health| &health.reason),
+        "message": app.health().and_then(|health| non_empty(&health.message)),
+        "sync": synced.map(|synced| &synced.reason),
+        "release": app.spec.releases.last().map(release_entry),
+        "createdAt": app.metadata.creation_timestamp,
+    })
+}
+
+fn release_entry(release: &ApplicationRelease) -> Value {
+    json!({
+        "number": release.number,
+        "phase": release.phase,
+        "source": non_empty(&release.source),
+        "message": non_empty(&release.message),
+        "createdAt": release.time,
+    })
 }

@@ -1,6 +1,7 @@
 //! `skep image ls`, `rm`, `prune`, `pin` and `unpin`.
 
 use clap::Args;
+use serde_json::{Value, json};
 use skep_api::Time;
 use skep_client::Context;
 use skep_deploy::running::Running;
@@ -11,11 +12,10 @@ use skep_proto::{ImageEntry, RemoveImagesRequest};
 use crate::{
     args::write::DryRunArgs,
     duration,
-    output::{self, Table},
+    output::{self, ListOutput, Table, non_empty},
 };
 
 #[derive(Args, Debug)]
-#[command(after_help = "For scripts: skep get images.skep.io -o json")]
 pub(super) struct List {
     /// Include signatures and attestations
     #[arg(long)]
@@ -23,6 +23,8 @@ pub(super) struct List {
     /// Print digests in full
     #[arg(long)]
     digests: bool,
+    #[command(flatten)]
+    output: ListOutput,
 }
 
 #[derive(Args, Debug)]
@@ -56,7 +58,7 @@ impl List {
     pub(super) async fn run(self, ctx: &Context, cluster: &Cluster) -> anyhow::Result<()> {
         let mut entries = cluster.list().await?;
         entries.retain(|entry| self.all || !is_attachment(entry));
-        if entries.is_empty() {
+        if entries.is_empty() && self.output.format.is_none() {
             eprintln!("The cluster has no images; `skep image push` adds one.");
             return Ok(());
         }
@@ -71,6 +73,9 @@ impl List {
             }
         }
         entries.sort_by_cached_key(name);
+        if let Some(format) = self.output.format {
+            return output::write_list(format, entries.iter().map(list_entry));
+        }
         let now = Time::from(jiff::Timestamp::now());
         let mut table = Table::new(["IMAGE", "DIGEST", "SIZE", "STATE", "IN USE", "AGE", "ORIGIN"]);
         for entry in &entries {
@@ -164,4 +169,17 @@ fn is_attachment(entry: &ImageEntry) -> bool {
         .reference
         .parse()
         .is_ok_and(|name| attached_to(&name).is_some())
+}
+
+fn list_entry(image: &ImageEntry) -> Value {
+    json!({
+        "name": name(image),
+        "digest": image.digest,
+        "sizeBytes": image.size,
+        "pinned": image.pinned,
+        "inUse": image.in_use,
+        "origin": non_empty(&image.origin),
+        "pulledBy": non_empty(&image.pulled_by),
+        "createdAt": Time::from_millis(image.created_millis),
+    })
 }

@@ -4,6 +4,7 @@ use std::{fmt::Write, process::ExitCode};
 
 use anyhow::anyhow;
 use clap::Args;
+use serde_json::{Value, json};
 use skep_client::{Context, ResourceId, reads};
 use skep_deploy::rollout::Workload;
 
@@ -11,7 +12,11 @@ use super::{
     revisions::{self, Revision},
     workloads,
 };
-use crate::{args::Selection, failures::Failures, output};
+use crate::{
+    args::Selection,
+    failures::Failures,
+    output::{self, ListOutput},
+};
 
 /// The heading of a template in a description.
 const TEMPLATE: &str = "Pod Template:";
@@ -22,18 +27,47 @@ pub(super) struct HistoryArgs {
     #[command(flatten)]
     selection: Selection,
     /// Show the template of this revision
-    #[arg(long, value_name = "NUMBER", default_value_t = 0, hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value_t = 0,
+        hide_default_value = true,
+        conflicts_with = "output"
+    )]
     revision: i64,
+    #[command(flatten)]
+    output: ListOutput,
 }
 
 pub(super) async fn run(args: &HistoryArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut failures = Failures::default();
-    for id in workloads(&args.selection, ctx).await? {
+    let ids = workloads(&args.selection, ctx).await?;
+    if let Some(format) = args.output.format {
+        let mut all = Vec::new();
+        for id in &ids {
+            all.extend(failures.keep(entries(ctx, id).await).unwrap_or_default());
+        }
+        output::write_list(format, all)?;
+        return Ok(failures.exit_code());
+    }
+    for id in ids {
         if let Some(text) = failures.keep(history(ctx, &id, args.revision).await) {
             output::write(&text)?;
         }
     }
     Ok(failures.exit_code())
+}
+
+async fn entries(ctx: &Context, id: &ResourceId) -> anyhow::Result<Vec<Value>> {
+    let revisions = revisions::list(ctx, &Workload::get(ctx, id).await?).await?;
+    let entry = |revision: &Revision| {
+        json!({
+            "workload": id.to_string(),
+            "revision": revision.number,
+            "changeCause": revision.change_cause,
+        })
+    };
+    Ok(revisions.iter().map(entry).collect())
 }
 
 async fn history(ctx: &Context, id: &ResourceId, number: i64) -> anyhow::Result<String> {

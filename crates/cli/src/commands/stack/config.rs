@@ -13,7 +13,7 @@ pub(super) struct ConfigArgs {
     #[command(flatten)]
     files: FileArgs,
     /// Output format
-    #[arg(long, value_parser = ["yaml", "json"], default_value = "yaml")]
+    #[arg(short = 'o', long, visible_alias = "output", value_parser = ["yaml", "json"], default_value = "yaml")]
     format: String,
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_api::{Kind, Time, stack::STACK};
 use skep_client::Context;
 use skep_deploy::stack::{
@@ -14,13 +14,17 @@ use skep_deploy::stack::{
 use super::stack_name;
 use crate::{
     duration,
-    output::{self, Table},
+    output::{self, ListOutput, Table, non_empty},
 };
+
+/// The cells of the table, and the entry for `-o`.
+type Row<const N: usize> = ([String; N], Value);
 
 /// How a list is printed.
 #[derive(Args, Debug)]
+#[command(mut_arg("output", |arg| arg.conflicts_with_all(["format", "quiet"])))]
 pub(super) struct FormatArgs {
-    /// Output format; json prints one object a line
+    /// Docker's output format; json prints the cells of each row as one line
     #[arg(long, value_parser = ["table", "json"], default_value = "table")]
     format: String,
     /// Print only names
@@ -29,6 +33,8 @@ pub(super) struct FormatArgs {
     /// Only rows whose column begins with a value, such as name=web; repeatable
     #[arg(short, long, value_name = "COLUMN=VALUE")]
     filter: Vec<String>,
+    #[command(flatten)]
+    output: ListOutput,
 }
 
 /// Arguments of `skep stack ps` and `skep stack services`.
@@ -53,23 +59,35 @@ pub(super) async fn stacks(args: &FormatArgs, ctx: &Context) -> anyhow::Result<(
             volumes
         }) += 1;
     }
-    let rows = stacks
-        .into_iter()
-        .map(|(name, (services, volumes))| [name, services.to_string(), volumes.to_string()]);
+    let rows = stacks.into_iter().map(|(name, (services, volumes))| {
+        let entry = json!({ "name": name, "services": services, "volumes": volumes });
+        ([name, services.to_string(), volumes.to_string()], entry)
+    });
     args.print(["name", "services", "volumes"], rows)
 }
 
 pub(super) async fn services(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     let rows = status::read(ctx, &args.stack).await?.into_iter().map(|service| {
         let (up, wanted) = service.replicas();
-        [
+        let cells = [
             service.name().to_owned(),
             service.workload.id.kind.to_string(),
             format!("{up}/{wanted}"),
             text(&service.container()["image"]).to_owned(),
             service.ports(),
             service.state().1,
-        ]
+        ];
+        let [name, kind, _, image, ports, state] = &cells;
+        let entry = json!({
+            "name": name,
+            "kind": kind,
+            "readyReplicas": up,
+            "replicas": wanted,
+            "image": image,
+            "ports": Vec::from_iter(ports.split_terminator(',')),
+            "state": state,
+        });
+        (cells, entry)
     });
     args.format
         .print(["name", "kind", "replicas", "image", "ports", "state"], rows)
@@ -88,7 +106,7 @@ pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     )
 }
 
-fn pod_row(service: &status::Service, pod: &Item) -> [String; 8] {
+fn pod_row(service: &status::Service, pod: &Item) -> Row<8> {
     let spec = &pod.object["spec"];
     let status = &pod.object["status"];
     let now = Time::from(jiff::Timestamp::now());
@@ -100,7 +118,8 @@ fn pod_row(service: &status::Service, pod: &Item) -> [String; 8] {
     } else {
         status::obstacle(pod, service.status_in(pod))
     };
-    [
+    let restarts = service.status_in(pod)["restartCount"].as_u64().unwrap_or(0);
+    let cells = [
         pod.id.name.clone(),
         service.name().to_owned(),
         items(&spec["containers"])
@@ -108,28 +127,41 @@ fn pod_row(service: &status::Service, pod: &Item) -> [String; 8] {
             .map_or("", |container| text(&container["image"]))
             .to_owned(),
         text(&spec["nodeName"]).to_owned(),
-        service.status_in(pod)["restartCount"]
-            .as_u64()
-            .unwrap_or(0)
-            .to_string(),
+        restarts.to_string(),
         duration::human(now.since(created)),
         state.unwrap_or_else(|| status["phase"].as_str().unwrap_or("Pending").to_owned()),
         status::stays_with(pod),
-    ]
+    ];
+    let [name, service, image, node, _, _, state, data] = &cells;
+    let entry = json!({
+        "name": name,
+        "service": service,
+        "image": image,
+        "node": non_empty(node),
+        "restarts": restarts,
+        "createdAt": created,
+        "state": state,
+        "data": non_empty(data),
+    });
+    (cells, entry)
 }
 
 impl FormatArgs {
     fn print<const N: usize>(
         &self,
         columns: [&str; N],
-        rows: impl Iterator<Item = [String; N]>,
+        rows: impl Iterator<Item = Row<N>>,
     ) -> anyhow::Result<()> {
         let filters = self.filters(&columns)?;
-        let mut rows = rows.filter(|row| {
+        let rows = rows.filter(|(row, _)| {
             filters
                 .iter()
                 .all(|(column, values)| values.iter().any(|value| row[*column].starts_with(value)))
         });
+        if let Some(format) = self.output.format {
+            return output::write_list(format, rows.map(|(_, entry)| entry));
+        }
+        let mut rows = rows.map(|(cells, _)| cells);
         if self.quiet {
             return rows.try_for_each(|row| output::write(&format!("{}\n", row[0])));
         }

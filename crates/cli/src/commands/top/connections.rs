@@ -2,6 +2,7 @@
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
+use serde_json::{Value, json};
 use skep_api::mtls::LABEL;
 use skep_client::{Context, MESSAGE_BYTES_MAX};
 use skep_grpc::mesh_client::MeshClient;
@@ -9,7 +10,7 @@ use skep_observe_metrics::flows::{latency, names};
 use skep_proto::{ConnectionsQuery, Flow, FlowCounters};
 use tonic::Code;
 
-use crate::output::{self, Table, size};
+use crate::output::{self, ListFormat, Table, non_empty, size};
 
 const BASIC: [&str; 11] = [
     "CLIENT", "SERVER", "PORT", "MTLS", "OPEN", "TOTAL", "FAILED", "REQ/S", "5XX", "P50", "P99",
@@ -27,8 +28,8 @@ pub(super) struct Connections {
     /// Sort by a recent figure, the largest first
     #[arg(long, value_name = "FIGURE")]
     sort_by: Option<SortBy>,
-    /// Add rates of connections and bytes, and ServiceAccounts
-    #[arg(short, long, value_name = "FORMAT", value_parser = ["wide"])]
+    /// Output format; wide adds rates of connections and bytes, and ServiceAccounts
+    #[arg(short, long, value_name = "FORMAT", value_parser = ["wide", "json", "yaml"])]
     output: Option<String>,
     /// Leave out the header line
     #[arg(long)]
@@ -54,14 +55,17 @@ impl Connections {
             }
             answer => answer?.into_inner().flows,
         };
+        if let Some(sort_by) = self.sort_by {
+            flows.sort_by(|a, b| sort_by.amount(b).total_cmp(&sort_by.amount(a)));
+        }
+        if let Some(format) = ListFormat::of(self.output.as_deref()) {
+            return output::write_list(format, flows.iter().map(entry));
+        }
         if flows.is_empty() {
             eprintln!(
                 "No connections found. They are counted in namespaces with the label {LABEL}=permissive or strict."
             );
             return Ok(());
-        }
-        if let Some(sort_by) = self.sort_by {
-            flows.sort_by(|a, b| sort_by.amount(b).total_cmp(&sort_by.amount(a)));
         }
         let extra = if self.output.is_some() { WIDE.len() } else { 0 };
         let mut table = Table::new([&BASIC[..], &WIDE[..extra]].concat());
@@ -135,4 +139,28 @@ fn latency_millis(flow: &Flow, quantile: f64) -> Option<f64> {
 
 fn or_dash(cell: Option<String>) -> String {
     cell.unwrap_or_else(|| "-".to_owned())
+}
+
+fn entry(flow: &Flow) -> Value {
+    let peer = |end| {
+        let [namespace, workload, account] = names(end).map(non_empty);
+        json!({ "namespace": namespace, "workload": workload, "serviceAccount": account })
+    };
+    let total = flow.total.clone().unwrap_or_default();
+    json!({
+        "client": peer(&flow.client),
+        "server": peer(&flow.server),
+        "port": (flow.port != 0).then_some(flow.port),
+        "mtls": flow.mtls,
+        "open": flow.open,
+        "total": total.connections,
+        "failed": total.failed_connections,
+        "connectionsPerSecond": rate(flow, |recent| recent.connections),
+        "requestsPerSecond": rate(flow, FlowCounters::response_count),
+        "serverErrorsPerSecond": rate(flow, |recent| recent.server_errors),
+        "sentBytesPerSecond": rate(flow, |recent| recent.request_bytes),
+        "receivedBytesPerSecond": rate(flow, |recent| recent.response_bytes),
+        "p50Millis": latency_millis(flow, 0.5),
+        "p99Millis": latency_millis(flow, 0.99),
+    })
 }

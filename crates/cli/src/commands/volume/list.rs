@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, process::ExitCode};
 use anyhow::Context as _;
 use clap::Args;
 use futures::{StreamExt, stream};
+use serde_json::{Value, json};
 use skep_api::{
     ClaimPhase, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, Resource, STORAGE,
     StorageDriver, VolumePhase, VolumeReplication,
@@ -16,7 +17,7 @@ use skep_proto::VolumeUsage;
 use super::claim_id;
 use crate::{
     failures::Failures,
-    output::{self, Table},
+    output::{self, ListOutput, Table, non_empty},
 };
 
 /// The most volumes measured concurrently.
@@ -29,6 +30,8 @@ pub(super) struct ListArgs {
     /// Claims of all namespaces
     #[arg(short = 'A', long, conflicts_with = "claims")]
     all_namespaces: bool,
+    #[command(flatten)]
+    output: ListOutput,
 }
 
 impl ListArgs {
@@ -56,62 +59,51 @@ impl ListArgs {
     }
 }
 
+/// A claim, or a released volume under the name of its former claim.
+struct Row<'a> {
+    claim: ObjectKey,
+    status: String,
+    class: &'a str,
+    storage: Storage<'a>,
+    pods: &'a [String],
+    note: String,
+}
+
+/// The volume, if there is one that the user may read; else only the size that the claim reports.
+struct Storage<'a> {
+    size: Option<Quantity>,
+    volume: Option<&'a PersistentVolume>,
+}
+
 pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     let volumes = volumes(ctx).await?;
     let users = users(ctx, args.namespace(ctx)).await?;
+    let claims = args.claims(ctx).await?;
+    let claimed = claims.iter().map(|claim| Row {
+        claim: claim.key(),
+        status: format!("{:?}", claim.status.phase),
+        class: claim.spec.class(),
+        storage: Storage::of(claim, volumes.get(&claim.spec.volume_name)),
+        pods: users.get(&claim.key()).map(Vec::as_slice).unwrap_or_default(),
+        note: claim.waits_for().unwrap_or_default().to_owned(),
+    });
+    let released = volumes.values().filter_map(Row::released).filter(|row| {
+        args.claims.is_empty() && (args.all_namespaces || row.claim.namespace == ctx.namespace())
+    });
+    let rows = claimed.chain(released);
+    if let Some(format) = args.output.format {
+        return output::write_list(format, rows.map(|row| row.entry()));
+    }
     let mut table = Table::new([
         "CLAIM", "STATUS", "CLASS", "SIZE", "LIMIT", "NODE", "USED BY", "NOTE",
     ]);
     table.color = output::color();
-    for claim in args.claims(ctx).await? {
-        let [size, limit, node] = volumes
-            .get(&claim.spec.volume_name)
-            .map_or_else(|| claim_cells(&claim), cells);
-        let pods = users
-            .get(&claim.key())
-            .map(|pods| pods.join(","))
-            .unwrap_or_default();
-        let phase = format!("{:?}", claim.status.phase);
-        let note = claim.waits_for().unwrap_or_default().to_owned();
-        table.push(
-            [
-                args.name(claim.key()),
-                phase,
-                claim.spec.class().to_owned(),
-                size,
-                limit,
-                node,
-                pods,
-                note,
-            ]
-            .map(or_dash),
-        );
-    }
-    for volume in volumes
-        .values()
-        .filter(|volume| volume.status.phase == VolumePhase::Released && args.claims.is_empty())
-    {
-        if let Some((_, claim)) = volume
-            .holder()
-            .filter(|(_, claim)| args.all_namespaces || claim.namespace == ctx.namespace())
-        {
-            let [size, limit, node] = cells(volume);
-            let note = format!("pv/{}: {}", volume.metadata.name, volume.status.message);
-            let class = volume.spec.storage_class_name.clone();
-            table.push(
-                [
-                    args.name(claim),
-                    "Released".to_owned(),
-                    class,
-                    size,
-                    limit,
-                    node,
-                    String::new(),
-                    note,
-                ]
-                .map(or_dash),
-            );
-        }
+    for row in rows {
+        let [size, limit, node] = row.storage.cells();
+        let name = args.name(row.claim);
+        let class = row.class.to_owned();
+        let pods = row.pods.join(",");
+        table.push([name, row.status, class, size, limit, node, pods, row.note].map(or_dash));
     }
     output::write_styled(&table.render())
 }
@@ -136,18 +128,24 @@ pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<Exit
     let mut measured = measured.buffered(PARALLEL);
     let mut failures = Failures::default();
     let mut table = Table::new(["CLAIM", "SIZE", "USED", "USE%", "FREE", "LIMIT", "NODE"]);
+    let mut entries = Vec::new();
     while let Some((claim, volume, usage)) = measured.next().await {
         let usage = usage.and_then(|usage| {
             failures.keep(usage.with_context(|| format!("cannot measure {}", claim.key())))
         });
-        let [size, limit, node] = volume.map_or_else(|| claim_cells(claim), cells);
-        let capacity = volume
-            .map(PersistentVolume::provided_size)
-            .or_else(|| capacity(claim));
-        let [used, share, free] = usage.zip(capacity).map(amounts).unwrap_or_default();
+        let storage = Storage::of(claim, volume);
+        let mut entry = storage.entry(&claim.key());
+        entry["usedBytes"] = json!(usage.as_ref().map(|usage| usage.used_bytes));
+        entry["freeBytes"] = json!(usage.as_ref().map(|usage| usage.free_bytes));
+        entries.push(entry);
+        let [size, limit, node] = storage.cells();
+        let [used, share, free] = usage.zip(storage.size).map(amounts).unwrap_or_default();
         table.push([args.name(claim.key()), size, used, share, free, limit, node].map(or_dash));
     }
-    output::write(&table.render())?;
+    match args.output.format {
+        Some(format) => output::write_list(format, entries)?,
+        None => output::write(&table.render())?,
+    }
     Ok(failures.exit_code())
 }
 
@@ -172,12 +170,65 @@ async fn users(ctx: &Context, namespace: &str) -> anyhow::Result<BTreeMap<Object
     Ok(users)
 }
 
-fn cells(volume: &PersistentVolume) -> [String; 3] {
-    [
-        volume.provided_size().to_string(),
-        volume.enforcement().to_owned(),
-        nodes(volume),
-    ]
+impl<'a> Row<'a> {
+    fn released(volume: &'a PersistentVolume) -> Option<Self> {
+        let (_, claim) = volume
+            .holder()
+            .filter(|_| volume.status.phase == VolumePhase::Released)?;
+        Some(Self {
+            claim,
+            status: "Released".to_owned(),
+            class: &volume.spec.storage_class_name,
+            storage: Storage {
+                size: Some(volume.provided_size()),
+                volume: Some(volume),
+            },
+            pods: &[],
+            note: format!("pv/{}: {}", volume.metadata.name, volume.status.message),
+        })
+    }
+
+    fn entry(&self) -> Value {
+        let mut entry = self.storage.entry(&self.claim);
+        entry["status"] = json!(self.status);
+        entry["class"] = json!(non_empty(self.class));
+        entry["usedBy"] = json!(self.pods);
+        entry["note"] = json!(non_empty(&self.note));
+        entry
+    }
+}
+
+impl<'a> Storage<'a> {
+    fn of(claim: &PersistentVolumeClaim, volume: Option<&'a PersistentVolume>) -> Self {
+        let size = volume
+            .map(PersistentVolume::provided_size)
+            .or_else(|| capacity(claim));
+        Self { size, volume }
+    }
+
+    /// Size, limit and nodes.
+    fn cells(&self) -> [String; 3] {
+        [
+            self.size.map(|size| size.to_string()),
+            self.volume.map(|volume| volume.enforcement().to_owned()),
+            self.volume.map(nodes),
+        ]
+        .map(Option::unwrap_or_default)
+    }
+
+    /// The fields that both lists have.
+    fn entry(&self, claim: &ObjectKey) -> Value {
+        let secondary = self.volume.and_then(|volume| volume.replication()?.secondary());
+        json!({
+            "claim": claim.name,
+            "namespace": claim.namespace,
+            "volume": self.volume.map(|volume| &volume.metadata.name),
+            "sizeBytes": self.size.as_ref().map(Quantity::units),
+            "limit": self.volume.and_then(|volume| non_empty(volume.enforcement())),
+            "node": self.volume.and_then(PersistentVolume::home),
+            "secondary": secondary.map(|copy| json!({ "node": copy.node, "current": copy.is_current() })),
+        })
+    }
 }
 
 /// The primary first: `a,b`, or `a,b(outdated)`.
@@ -188,12 +239,6 @@ fn nodes(volume: &PersistentVolume) -> String {
         Some(copy) if copy.is_current() => format!("{home},{}", copy.node),
         Some(copy) => format!("{home},{}(outdated)", copy.node),
     }
-}
-
-/// As [`cells`], as far as the claim tells.
-fn claim_cells(claim: &PersistentVolumeClaim) -> [String; 3] {
-    let size = capacity(claim).map(|size| size.to_string());
-    [size.unwrap_or_default(), String::new(), String::new()]
 }
 
 fn capacity(claim: &PersistentVolumeClaim) -> Option<Quantity> {

@@ -31,7 +31,7 @@ pub(crate) struct VolumeArgs {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// List claims with their nodes and pods, and volumes whose claims are gone
-    #[command(alias = "list")]
+    #[command(visible_alias = "list")]
     Ls(list::ListArgs),
     /// Measure how full volumes are
     Usage(list::ListArgs),

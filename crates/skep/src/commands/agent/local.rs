@@ -4,15 +4,23 @@ use std::{path::PathBuf, process::ExitCode};
 
 use anyhow::Context as _;
 use clap::Args;
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_api::{Time, convert, duration};
-use skep_cli::output;
+use skep_cli::output::{self, ListOutput};
 use skep_client::{Context, format::Table, target::Target};
 use skep_grpc::local_client::LocalClient;
 use skep_proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest};
 use tonic::transport::Channel;
 
 use super::{DATA_DIR, HereArgs};
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct PodsArgs {
+    #[command(flatten)]
+    here: HereArgs,
+    #[command(flatten)]
+    output: ListOutput,
+}
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct LogsArgs {
@@ -42,9 +50,14 @@ pub(super) struct LogsArgs {
 ///
 /// # Errors
 /// If no agent is running here.
-pub(super) async fn pods(here: &HereArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let mut client = client(&here.data_dir, ctx).await?;
+pub(super) async fn pods(args: &PodsArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let mut client = client(&args.here.data_dir, ctx).await?;
     let answer = client.pods(LocalPodsRequest {}).await?.into_inner();
+    if let Some(format) = args.output.format {
+        let pods = answer.pods.into_iter().map(convert::value_from_struct);
+        output::write_list(format, pods.map(|pod| entry(&pod)))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let now = Time::from(jiff::Timestamp::now());
     output::write(&shown(answer, now))?;
     Ok(ExitCode::SUCCESS)
@@ -102,13 +115,27 @@ fn shown(answer: LocalPodsResponse, now: Time) -> String {
     };
     let mut table = Table::new(["NAMESPACE", "NAME", "READY", "STATUS", "RESTARTS", "IP"]);
     for pod in answer.pods {
-        table.push(row(&convert::value_from_struct(pod)));
+        table.push(row(&entry(&convert::value_from_struct(pod))));
     }
     format!("Node {}: {link}\n\n{}", answer.node_name, table.render())
 }
 
-fn row(pod: &Value) -> [String; 6] {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+fn row(entry: &Value) -> [String; 6] {
+    [
+        text(&entry["namespace"]),
+        text(&entry["name"]),
+        format!("{}/{}", entry["readyContainers"], entry["containers"]),
+        text(&entry["status"]),
+        entry["restarts"].to_string(),
+        text(&entry["ip"]),
+    ]
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+fn entry(pod: &Value) -> Value {
     let statuses = pod["status"]["containerStatuses"]
         .as_array()
         .cloned()
@@ -128,20 +155,20 @@ fn row(pod: &Value) -> [String; 6] {
     } else {
         "Terminating".to_owned()
     };
-    [
-        text(&pod["metadata"]["namespace"]),
-        text(&pod["metadata"]["name"]),
-        format!("{ready}/{containers}"),
-        status,
-        restarts.to_string(),
-        text(&pod["status"]["podIP"]),
-    ]
+    json!({
+        "namespace": pod["metadata"]["namespace"],
+        "name": pod["metadata"]["name"],
+        "readyContainers": ready,
+        "containers": containers,
+        "status": status,
+        "restarts": restarts,
+        "ip": pod["status"]["podIP"],
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
 
     use super::*;
 

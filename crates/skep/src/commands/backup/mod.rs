@@ -10,9 +10,9 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
-use serde_json::json;
-use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
-use skep_cli::output;
+use serde_json::{Value, json};
+use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret, Time};
+use skep_cli::output::{self, ListOutput};
 use skep_client::{Context, ResourceId, format::Table, live, writes::request_id};
 use skep_deploy::volume::restore::download;
 use skep_volume_backup::{Backup, CA, DROPPED_KEPT_DAYS, PASSWORD, Part, Repository};
@@ -38,8 +38,8 @@ pub(crate) struct BackupArgs {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// List the backups in a repository
-    #[command(alias = "list")]
-    Ls(Source),
+    #[command(visible_alias = "list")]
+    Ls(ListArgs),
     /// Have a backup made now, and wait for it
     Now {
         /// Name of the BackupSchedule
@@ -52,6 +52,14 @@ enum Action {
     },
     /// Bring back the objects and the data that a backup has and the cluster lacks; fails if data is missing afterwards
     Restore(Box<restore::RestoreArgs>),
+}
+
+#[derive(Args, Debug)]
+struct ListArgs {
+    #[command(flatten)]
+    source: Source,
+    #[command(flatten)]
+    output: ListOutput,
 }
 
 /// The repository to read: that of a schedule, or one named directly.
@@ -76,7 +84,7 @@ struct Source {
 /// If the server or the repository cannot be reached or refuses, or a backup fails.
 pub(crate) async fn run(args: BackupArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
-        Action::Ls(source) => list(&source.open(ctx).await?.1)?,
+        Action::Ls(args) => list(&args.source.open(ctx).await?.1, args.output)?,
         Action::Now { schedule } => now(ctx, &schedule).await?,
         Action::Cancel { schedule } => cancel(ctx, &schedule).await?,
         Action::Restore(args) => return restore::run(&args, ctx).await,
@@ -149,30 +157,53 @@ pub(super) async fn state_of(repository: &Repository, backup: &Backup) -> anyhow
     Ok(file)
 }
 
-fn list(backups: &[Backup]) -> anyhow::Result<()> {
-    let mut table = Table::new(["BACKUP", "SCHEDULE", "CLUSTER", "CLAIMS", "STATE"]);
+fn list(backups: &[Backup], args: ListOutput) -> anyhow::Result<()> {
     let is_damaged = backups.iter().any(|backup| backup.is_damaged);
     if is_damaged {
         eprintln!(
             "warning: a check of the repository has failed, and any backup may be affected: `restic check --read-data` names the damage"
         );
     }
+    if let Some(format) = args.format {
+        return output::write_list(format, backups.iter().map(|backup| entry(backup, is_damaged)));
+    }
+    let mut table = Table::new(["BACKUP", "SCHEDULE", "CLUSTER", "CLAIMS", "STATE"]);
     for backup in backups {
         let label = backup.label.clone();
-        let state = match (backup.is_complete, is_damaged) {
-            (true, false) => "good",
-            (true, true) => "suspect",
-            (false, _) => "partial",
-        };
         table.push([
             label.name,
             label.schedule,
             label.cluster,
             backup.sources().count().to_string(),
-            state.to_owned(),
+            state(backup, is_damaged).to_owned(),
         ]);
     }
     output::write(&table.render())
+}
+
+fn state(backup: &Backup, is_damaged: bool) -> &'static str {
+    match (backup.is_complete, is_damaged) {
+        (true, false) => "good",
+        (true, true) => "suspect",
+        (false, _) => "partial",
+    }
+}
+
+fn entry(backup: &Backup, is_damaged: bool) -> Value {
+    json!({
+        "name": backup.label.name,
+        "schedule": backup.label.schedule,
+        "cluster": backup.label.cluster,
+        "claims": backup.sources().count(),
+        "state": state(backup, is_damaged),
+        "createdAt": start_time(&backup.label.name),
+    })
+}
+
+/// A backup is named after the time at which it began.
+fn start_time(name: &str) -> Option<Time> {
+    let timestamp = jiff::Timestamp::strptime("%Y%m%d-%H%M%S%.f %z", format!("{name} +0000"));
+    timestamp.ok().map(Time::from)
 }
 
 async fn cancel(ctx: &Context, name: &str) -> anyhow::Result<()> {
@@ -266,4 +297,18 @@ fn report(ctx: &Context, attempt: &BackupAttempt) -> anyhow::Result<()> {
 
 fn schedule_id(name: &str) -> ResourceId {
     ResourceId::new(Kind::BackupSchedule, "", name)
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_volume_backup::Label;
+
+    use super::*;
+
+    #[test]
+    fn the_start_of_a_backup_is_read_from_its_name() {
+        let time = Time::from_millis(1_798_599_600_123);
+        assert_eq!(start_time(&Label::name_at(time)), Some(time));
+        assert_eq!(start_time("latest"), None);
+    }
 }
