@@ -88,6 +88,8 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
 }
 
 pub(super) async fn status(args: &NameArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let own = own_namespace(ctx, &args.name).await?;
+    let ctx = own.as_ref().unwrap_or(ctx);
     let mut app = app::get(ctx, &args.name).await?;
     let id = ResourceId::new(Kind::Application, ctx.namespace(), &args.name);
     let judged = live::follow(ctx, &id, async |document: Option<&Value>| {
@@ -107,6 +109,8 @@ pub(super) async fn status(args: &NameArgs, ctx: &Context) -> anyhow::Result<Exi
 }
 
 pub(super) async fn history(args: &HistoryArgs, ctx: &Context) -> anyhow::Result<()> {
+    let own = own_namespace(ctx, &args.name).await?;
+    let ctx = own.as_ref().unwrap_or(ctx);
     let releases = app::get(ctx, &args.name).await?.spec.releases;
     if let Some(format) = args.output.format {
         return output::write_list(format, releases.iter().map(release_entry));
@@ -127,6 +131,8 @@ pub(super) async fn history(args: &HistoryArgs, ctx: &Context) -> anyhow::Result
 
 pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
     let differs = async {
+        let own = own_namespace(ctx, &args.name).await?;
+        let ctx = own.as_ref().unwrap_or(ctx);
         let (documents, mut text) =
             app::documents(ctx, &app::get(ctx, &args.name).await?, args.release).await?;
         for (document, drift) in app::drifted(ctx, documents).await? {
@@ -139,6 +145,19 @@ pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
         .inspect_err(failures::report)
         .unwrap_or(TROUBLE)
         .into()
+}
+
+/// A context in the namespace of the application's name, where a stack has it, if `-n` is absent and the current namespace has no
+/// such application. Only for reading: a repeated `app rm` must not go on to another namespace.
+async fn own_namespace(ctx: &Context, name: &str) -> anyhow::Result<Option<Context>> {
+    let current = ResourceId::new(Kind::Application, ctx.namespace(), name);
+    if ctx.namespace_is_given() || reads::find(ctx, &current).await?.is_some() {
+        return Ok(None);
+    }
+    let own = ResourceId::new(Kind::Application, name, name);
+    // After a refusal, the error about the current namespace is the useful one.
+    let exists = matches!(reads::find(ctx, &own).await, Ok(Some(_)));
+    Ok(exists.then(|| ctx.with_default_namespace(name)))
 }
 
 fn entry(app: &Application) -> Value {

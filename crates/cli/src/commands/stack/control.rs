@@ -14,7 +14,7 @@ use crate::args::wait::WaitArgs;
 pub(super) struct ControlArgs {
     /// Name of the stack
     #[arg(value_name = "STACK", value_parser = stack_name)]
-    stack: String,
+    pub(super) stack: String,
     /// Only these services
     #[arg(value_name = "SERVICE")]
     services: Vec<String>,
@@ -27,7 +27,7 @@ pub(super) struct ControlArgs {
 pub(super) struct ScaleArgs {
     /// Name of the stack
     #[arg(value_name = "STACK", value_parser = stack_name)]
-    stack: String,
+    pub(super) stack: String,
     /// Services and their new numbers of replicas
     #[arg(value_name = "SERVICE=REPLICAS", required = true, value_parser = count)]
     counts: Vec<(String, u32)>,

@@ -21,7 +21,7 @@ use crate::args::{wait::WaitArgs, write::DryRunArgs};
 pub(super) struct DeployArgs {
     /// Name of the stack and its namespace [default: the file's `name`, or its directory]
     #[arg(value_name = "STACK", value_parser = stack_name)]
-    stack: Option<String>,
+    pub(super) stack: Option<String>,
     #[command(flatten)]
     files: FileArgs,
     /// Return at once; --detach=false is the same as --wait

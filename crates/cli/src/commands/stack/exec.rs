@@ -28,7 +28,7 @@ use crate::{
 #[derive(Args, Debug)]
 pub(super) struct ExecArgs {
     #[command(flatten)]
-    target: Target,
+    pub(super) target: Target,
     /// Which replica, counted from 1 [default: the first that runs]
     #[arg(long, value_name = "NUMBER")]
     index: Option<NonZeroUsize>,
@@ -41,7 +41,7 @@ pub(super) struct ExecArgs {
 #[derive(Args, Debug)]
 pub(super) struct RunArgs {
     #[command(flatten)]
-    target: Target,
+    pub(super) target: Target,
     /// Delete the pod when the command ends
     #[arg(long, conflicts_with = "detach")]
     rm: bool,
@@ -69,10 +69,10 @@ pub(super) struct RunArgs {
 }
 
 #[derive(Args, Debug)]
-struct Target {
+pub(super) struct Target {
     /// Name of the stack
     #[arg(value_name = "STACK", value_parser = stack_name)]
-    stack: String,
+    pub(super) stack: String,
     /// Name of the service
     #[arg(value_name = "SERVICE")]
     service: String,

@@ -42,7 +42,7 @@ pub(super) struct FormatArgs {
 pub(super) struct ListArgs {
     /// Name of the stack
     #[arg(value_name = "STACK", value_parser = stack_name)]
-    stack: String,
+    pub(super) stack: String,
     #[command(flatten)]
     format: FormatArgs,
 }

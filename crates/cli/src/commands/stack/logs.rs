@@ -18,7 +18,7 @@ const STREAMS_MAX: usize = 100;
 pub(super) struct LogsArgs {
     /// Name of the stack
     #[arg(value_name = "STACK", value_parser = stack_name)]
-    stack: String,
+    pub(super) stack: String,
     /// Only these services
     #[arg(value_name = "SERVICE")]
     services: Vec<String>,

@@ -24,7 +24,7 @@ pub(super) use self::project::ProjectArgs;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  skep stack deploy -c compose.yaml --detach=false shop
+  skep stack deploy -c compose.yaml --wait shop
   skep stack services shop
   skep stack logs -f shop web
   skep stack exec shop web sh
@@ -89,7 +89,7 @@ struct FileArgs {
 /// # Errors
 /// If the files are invalid, the stack does not exist, or the server refuses or cannot be reached.
 pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    if ctx.options().namespace.is_some() {
+    if ctx.namespace_is_given() && !args.command.names_only(ctx.namespace()) {
         bail!("a stack is in the namespace of its own name: leave out --namespace");
     }
     match args.command {
@@ -108,6 +108,23 @@ pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCo
         StackCommand::Config(args) => config::run(&args)?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+impl StackCommand {
+    /// True if the command acts on this stack in the cluster, and on no other.
+    fn names_only(&self, stack: &str) -> bool {
+        match self {
+            Self::Deploy(args) => args.stack.as_deref() == Some(stack),
+            Self::Ps(args) | Self::Services(args) => args.stack == stack,
+            Self::Logs(args) => args.stack == stack,
+            Self::Exec(args) => args.target.stack == stack,
+            Self::Run(args) => args.target.stack == stack,
+            Self::Stop(args) | Self::Start(args) | Self::Restart(args) => args.stack == stack,
+            Self::Scale(args) => args.stack == stack,
+            Self::Rm(args) => args.stacks.iter().all(|name| name == stack),
+            Self::Ls(_) | Self::Config(_) => false,
+        }
+    }
 }
 
 /// Parses the name of a stack, which goes into selectors and names a namespace.

@@ -20,7 +20,7 @@ use crate::{
 pub(super) struct RemoveArgs {
     /// Names of the stacks
     #[arg(value_name = "STACK", required = true, value_parser = stack_name)]
-    stacks: Vec<String>,
+    pub(super) stacks: Vec<String>,
     /// Also erase the data of the stacks' volumes, except those that skep did not create
     #[arg(long, visible_alias = "delete-claims")]
     volumes: bool,
