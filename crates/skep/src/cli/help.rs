@@ -2,9 +2,40 @@
 
 use std::fmt::Write;
 
+/// The first heading; the example follows its commands.
+const DAILY: &str = "Daily commands";
+
+const EXAMPLE: &str = "\
+Example, while `skep up` runs:
+  skep stack deploy -c compose.yaml --wait shop
+  skep get pods -n shop
+  skep stack logs shop web
+
+";
+
 /// Commands by heading of the help. A test compares it with the commands.
-pub(super) const GROUPS: [(&str, &[&str]); 7] = [
-    ("Start", &["up", "invite", "server", "agent", "install", "reset"]),
+pub(super) const GROUPS: [(&str, &[&str]); 8] = [
+    (
+        DAILY,
+        &[
+            "up",
+            "apply",
+            "stack",
+            "status",
+            "get",
+            "describe",
+            "logs",
+            "exec",
+            "scale",
+            "rollout",
+            "delete",
+            "dashboard",
+        ],
+    ),
+    (
+        "Set up machines",
+        &["invite", "server", "agent", "install", "reset"],
+    ),
     (
         "Cluster commands",
         &[
@@ -28,19 +59,14 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Basic commands",
-        &[
-            "apply", "plan", "create", "run", "expose", "get", "tree", "explain", "edit", "delete",
-        ],
+        &["plan", "create", "run", "expose", "tree", "explain", "edit"],
     ),
     (
         "Deploy commands",
         &[
-            "rollout",
-            "scale",
             "autoscale",
             "set",
             "app",
-            "stack",
             "image",
             "bundle",
             "chart",
@@ -55,13 +81,9 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     (
         "Look inside",
         &[
-            "status",
             "top",
             "advise",
             "audit",
-            "describe",
-            "logs",
-            "exec",
             "attach",
             "cp",
             "port-forward",
@@ -69,7 +91,6 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
             "events",
             "changes",
             "support-bundle",
-            "dashboard",
             "resolve",
             "can-reach",
             "ping",
@@ -104,6 +125,9 @@ pub(super) fn by_group(command: &clap::Command) -> String {
             writeln!(text, "  {:<14} {about}", sub.get_name()).expect("a string takes all text");
         }
         text.push('\n');
+        if title == DAILY {
+            text.push_str(EXAMPLE);
+        }
     }
     text.truncate(text.trim_end().len());
     text
