@@ -1,5 +1,7 @@
 //! The command line: global flags and commands.
 
+#[cfg(test)]
+mod conventions;
 mod flags;
 mod help;
 pub(crate) mod missing;

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod conventions;
 mod harness;
 mod reaching;
 mod reading;

@@ -1,0 +1,179 @@
+//! The flags that commands share: lists for scripts, dry runs, waiting, and the namespace of a stack.
+
+use serde_json::{Value, json};
+
+use super::{deployment, harness::Cluster};
+
+fn with_shop() -> Cluster {
+    let cluster = Cluster::start();
+    cluster.write(
+        "compose.yaml",
+        "services: {web: {image: 'web:1', volumes: ['data:/data']}}\nvolumes: {data: {}}\n",
+    );
+    cluster.ok("stack deploy -c compose.yaml shop");
+    cluster
+}
+
+#[track_caller]
+fn list(cluster: &Cluster, line: &str) -> Vec<Value> {
+    serde_json::from_str(&cluster.ok(&format!("{line} -o json"))).unwrap()
+}
+
+fn time(value: &Value) -> jiff::Timestamp {
+    value.as_str().unwrap().parse().unwrap()
+}
+
+#[test]
+fn an_empty_list_is_an_empty_array() {
+    let cluster = Cluster::start();
+    for line in [
+        "app ls",
+        "stack list",
+        "volume ls",
+        "volume usage",
+        "image ls",
+        "node ls",
+        "top pods",
+    ] {
+        for format in ["json", "yaml"] {
+            assert_eq!(cluster.ok(&format!("{line} -o {format}")).trim(), "[]", "{line}");
+        }
+    }
+}
+
+#[test]
+fn the_lists_of_a_stack_have_typed_entries() {
+    let cluster = with_shop();
+    assert_eq!(
+        list(&cluster, "stack ls"),
+        [json!({ "name": "shop", "services": 1, "volumes": 1 })]
+    );
+    assert!(list(&cluster, "stack ls --filter name=other").is_empty());
+    assert!(cluster.ok("stack ls --format json").contains(r#""services":"1""#));
+    assert_eq!(list(&cluster, "stack services shop")[0]["replicas"], 1);
+    assert_eq!(list(&cluster, "volume ls -A")[0]["claim"], "data");
+    let apps = list(&cluster, "app ls -A");
+    assert_eq!(apps[0]["release"]["number"], 1);
+    assert!(time(&apps[0]["createdAt"]) > jiff::Timestamp::UNIX_EPOCH);
+}
+
+#[test]
+fn users_and_kinds_are_listed_with_typed_values() {
+    let cluster = Cluster::start();
+    cluster.ok("create clusterrolebinding readers --clusterrole=view --user=ann");
+    let ann = json!({ "user": "ann", "role": "view", "namespace": null, "binding": "readers" });
+    assert!(list(&cluster, "user ls").contains(&ann));
+    let kinds = list(&cluster, "api-resources");
+    assert!(
+        kinds
+            .iter()
+            .any(|kind| kind["name"] == "pods" && kind["namespaced"] == true)
+    );
+}
+
+#[test]
+fn contexts_are_listed_without_credentials() {
+    let cluster = Cluster::start();
+    cluster.write("config", &cluster.config(&cluster.address(), cluster.token()));
+    let context =
+        json!({ "name": "test", "current": true, "cluster": "test", "user": "test", "namespace": null });
+    assert_eq!(list(&cluster, "config get-contexts"), [context]);
+}
+
+#[test]
+fn a_token_is_listed_without_its_secret_until_it_is_removed() {
+    let cluster = Cluster::start();
+    let token = cluster.ok("token create --uses 7");
+    let secret = token.trim().rsplit('.').next().unwrap();
+    let find = || {
+        list(&cluster, "token ls")
+            .into_iter()
+            .find(|entry| entry["usesLeft"] == 7)
+    };
+    let entry = find().unwrap();
+    assert!(!entry.to_string().contains(secret));
+    assert!(time(&entry["createdAt"]) < time(&entry["expiresAt"]));
+    cluster.ok(&format!("token rm {}", entry["id"].as_str().unwrap()));
+    assert_eq!(find(), None);
+}
+
+#[test]
+fn the_only_server_is_listed_as_the_leader() {
+    let members = list(&Cluster::start(), "member ls");
+    assert_eq!(members[0]["role"], "leader");
+    assert!(members[0]["id"].is_u64());
+}
+
+#[test]
+fn dry_runs_of_scale_and_undo_change_nothing() {
+    let cluster = Cluster::start();
+    cluster.write("web.yaml", &deployment("web", 1));
+    cluster.ok("apply -f web.yaml");
+    cluster.ok("wait deployment/web --for=jsonpath={.status.replicas}=1");
+    cluster.ok("set image deployment/web main=web:2");
+    cluster.ok("wait deployment/web --for=jsonpath={.status.replicas}=2");
+    assert_eq!(list(&cluster, "rollout history deployment/web")[1]["revision"], 2);
+    let spec = || cluster.ok("get deployment/web -o jsonpath={.spec}");
+    let before = spec();
+    for flag in ["--dry-run", "--dry-run=true", "--dry-run=server"] {
+        cluster.ok(&format!("scale deployment/web --replicas=5 {flag}"));
+        cluster.fails(&format!("scale deployment/absent --replicas=5 {flag}"));
+        assert!(
+            cluster
+                .ok(&format!("rollout undo deployment/web {flag}"))
+                .contains("to revision 1")
+        );
+        assert_eq!(spec(), before, "{flag}");
+    }
+    cluster.ok("scale deployment/web --replicas=5 --dry-run=false");
+    assert_ne!(spec(), before);
+}
+
+#[test]
+fn a_dry_run_of_stack_rm_names_the_data_and_deletes_nothing() {
+    let cluster = with_shop();
+    let objects = || {
+        cluster.ok("get deploy,sts,svc,pvc,applications.skep.io -n shop -o custom-columns=UID:.metadata.uid,END:.metadata.deletionTimestamp")
+    };
+    let before = objects();
+    assert!(
+        cluster
+            .ok("stack rm shop --dry-run")
+            .contains("persistentvolumeclaim/data kept")
+    );
+    let plan = cluster.ok("stack rm shop --delete-claims --dry-run");
+    assert!(
+        plan.contains("persistentvolumeclaim/data deleted with its data"),
+        "{plan}"
+    );
+    cluster.ok("app rm shop -n shop --volumes --dry-run");
+    cluster.fails("stack rm absent --dry-run");
+    assert_eq!(objects(), before);
+    let done = cluster.ok("stack rm shop --delete-claims --timeout 1m");
+    assert_eq!(done, plan.replace(" with its data", "").replace(" (dry run)", ""));
+    assert!(list(&cluster, "volume ls -A").is_empty());
+}
+
+#[test]
+fn wait_overrides_detach() {
+    let cluster = with_shop();
+    cluster.ok("stack deploy -c compose.yaml shop --detach=false --wait=false --timeout 1s");
+    let error = cluster.fails("stack deploy -c compose.yaml shop -d --wait --timeout 1s");
+    assert!(!error.contains("Usage:"), "{error}");
+    cluster.ok("stack scale shop web=1 --wait=false --timeout 1s");
+}
+
+#[test]
+fn a_stack_and_its_application_are_read_with_or_without_their_namespace() {
+    let cluster = with_shop();
+    for line in ["stack services shop", "app history shop"] {
+        assert_eq!(list(&cluster, line).len(), 1);
+        assert_eq!(list(&cluster, &format!("{line} -n shop")).len(), 1);
+        cluster.fails(&format!("{line} -n default"));
+    }
+    assert!(
+        cluster
+            .fails("app rm shop")
+            .contains("no application shop in default")
+    );
+}
