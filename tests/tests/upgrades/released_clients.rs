@@ -17,6 +17,9 @@ fn commands(program: &Path, path: &[String], found: &mut Vec<(Vec<String>, Vec<F
             section = line;
             continue;
         }
+        if section.starts_with("Example") {
+            continue;
+        }
         if section.ends_with("ptions:") {
             flags.extend(Flag::read(line));
         }

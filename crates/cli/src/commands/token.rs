@@ -166,4 +166,23 @@ mod tests {
         "]]
         .assert_eq(&table(&[token], Time::from_secs(600)));
     }
+
+    #[test]
+    fn an_entry_has_typed_values() {
+        let token = TokenInfo {
+            id: "0a1b2c3d4e".to_owned(),
+            role: JoinRole::Agent.into(),
+            expires_millis: 3_600_000,
+            uses_left: Some(2),
+            created_millis: 0,
+        };
+        let expected = json!({
+            "id": "0a1b2c3d4e",
+            "role": "agent",
+            "usesLeft": 2,
+            "createdAt": "1970-01-01T00:00:00Z",
+            "expiresAt": "1970-01-01T01:00:00Z",
+        });
+        assert_eq!(entry(&token), expected);
+    }
 }
