@@ -14,16 +14,12 @@ use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::InfoRequest;
 use skep_sys::Locked;
 use tokio::sync::OnceCell;
-use tonic::{
-    Request, Status,
-    metadata::{Ascii, MetadataValue},
-    service::{Interceptor, interceptor::InterceptedService},
-    transport::Channel,
-};
+use tonic::service::interceptor::InterceptedService;
 
 use crate::{
     Meter, Reporter,
     config::{ClusterEntry, Config, UserEntry},
+    connection::{Authorization, Connection},
     target::Target,
 };
 
@@ -32,9 +28,6 @@ const LOCAL_SOCKET: &str = "/var/lib/skep/skep.sock";
 
 /// The largest response that is accepted, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 256 << 20;
-
-/// A connection to a server; cheap to clone.
-pub type Connection = InterceptedService<Channel, Authorization>;
 
 /// A client of the service `Cluster`; cheap to clone.
 pub type Client = ClusterClient<Connection>;
@@ -346,7 +339,11 @@ impl Context {
 
     async fn connect(&self) -> anyhow::Result<Connection> {
         let target = self.target()?;
-        let authorization = Authorization::new(&target.token, &self.options)?;
+        let authorization = Authorization::new(
+            &target.token,
+            self.options.as_user.as_ref(),
+            &self.options.as_group,
+        )?;
         let channel = target.channel(self.options.request_timeout).await?;
         let connection = InterceptedService::new(channel, authorization);
         if self.options.as_user.is_some() {
@@ -363,42 +360,5 @@ impl Context {
             }
         }
         Ok(connection)
-    }
-}
-
-/// Adds the bearer token and the headers of impersonation to every call.
-#[derive(Clone, Debug)]
-pub struct Authorization(Vec<(&'static str, MetadataValue<Ascii>)>);
-
-impl Authorization {
-    fn new(token: &str, options: &Options) -> anyhow::Result<Self> {
-        if options.as_user.is_none() && !options.as_group.is_empty() {
-            bail!("--as-group needs a user: add --as NAME");
-        }
-        let bearer = (!token.is_empty()).then(|| format!("Bearer {token}"));
-        let sources = [
-            ("authorization", "the config's token", bearer.as_slice()),
-            ("impersonate-user", "--as", options.as_user.as_slice()),
-            ("impersonate-group", "--as-group", options.as_group.as_slice()),
-        ];
-        let mut headers = Vec::new();
-        for (name, origin, texts) in sources {
-            for text in texts {
-                let mut value: MetadataValue<Ascii> =
-                    text.parse().map_err(|_| anyhow!("{origin} is not plain text"))?;
-                value.set_sensitive(true);
-                headers.push((name, value));
-            }
-        }
-        Ok(Self(headers))
-    }
-}
-
-impl Interceptor for Authorization {
-    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        for (name, value) in &self.0 {
-            request.metadata_mut().append(*name, value.clone());
-        }
-        Ok(request)
     }
 }

@@ -3,6 +3,7 @@
 //! [`Context`] is the entry point. Nothing here prints: results and warnings go to a [`Reporter`].
 
 pub mod config;
+mod connection;
 mod context;
 pub mod discovery;
 pub mod documents;
@@ -22,7 +23,8 @@ pub mod text;
 pub mod watch;
 pub mod writes;
 
-pub use context::{Authorization, Client, Connection, Context, MESSAGE_BYTES_MAX, Options};
+pub use connection::{Authorization, Connection};
+pub use context::{Client, Context, MESSAGE_BYTES_MAX, Options};
 pub use id::{ResourceId, qualified_singular};
 pub use networks::{LocalNetwork, local_networks};
 pub use reporter::{Meter, Reporter, metered};

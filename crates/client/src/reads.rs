@@ -11,10 +11,7 @@ use skep_proto::{
     WatchRequest,
 };
 
-use crate::{
-    Context, ResourceId,
-    context::{Connection, MESSAGE_BYTES_MAX},
-};
+use crate::{Context, ResourceId, connection::Connection, context::MESSAGE_BYTES_MAX};
 
 /// Page size: keeps messages small, however large the cluster is.
 const PAGE_OBJECTS_MAX: u32 = 500;

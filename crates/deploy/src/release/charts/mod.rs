@@ -1,33 +1,27 @@
-//! Installs and upgrades a release's charts with Helm, also after an attempt that was cut off.
+//! A chart of a release: its values, its objects, and its part of the plan.
+
+mod upgrade;
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, bail};
-use serde_json::{Value, json};
+use serde_json::Value;
 use skep_api::{ApplicationObject, yaml};
-use skep_client::{
-    documents::Document,
-    format::object_name,
-    live,
-    writes::{delete_if_present, deletion},
-};
+use skep_client::{documents::Document, format::object_name};
 use skep_deploy_bundle::{Bundle, Chart};
-use skep_image_registry::NamedImages;
 use tokio::process::Command;
 
 use super::{
     Reuse,
     definitions::{Definitions, is_older},
-    delays,
-    helm_record::{LABEL, Record},
-    session::{Session, is_transient, lacks_namespace},
+    helm_record::Record,
+    session::{Session, is_transient},
     values::SiteValues,
 };
 use crate::{
     app::{self, Content},
     chart::{
         claims::{DataHolders, Operation},
-        helm::{Helm, UNLIMITED, capture},
+        helm::{Helm, capture},
         records,
         revision::{self, Revision},
         unpacked::Unpacked,
@@ -173,139 +167,6 @@ impl ChartRelease {
             return Ok(());
         }
         holders.check(&self.preview(session, true).await?)
-    }
-
-    /// The site's values are remembered once they have worked.
-    pub(super) async fn deploy(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        // Again, as the chart may render differently now that the bundle's manifests are applied.
-        self.check_claims(session).await?;
-        self.undo_other_attempt(session).await?;
-        self.upgrade(session).await?;
-        self.declare_images(session).await?;
-        if self.are_remembered {
-            return Ok(());
-        }
-        SiteValues::of(&self.namespace, &self.chart.release)
-            .write(session.ctx, &self.values)
-            .await
-    }
-
-    /// Lists the chart's images on Helm's record, so that those of hooks and tests count as in use although no object names them.
-    async fn declare_images(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        let mut named = NamedImages::default();
-        self.objects(session)
-            .await?
-            .iter()
-            .for_each(|object| named.search(object));
-        let Some(record) = self
-            .last_record(session)
-            .await?
-            .filter(|_| !named.required.is_empty())
-        else {
-            return Ok(());
-        };
-        let annotations = json!({ NamedImages::ANNOTATION: Vec::from_iter(named.required).join(", ") });
-        let patch = json!({ "metadata": { "annotations": annotations } });
-        live::merge(session.ctx, &record.id, "", patch).await.map(drop)
-    }
-
-    /// Returns to the deployed revision after another bundle's upgrade that was cut off, or that has failed and is to be taken back.
-    /// An upgrade starts from that revision, and would leave the attempt's additions in place.
-    async fn undo_other_attempt(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        let name = &self.chart.release;
-        let records = self.records(session).await?;
-        let Some(last) = records.last().filter(|last| !self.is_abandoned(last)) else {
-            return Ok(());
-        };
-        let deployed = records.iter().rev().find(|record| record.status == "deployed");
-        let is_pending = last.status.starts_with("pending-");
-        let is_own = last.fingerprint.is_some() || last.is_labelled && last.status == "pending-rollback";
-        let goes_back = last.status == "failed"
-            && !self.has_made(last)
-            && deployed.is_some_and(|deployed| self.has_made(deployed));
-        let Some(target) = deployed.filter(|_| is_own && (is_pending || goes_back)) else {
-            if is_pending && is_own {
-                return self.delete(session, last).await;
-            }
-            if is_pending {
-                bail!(
-                    "revision {} of the release {name} is {}, and not a bundle's: if no Helm is at work, run `skep chart rollback {name} -n {}`",
-                    last.revision,
-                    last.status,
-                    self.namespace
-                );
-            }
-            return Ok(());
-        };
-        let ctx = session.ctx;
-        if !session.options.pruning.delete_claims {
-            let holders =
-                DataHolders::of(ctx, &self.helm, &self.namespace, name, Operation::Rollback).await?;
-            holders
-                .check_revision(ctx, &self.helm, u32::try_from(target.revision).ok())
-                .await?;
-        }
-        session.say(&format!(
-            "taking back the unfinished revision {} of release {name}",
-            last.revision
-        ))?;
-        let mut command = self.helm(session).await?;
-        command.args(["rollback", "--no-hooks", name, &target.revision.to_string()]);
-        let undone = capture(command.args(self.helm.overwriting(ctx, &self.namespace, name).await?)).await;
-        undone
-            .map(drop)
-            .with_context(|| format!("cannot roll the release {name} back"))
-    }
-
-    async fn upgrade(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        let name = &self.chart.release;
-        let revision = match self.last_record(session).await? {
-            None => 1,
-            Some(record) if self.is_deployed(&record) => {
-                // The user who deployed it may not have been allowed to create them.
-                let missing = self.definitions(session).await?.missing(session).await?;
-                let created = missing.apply(session, false).await?;
-                return session.say(format!("release {name} unchanged\n{created}").trim_end());
-            }
-            Some(record) if self.is_abandoned(&record) => {
-                self.delete(session, &record).await?;
-                record.revision
-            }
-            Some(record) => record.revision + 1,
-        };
-        session.say(&format!("deploying revision {revision} of release {name}"))?;
-        if revision > 1 {
-            self.definitions(session).await?.apply(session, false).await?;
-        }
-        let timeout = Some(session.options.timeout).filter(|timeout| !timeout.is_zero());
-        let mut command = self.helm(session).await?;
-        command
-            .args(["upgrade", "--install", "--reset-values"])
-            .args(&self.unpacked.args);
-        if revision > 1 {
-            command.args(self.helm.overwriting(session.ctx, &self.namespace, name).await?);
-        }
-        command.arg(format!("--labels={LABEL}={}-{revision}", self.fingerprint()));
-        command.arg(format!(
-            "--timeout={}ms",
-            timeout.unwrap_or(UNLIMITED).as_millis()
-        ));
-        command.args(
-            lacks_namespace(session.ctx, &self.namespace)
-                .await?
-                .then_some("--create-namespace"),
-        );
-        if session.options.wait {
-            command.args(["--wait", "--wait-for-jobs"]);
-        }
-        tokio::select! {
-            result = capture(&mut command) => result.map(drop).with_context(|| format!("cannot deploy the release {name}")),
-            never = delays::report(session.ctx, &self.namespace) => match never {},
-        }
-    }
-
-    async fn delete(&self, session: &Session<'_>, record: &Record) -> anyhow::Result<()> {
-        delete_if_present(session.ctx, deletion(&record.id)).await
     }
 
     /// The definitions that an upgrade applies; none if a revision of the release has had a newer chart. A release of the
