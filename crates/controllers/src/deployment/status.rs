@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use skep_api::{Condition, ConditionStatus, Deployment, DeploymentStatus, Time};
+use skep_api::{
+    Condition, ConditionStatus, Deployment, DeploymentStatus, Time,
+    health::{Progress, Rule},
+};
 
 use super::{
     bounds::Bounds,
@@ -50,7 +53,7 @@ pub(super) fn is_complete(deployment: &Deployment, sets: &Sets<'_>) -> bool {
 
 /// As [`is_complete`], from the counts in the status.
 pub(super) fn complete(status: &DeploymentStatus, size: i32) -> bool {
-    status.updated_replicas == size && status.replicas == size && status.available_replicas == size
+    Progress::of_new_status(status, size).is_complete(Rule::Controller)
 }
 
 fn counted(deployment: &Deployment, sets: &Sets<'_>) -> DeploymentStatus {

@@ -5,7 +5,9 @@ use std::time::Duration;
 use skep_admission::owners::controller_of;
 use skep_api::{
     Deployment, DeploymentStrategyType, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time, Volume,
-    duration, well_known,
+    duration,
+    health::{Progress, Rule},
+    well_known,
 };
 use skep_state::State;
 
@@ -150,13 +152,7 @@ fn at_rest(state: &State, set: &ReplicaSet, now: Time) -> Result<(), String> {
             "deployment {name} never runs one pod more than it is to have (Recreate)"
         ));
     }
-    let seen = status.observed_generation >= deployment.metadata.generation;
-    let counts = [
-        status.replicas,
-        status.updated_replicas,
-        status.available_replicas,
-    ];
-    if seen && counts == [size; 3] {
+    if Progress::of_deployment(deployment).is_complete(Rule::Controller) {
         return Ok(());
     }
     Err(format!(

@@ -10,9 +10,11 @@ use anyhow::{anyhow, bail};
 use serde_json::{Value, json};
 use skep_api::{
     Condition, Deployment, Object,
+    health::{Pending, Progress, Rule},
     rollout::{Policy, ROLLED_BACK, RolloutPhase},
 };
 use skep_client::{Context, ResourceId, live, reads};
+
 pub(crate) use steady::until_steady;
 pub use workload::Workload;
 
@@ -42,8 +44,12 @@ pub async fn until_complete(ctx: &Context, id: &ResourceId) -> anyhow::Result<()
 async fn until_complete_is(ctx: &Context, id: &ResourceId, wanted: bool) -> anyhow::Result<()> {
     live::follow(ctx, id, async |document: Option<&Value>| {
         let document = document.ok_or_else(|| anyhow!("{id} was deleted"))?;
-        let is_complete = document["spec"]["updateStrategy"]["type"] == "OnDelete"
-            || matches!(look(&Workload::of(document.clone())?)?, Stage::Finished(_));
+        let workload = Workload::of(document.clone())?;
+        let is_complete = workload
+            .object
+            .progress()
+            .is_some_and(|progress| progress.is_on_delete)
+            || matches!(look(&workload)?, Stage::Finished(_));
         Ok((is_complete == wanted).then_some(()))
     })
     .await
@@ -114,32 +120,31 @@ fn supervised(workload: &Workload) -> Option<anyhow::Result<Stage>> {
 
 fn of_deployment(deployment: &Deployment) -> anyhow::Result<Stage> {
     let name = &deployment.metadata.name;
-    let status = &deployment.status;
-    if status.observed_generation < deployment.metadata.generation {
-        return Ok(Stage::Waiting(
-            "Waiting for deployment spec update to be observed...".to_owned(),
-        ));
-    }
-    let progressing = Condition::find(&status.conditions, "Progressing");
-    if progressing.is_some_and(|condition| condition.reason == "ProgressDeadlineExceeded") {
-        bail!("deployment \"{name}\" exceeded its progress deadline");
-    }
-    let desired = deployment.spec.replicas;
-    let updated = status.updated_replicas;
-    let available = status.available_replicas;
-    let rest = if updated < desired {
-        format!("{updated} out of {desired} new replicas have been updated...")
-    } else if status.replicas > updated {
-        format!(
-            "{} old replicas are pending termination...",
-            status.replicas - updated
-        )
-    } else if available < updated {
-        format!("{available} of {updated} updated replicas are available...")
-    } else {
-        return Ok(Stage::Finished(format!(
-            "deployment \"{name}\" successfully rolled out"
-        )));
+    let progress = Progress::of_deployment(deployment);
+    let Progress {
+        desired,
+        total,
+        updated,
+        available,
+        ..
+    } = progress;
+    let is_overdue = Condition::find(&deployment.status.conditions, "Progressing")
+        .is_some_and(|condition| condition.reason == "ProgressDeadlineExceeded");
+    let rest = match progress.pending(Rule::Kubectl) {
+        Some(Pending::Observation) => {
+            return Ok(Stage::Waiting(
+                "Waiting for deployment spec update to be observed...".to_owned(),
+            ));
+        }
+        _ if is_overdue => bail!("deployment \"{name}\" exceeded its progress deadline"),
+        Some(Pending::Update) => format!("{updated} out of {desired} new replicas have been updated..."),
+        Some(Pending::Termination) => format!("{} old replicas are pending termination...", total - updated),
+        Some(Pending::Availability) => format!("{available} of {updated} updated replicas are available..."),
+        None => {
+            return Ok(Stage::Finished(format!(
+                "deployment \"{name}\" successfully rolled out"
+            )));
+        }
     };
     Ok(Stage::Waiting(format!(
         "Waiting for deployment \"{name}\" rollout to finish: {rest}"

@@ -1,70 +1,77 @@
 //! The progress of rollouts of stateful sets and daemon sets, in kubectl's words.
 
 use anyhow::bail;
-use skep_api::{DaemonSet, DaemonSetUpdateStrategyType, StatefulSet, StatefulSetUpdateStrategyType};
+use skep_api::{
+    DaemonSet, StatefulSet,
+    health::{Pending, Progress, Rule},
+};
 
 use super::Stage;
 
 const BY_HAND: &str = "rollout status is only available for RollingUpdate strategy type";
 
 pub(super) fn stateful_set(set: &StatefulSet) -> anyhow::Result<Stage> {
-    let spec = &set.spec;
-    let status = &set.status;
-    if spec.update_strategy.r#type == StatefulSetUpdateStrategyType::OnDelete {
+    let progress = Progress::of_stateful_set(set);
+    if progress.is_on_delete {
         bail!(BY_HAND);
     }
-    let partition = spec.update_strategy.rolling_update.as_ref();
-    let partition = partition.map_or(0, |update| update.partition.min(spec.replicas));
-    let size = spec.replicas;
-    let updated = status.updated_replicas;
-    Ok(if status.observed_generation < set.metadata.generation {
-        Stage::Waiting("Waiting for statefulset spec update to be observed...".to_owned())
-    } else if status.available_replicas < size {
-        let missing = size - status.available_replicas;
-        Stage::Waiting(format!("Waiting for {missing} pods to be ready..."))
-    } else if partition > 0 && updated < size - partition {
-        Stage::Waiting(format!(
+    let Progress {
+        desired,
+        partition,
+        updated,
+        available,
+        ..
+    } = progress;
+    Ok(match progress.pending(Rule::Kubectl) {
+        Some(Pending::Observation) => {
+            Stage::Waiting("Waiting for statefulset spec update to be observed...".to_owned())
+        }
+        Some(Pending::Availability) => {
+            Stage::Waiting(format!("Waiting for {} pods to be ready...", desired - available))
+        }
+        Some(_) if partition > 0 => Stage::Waiting(format!(
             "Waiting for partitioned roll out to finish: {updated} out of {} new pods have been updated...",
-            size - partition
-        ))
-    } else if partition > 0 {
-        Stage::Finished(format!(
-            "partitioned roll out complete: {updated} new pods have been updated..."
-        ))
-    } else if status.current_revision != status.update_revision {
-        Stage::Waiting(format!(
+            desired - partition
+        )),
+        Some(_) => Stage::Waiting(format!(
             "waiting for statefulset rolling update to complete {updated} pods at revision {}...",
-            status.update_revision
-        ))
-    } else {
-        Stage::Finished(format!(
+            set.status.update_revision
+        )),
+        None if partition > 0 => Stage::Finished(format!(
+            "partitioned roll out complete: {updated} new pods have been updated..."
+        )),
+        None => Stage::Finished(format!(
             "statefulset rolling update complete {updated} pods at revision {}...",
-            status.current_revision
-        ))
+            set.status.current_revision
+        )),
     })
 }
 
 pub(super) fn daemon_set(set: &DaemonSet) -> anyhow::Result<Stage> {
     let name = &set.metadata.name;
-    let status = &set.status;
-    if set.spec.update_strategy.r#type == DaemonSetUpdateStrategyType::OnDelete {
+    let progress = Progress::of_daemon_set(set);
+    if progress.is_on_delete {
         bail!(BY_HAND);
     }
-    let desired = status.desired_number_scheduled;
-    let updated = status.updated_number_scheduled;
-    let available = status.number_available;
-    let rest = if status.observed_generation < set.metadata.generation {
-        return Ok(Stage::Waiting(
-            "Waiting for daemon set spec update to be observed...".to_owned(),
-        ));
-    } else if updated < desired {
-        format!("{updated} out of {desired} new pods have been updated...")
-    } else if available < desired {
-        format!("{available} of {desired} updated pods are available...")
-    } else {
-        return Ok(Stage::Finished(format!(
-            "daemon set \"{name}\" successfully rolled out"
-        )));
+    let Progress {
+        desired,
+        updated,
+        available,
+        ..
+    } = progress;
+    let rest = match progress.pending(Rule::Kubectl) {
+        Some(Pending::Observation) => {
+            return Ok(Stage::Waiting(
+                "Waiting for daemon set spec update to be observed...".to_owned(),
+            ));
+        }
+        Some(Pending::Availability) => format!("{available} of {desired} updated pods are available..."),
+        Some(_) => format!("{updated} out of {desired} new pods have been updated..."),
+        None => {
+            return Ok(Stage::Finished(format!(
+                "daemon set \"{name}\" successfully rolled out"
+            )));
+        }
     };
     Ok(Stage::Waiting(format!(
         "Waiting for daemon set \"{name}\" rollout to finish: {rest}"

@@ -14,7 +14,6 @@ pub struct Workload {
     pub template: PodTemplateSpec,
     /// The selector of its pods.
     pub selector: LabelSelector,
-    observed_generation: i64,
 }
 
 impl Workload {
@@ -31,7 +30,6 @@ impl Workload {
     /// # Errors
     /// If the document is something else.
     pub fn of(document: Value) -> anyhow::Result<Self> {
-        let observed_generation = document["status"]["observedGeneration"].as_i64().unwrap_or(0);
         let object = Object::from_value(document)?;
         let (Some((template, _)), Some(selector)) = (object.pod_template(), object.pod_selector()) else {
             bail!("a {} has no rollouts", object.kind().singular());
@@ -42,7 +40,6 @@ impl Workload {
             object,
             template,
             selector,
-            observed_generation,
         })
     }
 
@@ -58,7 +55,7 @@ impl Workload {
 
     /// True if the status describes the current spec.
     pub fn is_observed(&self) -> bool {
-        self.observed_generation >= self.meta().generation
+        self.object.progress().is_none_or(|progress| progress.is_observed)
     }
 
     /// True for a deployment whose rollouts are paused.
