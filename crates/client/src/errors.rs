@@ -7,6 +7,42 @@ use tonic::{Code, Status};
 
 use crate::ResourceId;
 
+/// The refusals of a server that callers tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// The object does not exist.
+    NotFound,
+    /// An object has the name already.
+    AlreadyExists,
+    /// The object has changed or was replaced: read it again before a retry.
+    Conflict,
+    /// The user may not make the request.
+    Forbidden,
+    /// A limit or a disruption budget is exhausted: retry later.
+    TooManyRequests,
+    /// Any other error; see [`is_retryable`].
+    Other,
+}
+
+impl ErrorKind {
+    /// The kind of an operation's error. An [`InFile`] is meant for the user, and counts as [`Self::Other`].
+    pub fn of(error: &anyhow::Error) -> Self {
+        error.downcast_ref().map_or(Self::Other, Self::of_status)
+    }
+
+    /// The kind of a call's error.
+    pub fn of_status(status: &Status) -> Self {
+        match reason(status).as_str() {
+            "NotFound" => Self::NotFound,
+            "AlreadyExists" => Self::AlreadyExists,
+            "Conflict" => Self::Conflict,
+            "Forbidden" => Self::Forbidden,
+            "TooManyRequests" => Self::TooManyRequests,
+            _ => Self::Other,
+        }
+    }
+}
+
 /// An object that is missing in a list; reported as if it had been requested by name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Error from server (NotFound): {} \"{}\" not found", .0.kind.qualified(), .0.name)]
@@ -73,9 +109,7 @@ pub fn reason(status: &Status) -> String {
 
 /// True if the requested object does not exist.
 pub fn is_not_found(error: &anyhow::Error) -> bool {
-    error
-        .downcast_ref::<Status>()
-        .is_some_and(|status| reason(status) == "NotFound")
+    ErrorKind::of(error) == ErrorKind::NotFound
 }
 
 /// The result, or `None` if the user may not make the request: for reads that a command can do without.
@@ -84,22 +118,51 @@ pub fn is_not_found(error: &anyhow::Error) -> bool {
 /// Any other error of the result.
 pub fn if_permitted<T>(result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
     match result {
-        Err(error)
-            if error
-                .downcast_ref()
-                .is_some_and(|status| reason(status) == "Forbidden") =>
-        {
-            Ok(None)
-        }
+        Err(error) if ErrorKind::of(&error) == ErrorKind::Forbidden => Ok(None),
         result => result.map(Some),
     }
 }
 
 /// True if the connection broke or was refused.
 pub fn is_connection_lost(error: &anyhow::Error) -> bool {
-    error
-        .downcast_ref::<Status>()
-        .is_some_and(|status| status.code() == Code::Unavailable || status.source().is_some())
+    error.downcast_ref().is_some_and(is_unavailable)
+}
+
+/// True if the cluster may answer the same request later: as [`is_connection_lost`], also for a document of a file.
+pub fn is_retryable(error: &anyhow::Error) -> bool {
+    is_connection_lost(error)
+        || error
+            .downcast_ref::<InFile>()
+            .is_some_and(|error| is_unavailable(&error.status))
+}
+
+/// True if the server or the agent has aborted a stream, and asks for another attempt.
+pub fn is_aborted(error: &anyhow::Error) -> bool {
+    error.downcast_ref().map(Status::code) == Some(Code::Aborted)
+}
+
+/// True if a server or an agent is too old for the request.
+pub fn is_unimplemented(error: &anyhow::Error) -> bool {
+    error.downcast_ref().map(Status::code) == Some(Code::Unimplemented)
+}
+
+/// True if an admission webhook did not answer. Like kube-apiserver, servers have no reason for that, only these words.
+pub fn is_webhook_unreachable(error: &anyhow::Error) -> bool {
+    error.to_string().contains("failed calling webhook")
+}
+
+/// True for the refusal of an old server that knows no other stream than exec. Only its message tells it from a bad request.
+pub(crate) fn is_exec_only(status: &Status) -> bool {
+    status.message() == "the first message must be start"
+}
+
+/// True if a watch that has ended with this status can resume at its last revision.
+pub(crate) fn is_resumable(status: &Status) -> bool {
+    matches!(status.code(), Code::Unavailable | Code::Unknown | Code::Cancelled)
+}
+
+fn is_unavailable(status: &Status) -> bool {
+    status.code() == Code::Unavailable || status.source().is_some()
 }
 
 fn describe_status(status: &Status) -> String {
@@ -191,5 +254,18 @@ mod tests {
             describe_status(&status),
             format!("Error from server (Invalid): {message}")
         );
+    }
+
+    #[test]
+    fn a_lost_connection_is_retried_also_for_a_document() {
+        assert!(is_retryable(&Status::unavailable("").into()));
+        assert!(is_retryable(&about("a.yaml", Status::unavailable(""))));
+        assert!(!is_retryable(&about("a.yaml", Status::permission_denied(""))));
+    }
+
+    #[test]
+    fn a_context_does_not_hide_the_kind() {
+        let error = anyhow::Error::from(Status::aborted("")).context("cannot write");
+        assert_eq!(ErrorKind::of(&error), ErrorKind::Conflict);
     }
 }

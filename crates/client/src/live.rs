@@ -12,10 +12,10 @@ use skep_proto::{
     PatchRequest, UpdateRequest, Validation, WriteResponse, WriteResult, patch_request, watch_event::Type,
 };
 use tokio::time::{Instant, timeout_at};
-use tonic::Status;
 
 use crate::{
-    Context, ResourceId, errors,
+    Context, ResourceId,
+    errors::{self, ErrorKind},
     reads::{self, Listing},
     watch::Changes,
     writes::{Written, write_options},
@@ -99,7 +99,9 @@ pub async fn edit(
         };
         match ctx.client().await?.update(request).await {
             Ok(answer) => return Ok(is_changed(ctx, answer.into_inner())),
-            Err(status) if is_conflict(&status) && tries < CONFLICTS_MAX => tries += 1,
+            Err(status) if ErrorKind::of_status(&status) == ErrorKind::Conflict && tries < CONFLICTS_MAX => {
+                tries += 1;
+            }
             Err(status) => return Err(status.into()),
         }
     }
@@ -107,10 +109,6 @@ pub async fn edit(
 
 fn is_changed(ctx: &Context, answer: WriteResponse) -> bool {
     Written::from_response(ctx, answer).result != WriteResult::Unchanged
-}
-
-fn is_conflict(status: &Status) -> bool {
-    errors::reason(status) == "Conflict"
 }
 
 /// Calls `look` with the object now and after each change (`None` if it does not exist), until it returns a value.

@@ -6,12 +6,10 @@ use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::{Status, Streaming};
 
-use crate::Context;
+use crate::{Context, errors};
 
 /// The most queued messages to the server.
 const QUEUE_MAX: usize = 16;
-/// The refusal of servers that know no other stream than exec.
-const EXEC_ONLY: &str = "the first message must be start";
 
 /// An open stream; dropping it ends it.
 pub struct PodStream {
@@ -34,7 +32,7 @@ impl PodStream {
                 sender,
                 answers: answers.into_inner(),
             }),
-            Err(status) if status.message() == EXEC_ONLY => {
+            Err(status) if errors::is_exec_only(&status) => {
                 Err(Status::unimplemented("a server is too old for this command: upgrade all servers").into())
             }
             Err(status) => Err(status.into()),

@@ -3,7 +3,7 @@
 use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tonic::{Code, Status};
 
-use crate::{Context, reads::Listing, retry::Retries};
+use crate::{Context, errors, reads::Listing, retry::Retries};
 
 /// A watch that reconnects when necessary.
 pub struct Changes {
@@ -67,7 +67,7 @@ impl Changes {
         match status.code() {
             // The history was compacted: start again with the existing objects.
             Code::OutOfRange => self.request.resource_version.clear(),
-            Code::Unavailable | Code::Unknown | Code::Cancelled => {}
+            _ if errors::is_resumable(&status) => {}
             _ => return Err(status.into()),
         }
         if self.retries.wait().await {

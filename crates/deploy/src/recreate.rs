@@ -7,7 +7,7 @@ use skep_api::{Kind, Reason, convert::struct_from_value};
 use skep_client::{
     Context,
     documents::Document,
-    errors::{self, InFile, about},
+    errors::{ErrorKind, InFile, about},
     live::Deletion,
     reads,
     writes::request_id,
@@ -91,7 +91,9 @@ async fn check_admission(ctx: &Context, document: &Document, options: WriteOptio
         }),
     };
     match ctx.client().await?.create(request).await {
-        Err(status) if errors::reason(&status) != "AlreadyExists" => Err(about(&document.origin, status)),
+        Err(status) if ErrorKind::of_status(&status) != ErrorKind::AlreadyExists => {
+            Err(about(&document.origin, status))
+        }
         _ => Ok(()),
     }
 }

@@ -8,12 +8,13 @@ use std::{
 };
 
 use anyhow::bail;
-use pods::{Choice, choose};
 use skep_api::{Kind, Pod};
-use skep_client::{Context, ResourceId, errors, live, reads::Listing, writes::request_id};
+use skep_client::{Context, ResourceId, errors::ErrorKind, live, reads::Listing, writes::request_id};
 use skep_grpc::status;
 use skep_proto::{DeleteRequest, EvictRequest};
 use tokio::time::Instant;
+
+use pods::{Choice, choose};
 
 /// Interval between attempts to evict blocked pods.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(1);
@@ -151,10 +152,15 @@ impl<'a> Work<'a> {
                     waiting.granted = true;
                     self.ctx.print(&format!("evicting pod {name}\n"))?;
                 }
-                Err(status) if matches!(errors::reason(&status).as_str(), "NotFound" | "Conflict") => {
+                Err(status)
+                    if matches!(
+                        ErrorKind::of_status(&status),
+                        ErrorKind::NotFound | ErrorKind::Conflict
+                    ) =>
+                {
                     waiting.granted = true;
                 }
-                Err(status) if errors::reason(&status) == "TooManyRequests" => {
+                Err(status) if ErrorKind::of_status(&status) == ErrorKind::TooManyRequests => {
                     let why = why(&status);
                     if why != waiting.blocked {
                         self.ctx.print(&format!("pod {name} waits: {why}\n"))?;

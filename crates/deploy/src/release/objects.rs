@@ -312,7 +312,7 @@ async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Res
         .iter()
         .any(|document| webhooks.contains(&document.id.kind));
     let may_pass = |error: &anyhow::Error| {
-        is_transient(error) || brings_webhook && error.to_string().contains("failed calling webhook")
+        is_transient(error) || brings_webhook && errors::is_webhook_unreachable(error)
     };
     for document in documents {
         let attempt = async || {

@@ -1,18 +1,10 @@
 //! State shared by the steps of an installation, and their retries on a link that comes and goes.
 
-use std::{
-    error::Error as _,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use skep_api::Kind;
-use skep_client::{
-    Context, ResourceId,
-    errors::{self, InFile},
-    reads,
-};
+use skep_client::{Context, ResourceId, errors, reads};
 use skep_image_registry::Error;
-use tonic::Code;
 
 use super::InstallOptions;
 use crate::chart::helm::HelmError;
@@ -79,10 +71,7 @@ impl Session<'_> {
 
 /// True if the cluster may answer the same request later.
 pub fn is_transient(error: &anyhow::Error) -> bool {
-    let is_lost =
-        |InFile { status, .. }: &InFile| status.code() == Code::Unavailable || status.source().is_some();
-    errors::is_connection_lost(error)
-        || error.downcast_ref().is_some_and(is_lost)
+    errors::is_retryable(error)
         || error.downcast_ref().is_some_and(HelmError::is_connection_lost)
         || matches!(error.downcast_ref(), Some(Error::Unavailable(_)))
 }

@@ -160,7 +160,7 @@ pub async fn explain(ctx: &Context, id: &ResourceId) {
     }
 }
 
-/// The lines of the field `Waiting for` in a description.
+/// The lines of the field `Waiting for` in a description. Servers offer these reasons in no other form, and they are only shown.
 fn reasons(description: &str) -> Vec<&str> {
     const LABEL: &str = "Waiting for:";
     let mut lines = description.lines().skip_while(|line| !line.starts_with(LABEL));

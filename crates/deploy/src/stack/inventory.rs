@@ -7,7 +7,8 @@ use futures::future::try_join_all;
 use serde_json::Value;
 use skep_api::{Kind, stack::STACK};
 use skep_client::{
-    Context, ResourceId, errors,
+    Context, ResourceId,
+    errors::{self, ErrorKind},
     reads::{self, Listing},
     writes::{delete_if_present, request_id},
 };
@@ -95,13 +96,7 @@ impl Item {
         };
         match delete_if_present(ctx, request).await {
             // Another object has its name by now.
-            Err(error)
-                if error
-                    .downcast_ref()
-                    .is_some_and(|status| errors::reason(status) == "Conflict") =>
-            {
-                Ok(())
-            }
+            Err(error) if ErrorKind::of(&error) == ErrorKind::Conflict => Ok(()),
             result => result,
         }
     }

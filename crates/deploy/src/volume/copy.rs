@@ -4,11 +4,10 @@ use anyhow::ensure;
 use futures::{Stream, TryStreamExt, stream};
 use skep_api::{PersistentVolumeClaim, Pod, PodPhase, format::VOLUME_CHANGES_SINCE};
 use skep_client::{
-    Context, ResourceId, live,
+    Context, ResourceId, errors, live,
     stream::{PodStream, input, next},
 };
 use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
-use tonic::{Code, Status};
 
 use super::{
     abandon::{replace_and_wait, replaceable_pods},
@@ -28,7 +27,7 @@ pub(super) async fn copy(ctx: &Context, id: &ResourceId, pods: &[Pod]) -> anyhow
     if is_in_use && has_one_node && cluster_format(ctx).await? >= VOLUME_CHANGES_SINCE {
         let send = async |node: &Uploader<'_>| send_base_and_changes(ctx, id, node).await;
         match upload(ctx, id, ArchiveForm::Changes, send).await {
-            Err(error) if error.downcast_ref::<Status>().map(Status::code) == Some(Code::Unimplemented) => {
+            Err(error) if errors::is_unimplemented(&error) => {
                 ctx.note("A node has an older agent: the pods stop for the whole copy");
             }
             copied => return copied,

@@ -10,7 +10,7 @@ use skep_api::{
 };
 use skep_client::{
     Context, ResourceId,
-    errors::if_permitted,
+    errors::{self, if_permitted},
     live::Deletion,
     reads,
     stream::{PodStream, next},
@@ -18,7 +18,6 @@ use skep_client::{
 use skep_proto::{VolumeContent, VolumeOperation, exec_input::Input, exec_output::Output};
 use skep_volume_backup::{Source, objects::Restored};
 use tokio::time::Instant;
-use tonic::{Code, Status};
 
 use super::{
     Restore,
@@ -172,7 +171,7 @@ async fn inspect(restore: Restore<'_>, source: &Source) -> anyhow::Result<Volume
     };
     if restore.format >= NODE_DATA_SINCE {
         match request(VolumeOperation::Inspect).await {
-            Err(error) if error.downcast_ref::<Status>().map(Status::code) == Some(Code::Unimplemented) => {}
+            Err(error) if errors::is_unimplemented(&error) => {}
             answer => return answer,
         }
     }

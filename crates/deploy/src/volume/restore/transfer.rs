@@ -16,7 +16,6 @@ use skep_api::{
 use skep_client::{ResourceId, errors, live};
 use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart};
 use skep_volume_backup::Source;
-use tonic::{Code, Status};
 
 use super::{
     Done, Restore, adapt,
@@ -272,10 +271,7 @@ async fn upload(restore: Restore<'_>, step: &Step<'_>, operation: VolumeOperatio
             Ok(())
         };
         match fill::upload_to(restore.ctx, start.clone(), &label, send).await {
-            Err(error)
-                if attempts < ATTEMPTS_MAX
-                    && error.downcast_ref::<Status>().map(Status::code) == Some(Code::Aborted) =>
-            {
+            Err(error) if attempts < ATTEMPTS_MAX && errors::is_aborted(&error) => {
                 attempts += 1;
             }
             sent => return sent,
