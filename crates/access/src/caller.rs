@@ -75,5 +75,6 @@ pub fn is_cluster_key(secret: &Secret) -> bool {
 
 /// Servers look these up by name: another Secret in their place would pass for a CA or a revocation.
 fn is_reserved(name: &str) -> bool {
-    ["skep-ca", "skep-services-ca", SEALING_KEYS_NAME].contains(&name) || name.starts_with("revoked-")
+    ["skep-ca", skep_api::well_known::SERVICES_CA, SEALING_KEYS_NAME].contains(&name)
+        || name.starts_with("revoked-")
 }

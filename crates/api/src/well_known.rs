@@ -90,3 +90,6 @@ pub const ABANDONED_VOLUME: &str = "skep.io/abandoned-volume";
 
 /// Claim annotation: with `true`, an empty volume is filled with what the image has at the mount path, as Docker does.
 pub const COPY_FROM_IMAGE: &str = "skep.io/copy-from-image";
+
+/// The Secret in `kube-system` with the CA for the certificates of Services.
+pub const SERVICES_CA: &str = "skep-services-ca";

@@ -12,7 +12,7 @@ const OWN_ISSUER: &str = "skep";
 /// The secret with the CA that it signs with. The leader makes it if it is missing.
 ///
 /// This CA has nothing to do with the one that admits machines and users to the cluster: nobody there trusts its certificates.
-pub const OWN_CA: &str = "skep-services-ca";
+pub const OWN_CA: &str = skep_api::well_known::SERVICES_CA;
 
 /// The namespaces of the secrets that ClusterIssuers name. Clusters with cert-manager have them in the second one.
 const CLUSTER_NAMESPACES: [&str; 2] = ["kube-system", "cert-manager"];

@@ -40,6 +40,13 @@ pub struct ImageSpec {
     pub pinned: bool,
 }
 
+impl ImageSpec {
+    /// True if the cluster keeps the image, and backs it up: it was pushed or pinned, not just cached by a pull.
+    pub fn is_kept(&self) -> bool {
+        self.pinned || self.pulled_by.is_empty()
+    }
+}
+
 impl Rules for Image {
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::image::check(self, &root.field("spec"), errors);

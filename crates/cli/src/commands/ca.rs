@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Namespace and name of the secret with the CA of services.
-const SERVICES_CA: (&str, &str) = ("kube-system", "skep-services-ca");
+const SERVICES_CA: (&str, &str) = ("kube-system", skep_api::well_known::SERVICES_CA);
 
 /// Arguments of `skep ca`.
 #[derive(Args, Debug)]

@@ -10,7 +10,7 @@ use std::{
 use anyhow::Context as _;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
-use skep_api::{Certificate, Kind};
+use skep_api::{Certificate, Image, ImageSpec, Kind};
 use skep_client::{ResourceId, errors, live, reads};
 use skep_grpc::sealing_keys_client::SealingKeysClient;
 use skep_image_registry::{Archive, CopyOptions, Progress, Reference, scratch};
@@ -73,7 +73,7 @@ async fn sealing_keys(restore: Restore<'_>) -> anyhow::Result<()> {
 /// A new cluster has made a CA of its own, which gives way as long as it has issued nothing.
 async fn services_ca(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()> {
     let ctx = restore.ctx;
-    let id = ResourceId::new(Kind::Secret, "kube-system", "skep-services-ca");
+    let id = ResourceId::new(Kind::Secret, "kube-system", skep_api::well_known::SERVICES_CA);
     let old = saved
         .iter()
         .find(|object| own_kind(object) == "Secret" && ResourceId::of_document(object).as_ref() == Some(&id));
@@ -159,15 +159,15 @@ async fn images(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()> {
     let used = BTreeSet::from_iter(
         containers.filter_map(|one| Some(repository_of(&one["image"].as_str()?.parse().ok()?))),
     );
-    let entries = saved
-        .iter()
-        .filter(|object| own_kind(object) == "Image")
-        .map(|image| &image["spec"]);
-    let entries =
-        entries.filter(|spec| spec["pinned"] == true || spec["pulledBy"].as_str().is_none_or(str::is_empty));
-    let mut wanted: Vec<(Reference, &Value)> = entries
-        .filter_map(|spec| Some((spec["reference"].as_str()?.parse().ok()?, spec)))
-        .collect();
+    let mut wanted: Vec<(Reference, ImageSpec)> = Vec::new();
+    for image in saved.iter().filter(|object| own_kind(object) == "Image") {
+        let spec = live::typed::<Image>(image.clone())?.spec;
+        if spec.is_kept()
+            && let Ok(name) = spec.reference.parse()
+        {
+            wanted.push((name, spec));
+        }
+    }
     wanted.retain(|(name, _)| options.namespace.is_none() || used.contains(&repository_of(name)));
     let cluster = Cluster::new(ctx.connection().await?).with_origin(format!("backup {}", backup.label.name));
     let copy = CopyOptions {
@@ -179,14 +179,14 @@ async fn images(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()> {
         // After `skep snapshot restore`, the cluster has the names without their content. A name that has moved on stays.
         let is_missing = match cluster.resolve(&name).await?.entry {
             Some(entry) => {
-                spec["digest"] == *entry.digest
+                spec.digest == entry.digest
                     && skep_image_registry::Plan::read(&cluster, &name, &copy)
                         .await
                         .is_err()
             }
             None => true,
         };
-        missing.extend(is_missing.then_some((name, spec["pinned"] == true)));
+        missing.extend(is_missing.then_some((name, spec.pinned)));
     }
     let Some((first, _)) = missing.first() else {
         return Ok(());

@@ -37,9 +37,7 @@ impl Plan {
             mut left_out,
             errors,
         } = Coverage::of(&inventory, spec, &namespaces);
-        let kept = state
-            .list::<Image>(None)
-            .filter(|image| image.spec.pinned || image.spec.pulled_by.is_empty());
+        let kept = state.list::<Image>(None).filter(|image| image.spec.is_kept());
         let mut images = Vec::from_iter(kept.map(|image| image.spec.reference.clone()));
         if !spec.images && !images.is_empty() {
             left_out.push(format!(
