@@ -6,6 +6,8 @@ use serde_json::Value;
 use skep_api::Kind;
 use skep_proto::ObjectRef;
 
+use crate::Header;
+
 /// Identifies an object; displayed as `deployment.apps/web`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ResourceId {
@@ -43,12 +45,11 @@ impl ResourceId {
 
     /// The object that a document describes; `None` if its kind is unknown.
     pub fn of_document(document: &Value) -> Option<Self> {
-        let text = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
-        let api_version = document["apiVersion"].as_str().unwrap_or_default();
+        let header = Header::of(document);
         let name = document["kind"].as_str()?;
-        let custom = Kind::provisional(api_version, name, !text("namespace").is_empty());
+        let custom = Kind::provisional(header.api_version(), name, !header.namespace().is_empty());
         let kind = custom.or_else(|| Kind::from_name(name))?;
-        Some(Self::new(kind, text("namespace"), text("name")))
+        Some(Self::new(kind, header.namespace(), header.name()))
     }
 }
 

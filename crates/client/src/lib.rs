@@ -9,6 +9,7 @@ pub mod discovery;
 pub mod documents;
 pub mod errors;
 pub mod format;
+mod header;
 mod id;
 pub mod live;
 pub mod members;
@@ -25,6 +26,7 @@ pub mod writes;
 
 pub use connection::{Authorization, Connection};
 pub use context::{Client, Context, MESSAGE_BYTES_MAX, Options};
+pub use header::Header;
 pub use id::{ResourceId, qualified_singular};
 pub use networks::{LocalNetwork, local_networks};
 pub use reporter::{Meter, Reporter, metered};

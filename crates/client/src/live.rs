@@ -14,7 +14,7 @@ use skep_proto::{
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    Context, ResourceId,
+    Context, Header, ResourceId,
     errors::{self, ErrorKind},
     reads::{self, Listing},
     watch::Changes,
@@ -127,7 +127,7 @@ pub async fn follow<T>(
         }
         let revision = found
             .as_ref()
-            .and_then(|document| document["metadata"]["resourceVersion"].as_str());
+            .map(|document| Header::of(document).resource_version());
         let mut changes = Changes::new(&Listing::one(id), false, revision.unwrap_or_default().to_owned());
         while let Ok(event) = tokio::time::timeout(RESYNC_INTERVAL, changes.next(ctx)).await {
             let event = event?;
@@ -153,7 +153,7 @@ impl Deletion {
     pub fn of(id: &ResourceId, object: &Value) -> Self {
         Self {
             id: id.clone(),
-            uid: uid(object),
+            uid: Header::of(object).uid().to_owned(),
         }
     }
 
@@ -173,14 +173,11 @@ impl Deletion {
     async fn gone(&self, ctx: &Context) -> anyhow::Result<()> {
         let Some(object) = reads::find(ctx, &self.id)
             .await?
-            .filter(|object| uid(object) == self.uid)
+            .filter(|object| Header::of(object).uid() == self.uid)
         else {
             return Ok(());
         };
-        let revision = object["metadata"]["resourceVersion"]
-            .as_str()
-            .unwrap_or_default()
-            .to_owned();
+        let revision = Header::of(&object).resource_version().to_owned();
         let mut changes = Changes::new(&Listing::one(&self.id), false, revision);
         loop {
             let event = match changes.next(ctx).await {
@@ -190,13 +187,9 @@ impl Deletion {
             };
             let changed = event.object.clone().map(value_from_struct).unwrap_or_default();
             // After a gap in the watch, a new object with the same name shows that the old one is gone.
-            if event.r#type() == Type::Deleted || uid(&changed) != self.uid {
+            if event.r#type() == Type::Deleted || Header::of(&changed).uid() != self.uid {
                 return Ok(());
             }
         }
     }
-}
-
-fn uid(object: &Value) -> String {
-    object["metadata"]["uid"].as_str().unwrap_or_default().to_owned()
 }

@@ -11,7 +11,7 @@ use skep_proto::{
     WatchRequest,
 };
 
-use crate::{Context, ResourceId, connection::Connection, context::MESSAGE_BYTES_MAX};
+use crate::{Context, Header, ResourceId, connection::Connection, context::MESSAGE_BYTES_MAX};
 
 /// Page size: keeps messages small, however large the cluster is.
 const PAGE_OBJECTS_MAX: u32 = 500;
@@ -215,9 +215,9 @@ pub async fn find(ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<Value
 /// # Errors
 /// As [`get`].
 pub async fn with_managed_fields(ctx: &Context, kind: Kind, object: &Value) -> anyhow::Result<Value> {
-    let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
+    let header = Header::of(object);
     let request = GetRequest {
-        r#ref: Some(ResourceId::new(kind, text("namespace"), text("name")).to_ref()),
+        r#ref: Some(ResourceId::new(kind, header.namespace(), header.name()).to_ref()),
         stale_ok: false,
         managed_fields: true,
     };

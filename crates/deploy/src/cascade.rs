@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use serde_json::Value;
 use skep_api::Kind;
 use skep_client::{
-    Context, ResourceId, discovery,
+    Context, Header, ResourceId, discovery,
     errors::if_permitted,
     reads::{self, Listing},
 };
 
 use crate::{
     marks,
-    stack::inventory::{items, text},
+    untyped::{items, text},
 };
 
 /// The kinds whose objects stand for data.
@@ -82,7 +82,7 @@ impl Cascade {
         }
         let mut requested = BTreeSet::new();
         while let Some((kind, object)) = pending.pop() {
-            let namespace = text(&object["metadata"]["namespace"]);
+            let namespace = Header::of(&object).namespace();
             for owner in cascade.insert(kind, &object) {
                 let Some(id) = resolve(&kinds, owner, namespace, text(&owner["name"])) else {
                     continue;
@@ -122,18 +122,18 @@ impl Cascade {
 
     /// Returns the owners that count. The claim of an ephemeral volume is meant to end with its pod.
     fn insert<'a>(&mut self, kind: Kind, object: &'a Value) -> Vec<&'a Value> {
-        let meta = &object["metadata"];
-        let mut owners = Vec::from_iter(items(&meta["ownerReferences"]));
+        let header = Header::of(object);
+        let mut owners = Vec::from_iter(items(&object["metadata"]["ownerReferences"]));
         owners.retain(|owner| owner["kind"] != "Pod" || owner["apiVersion"] != "v1");
         let owned = Owned {
-            id: ResourceId::new(kind, text(&meta["namespace"]), text(&meta["name"])),
+            id: ResourceId::new(kind, header.namespace(), header.name()),
             owners: owners
                 .iter()
                 .map(|owner| text(&owner["uid"]).to_owned())
                 .collect(),
             is_kept: marks::against_deletion(object).is_some(),
         };
-        self.objects.insert(text(&meta["uid"]).to_owned(), owned);
+        self.objects.insert(header.uid().to_owned(), owned);
         owners
     }
 
@@ -201,12 +201,10 @@ impl Losses<'_> {
 
 /// The object of a manifest or an owner reference; `None` if its kind is not served.
 pub(crate) fn resolve(kinds: &[Kind], typed: &Value, namespace: &str, name: &str) -> Option<ResourceId> {
-    let group = text(&typed["apiVersion"])
-        .split_once('/')
-        .map_or("", |(group, _)| group);
+    let header = Header::of(typed);
     let kind = kinds
         .iter()
-        .find(|kind| typed["kind"] == kind.as_str() && kind.group() == group)?;
+        .find(|kind| kind.as_str() == header.kind() && kind.group() == header.group())?;
     Some(ResourceId::new(*kind, namespace, name))
 }
 

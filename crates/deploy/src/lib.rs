@@ -23,4 +23,5 @@ pub mod running;
 pub mod stack;
 pub mod support_bundle;
 pub mod upgrade;
+mod untyped;
 pub mod volume;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
-use skep_client::{Context, discovery, documents::Document, errors, format::object_name, reads};
+use skep_client::{Context, Header, discovery, documents::Document, errors, format::object_name, reads};
 
 const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
 const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
@@ -121,8 +121,8 @@ fn hook(object: &Value) -> Option<Mark<'_>> {
     let stated = |key| {
         Some(Mark(
             key,
-            object["metadata"]["annotations"][key]
-                .as_str()
+            Header::of(object)
+                .annotation(key)
                 .filter(|events| !events.is_empty())?,
         ))
     };

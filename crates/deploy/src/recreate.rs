@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use skep_api::{Kind, Reason, convert::struct_from_value};
+use skep_api::{Kind, Reason, ReclaimPolicy, StatefulSet, convert::struct_from_value};
 use skep_client::{
     Context,
     documents::Document,
     errors::{ErrorKind, InFile, about},
-    live::Deletion,
+    live::{Deletion, typed},
     reads,
     writes::request_id,
 };
@@ -58,7 +58,13 @@ pub async fn make_way(ctx: &Context, document: &Document, options: WriteOptions)
         );
     }
     let live = reads::get(ctx, id).await?;
-    if live["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete" {
+    if id.kind == Kind::StatefulSet
+        && typed::<StatefulSet>(live.clone())?
+            .spec
+            .persistent_volume_claim_retention_policy
+            .when_deleted
+            == ReclaimPolicy::Delete
+    {
         bail!(
             "{id} is not recreated, as its claims would go with it: first set spec.persistentVolumeClaimRetentionPolicy.whenDeleted to Retain"
         );

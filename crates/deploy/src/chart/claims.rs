@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 use skep_api::{Kind, yaml};
-use skep_client::{Context, ResourceId, discovery, reads};
+use skep_client::{Context, Header, ResourceId, discovery, reads};
 
 use super::helm::{Helm, capture};
 use crate::{
@@ -48,7 +48,7 @@ impl DataHolders {
     ) -> anyhow::Result<Self> {
         let records = super::records(ctx, namespace, release).await?;
         let revisions = records.iter().filter_map(|record| {
-            let label = |name: &str| record["metadata"]["labels"][name].as_str();
+            let label = |name: &str| Header::of(record).label(name);
             Some((
                 operation == Operation::Upgrade && label("status")? == "deployed",
                 label("version")?.parse::<u32>().ok()?,
@@ -188,11 +188,11 @@ pub(crate) fn chart_object(kinds: &[Kind], document: &Value, namespace: &str) ->
 }
 
 pub(crate) fn is_kept(object: &Value) -> bool {
-    object["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep"
+    Header::of(object).annotation("helm.sh/resource-policy") == Some("keep")
 }
 
 pub(crate) fn holds_data(document: &Value) -> bool {
-    match document["kind"].as_str().and_then(Kind::from_name) {
+    match Kind::from_name(Header::of(document).kind()) {
         Some(
             Kind::PersistentVolumeClaim
             | Kind::VolumeSnapshot

@@ -7,7 +7,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use flate2::read::GzDecoder;
 use serde_json::Value;
 use skep_api::{Time, yaml};
-use skep_client::{Context, ResourceId, discovery, documents::Document};
+use skep_client::{Context, Header, ResourceId, discovery, documents::Document};
 
 /// Bounds what a damaged record unpacks to.
 const UNPACKED_BYTES_MAX: u64 = 256 << 20;
@@ -36,13 +36,13 @@ impl Revision {
     ) -> anyhow::Result<Vec<Self>> {
         let mut secrets = super::records(ctx, namespace, release).await?;
         secrets.sort_by_key(|secret| {
-            secret["metadata"]["labels"]["version"]
-                .as_str()
+            Header::of(secret)
+                .label("version")
                 .and_then(|text| text.parse::<u32>().ok())
         });
         if secrets
             .last()
-            .is_some_and(|last| last["metadata"]["labels"]["status"] == "uninstalled")
+            .is_some_and(|last| Header::of(last).label("status") == Some("uninstalled"))
         {
             return Ok(Vec::new());
         }

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::bail;
 use skep_api::{Kind, Pod};
-use skep_client::{Context, ResourceId, errors::ErrorKind, live, reads::Listing, writes::request_id};
+use skep_client::{Context, Header, ResourceId, errors::ErrorKind, live, reads::Listing, writes::request_id};
 use skep_grpc::status;
 use skep_proto::{DeleteRequest, EvictRequest};
 use tokio::time::Instant;
@@ -74,10 +74,7 @@ pub async fn drain(
             ..Listing::new(Kind::Pod, "")
         };
         let left = left.objects(ctx).await?;
-        let uids: BTreeSet<&str> = left
-            .iter()
-            .filter_map(|pod| pod["metadata"]["uid"].as_str())
-            .collect();
+        let uids: BTreeSet<&str> = left.iter().map(|pod| Header::of(pod).uid()).collect();
         work.settle(&uids)?;
         if work.waiting.is_empty() {
             break;

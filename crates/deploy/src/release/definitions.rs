@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use skep_api::yaml;
-use skep_client::{documents::Document, errors, reads};
+use skep_client::{Header, documents::Document, errors, reads};
 use skep_proto::WriteResult;
 use tokio::process::Command;
 
@@ -23,7 +23,7 @@ impl Definitions {
         show: &mut Command,
         rendered: &[Value],
     ) -> anyhow::Result<Self> {
-        let is_definition = |object: &&Value| object["kind"] == "CustomResourceDefinition";
+        let is_definition = |object: &&Value| Header::of(object).kind() == "CustomResourceDefinition";
         let mut wanted = Vec::from_iter(rendered.iter().filter(is_definition).cloned());
         if !wanted.is_empty() {
             let listed = capture(show).await?;
@@ -33,7 +33,7 @@ impl Definitions {
             wanted.retain(|one| {
                 listed
                     .iter()
-                    .any(|other| other["metadata"]["name"] == one["metadata"]["name"])
+                    .any(|other| Header::of(other).name() == Header::of(one).name())
             });
         }
         typed(session.ctx, wanted).await.map(Self)

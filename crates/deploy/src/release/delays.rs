@@ -2,9 +2,8 @@
 
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
-use serde_json::Value;
-use skep_api::Kind;
-use skep_client::{Context, reads::Listing};
+use skep_api::{ConditionStatus, Pod, PodPhase};
+use skep_client::{Context, live};
 
 const INTERVAL: Duration = Duration::from_secs(15);
 const PODS_MAX: usize = 10;
@@ -14,10 +13,7 @@ pub(super) async fn report(ctx: &Context, namespace: &str) -> Infallible {
     let mut shown = BTreeSet::new();
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let pods = Listing::new(Kind::Pod, namespace)
-            .objects(ctx)
-            .await
-            .unwrap_or_default();
+        let pods = live::list_as::<Pod>(ctx, namespace, "").await.unwrap_or_default();
         let lines: BTreeSet<String> = pods.iter().filter_map(delay).take(PODS_MAX).collect();
         lines
             .difference(&shown)
@@ -26,20 +22,27 @@ pub(super) async fn report(ctx: &Context, namespace: &str) -> Infallible {
     }
 }
 
-fn delay(pod: &Value) -> Option<String> {
-    let list = |field: &str| pod["status"][field].as_array().into_iter().flatten();
-    let unmet = list("conditions").find(|condition| condition["status"] == "False");
-    let unmet = unmet.filter(|_| pod["status"]["phase"] != "Succeeded")?;
-    let states = list("initContainerStatuses")
-        .chain(list("containerStatuses"))
-        .map(|container| &container["state"]);
-    let mut causes = states.flat_map(|state| [&state["waiting"], &state["terminated"]]);
-    let cause = causes
-        .find(|cause| cause.is_object() && cause["exitCode"] != 0)
-        .unwrap_or(unmet);
-    let parts: Vec<&str> = [&pod["metadata"]["name"], &cause["reason"], &cause["message"]]
-        .into_iter()
-        .filter_map(Value::as_str)
-        .collect();
+fn delay(pod: &Pod) -> Option<String> {
+    let status = &pod.status;
+    let unmet = status
+        .conditions
+        .iter()
+        .find(|condition| condition.status == ConditionStatus::False);
+    let unmet = unmet.filter(|_| status.phase != PodPhase::Succeeded)?;
+    let mut containers = status
+        .init_container_statuses
+        .iter()
+        .chain(&status.container_statuses);
+    let cause =
+        containers.find_map(
+            |container| match (&container.state.waiting, &container.state.terminated) {
+                (Some(waiting), _) => Some((&waiting.reason, &waiting.message)),
+                (_, Some(ended)) if ended.exit_code != 0 => Some((&ended.reason, &ended.message)),
+                _ => None,
+            },
+        );
+    let (reason, message) = cause.unwrap_or((&unmet.reason, &unmet.message));
+    let mut parts = vec![pod.metadata.name.as_str(), reason.as_str(), message.as_str()];
+    parts.retain(|part| !part.is_empty());
     Some(format!("pod {}", parts.join(": ")))
 }

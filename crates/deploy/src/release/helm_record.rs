@@ -1,7 +1,7 @@
 //! The labels of the Secrets in which Helm records revisions.
 
 use serde_json::Value;
-use skep_client::ResourceId;
+use skep_client::{Header, ResourceId};
 
 /// On Helm's record of a revision: `FINGERPRINT-REVISION`. Helm copies labels to later revisions, which the number tells apart.
 pub(super) const LABEL: &str = "skep.io/bundle";
@@ -19,7 +19,7 @@ pub(super) struct Record {
 
 impl Record {
     pub(super) fn of(secret: &Value) -> Option<Self> {
-        let label = |name: &str| secret["metadata"]["labels"][name].as_str();
+        let label = |name: &str| Header::of(secret).label(name);
         let revision = label("version")?.parse::<u32>().ok()?.into();
         let fingerprint = label(LABEL).and_then(|value| value.strip_suffix(&format!("-{revision}")));
         Some(Self {

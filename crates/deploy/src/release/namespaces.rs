@@ -1,7 +1,7 @@
 //! Namespaces that a chart has among its templates, but that are needed before Helm runs.
 
 use serde_json::Value;
-use skep_client::documents::Document;
+use skep_client::{Header, documents::Document};
 
 use super::{
     charts::ChartRelease,
@@ -39,8 +39,6 @@ pub(super) async fn mark_for_chart(
 
 /// Hooks are not part of a release.
 fn declares(object: &Value, name: &str) -> bool {
-    let metadata = &object["metadata"];
-    object["kind"] == "Namespace"
-        && metadata["name"] == name
-        && metadata["annotations"]["helm.sh/hook"].is_null()
+    let header = Header::of(object);
+    header.kind() == "Namespace" && header.name() == name && header.annotation("helm.sh/hook").is_none()
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
-use skep_api::{ApplicationObject, Kind};
+use skep_api::{ApplicationObject, ConditionStatus, Job, Kind};
 use skep_client::{
-    Context, ResourceId,
+    Context, Header, ResourceId,
     documents::{self, Document},
     errors,
     format::object_name,
@@ -243,7 +243,7 @@ fn partition(manifests: Vec<Value>, charts: &[ChartRelease]) -> (Vec<Value>, Def
             chart
                 .rendered
                 .iter()
-                .any(|object| object["kind"] == kind && is_wanted(object))
+                .any(|object| Header::of(object).kind() == kind && is_wanted(object))
         })
     };
     let defines = |spec: &Value, object: &Value| {
@@ -260,7 +260,7 @@ fn partition(manifests: Vec<Value>, charts: &[ChartRelease]) -> (Vec<Value>, Def
         });
         let of_namespace = || {
             chart_with("Namespace", &|namespace| {
-                namespace["metadata"]["name"] == object["metadata"]["namespace"]
+                Header::of(namespace).name() == Header::of(&object).namespace()
             })
         };
         match of_kind.map(|chart| chart.max(of_namespace().unwrap_or(0))) {
@@ -332,7 +332,7 @@ async fn needs_replacement(ctx: &Context, document: &Document) -> anyhow::Result
         return Ok(false);
     }
     match apply_strictly(ctx, document, true).await {
-        Ok(written) => Ok(job_outcome(Some(&written.object)).is_err()),
+        Ok(written) => Ok(outcome(&live::typed(written.object)?).is_err()),
         Err(error) if is_transient(&error) => Err(error),
         Err(error) => Ok(recreate::is_needed(&error)),
     }
@@ -341,14 +341,15 @@ async fn needs_replacement(ctx: &Context, document: &Document) -> anyhow::Result
 /// `None` while the job runs. One that is gone has outlived its `ttlSecondsAfterFinished`.
 fn job_outcome(job: Option<&Value>) -> anyhow::Result<Option<()>> {
     let Some(job) = job else { return Ok(Some(())) };
-    let conditions = job["status"]["conditions"].as_array().into_iter().flatten();
-    for condition in conditions.filter(|condition| condition["status"] == "True") {
-        match condition["type"].as_str() {
-            Some("Complete" | "Suspended") => return Ok(Some(())),
-            Some("Failed") => bail!(
-                "it has failed: {}",
-                condition["message"].as_str().unwrap_or_default()
-            ),
+    outcome(&live::typed(job.clone())?)
+}
+
+fn outcome(job: &Job) -> anyhow::Result<Option<()>> {
+    let conditions = job.status.conditions.iter();
+    for condition in conditions.filter(|condition| condition.status == ConditionStatus::True) {
+        match condition.r#type.as_str() {
+            Job::COMPLETE | "Suspended" => return Ok(Some(())),
+            Job::FAILED => bail!("it has failed: {}", condition.message),
             _ => {}
         }
     }

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures::future::try_join_all;
-use serde_json::Value;
 use skep_api::{ApplicationObject, Kind};
 use skep_client::{Context, ResourceId, reads};
 
-use super::{explain, until_complete_is, within};
+use super::{Workload, explain, until_complete_is, within};
 
 /// How long a workload has to stay ready; Nomad's `min_healthy_time` has the same default.
 const STEADY: Duration = Duration::from_secs(10);
@@ -31,11 +30,8 @@ pub(crate) async fn until_steady(
         timeout + STEADY
     };
     let watches = ids.map(async |id| {
-        if !reads::find(ctx, &id)
-            .await?
-            .as_ref()
-            .is_some_and(has_unprobed_pods)
-        {
+        let workload = reads::find(ctx, &id).await?.map(Workload::of).transpose()?;
+        if !workload.as_ref().is_some_and(has_unprobed_pods) {
             return Ok(());
         }
         let steady = within(limit, stays_ready(ctx, &id)).await;
@@ -55,11 +51,12 @@ async fn stays_ready(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn has_unprobed_pods(workload: &Value) -> bool {
-    let spec = &workload["spec"];
-    let mut containers = spec["template"]["spec"]["containers"]
-        .as_array()
-        .into_iter()
-        .flatten();
-    spec["replicas"] != 0 && containers.any(|container| container["readinessProbe"].is_null())
+fn has_unprobed_pods(workload: &Workload) -> bool {
+    let is_scaled_to_zero = workload.kind() != Kind::DaemonSet
+        && workload
+            .object
+            .progress()
+            .is_some_and(|progress| progress.desired == 0);
+    let mut containers = workload.template.spec.containers.iter();
+    !is_scaled_to_zero && containers.any(|container| container.readiness_probe.is_none())
 }

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::Kind;
-use skep_client::{Context, ResourceId, errors, live, reads};
+use skep_client::{Context, Header, ResourceId, errors, live, reads};
 use skep_deploy_compose::{Adopted, Directory};
 
 use super::{
@@ -167,9 +167,7 @@ async fn record(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Undo>> {
     let namespace = reads::find(ctx, &ResourceId::new(Kind::Namespace, "", stack))
         .await?
         .unwrap_or_default();
-    let text = namespace["metadata"]["annotations"][ADOPTED]
-        .as_str()
-        .unwrap_or("[]");
+    let text = Header::of(&namespace).annotation(ADOPTED).unwrap_or("[]");
     serde_json::from_str(text)
         .with_context(|| format!("the annotation {ADOPTED} of namespace {stack} is damaged: remove it"))
 }

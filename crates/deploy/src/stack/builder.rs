@@ -8,7 +8,8 @@ use skep_deploy_compose::Build;
 use skep_image_registry::Engine;
 use tokio::{io::AsyncWriteExt, process::Command};
 
-use super::{docker, inventory::text};
+use super::docker;
+use crate::untyped::text;
 
 /// Image label: a deployment has built it.
 const BUILT: &str = "skep.io/built";

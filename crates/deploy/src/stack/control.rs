@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{anyhow, bail};
-use skep_api::{Kind, Node, duration};
+use skep_api::{ConditionStatus, Kind, Node, Pod, duration};
 use skep_client::{errors, reads};
 use skep_deploy_compose::CONTAINER_NAME;
 
 use super::{
     Services,
-    inventory::{self, Item, POLL, items},
+    inventory::{Item, POLL},
     running::{self, has_ended, is_finished, is_idle, is_stopped},
     services::contains,
     status::Service,
@@ -91,7 +91,11 @@ impl Services<'_> {
     pub(super) async fn start_dependencies(&self, services: &[&Service]) -> anyhow::Result<()> {
         let mut needed = self.with_dependencies(services);
         needed.retain(|other| {
-            !contains(services, other) && other.workload.condition("Complete", "True").is_none()
+            !contains(services, other)
+                && other
+                    .workload
+                    .condition("Complete", ConditionStatus::True)
+                    .is_none()
         });
         self.start_all(&needed).await
     }
@@ -137,12 +141,7 @@ impl Services<'_> {
     }
 
     async fn has_pods(&self, services: &[&Service]) -> anyhow::Result<bool> {
-        let is_over = |pod: &Item| {
-            matches!(
-                inventory::text(&pod.object["status"]["phase"]),
-                "Succeeded" | "Failed"
-            )
-        };
+        let is_over = |pod: &Item| pod.get().is_some_and(Pod::is_terminal);
         let now = super::status::read(self.ctx, self.stack).await?;
         Ok(now
             .iter()
@@ -167,10 +166,11 @@ impl Services<'_> {
                 "service {name} has the `container_name` {container}, which only one container can have: remove it to scale the service"
             );
         }
-        let containers = items(&workload.object["spec"]["template"]["spec"]["containers"]);
-        if let Some(port) = containers
-            .flat_map(|container| items(&container["ports"]))
-            .find_map(|port| port.get("hostPort"))
+        let ports = workload
+            .containers()
+            .iter()
+            .flat_map(|container| &container.ports);
+        if let Some(port) = ports.map(|port| port.host_port).find(|port| *port != 0)
             && let Some(nodes) = errors::if_permitted(reads::list::<Node>(self.ctx).await)?
             && nodes.len() < count as usize
         {

@@ -5,14 +5,14 @@ use std::{collections::BTreeSet, path::Path};
 use anyhow::bail;
 use serde_json::json;
 use skep_api::{
-    Application, Kind,
+    Application, Kind, Pod,
     stack::{SERVICE, STACK},
 };
 use skep_client::{ResourceId, errors::if_permitted, live};
 
 use super::{
     deploy::Deploy,
-    inventory::{self, Item, WORKLOADS, items, text},
+    inventory::{self, Item, WORKLOADS},
 };
 use crate::app::Record;
 
@@ -93,22 +93,27 @@ impl Deploy<'_> {
         Ok(!pods.is_empty()
             && pods
                 .iter()
-                .all(|pod| !["", here].contains(&text(&pod.object["spec"]["nodeName"]))))
+                .filter_map(Item::get::<Pod>)
+                .all(|pod| !["", here].contains(&pod.spec.node_name.as_str())))
     }
 }
 
 /// The services of a workload, with each path of the machine that they may write to.
 fn writers(workload: &Item) -> impl Iterator<Item = (&str, &str)> {
-    let pod = &workload.object["spec"]["template"]["spec"];
-    items(&pod["containers"]).flat_map(move |container| {
-        let mounts = items(&container["volumeMounts"]).filter(|mount| mount["readOnly"] != true);
+    workload.containers().iter().flat_map(move |container| {
+        let mounts = container.volume_mounts.iter().filter(|mount| !mount.read_only);
         mounts.filter_map(move |mount| {
-            let volume = items(&pod["volumes"]).find(|volume| volume["name"] == mount["name"])?;
-            let path = volume["hostPath"]["path"].as_str()?;
+            let volume = workload
+                .template()?
+                .spec
+                .volumes
+                .iter()
+                .find(|volume| volume.name == mount.name)?;
+            let path = volume.host_path.as_ref()?.path.as_str();
             let is_data = !SYSTEM_PATHS
                 .iter()
                 .any(|system| Path::new(path).starts_with(system));
-            is_data.then_some((text(&container["name"]), path))
+            is_data.then_some((container.name.as_str(), path))
         })
     })
 }

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use skep_api::{
-    FromValue, Kind, PodTemplateSpec,
+    ConditionStatus, FromValue, Kind, PodTemplateSpec,
     admit::{self, Validation},
     stack::{CONTAINER_OPTIONS, STAYS_WITH, anonymous_claim},
     well_known::OF_JOB,
@@ -11,18 +11,19 @@ use skep_api::{
 use skep_client::Context;
 use skep_deploy_compose::Stack;
 
-use super::{
-    Survey,
-    inventory::{Item, items, text},
-    running::STOPPED,
+use super::{Survey, inventory::Item, running::STOPPED};
+use crate::{
+    rollout::RESTARTED_AT,
+    untyped::{items, text},
 };
-use crate::rollout::RESTARTED_AT;
 
 /// True for a workload of an earlier version, unless a deployment would replace it anyway.
 pub(super) fn is_earlier(workload: &Item) -> bool {
-    workload.object["spec"]["template"]["metadata"]["annotations"][CONTAINER_OPTIONS].is_null()
+    workload
+        .template()
+        .is_none_or(|template| !template.metadata.annotations.contains_key(CONTAINER_OPTIONS))
         && !workload.is_deleting()
-        && workload.condition("Failed", "True").is_none()
+        && workload.condition("Failed", ConditionStatus::True).is_none()
 }
 
 impl Survey {
@@ -59,9 +60,9 @@ impl Survey {
             return;
         };
         if old.id.kind == Kind::Job {
-            wanted.object = old.object.clone();
+            wanted.clone_from(old);
         } else {
-            wanted.object["spec"]["template"] = old.object["spec"]["template"].clone();
+            wanted.copy_template(old);
         }
     }
 }

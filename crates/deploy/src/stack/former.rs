@@ -12,10 +12,8 @@ use serde_json::Value;
 use skep_api::stack::member_name;
 use skep_deploy_compose::Project;
 
-use super::{
-    docker,
-    inventory::{items, text},
-};
+use super::docker;
+use crate::untyped::{items, text};
 
 const PROJECT: &str = "com.docker.compose.project";
 const DIRECTORY: &str = "com.docker.compose.project.working_dir";

@@ -5,9 +5,12 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::future::try_join_all;
 use serde_json::Value;
-use skep_api::{Kind, stack::STACK};
+use skep_api::{
+    Condition, ConditionStatus, Container, Kind, Object, PodTemplateSpec, Resource, health::Progress,
+    rollout::RolloutStatus, stack::STACK,
+};
 use skep_client::{
-    Context, ResourceId,
+    Context, Header, ResourceId,
     errors::{self, ErrorKind},
     reads::{self, Listing},
     writes::{delete_if_present, request_id},
@@ -25,6 +28,15 @@ pub(super) const STORAGE: [Kind; 3] = [
     Kind::StorageClass,
 ];
 
+/// The kinds beside workloads whose spec or status a stack reads.
+const DECODED: [Kind; 5] = [
+    Kind::Pod,
+    Kind::Service,
+    Kind::NetworkPolicy,
+    Kind::PersistentVolume,
+    Kind::StorageClass,
+];
+
 /// The interval of checks whether a deleted object is gone.
 pub(super) const POLL: Duration = Duration::from_millis(100);
 /// After this time, a wait for a deletion is announced.
@@ -35,30 +47,85 @@ const NOTICE_DELAY: Duration = Duration::from_secs(3);
 pub struct Item {
     /// Its kind, namespace and name.
     pub id: ResourceId,
-    /// The whole document.
+    /// The whole document, which writes send: it may have fields that this client does not know.
     pub object: Value,
+    /// The decoded document, for workloads and the kinds in `DECODED`.
+    typed: Option<Object>,
 }
 
 impl Item {
     pub(super) fn new(object: Value) -> anyhow::Result<Self> {
         let id = ResourceId::of_document(&object).context("the object is of an unknown kind")?;
-        Ok(Self { id, object })
+        let is_decoded = WORKLOADS.contains(&id.kind) || DECODED.contains(&id.kind);
+        let typed = is_decoded
+            .then(|| Object::from_value(object.clone()))
+            .transpose()
+            .with_context(|| format!("cannot decode {id}"))?;
+        Ok(Self { id, object, typed })
+    }
+
+    /// The object as a workload, Pod, Service, NetworkPolicy, PersistentVolume or StorageClass; `None` if it is of another kind.
+    pub fn get<K: Resource>(&self) -> Option<&K> {
+        K::from_object(self.typed.as_ref()?)
+    }
+
+    pub(super) fn header(&self) -> Header<'_> {
+        Header::of(&self.object)
+    }
+
+    /// The template of a workload's pods.
+    pub(super) fn template(&self) -> Option<&PodTemplateSpec> {
+        Some(self.typed.as_ref()?.pod_template()?.0)
+    }
+
+    /// Replaces a workload's template with that of another workload.
+    pub(super) fn copy_template(&mut self, from: &Self) {
+        self.object["spec"]["template"] = from.object["spec"]["template"].clone();
+        let own = self.typed.as_mut().and_then(Object::pod_template_mut);
+        if let Some((own, other)) = own.zip(from.template()) {
+            own.clone_from(other);
+        }
+    }
+
+    /// The containers of a pod, or of a workload's template.
+    pub fn containers(&self) -> &[Container] {
+        match self.typed.as_ref().and_then(Object::pod_spec) {
+            Some((spec, _)) => &spec.containers,
+            None => &[],
+        }
+    }
+
+    /// `None` for a Job, and for kinds other than workloads.
+    pub(super) fn progress(&self) -> Option<Progress> {
+        self.typed.as_ref()?.progress()
+    }
+
+    pub(super) fn rollout(&self) -> Option<&RolloutStatus> {
+        self.typed.as_ref()?.rollout()
     }
 
     /// The value of a label.
     pub fn label(&self, key: &str) -> Option<&str> {
-        self.object["metadata"]["labels"][key].as_str()
+        self.header().label(key)
     }
 
     /// The value of an annotation.
     pub fn annotation(&self, key: &str) -> Option<&str> {
-        self.object["metadata"]["annotations"][key].as_str()
+        self.header().annotation(key)
     }
 
     /// The condition of this type, if it has this status.
-    pub fn condition(&self, name: &str, status: &str) -> Option<&Value> {
-        items(&self.object["status"]["conditions"])
-            .find(|condition| condition["type"] == name && condition["status"] == status)
+    pub fn condition(&self, name: &str, status: ConditionStatus) -> Option<&Condition> {
+        let conditions = match self.typed.as_ref()? {
+            Object::Deployment(deployment) => &deployment.status.conditions,
+            Object::StatefulSet(set) => &set.status.conditions,
+            Object::DaemonSet(set) => &set.status.conditions,
+            Object::Job(job) => &job.status.conditions,
+            Object::Pod(pod) => &pod.status.conditions,
+            Object::Service(service) => &service.status.conditions,
+            _ => return None,
+        };
+        Condition::find(conditions, name).filter(|condition| condition.status == status)
     }
 
     pub(super) fn is_in(&self, stack: &str) -> bool {
@@ -77,7 +144,7 @@ impl Item {
 
     /// True once its deletion has begun.
     pub fn is_deleting(&self) -> bool {
-        self.object["metadata"]["deletionTimestamp"].is_string()
+        self.header().is_deleting()
     }
 
     /// Requests the deletion. A workload stays until its pods are gone.
@@ -89,7 +156,7 @@ impl Item {
         };
         let request = DeleteRequest {
             r#ref: Some(self.id.to_ref()),
-            uid: text(&self.object["metadata"]["uid"]).to_owned(),
+            uid: self.header().uid().to_owned(),
             propagation: propagation.into(),
             request_id: request_id(),
             ..DeleteRequest::default()
@@ -103,7 +170,7 @@ impl Item {
 
     /// Waits until the object is gone.
     pub(super) async fn gone(&self, ctx: &Context) -> anyhow::Result<()> {
-        let is_same = |object: Value| object["metadata"]["uid"] == self.object["metadata"]["uid"];
+        let is_same = |object: Value| Header::of(&object).uid() == self.header().uid();
         let mut waited = Duration::ZERO;
         while reads::find(ctx, &self.id).await?.is_some_and(is_same) {
             if waited == NOTICE_DELAY {
@@ -151,16 +218,6 @@ pub fn selector(stack: &str) -> String {
 
 pub(super) fn no_such_stack(stack: &str) -> anyhow::Error {
     anyhow::anyhow!("nothing found in stack {stack}: `skep stack ls` lists the stacks")
-}
-
-/// The items of a list; none for other values.
-pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-/// A text; empty for other values.
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 fn mentions(value: &Value, name: &str) -> bool {

@@ -7,9 +7,9 @@ use skep_proto::{PlanResponse, PlannedPlacement};
 
 use super::{
     deploy::Deploy,
-    inventory::{Item, WORKLOADS, items},
+    inventory::{Item, WORKLOADS},
 };
-use crate::plan;
+use crate::{plan, untyped::items};
 
 impl Deploy<'_> {
     /// Fails if no pod of a new workload fits on a node; a dry run warns.

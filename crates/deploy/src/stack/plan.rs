@@ -1,7 +1,7 @@
 //! Compares the objects of a Compose file with those in the cluster. Pure.
 
 use anyhow::bail;
-use skep_api::Kind;
+use skep_api::{ConditionStatus, Kind, NetworkPolicy, PersistentVolume, Service, VolumePhase};
 use skep_deploy_compose::SPEC_HASH;
 
 use super::inventory::{Item, NETWORK, STORAGE, WORKLOADS};
@@ -24,7 +24,12 @@ pub(super) fn step<'a>(stack: &str, wanted: &Item, live: &'a [Item]) -> anyhow::
         return Ok(Step::Apply);
     };
     // The PersistentVolume of an external volume outlasts its claim, and binds no other; its data is retained.
-    if old.is_deleting() || old.is_in(stack) && old.object["status"]["phase"] == "Released" {
+    if old.is_deleting()
+        || old.is_in(stack)
+            && old
+                .get::<PersistentVolume>()
+                .is_some_and(|volume| volume.status.phase == VolumePhase::Released)
+    {
         return Ok(Step::Replace(old));
     }
     if old.is_any(&STORAGE) && old.is_in(stack) && is_other_storage(wanted, old) {
@@ -33,7 +38,7 @@ pub(super) fn step<'a>(stack: &str, wanted: &Item, live: &'a [Item]) -> anyhow::
             old.id
         );
     }
-    let is_itself = wanted.object["metadata"].get("uid").is_some();
+    let is_itself = !wanted.header().uid().is_empty();
     if is_itself || old.is_any(&STORAGE) || old.id.kind == Kind::Namespace {
         return Ok(Step::Keep);
     }
@@ -43,11 +48,11 @@ pub(super) fn step<'a>(stack: &str, wanted: &Item, live: &'a [Item]) -> anyhow::
             old.id
         );
     }
-    let is_headless = |item: &Item| item.object["spec"]["clusterIP"] == "None";
+    let is_headless = |item: &Item| item.get().is_some_and(Service::is_headless);
     let is_replaced = old.id.kind != wanted.id.kind
         || is_headless(old) != is_headless(wanted)
         || old.annotation(SPEC_HASH) != wanted.annotation(SPEC_HASH)
-        || old.condition("Failed", "True").is_some();
+        || old.condition("Failed", ConditionStatus::True).is_some();
     Ok(if is_replaced {
         Step::Replace(old)
     } else {
@@ -113,12 +118,17 @@ pub(super) fn unwanted<'a>(stack: &str, wanted: &[Item], live: &'a [Item]) -> im
 }
 
 fn selects(item: &Item, workload: &Item) -> bool {
-    let spec = &item.object["spec"];
-    let labels = &workload.object["spec"]["template"]["metadata"]["labels"];
-    let selector = spec["selector"]
-        .as_object()
-        .or(spec["podSelector"]["matchLabels"].as_object());
-    selector.is_some_and(|selector| selector.iter().all(|(key, value)| labels[key] == *value))
+    let of_service = item.get::<Service>().map(|service| &service.spec.selector);
+    let of_policy = item
+        .get::<NetworkPolicy>()
+        .map(|policy| &policy.spec.pod_selector.match_labels);
+    let Some((selector, template)) = of_service.or(of_policy).zip(workload.template()) else {
+        return false;
+    };
+    !selector.is_empty()
+        && selector
+            .iter()
+            .all(|(key, value)| template.metadata.labels.get(key) == Some(value))
 }
 
 #[cfg(test)]

@@ -5,23 +5,24 @@ use std::{
     net::{Ipv4Addr, TcpListener, UdpSocket},
 };
 
-use serde_json::Value;
-use skep_api::stack::LOCALHOST;
+use skep_api::{Protocol, Service, ServicePort, ServiceType, stack::LOCALHOST};
 use skep_client::Context;
 use skep_deploy_compose::Site;
 
-use super::inventory::{Item, items};
+use super::inventory::Item;
 
 /// To be called before the Services are written: afterwards the agent has their ports.
 pub(super) fn warn(ctx: &Context, site: &Site, wanted: &[Item], live: &[Item]) {
-    let is_published = |item: &&Item| item.object["spec"]["type"] == "LoadBalancer";
     let held = live
         .iter()
-        .filter(is_published)
-        .flat_map(|old| items(&old.object["spec"]["ports"]));
-    let held: Vec<&Value> = held.map(|port| &port["port"]).collect();
-    for service in wanted.iter().filter(is_published) {
-        let id = &service.id;
+        .filter_map(load_balancer)
+        .flat_map(|old| &old.spec.ports);
+    let held: Vec<i32> = held.map(|port| port.port).collect();
+    for item in wanted {
+        let Some(service) = load_balancer(item) else {
+            continue;
+        };
+        let id = &item.id;
         if !site.opens_localhost
             && live
                 .iter()
@@ -31,22 +32,28 @@ pub(super) fn warn(ctx: &Context, site: &Site, wanted: &[Item], live: &[Item]) {
                 "{id} is no longer at 127.0.0.1: only an administrator's deployment opens ports there"
             ));
         }
-        let new = items(&service.object["spec"]["ports"]).filter(|port| !held.contains(&&port["port"]));
+        let new = service
+            .spec
+            .ports
+            .iter()
+            .filter(|port| !held.contains(&port.port));
         for port in new.filter(|port| site.node.is_some() && is_in_use(port)) {
-            ctx.warn(format_args!("{id}: port {} of this machine is in use, and may not lead to the service: end its program, or publish another one", port["port"]));
+            ctx.warn(format_args!("{id}: port {} of this machine is in use, and may not lead to the service: end its program, or publish another one", port.port));
         }
     }
 }
 
-fn is_in_use(port: &Value) -> bool {
-    let number = port["port"]
-        .as_u64()
-        .and_then(|number| u16::try_from(number).ok());
-    let address = (Ipv4Addr::UNSPECIFIED, number.unwrap_or(0));
-    let error = match port["protocol"].as_str() {
-        Some("TCP") => TcpListener::bind(address).err(),
-        Some("UDP") => UdpSocket::bind(address).err(),
-        _ => None,
+fn load_balancer(item: &Item) -> Option<&Service> {
+    item.get::<Service>()
+        .filter(|service| service.spec.r#type == ServiceType::LoadBalancer)
+}
+
+fn is_in_use(port: &ServicePort) -> bool {
+    let address = (Ipv4Addr::UNSPECIFIED, u16::try_from(port.port).unwrap_or(0));
+    let error = match port.protocol {
+        Protocol::Tcp => TcpListener::bind(address).err(),
+        Protocol::Udp => UdpSocket::bind(address).err(),
+        Protocol::Sctp => None,
     };
     error.is_some_and(|error| error.kind() == ErrorKind::AddrInUse)
 }

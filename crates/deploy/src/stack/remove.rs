@@ -1,7 +1,9 @@
 //! Removes the objects of a stack. Volumes stay unless asked, and so do objects that others have added.
 
 use futures::future::try_join_all;
-use skep_api::{Kind, stack::DOCKER_VOLUME, well_known::IN_EVERY_NAMESPACE};
+use skep_api::{
+    Kind, PersistentVolume, ReclaimPolicy, StorageClass, stack::DOCKER_VOLUME, well_known::IN_EVERY_NAMESPACE,
+};
 use skep_client::{Context, discovery, errors};
 
 use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
@@ -74,15 +76,23 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
 async fn adopted_volumes(ctx: &Context, own: &[Item]) -> anyhow::Result<Vec<Item>> {
     let classes = own
         .iter()
-        .filter(|item| item.id.kind == Kind::StorageClass && item.object["reclaimPolicy"] == "Retain");
-    let classes: Vec<&str> = classes.map(|class| class.id.name.as_str()).collect();
+        .filter_map(Item::get::<StorageClass>)
+        .filter(|class| class.reclaim_policy == Some(ReclaimPolicy::Retain));
+    let classes: Vec<&str> = classes.map(|class| class.metadata.name.as_str()).collect();
     if classes.is_empty() {
         return Ok(Vec::new());
     }
     let mut volumes = inventory::list(ctx, &[Kind::PersistentVolume], "", "").await?;
-    volumes.retain(|volume| classes.contains(&inventory::text(&volume.object["spec"]["storageClassName"])));
-    for volume in &volumes {
-        let name = inventory::text(&volume.object["spec"]["csi"]["volumeHandle"]);
+    volumes.retain(|item| {
+        item.get::<PersistentVolume>()
+            .is_some_and(|volume| classes.contains(&volume.spec.storage_class_name.as_str()))
+    });
+    for volume in volumes.iter().filter_map(Item::get::<PersistentVolume>) {
+        let name = volume
+            .spec
+            .csi
+            .as_ref()
+            .map_or("", |csi| csi.volume_handle.as_str());
         ctx.print(&format!("Docker volume {name} kept: skep did not create it\n"))?;
     }
     Ok(volumes)
@@ -134,7 +144,7 @@ async fn remaining(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Item>> {
         .filter(|kind| kind.namespaced() && *kind != Kind::Event)
         .collect();
     let mut all = inventory::list(ctx, &kinds, stack, "").await?;
-    let is_owned = |item: &Item| item.object["metadata"]["ownerReferences"].is_array();
+    let is_owned = |item: &Item| item.header().has_owners();
     let is_derived = |item: &Item| item.is_in(stack) || is_owned(item);
     all.retain(|item| {
         !item.is_deleting()

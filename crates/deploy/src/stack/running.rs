@@ -3,7 +3,7 @@
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 use skep_api::{
-    Kind, Pod,
+    ConditionStatus, ContainerStatus, Kind, Pod,
     merge::merge_patch,
     stack::{COMPLETED, ContainerOptions, SERVICE},
     well_known::OF_JOB,
@@ -15,7 +15,7 @@ use skep_client::{
 use skep_proto::Validation;
 
 use super::{
-    inventory::{self, Item, items},
+    inventory::{self, Item},
     status::Service,
 };
 
@@ -33,28 +33,33 @@ pub(super) fn is_finished(workload: &Item) -> bool {
     workload.id.kind == Kind::Job
         && conditions
             .iter()
-            .any(|name| workload.condition(name, "True").is_some())
+            .any(|name| workload.condition(name, ConditionStatus::True).is_some())
 }
 
 /// True if a container of the pod will not run again, though the pod stays; also for the successor of such a pod.
 pub(super) fn has_ended(pod: &Item) -> bool {
-    let Ok(typed) = live::typed::<Pod>(pod.object.clone()) else {
+    let Some(pod) = pod.get::<Pod>() else {
         return false;
     };
-    let is_over = |status: &Value| {
-        let code = &status["state"]["terminated"]["exitCode"];
-        let name = inventory::text(&status["name"]);
-        let restarts = u32::try_from(status["restartCount"].as_u64().unwrap_or(0)).unwrap_or(u32::MAX);
-        let options = ContainerOptions::of(&typed.metadata, name).unwrap_or_default();
-        code.is_number() && !options.restart.allows(*code == 0, restarts)
+    let is_over = |status: &ContainerStatus| {
+        let restarts = u32::try_from(status.restart_count).unwrap_or(0);
+        let options = ContainerOptions::of(&pod.metadata, &status.name).unwrap_or_default();
+        status
+            .state
+            .terminated
+            .as_ref()
+            .is_some_and(|ended| !options.restart.allows(ended.exit_code == 0, restarts))
     };
-    !typed.is_terminal()
-        && !pod.is_deleting()
-        && (is_held(&pod.object) || items(&pod.object["status"]["containerStatuses"]).any(is_over))
+    !pod.is_terminal()
+        && !pod.metadata.is_deleting()
+        && (is_held(pod) || pod.status.container_statuses.iter().any(is_over))
 }
 
-fn is_held(pod: &Value) -> bool {
-    items(&pod["spec"]["schedulingGates"]).any(|gate| gate["name"] == COMPLETED)
+fn is_held(pod: &Pod) -> bool {
+    pod.spec
+        .scheduling_gates
+        .iter()
+        .any(|gate| gate.name == COMPLETED)
 }
 
 /// True if the service is stopped, or one of its pods has ended.
@@ -62,6 +67,7 @@ pub(super) fn is_idle(service: &Service) -> bool {
     is_stopped(&service.workload) || service.pods.iter().any(has_ended)
 }
 
+/// The replicas that the document states: the decoded workload would have a default in place of `None`.
 pub(super) fn replicas(workload: &Item) -> Option<u64> {
     workload.object["spec"]["replicas"].as_u64()
 }
@@ -138,10 +144,11 @@ pub(super) async fn revive(ctx: &Context, stack: &str, services: &[&Service]) ->
         for pod in inventory::list(ctx, &[Kind::Pod], stack, &selector)
             .await?
             .iter()
-            .filter(|pod| is_held(&pod.object))
+            .filter(|pod| pod.get().is_some_and(is_held))
         {
-            live::follow(ctx, &pod.id, async |pod| {
-                Ok(pod.is_none_or(|pod| !is_held(pod)).then_some(()))
+            live::follow(ctx, &pod.id, async |pod: Option<&Value>| {
+                let pod = pod.cloned().map(live::typed::<Pod>).transpose()?;
+                Ok(pod.is_none_or(|pod| !is_held(&pod)).then_some(()))
             })
             .await?;
         }

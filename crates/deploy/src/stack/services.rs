@@ -1,11 +1,14 @@
 //! The services of a deployed stack by name, and the dependencies between them.
 
 use anyhow::{Context as _, bail};
-use skep_api::stack::{StartCondition, member_name};
+use skep_api::{
+    Pod,
+    stack::{StartCondition, member_name},
+};
 use skep_client::Context;
 
 use super::{
-    inventory::{Item, items, text},
+    inventory::Item,
     status::{self, Service},
 };
 
@@ -53,13 +56,14 @@ impl<'a> Services<'a> {
                 .and_then(|text| text.parse::<u64>().ok());
             (
                 ordinal,
-                text(&pod.object["metadata"]["creationTimestamp"]),
+                pod.get::<Pod>().and_then(|pod| pod.metadata.creation_timestamp),
                 &pod.id.name,
             )
         });
         let runs = |pod: &&Item| {
-            items(&pod.object["status"]["containerStatuses"])
-                .any(|status| status["name"] == service.name() && status["state"]["running"].is_object())
+            service
+                .status_in(pod)
+                .is_some_and(|status| status.state.running.is_some())
         };
         let mut chosen = (1..)
             .zip(pods)
@@ -129,8 +133,12 @@ impl<'a> Services<'a> {
 
     /// The services that the pods of this one wait for.
     pub(super) fn dependencies(&self, service: &Service) -> Vec<&Service> {
-        items(&service.workload.object["spec"]["template"]["spec"]["schedulingGates"])
-            .filter_map(|gate| self.find(StartCondition::of_gate(text(&gate["name"]))?.1))
+        service
+            .workload
+            .template()
+            .into_iter()
+            .flat_map(|template| &template.spec.scheduling_gates)
+            .filter_map(|gate| self.find(StartCondition::of_gate(&gate.name)?.1))
             .collect()
     }
 

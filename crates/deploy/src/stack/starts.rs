@@ -6,7 +6,8 @@ use anyhow::ensure;
 use serde_json::Value;
 use skep_client::Context;
 
-use super::{docker, former::Undo, inventory::text};
+use super::{docker, former::Undo};
+use crate::untyped::text;
 
 const SERVICE: &str = "com.docker.compose.service";
 /// A list of `SERVICE:CONDITION:RESTART`.

@@ -1,9 +1,12 @@
 //! The state of a stack's services, from their workloads, pods and Services.
 
-use serde_json::Value;
+use std::collections::BTreeMap;
+
 use skep_api::{
-    FromValue, Kind, ObjectMeta,
-    rollout::ROLLED_BACK,
+    Condition, ConditionStatus, Container, ContainerState, ContainerStatus, Job, Kind, Pod, Protocol,
+    ServiceType,
+    health::Rule,
+    rollout::{ROLLED_BACK, RolloutPhase},
     stack::{
         ContainerOptions, IMAGE_VOLUMES, Lifetime, SERVICE, STAYS_WITH, StartCondition, anonymous_claim,
     },
@@ -12,7 +15,7 @@ use skep_client::Context;
 use skep_deploy_compose::RUNS_ONCE;
 
 use super::{
-    inventory::{self, Item, WORKLOADS, items, text},
+    inventory::{self, Item, WORKLOADS},
     running,
 };
 
@@ -20,6 +23,15 @@ use super::{
 pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
     let kinds = [&WORKLOADS[..], &[Kind::Pod, Kind::Service]].concat();
     let all = inventory::of_stack(ctx, &kinds, stack).await?;
+    let services = services(&all);
+    if services.is_empty() {
+        return Err(inventory::no_such_stack(stack));
+    }
+    Ok(services)
+}
+
+/// One service for each container of the workloads among a stack's objects.
+fn services(all: &[Item]) -> Vec<Service> {
     let service = |(workload, index): (&Item, usize)| {
         let own = |kind| {
             all.iter()
@@ -41,17 +53,11 @@ pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
     let mut services: Vec<Service> = all
         .iter()
         .filter(|item| item.is_any(&WORKLOADS))
-        .flat_map(|workload| {
-            (0..items(&workload.object["spec"]["template"]["spec"]["containers"]).count())
-                .map(move |index| (workload, index))
-        })
+        .flat_map(|workload| (0..workload.containers().len()).map(move |index| (workload, index)))
         .map(service)
         .collect();
-    if services.is_empty() {
-        return Err(inventory::no_such_stack(stack));
-    }
     services.sort_by(|a, b| a.name().cmp(b.name()));
-    Ok(services)
+    services
 }
 
 /// A service of a stack.
@@ -80,34 +86,28 @@ pub enum Phase {
 impl Service {
     /// The name in the Compose file.
     pub fn name(&self) -> &str {
-        text(&self.container()["name"])
+        &self.container().name
     }
 
     /// The container in the template of its pods.
-    pub fn container(&self) -> &Value {
-        &self.workload.object["spec"]["template"]["spec"]["containers"][self.index]
-    }
-
-    fn count(&self, part: &str, field: &str) -> u64 {
-        self.workload.object[part][field].as_u64().unwrap_or(0)
+    pub fn container(&self) -> &Container {
+        &self.workload.containers()[self.index]
     }
 
     /// The status of its container in a pod.
-    pub fn status_in<'a>(&self, pod: &'a Item) -> &'a Value {
-        let mut statuses = items(&pod.object["status"]["containerStatuses"]);
-        statuses
-            .find(|status| status["name"] == self.name())
-            .unwrap_or(&Value::Null)
+    pub fn status_in<'a>(&self, pod: &'a Item) -> Option<&'a ContainerStatus> {
+        let statuses = &pod.get::<Pod>()?.status.container_statuses;
+        statuses.iter().find(|status| status.name == self.name())
     }
 
     /// The pods, once all that are wanted exist and have the current template; none before.
     pub(super) fn current_pods(&self) -> Vec<&Item> {
-        let (_, wanted) = self.replicas();
         let pods: Vec<&Item> = self.pods.iter().filter(|pod| !pod.is_deleting()).collect();
-        let updated = self
-            .count("status", "updatedReplicas")
-            .max(self.count("status", "updatedNumberScheduled"));
-        let is_current = self.is_observed() && updated >= wanted && pods.len() as u64 == wanted;
+        let is_current = self.workload.progress().is_some_and(|progress| {
+            progress.is_observed
+                && progress.updated >= progress.desired
+                && i32::try_from(pods.len()) == Ok(progress.desired)
+        });
         if is_current { pods } else { Vec::new() }
     }
 
@@ -118,33 +118,41 @@ impl Service {
         if current.is_empty() || !pods().all(running::has_ended) {
             return None;
         }
-        let states = || pods().map(|pod| &self.status_in(pod)["state"]);
+        let states = || {
+            pods()
+                .filter_map(|pod| self.status_in(pod))
+                .map(|status| &status.state)
+        };
         if let Some(failure) = states().find_map(failure) {
             return Some((
                 Phase::Failed,
                 format!("{failure}, and its `restart` leaves it so"),
             ));
         }
-        if states().all(|state| state.is_null() || state["terminated"].is_object()) {
+        if states().all(|state| state.terminated.is_some()) {
             return Some((Phase::Up, "completed".to_owned()));
         }
         // Another container of its pods has ended, so they are not ready.
         pods()
-            .all(|pod| self.status_in(pod)["ready"] == true)
+            .all(|pod| self.status_in(pod).is_some_and(|status| status.ready))
             .then(|| (Phase::Up, "running".to_owned()))
     }
 
     /// The replicas that are available or have completed, and the wanted ones.
-    pub fn replicas(&self) -> (u64, u64) {
-        let status = |field| self.count("status", field);
-        match self.workload.id.kind {
-            Kind::DaemonSet => (status("numberAvailable"), status("desiredNumberScheduled")),
-            Kind::Job => {
-                let running = self.workload.annotation(RUNS_ONCE).map_or(0, |_| status("ready"));
-                (status("succeeded") + running, self.count("spec", "completions"))
-            }
-            _ => (status("availableReplicas"), self.count("spec", "replicas")),
+    pub fn replicas(&self) -> (i32, i32) {
+        if let Some(job) = self.workload.get::<Job>() {
+            let running = self
+                .workload
+                .annotation(RUNS_ONCE)
+                .map_or(0, |_| job.status.ready);
+            return (
+                job.status.succeeded.saturating_add(running),
+                job.spec.completions.unwrap_or(0),
+            );
         }
+        self.workload
+            .progress()
+            .map_or((0, 0), |progress| (progress.available, progress.desired))
     }
 
     /// The phase, and a description of it.
@@ -162,23 +170,32 @@ impl Service {
             return (Phase::Failed, failure);
         }
         if !self.has_converged() {
-            let refused = self.workload.condition("ReplicaFailure", "True").map(message);
+            let refused = self
+                .workload
+                .condition("ReplicaFailure", ConditionStatus::True)
+                .map(message);
             let obstacle = refused.or_else(|| self.obstacle());
             return (Phase::Waiting, obstacle.unwrap_or_else(|| "starting".to_owned()));
         }
-        let is_pending =
-            |service: &&Item| service.object["spec"]["type"] == "LoadBalancer" && address(service).is_none();
+        let is_pending = |item: &&Item| {
+            item.get::<skep_api::Service>().is_some_and(|service| {
+                service.spec.r#type == ServiceType::LoadBalancer && address(service).is_none()
+            })
+        };
         if let Some(service) = self.published.iter().find(is_pending) {
-            let reason = service.condition("AddressAssigned", "False").map(message);
+            let reason = service
+                .condition("AddressAssigned", ConditionStatus::False)
+                .map(message);
             return (
                 Phase::Waiting,
                 reason.unwrap_or_else(|| "publishing its ports".to_owned()),
             );
         }
+        let succeeded = self.workload.get::<Job>().map_or(0, |job| job.status.succeeded);
         let word = match self.replicas() {
             (_, 0) if self.workload.id.kind == Kind::DaemonSet => "no node matches",
             (_, 0) => "stopped",
-            (_, wanted) if self.count("status", "succeeded") >= wanted => "completed",
+            (_, wanted) if succeeded >= wanted => "completed",
             _ => "running",
         };
         (Phase::Up, word.to_owned())
@@ -186,25 +203,22 @@ impl Service {
 
     /// True if the status is about the current spec.
     fn is_observed(&self) -> bool {
-        self.count("status", "observedGeneration") >= self.count("metadata", "generation")
-    }
-
-    fn rollout(&self) -> &Value {
-        &self.workload.object["status"]["rollout"]
+        self.workload
+            .progress()
+            .is_some_and(|progress| progress.is_observed)
     }
 
     fn has_converged(&self) -> bool {
-        let (up, wanted) = self.replicas();
-        let status = |field| self.count("status", field);
-        // With `monitor`, a rollout can still fail after its pods have become available.
-        let is_current =
-            self.is_observed() && (self.rollout().is_null() || self.rollout()["phase"] == "Complete");
-        let is_updated = match self.workload.id.kind {
-            Kind::Job => true,
-            Kind::DaemonSet => is_current && status("updatedNumberScheduled") >= wanted,
-            _ => is_current && status("updatedReplicas") == wanted && status("replicas") == wanted,
+        let Some(progress) = self.workload.progress() else {
+            let (up, wanted) = self.replicas();
+            return up >= wanted;
         };
-        is_updated && up >= wanted
+        // With `monitor`, a rollout can still fail after its pods have become available.
+        progress.is_complete(Rule::Stack)
+            && self
+                .workload
+                .rollout()
+                .is_none_or(|rollout| rollout.phase == RolloutPhase::Complete)
     }
 
     fn failure(&self) -> Option<String> {
@@ -212,13 +226,16 @@ impl Service {
         if let Some(reason) = workload.annotation(ROLLED_BACK) {
             return Some(format!("rolled back {reason}"));
         }
-        if self.is_observed() && self.rollout()["phase"] == "Failed" {
-            return Some(format!("failed: {}", message(self.rollout())));
+        if self.is_observed()
+            && let Some(rollout) = workload.rollout()
+            && rollout.phase == RolloutPhase::Failed
+        {
+            return Some(format!("failed: {}", rollout.message));
         }
         let overdue = workload
-            .condition("Progressing", "False")
+            .condition("Progressing", ConditionStatus::False)
             .filter(|_| self.is_observed());
-        let condition = workload.condition("Failed", "True").or(overdue)?;
+        let condition = workload.condition("Failed", ConditionStatus::True).or(overdue)?;
         Some(format!(
             "failed: {}",
             self.obstacle().unwrap_or_else(|| message(condition))
@@ -234,67 +251,90 @@ impl Service {
 
     /// The published ports, such as `192.168.1.5:8080->80/tcp`; `*` stands for the nodes' addresses.
     pub fn ports(&self) -> String {
-        let show = |host: Option<&str>, from: &Value, to: &Value, port: &Value| {
-            let protocol = port["protocol"].as_str().unwrap_or("tcp").to_ascii_lowercase();
-            format!("{}:{from}->{to}/{protocol}", host.unwrap_or("*"))
+        let show = |host: &str, from: i32, to: &str, protocol: Protocol| {
+            let host = if host.is_empty() { "*" } else { host };
+            format!("{host}:{from}->{to}/{}", protocol.as_str().to_ascii_lowercase())
         };
-        let mesh = self.published.iter().flat_map(|service| {
-            items(&service.object["spec"]["ports"]).map(move |port| {
-                show(
-                    address(service),
-                    port.get("nodePort").unwrap_or(&port["port"]),
-                    &port["targetPort"],
-                    port,
-                )
-            })
-        });
-        let host = items(&self.container()["ports"]).filter_map(|port| {
-            Some(show(
-                port["hostIP"].as_str(),
-                port.get("hostPort")?,
-                &port["containerPort"],
-                port,
-            ))
-        });
-        mesh.chain(host).collect::<Vec<_>>().join(",")
+        let mut shown = Vec::new();
+        for service in self.published.iter().filter_map(Item::get::<skep_api::Service>) {
+            for port in &service.spec.ports {
+                let from = if port.node_port == 0 {
+                    port.port
+                } else {
+                    port.node_port
+                };
+                let to = port
+                    .target_port
+                    .as_ref()
+                    .map_or_else(|| port.port.to_string(), ToString::to_string);
+                shown.push(show(
+                    address(service).unwrap_or_default(),
+                    from,
+                    &to,
+                    port.protocol,
+                ));
+            }
+        }
+        for port in self.container().ports.iter().filter(|port| port.host_port != 0) {
+            shown.push(show(
+                &port.host_ip,
+                port.host_port,
+                &port.container_port.to_string(),
+                port.protocol,
+            ));
+        }
+        shown.join(",")
     }
 }
 
-fn address(service: &Item) -> Option<&str> {
-    service.object["status"]["loadBalancer"]["ingress"][0]["ip"].as_str()
+fn address(service: &skep_api::Service) -> Option<&str> {
+    let ip = service.status.load_balancer.ingress.first()?.ip.as_str();
+    (!ip.is_empty()).then_some(ip)
 }
 
-fn message(condition: &Value) -> String {
-    text(&condition["message"]).to_owned()
+fn message(condition: &Condition) -> String {
+    condition.message.clone()
 }
 
 /// Why a pod with this status of a container is not ready, if there is more to say than that it is starting.
-pub fn obstacle(pod: &Item, container: &Value) -> Option<String> {
-    let has_succeeded = container["state"]["terminated"]["exitCode"] == 0 || container.is_null();
+pub fn obstacle(pod: &Item, container: Option<&ContainerStatus>) -> Option<String> {
+    let has_succeeded = container.is_none_or(|status| {
+        status
+            .state
+            .terminated
+            .as_ref()
+            .is_some_and(|ended| ended.exit_code == 0)
+    });
     if has_succeeded && running::has_ended(pod) {
         return Some("Completed".to_owned());
     }
-    let gates = items(&pod.object["spec"]["schedulingGates"])
-        .filter_map(|gate| StartCondition::of_gate(text(&gate["name"])));
+    let gates = pod
+        .get::<Pod>()?
+        .spec
+        .scheduling_gates
+        .iter()
+        .filter_map(|gate| StartCondition::of_gate(&gate.name));
     let awaited: Vec<String> = gates
         .map(|(condition, service)| format!("{service} is {}", condition.as_str()))
         .collect();
     if !awaited.is_empty() {
         return Some(format!("waiting until {}", awaited.join(" and ")));
     }
-    if let Some(unscheduled) = pod.condition("PodScheduled", "False") {
-        return (unscheduled["reason"] != "SchedulingGated")
+    if let Some(unscheduled) = pod.condition("PodScheduled", ConditionStatus::False) {
+        return (unscheduled.reason != "SchedulingGated")
             .then(|| format!("pending: {}", message(unscheduled)));
     }
-    let state = &container["state"];
+    let container = container?;
+    let state = &container.state;
     if let Some(failure) = failure(state) {
         return Some(failure);
     }
-    if let Some(why) = state["waiting"]["message"].as_str() {
-        return Some(format!("{}: {why}", text(&state["waiting"]["reason"])));
+    if let Some(waiting) = &state.waiting
+        && !waiting.message.is_empty()
+    {
+        return Some(format!("{}: {}", waiting.reason, waiting.message));
     }
-    (state["running"].is_object() && container["ready"] != true)
-        .then(|| "waiting for its health check".to_owned())
+    (state.running.is_some() && !container.ready).then(|| "waiting for its health check".to_owned())
 }
 
 /// The data that keeps a pod's successors on its node; empty if they may run anywhere.
@@ -304,24 +344,29 @@ pub fn stays_with(pod: &Item) -> String {
         .map(str::to_owned)
         .into_iter()
         .collect();
-    let meta = ObjectMeta::from_value(pod.object["metadata"].clone()).unwrap_or_default();
+    let Some(Pod { metadata, .. }) = pod.get::<Pod>() else {
+        return String::new();
+    };
     let reported = pod
-        .condition(IMAGE_VOLUMES, "True")
-        .and_then(|condition| serde_json::from_str(text(&condition["message"])).ok());
-    let reported: Value = reported.unwrap_or_default();
-    for container in items(&pod.object["spec"]["containers"]) {
-        let name = text(&container["name"]);
-        if ContainerOptions::of(&meta, name).is_none_or(|options| options.image_volumes != Lifetime::Stack) {
+        .condition(IMAGE_VOLUMES, ConditionStatus::True)
+        .and_then(|condition| serde_json::from_str(&condition.message).ok());
+    let reported: BTreeMap<String, Vec<String>> = reported.unwrap_or_default();
+    for container in pod.containers() {
+        let name = container.name.as_str();
+        if ContainerOptions::of(metadata, name).is_none_or(|options| options.image_volumes != Lifetime::Stack)
+        {
             continue;
         }
-        let mounts =
-            items(&container["volumeMounts"]).map(|mount| (text(&mount["name"]), text(&mount["mountPath"])));
+        let mounts = container
+            .volume_mounts
+            .iter()
+            .map(|mount| (mount.name.as_str(), mount.mount_path.as_str()));
         let mounted = mounts
             .filter(|(volume, path)| *volume == anonymous_claim(name, path))
             .map(|(_, path)| path);
         data.extend(
             mounted
-                .chain(items(&reported[name]).map(text))
+                .chain(reported.get(name).into_iter().flatten().map(String::as_str))
                 .map(|path| format!("the image's volume {path}")),
         );
     }
@@ -329,10 +374,11 @@ pub fn stays_with(pod: &Item) -> String {
 }
 
 /// How a container in this state has failed. One that the engine could not start has a message instead of a log.
-fn failure(state: &Value) -> Option<String> {
-    let ended = &state["terminated"];
-    let code = ended["exitCode"].as_i64().filter(|code| *code != 0)?;
-    let why = text(&ended["message"])
+fn failure(state: &ContainerState) -> Option<String> {
+    let ended = state.terminated.as_ref().filter(|ended| ended.exit_code != 0)?;
+    let code = ended.exit_code;
+    let why = ended
+        .message
         .lines()
         .next()
         .map(|line| format!(" ({})", line.escape_debug()));

@@ -12,7 +12,7 @@ use skep_api::{
     stack::{CONTAINER_OPTIONS, DIRECTORY, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
-use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
+use skep_client::{Context, Header, ResourceId, errors::if_permitted, live, reads};
 use skep_deploy_compose::{Directory, KnownClaim, KnownService, Project, Site};
 
 use super::{
@@ -85,7 +85,7 @@ impl Survey {
             .find(|node| is_here(node))
             .map(|node| node.metadata.name.clone());
         let namespace = namespace?.unwrap_or_default();
-        let recorded = namespace["metadata"]["annotations"][DIRECTORY].as_str();
+        let recorded = Header::of(&namespace).annotation(DIRECTORY);
         let mut site = Site {
             directory: directory(ctx, node.as_deref(), project, recorded),
             node,

@@ -8,7 +8,7 @@ use skep_client::Context;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    inventory::{Item, WORKLOADS, items, text},
+    inventory::{Item, WORKLOADS},
     status::{self, Phase, Service},
 };
 
@@ -33,8 +33,9 @@ pub(super) async fn until_up(
         let mut waiting = Vec::new();
         let workloads = wanted.iter().filter(|item| item.is_any(&WORKLOADS));
         let containers = workloads.flat_map(|item| {
-            items(&item.object["spec"]["template"]["spec"]["containers"])
-                .map(move |container| (&item.id, text(&container["name"])))
+            item.containers()
+                .iter()
+                .map(move |container| (&item.id, container.name.as_str()))
         });
         for (id, name) in containers {
             let service = services
@@ -82,9 +83,11 @@ impl Unready {
     fn longer_than<'a>(&mut self, deadline: Duration, service: &'a Service) -> Option<&'a str> {
         let mut overdue = None;
         for pod in service.current_pods() {
-            let status = service.status_in(pod);
-            let id = text(&status["containerID"]);
-            if status["ready"] == true || !status["state"]["running"].is_object() {
+            let Some(status) = service.status_in(pod) else {
+                continue;
+            };
+            let id = status.container_id.as_str();
+            if status.ready || status.state.running.is_none() {
                 self.0.remove(id);
             } else if self.0.entry(id.to_owned()).or_insert_with(Instant::now).elapsed() > deadline {
                 overdue = Some(pod.id.name.as_str());

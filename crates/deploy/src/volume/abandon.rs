@@ -7,7 +7,7 @@ use skep_api::{
     convert, well_known::ABANDONED_VOLUME,
 };
 use skep_client::{
-    Context, ResourceId,
+    Context, Header, ResourceId,
     errors::if_permitted,
     live,
     writes::{delete_if_present, request_id, write_options},
@@ -128,7 +128,7 @@ pub(super) async fn replace_and_wait(ctx: &Context, pods: &[Pod]) -> anyhow::Res
     for pod in pods {
         let key = ResourceId::new(Kind::Pod, &pod.metadata.namespace, &pod.metadata.name);
         let is_gone =
-            |found: Option<&Value>| found.is_none_or(|found| found["metadata"]["uid"] != *pod.metadata.uid);
+            |found: Option<&Value>| found.is_none_or(|found| Header::of(found).uid() != pod.metadata.uid);
         live::follow(ctx, &key, async |found| Ok(is_gone(found).then_some(()))).await?;
     }
     Ok(())

@@ -4,18 +4,12 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::{Kind, Time, stack::STACK};
+use skep_api::{Kind, Time, stack::STACK, Pod};
 use skep_client::Context;
-use skep_deploy::stack::{
-    inventory::{self, Item, WORKLOADS, items, text},
-    status,
-};
+use skep_deploy::stack::{inventory::{self, Item, WORKLOADS}, status};
 
 use super::stack_name;
-use crate::{
-    duration,
-    output::{self, ListOutput, Table, non_empty},
-};
+use crate::{duration, output::{self, ListOutput, Table, non_empty}};
 
 /// The cells of the table, and the entry for `-o`.
 type Row<const N: usize> = ([String; N], Value);
@@ -73,7 +67,7 @@ pub(super) async fn services(args: &ListArgs, ctx: &Context) -> anyhow::Result<(
             service.name().to_owned(),
             service.workload.id.kind.to_string(),
             format!("{up}/{wanted}"),
-            text(&service.container()["image"]).to_owned(),
+            service.container().image.clone(),
             service.ports(),
             service.state().1,
         ];
@@ -97,7 +91,7 @@ pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     let services = status::read(ctx, &args.stack).await?;
     let rows = services
         .iter()
-        .flat_map(|service| service.pods.iter().map(|pod| pod_row(service, pod)));
+        .flat_map(|service| service.pods.iter().filter_map(|pod| pod_row(service, pod)));
     args.format.print(
         [
             "name", "service", "image", "node", "restarts", "age", "state", "data",
@@ -106,30 +100,32 @@ pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     )
 }
 
-fn pod_row(service: &status::Service, pod: &Item) -> Row<8> {
-    let spec = &pod.object["spec"];
-    let status = &pod.object["status"];
+fn pod_row(service: &status::Service, pod: &Item) -> Option<Row<8>> {
+    let Pod {
+        metadata,
+        spec,
+        status,
+    } = pod.get::<Pod>()?;
     let now = Time::from(jiff::Timestamp::now());
-    let created = text(&pod.object["metadata"]["creationTimestamp"])
-        .parse()
-        .unwrap_or(now);
+    let created = metadata.creation_timestamp.unwrap_or(now);
     let state = if pod.is_deleting() {
         Some("Terminating".to_owned())
     } else {
         status::obstacle(pod, service.status_in(pod))
     };
-    let restarts = service.status_in(pod)["restartCount"].as_u64().unwrap_or(0);
+    let restarts = service.status_in(pod).map_or(0, |status| status.restart_count);
     let cells = [
         pod.id.name.clone(),
         service.name().to_owned(),
-        items(&spec["containers"])
-            .find(|container| container["name"] == service.name())
-            .map_or("", |container| text(&container["image"]))
-            .to_owned(),
-        text(&spec["nodeName"]).to_owned(),
+        spec.containers
+            .iter()
+            .find(|container| container.name == service.name())
+            .map(|container| container.image.clone())
+            .unwrap_or_default(),
+        spec.node_name.clone(),
         restarts.to_string(),
         duration::human(now.since(created)),
-        state.unwrap_or_else(|| status["phase"].as_str().unwrap_or("Pending").to_owned()),
+        state.unwrap_or_else(|| format!("{:?}", status.phase)),
         status::stays_with(pod),
     ];
     let [name, service, image, node, _, _, state, data] = &cells;
@@ -143,7 +139,7 @@ fn pod_row(service: &status::Service, pod: &Item) -> Row<8> {
         "state": state,
         "data": non_empty(data),
     });
-    (cells, entry)
+    Some((cells, entry))
 }
 
 impl FormatArgs {

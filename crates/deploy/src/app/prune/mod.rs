@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde_json::Value;
 use skep_client::{
-    Context, errors,
+    Context, Header, errors,
     live::Deletion,
     writes::{delete_if_present, deletion},
 };
@@ -263,7 +263,7 @@ impl Dropped {
                     ..deletion(id)
                 };
                 delete_if_present(ctx, request).await?;
-                if !id.kind.is_custom() || live["metadata"]["finalizers"].is_null() {
+                if !id.kind.is_custom() || !Header::of(live).has_finalizers() {
                     return Ok(());
                 }
                 ctx.note(format_args!("waiting for the finalizers of {object}"));

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 use skep_api::{ApplicationObject, Kind};
-use skep_client::ResourceId;
+use skep_client::{Header, ResourceId};
 
-use crate::stack::inventory::{items, text};
+use crate::untyped::items;
 
 /// Rules for pods. They hold nothing that a rollback would not bring back.
 const RULES: [Kind; 7] = [
@@ -27,11 +27,11 @@ impl Needs {
     pub(super) fn of(manifests: &[Value], listed: &[ApplicationObject]) -> Self {
         let mut needs = BTreeSet::new();
         for manifest in manifests {
-            let meta = &manifest["metadata"];
-            let stated = text(&meta["namespace"]);
+            let header = Header::of(manifest);
+            let stated = header.namespace();
             needs.extend(exclusive(stated, manifest));
             for entry in listed {
-                if stated.is_empty() && meta["name"] == entry.name && manifest["kind"] == entry.kind {
+                if stated.is_empty() && header.name() == entry.name && header.kind() == entry.kind {
                     needs.extend(exclusive(&entry.namespace, manifest));
                 }
             }

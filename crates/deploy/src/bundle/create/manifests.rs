@@ -7,13 +7,16 @@ use skep_api::{
     admit::{self, Validation},
 };
 use skep_client::{
-    Context,
+    Context, Header,
     documents::{check_names, explain_foreign},
     format::object_name,
 };
 
 pub(super) fn warn_of_secrets(objects: &[Value], ctx: &Context) {
-    for secret in objects.iter().filter(|object| object["kind"] == "Secret") {
+    for secret in objects
+        .iter()
+        .filter(|object| Header::of(object).kind() == "Secret")
+    {
         ctx.warn(format_args!(
             "whoever has the bundle can read {}",
             object_name(secret)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use skep_api::{ApplicationObject, yaml};
-use skep_client::{documents::Document, format::object_name};
+use skep_client::{Header, documents::Document, format::object_name};
 use skep_deploy_bundle::{Bundle, Chart};
 use tokio::process::Command;
 
@@ -175,7 +175,7 @@ impl ChartRelease {
         if self
             .rendered
             .iter()
-            .all(|object| object["kind"] != "CustomResourceDefinition")
+            .all(|object| Header::of(object).kind() != "CustomResourceDefinition")
         {
             return Ok(Definitions::default());
         }
@@ -276,7 +276,7 @@ fn differences(before: &[Value], after: &[Value]) -> String {
     let mut text = String::new();
     for object in after
         .iter()
-        .filter(|object| object["metadata"]["annotations"]["helm.sh/hook"].is_null())
+        .filter(|object| Header::of(object).annotation("helm.sh/hook").is_none())
     {
         let name = object_name(object);
         match before.remove(&name) {

@@ -9,7 +9,7 @@ use skep_api::{
     stack::{DIRECTORY, STACK},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
-use skep_client::{Context, errors, live};
+use skep_client::{Context, Header, errors, live};
 use skep_volume_backup::{
     Source,
     objects::{Restored, Stage},
@@ -22,7 +22,7 @@ use super::{
     placement::Nodes,
     plan::{Role, Step},
 };
-use crate::volume::relocate::check_replicable;
+use crate::{untyped::text, volume::relocate::check_replicable};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
@@ -32,16 +32,16 @@ pub(super) fn select(options: &Options, objects: &mut Vec<Restored<'_>>, steps: 
         return;
     }
     let step_of = |reference: &Value| steps.iter().find(|step| step.source == claim(reference));
-    let is_used = |class: &Value| {
+    let is_used = |class: &str| {
         steps
             .iter()
             .filter_map(Step::volume)
-            .any(|volume| *class == *volume.spec.storage_class_name)
+            .any(|volume| class == volume.spec.storage_class_name)
     };
     objects.retain(|object| match object.kind() {
         CLAIM => step_of(&object.document["metadata"]).is_some(),
         "PersistentVolume" => step_of(&object.document["spec"]["claimRef"]).is_some(),
-        "StorageClass" => is_used(&object.document["metadata"]["name"]) && !options.is_renamed(),
+        "StorageClass" => is_used(Header::of(&object.document).name()) && !options.is_renamed(),
         "Namespace" => !options.is_renamed(),
         _ => false,
     });
@@ -101,7 +101,7 @@ pub(super) async fn to_cluster(
     let present = live::list_as::<StorageClass>(restore.ctx, "", "").await?;
     let mut known = BTreeSet::from_iter(present.iter().map(|class| class.metadata.name.clone()));
     let saved = objects.iter().filter(|object| object.kind() == "StorageClass");
-    known.extend(saved.map(|class| text(&class.document["metadata"]["name"])));
+    known.extend(saved.map(|class| Header::of(&class.document).name().to_owned()));
     let steps = BTreeMap::from_iter(steps.iter().map(|step| (&step.target, step)));
     let mut wanted = BTreeSet::new();
     let mut added = Vec::new();
@@ -109,10 +109,13 @@ pub(super) async fn to_cluster(
         let kind = object.kind().to_owned();
         let document = &mut object.document;
         if kind == "Namespace"
-            && let Some((node, path)) = text(&document["metadata"]["annotations"][DIRECTORY]).split_once(':')
+            && let Some((node, path)) = Header::of(document)
+                .annotation(DIRECTORY)
+                .unwrap_or_default()
+                .split_once(':')
         {
-            document["metadata"]["annotations"][DIRECTORY] =
-                format!("{}:{path}", nodes.successor(node)).into();
+            let directory = format!("{}:{path}", nodes.successor(node));
+            document["metadata"]["annotations"][DIRECTORY] = directory.into();
         } else if kind == "PersistentVolume"
             && let Some(step) = steps.get(&claim(&document["spec"]["claimRef"]))
             && matches!(step.role, Role::HandMade(false))
@@ -127,8 +130,8 @@ pub(super) async fn to_cluster(
             if class.is_empty() {
                 class = format!(
                     "{}.{}",
-                    text(&document["metadata"]["namespace"]),
-                    text(&document["metadata"]["name"])
+                    Header::of(document).namespace(),
+                    Header::of(document).name()
                 );
             }
             if step.action != Action::Keep {
@@ -199,12 +202,8 @@ fn class_of(volume: &PersistentVolume, name: &str, claim: &Value) -> Value {
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": name},
         "provisioner": source.driver, "parameters": source.volume_attributes, "mountOptions": volume.spec.mount_options,
     });
-    if let Some(stack) = claim["metadata"]["labels"].get(STACK) {
-        class["metadata"]["labels"][STACK] = stack.clone();
+    if let Some(stack) = Header::of(claim).label(STACK) {
+        class["metadata"]["labels"][STACK] = stack.into();
     }
     class
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

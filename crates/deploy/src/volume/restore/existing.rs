@@ -9,7 +9,7 @@ use skep_api::{
     well_known::FROM_BACKUP,
 };
 use skep_client::{
-    Context, ResourceId,
+    Context, Header, ResourceId,
     errors::{self, if_permitted},
     live::Deletion,
     reads,
@@ -42,7 +42,7 @@ pub(super) async fn await_deletions(ctx: &Context, plan: &[Restored<'_>]) -> any
         let live = if_permitted(reads::find(ctx, &id).await)?
             .flatten()
             .unwrap_or_default();
-        if live["metadata"]["deletionTimestamp"].is_null() {
+        if !Header::of(&live).is_deleting() {
             continue;
         }
         ctx.note(format_args!("waiting for the deletion of {id}, which ends with its pods; for those of a dead node, run `skep node lost NODE`"));

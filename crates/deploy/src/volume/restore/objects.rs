@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use skep_api::{ObjectKey, stack::DIRECTORY};
+use skep_api::{ObjectKey, PersistentVolume, VolumePhase, stack::DIRECTORY};
 use skep_client::{
-    Context, ResourceId, errors, live, reads,
+    Context, Header, ResourceId, errors, live, reads,
     writes::{self, write_options},
 };
 use skep_proto::{Validation, WriteOptions};
@@ -170,7 +170,7 @@ impl<'a> Creator<'a> {
             Err(error) => {
                 let live = find(ctx, object).await.ok_or(error)?;
                 ensure!(
-                    live["metadata"]["deletionTimestamp"].is_null(),
+                    !Header::of(&live).is_deleting(),
                     "it is being deleted: repeat the command when it is gone"
                 );
                 self.reconcile(object, &live).await?;
@@ -188,10 +188,13 @@ impl<'a> Creator<'a> {
         let Restore { ctx, options, .. } = self.restore;
         let id = id_of(object)?;
         let wanted = &object.document;
+        let phase = |volume: &Value| {
+            live::typed::<PersistentVolume>(volume.clone()).map(|volume| volume.status.phase)
+        };
         let holder = |volume: &Value| super::adapt::claim(&volume["spec"]["claimRef"]);
         if object.kind() == "PersistentVolume"
-            && live["status"]["phase"] == "Released"
-            && object.saved["status"]["phase"] == "Bound"
+            && phase(live)? == VolumePhase::Released
+            && phase(object.saved)? == VolumePhase::Bound
             && holder(live) == holder(wanted)
         {
             // It has outlived its claim, and is bound to the restored one.
@@ -213,15 +216,15 @@ impl<'a> Creator<'a> {
             )
             .await?;
         }
-        let was_edited = object.saved["metadata"]["managedFields"].is_array();
+        let was_edited = Header::of(object.saved).has_managers();
         let is_in_scope = options.only.is_none()
             && (options.namespace.is_none() || id.kind.namespaced() || object.kind() == "Namespace");
         let is_adjusted =
             ADJUSTED.contains(&object.kind()) && (was_edited || object.kind().ends_with("Class"));
         if is_in_scope
             && is_adjusted
-            && live["metadata"]["uid"] != object.uid()
-            && reads::with_managed_fields(ctx, id.kind, live).await?["metadata"]["managedFields"].is_null()
+            && Header::of(live).uid() != object.uid()
+            && !Header::of(&reads::with_managed_fields(ctx, id.kind, live).await?).has_managers()
             && live::edit(ctx, &id, |live| {
                 take_settings(live, wanted);
                 Ok(())
@@ -246,7 +249,7 @@ impl<'a> Creator<'a> {
         let ctx = self.restore.ctx;
         let id = id_of(object)?;
         let live = reads::with_managed_fields(ctx, id.kind, &object.document).await?;
-        if !live["metadata"]["annotations"][LACKS_OWNERS].is_null() {
+        if Header::of(&live).annotation(LACKS_OWNERS).is_some() {
             live::merge(ctx, &id, "", self.owners_patch(object, planned)).await?;
         }
         let mut managers = live["metadata"]["managedFields"].as_array().into_iter().flatten();
@@ -309,17 +312,11 @@ pub(super) async fn find(ctx: &Context, object: &Restored<'_>) -> Option<Value> 
 }
 
 pub(super) fn title(object: &Restored<'_>) -> String {
-    let text = |pointer| {
-        object
-            .document
-            .pointer(pointer)
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-    };
+    let header = Header::of(&object.document);
     format!(
         "{} {}",
-        text("/kind"),
-        ObjectKey::new(text("/metadata/namespace"), text("/metadata/name"))
+        header.kind(),
+        ObjectKey::new(header.namespace(), header.name())
     )
 }
 

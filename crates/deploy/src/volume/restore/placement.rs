@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::ensure;
 use serde_json::Value;
 use skep_api::Node;
-use skep_client::live;
+use skep_client::{Header, live};
 use skep_volume_backup::objects::own_kind;
 
 use super::Restore;
@@ -21,12 +21,11 @@ pub(super) struct Nodes {
 impl Nodes {
     pub(super) async fn list(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<Self> {
         let saved = saved.iter().filter(|object| own_kind(object) == "Node");
-        let text =
-            |object: &Value, field: &str| object["metadata"][field].as_str().unwrap_or_default().to_owned();
         let nodes = Self {
             live: live::list_as::<Node>(restore.ctx, "", "").await?,
             saved: saved
-                .map(|node| (text(node, "name"), text(node, "uid")))
+                .map(Header::of)
+                .map(|node| (node.name().to_owned(), node.uid().to_owned()))
                 .collect(),
             successors: restore.options.nodes.clone(),
         };

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{anyhow, ensure};
 use serde_json::Value;
 use skep_api::{ObjectKey, PersistentVolume, well_known::FROM_BACKUP};
+use skep_client::Header;
 use skep_proto::ExistingFiles;
 use skep_volume_backup::{
     NodePath, Source,
@@ -78,11 +79,12 @@ impl<'a> Plan<'a> {
         let mut steps = Vec::from_iter(claims.filter_map(|(key, claim)| Step::of_claim(restore, key, claim)));
 
         let provisioned = saved.iter().filter(|object| {
-            object["metadata"]["annotations"][skep_api::well_known::VOLUME_NODE].is_string()
+            Header::of(object)
+                .annotation(skep_api::well_known::VOLUME_NODE)
+                .is_some()
         });
         let provisioned = provisioned.filter(|object| objects::own_kind(object) == "PersistentVolume");
-        let mut renewed =
-            BTreeSet::from_iter(provisioned.filter_map(|volume| volume["metadata"]["name"].as_str()));
+        let mut renewed = BTreeSet::from_iter(provisioned.map(|volume| Header::of(volume).name()));
         renewed.extend(
             steps
                 .iter()
@@ -137,7 +139,7 @@ impl<'a> Plan<'a> {
         {
             if find(ctx, object)
                 .await
-                .is_some_and(|live| live["metadata"]["deletionTimestamp"].is_null())
+                .is_some_and(|live| !Header::of(&live).is_deleting())
             {
                 done.present += 1;
             } else {

@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
 use skep_api::{Certificate, Image, ImageSpec, Kind};
-use skep_client::{ResourceId, errors, live, reads};
+use skep_client::{Header, ResourceId, errors, live, reads};
 use skep_grpc::sealing_keys_client::SealingKeysClient;
 use skep_image_registry::{Archive, CopyOptions, Progress, Reference, scratch};
 use skep_image_transfer::Cluster;
@@ -80,11 +80,10 @@ async fn services_ca(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()
     let Some((old, live)) = old.zip(reads::find(ctx, &id).await?) else {
         return Ok(());
     };
-    if old["data"] == live["data"] || old["metadata"]["uid"] == live["metadata"]["uid"] {
+    if old["data"] == live["data"] || Header::of(old).uid() == Header::of(&live).uid() {
         return Ok(());
     }
-    let is_untouched =
-        reads::with_managed_fields(ctx, id.kind, &live).await?["metadata"]["managedFields"].is_null();
+    let is_untouched = !Header::of(&reads::with_managed_fields(ctx, id.kind, &live).await?).has_managers();
     if is_untouched && reads::list::<Certificate>(ctx).await?.is_empty() {
         return live::merge(ctx, &id, "", json!({"data": old["data"]}))
             .await
@@ -107,7 +106,7 @@ async fn node_labels(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()
                     .is_some()
             })
         });
-        let name = old["metadata"]["name"].as_str().unwrap_or_default();
+        let name = Header::of(old).name();
         let id = ResourceId::new(
             Kind::Node,
             "",
@@ -115,9 +114,9 @@ async fn node_labels(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()
         );
         match reads::find(ctx, &id).await? {
             _ if labels.is_empty() => {}
-            Some(live) if live["metadata"]["uid"] == old["metadata"]["uid"] => {}
+            Some(live) if Header::of(&live).uid() == Header::of(old).uid() => {}
             Some(live) => {
-                labels.retain(|key, _| live["metadata"]["labels"][key].is_null());
+                labels.retain(|key, _| Header::of(&live).label(key).is_none());
                 live::merge(ctx, &id, "", json!({"metadata": {"labels": labels}})).await?;
             }
             None => ctx.warn(format_args!(
@@ -141,7 +140,7 @@ async fn images(restore: Restore<'_>, saved: &[Value]) -> anyhow::Result<()> {
     let repository_of = |image: &Reference| format!("{}/{}", image.registry(), image.repository());
     let inside = saved
         .iter()
-        .filter(|object| object["metadata"]["namespace"].as_str() == options.namespace.as_deref());
+        .filter(|object| Header::of(object).namespace() == options.namespace.as_deref().unwrap_or_default());
     let specs = inside
         .flat_map(|object| {
             [
