@@ -29,7 +29,7 @@ pub use self::{
 };
 pub(crate) use self::{
     drift::mend_chart,
-    prune::{deletions, make_way, prune, prune_text, stop_predecessors},
+    prune::{Preview, make_way, preview_pruning, prune, stop_predecessors},
     record::{Record, entry},
     removal::forget,
     revisions::{absorb, entries, is_absorbed},

@@ -8,7 +8,7 @@ use skep_client::{
     writes::{delete_if_present, deletion},
 };
 
-use super::{Origin, Pruning, Record, account_name, binding_name, prune, prune_text, pulled};
+use super::{Origin, Pruning, Record, account_name, binding_name, preview_pruning, prune, pulled};
 use crate::stack::{self, RemoveOptions};
 
 /// Deletes the application's objects as if a release had dropped them all, and then its record.
@@ -59,7 +59,8 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
 /// # Errors
 /// If the objects cannot be read.
 pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<String> {
-    prune_text(&removable(ctx, app, pruning).await?, (&[], &[]), pruning).await
+    let record = removable(ctx, app, pruning).await?;
+    Ok(preview_pruning(&record, (&[], &[]), pruning).await?.text)
 }
 
 /// Fails if a Helm release would stay: its record has to stay too, and so nothing of it may change.

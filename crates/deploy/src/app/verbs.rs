@@ -4,7 +4,7 @@ use anyhow::Context as _;
 use skep_api::{Application, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase, duration};
 use skep_client::{Context, ResourceId, documents::Document, live, reads};
 
-use super::{Content, Origin, Pruning, Record, mend_chart, prune_text, record_revisions, store};
+use super::{Content, Origin, Pruning, Record, mend_chart, preview_pruning, record_revisions, store};
 use crate::{
     bundle,
     chart::{
@@ -146,8 +146,8 @@ pub async fn documents(
             .objects
             .iter_mut()
             .for_each(|object| object.chart.clear());
-        let dropped = prune_text(&record, (&objects, &app.spec.charts), Pruning::default()).await?;
-        return Ok((documents, dropped));
+        let dropped = preview_pruning(&record, (&objects, &app.spec.charts), Pruning::default()).await?;
+        return Ok((documents, dropped.text));
     }
     let session = Session {
         ctx,

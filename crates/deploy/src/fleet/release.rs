@@ -63,8 +63,8 @@ impl Release {
                     record, documents, ..
                 } = Manifests::open(ctx, origin, files, false).await?;
                 let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
-                let dropped = app::prune_text(&record, (&wanted, &[]), app::Pruning::default()).await?;
-                Ok((documents, app::deletions(&dropped)))
+                let dropped = app::preview_pruning(&record, (&wanted, &[]), app::Pruning::default()).await?;
+                Ok((documents, dropped.deletions))
             }
         }
     }

@@ -220,7 +220,7 @@ impl<'a> Installation<'a> {
         }
         self.anticipate_siblings(&wanted);
         self.check_sharing(&wanted)?;
-        let dropped = session.retry(async || self.dropped(&wanted).await).await?;
+        let dropped = session.retry(async || self.dropped(&wanted).await).await?.text;
         if !dropped.is_empty() {
             text += &format!(
                 "\nDropped since the last release of {}:\n{dropped}",
@@ -275,7 +275,7 @@ impl<'a> Installation<'a> {
         let mut wanted = self.objects.deferred_entries(self.session.ctx.namespace());
         wanted.extend(documents.iter().map(|document| entry(&document.id)));
         let dropped = self.dropped(&wanted).await?;
-        Ok((documents, app::deletions(&dropped)))
+        Ok((documents, dropped.deletions))
     }
 
     /// As [`Self::manifests`], with the objects of the charts.
@@ -374,8 +374,8 @@ impl<'a> Installation<'a> {
         self.conclude((&wanted, &names), is_moving).await
     }
 
-    async fn dropped(&self, wanted: &[ApplicationObject]) -> anyhow::Result<String> {
+    async fn dropped(&self, wanted: &[ApplicationObject]) -> anyhow::Result<app::Preview> {
         let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
-        app::prune_text(&self.record, (wanted, &names), self.pruning).await
+        app::preview_pruning(&self.record, (wanted, &names), self.pruning).await
     }
 }

@@ -47,14 +47,28 @@ pub(crate) struct Pruned {
     pub is_pending: bool,
 }
 
-/// A line for each deletion, and for each object that stays.
-pub(crate) async fn prune_text(
+/// What pruning would do, as lines for people.
+#[derive(Debug)]
+pub(crate) struct Preview {
+    /// A line for each deletion, and for each object that stays.
+    pub text: String,
+    /// Only the deletions, without the objects of Helm releases.
+    pub deletions: String,
+}
+
+/// As [`prune`], without changing anything.
+pub(crate) async fn preview_pruning(
     record: &Record<'_>,
     wanted: Wanted<'_>,
     pruning: Pruning,
-) -> anyhow::Result<String> {
+) -> anyhow::Result<Preview> {
+    Ok(preview(&survey(record, wanted, pruning).await?))
+}
+
+fn preview(surveyed: &[Dropped]) -> Preview {
     let mut text = String::new();
-    for dropped in survey(record, wanted, pruning).await? {
+    let mut deletions = String::new();
+    for dropped in surveyed {
         let title = dropped.title();
         match (&dropped.verdict, &dropped.target) {
             (Verdict::Forget, _) => {}
@@ -62,14 +76,16 @@ pub(crate) async fn prune_text(
             (_, Target::Object(object)) if !object.chart.is_empty() => {}
             (Verdict::Keep(why), _) => text += &format!("= {title} is dropped, and kept: {why}\n"),
             (Verdict::Delete | Verdict::Postpone, target) => {
-                text += &format!("- {title} is deleted{}\n", dropped.with_data());
+                let line = format!("- {title} is deleted{}\n", dropped.with_data());
+                text += &line;
+                deletions += &line;
                 if let Target::Chart(_) = target {
                     text.extend(dropped.objects.iter().map(|(id, _)| format!("    - {id}\n")));
                 }
             }
         }
     }
-    Ok(text)
+    Preview { text, deletions }
 }
 
 /// The first of an application's Helm releases that pruning would keep, with the reason.
@@ -80,13 +96,6 @@ pub(super) async fn kept_chart(record: &Record<'_>, pruning: Pruning) -> anyhow:
         }
     }
     Ok(None)
-}
-
-/// The lines of [`prune_text`] that are deletions.
-pub(crate) fn deletions(text: &str) -> String {
-    text.split_inclusive('\n')
-        .filter(|line| line.starts_with('-'))
-        .collect()
 }
 
 /// Custom objects go first, while their operator still runs. `say` gets a line for each deletion and each object that is kept.
