@@ -138,4 +138,19 @@ mod tests {
             ..Options::default()
         }));
     }
+
+    #[test]
+    fn ended_and_terminating_pods_need_no_flag() {
+        let daemons = skep_test_kit::daemon_set("log").build();
+        let pods = vec![
+            skep_test_kit::pod("done").succeeded().build(),
+            skep_test_kit::pod("log").owned_by(&daemons).failed(1).build(),
+            skep_test_kit::pod("leaving")
+                .deleting(skep_test_kit::start())
+                .build(),
+        ];
+        let choice = choose(pods.clone(), &Options::default());
+        assert_eq!(choice.pods, pods);
+        assert!(choice.refused.is_empty() && choice.warnings.is_empty());
+    }
 }

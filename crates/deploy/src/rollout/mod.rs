@@ -173,7 +173,7 @@ fn reasons(description: &str) -> Vec<&str> {
 
 #[cfg(test)]
 mod tests {
-    use skep_api::ConditionStatus;
+    use skep_api::{ConditionStatus, Resource, rollout::RolloutStatus};
     use skep_test_kit::deployment;
 
     use super::*;
@@ -251,5 +251,24 @@ mod tests {
             .await
             .unwrap_err();
         assert_eq!(error.to_string(), "timed out waiting for the rollout to finish");
+    }
+
+    #[test]
+    fn a_failed_rollout_is_an_error_only_for_the_current_spec() {
+        let stage = |observed_generation| {
+            let mut web = deployment("web", 1).build();
+            web.status.observed_generation = observed_generation;
+            web.status.rollout = Some(RolloutStatus {
+                phase: RolloutPhase::Failed,
+                message: "a pod crashed".to_owned(),
+                ..RolloutStatus::default()
+            });
+            look(&Workload::of(web.into_object().to_value()).unwrap())
+        };
+        assert_eq!(
+            stage(1).unwrap_err().to_string(),
+            "the rollout of deployment \"web\" has failed: a pod crashed"
+        );
+        assert!(matches!(stage(0), Ok(Stage::Waiting(_))));
     }
 }

@@ -293,3 +293,35 @@ impl Dropped {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use skep_api::Kind;
+    use skep_client::ResourceId;
+
+    use super::*;
+
+    #[test]
+    fn the_deletions_of_a_preview_omit_kept_releases_and_the_objects_of_charts() {
+        let chart = |name: &str, verdict| Dropped {
+            target: Target::Chart(format!("shop/{name}")),
+            objects: vec![(ResourceId::new(Kind::Service, "shop", name), Value::Null)],
+            data: Vec::new(),
+            verdict,
+        };
+        let preview = preview(&[
+            chart("web", Verdict::Delete),
+            chart("db", Verdict::Keep("it has data".to_owned())),
+            chart("gone", Verdict::Forget),
+        ]);
+        assert_eq!(preview.deletions, "- release web in shop is deleted\n");
+        assert_eq!(
+            Vec::from_iter(preview.text.lines()),
+            [
+                "- release web in shop is deleted",
+                "    - service/web",
+                "= release db in shop is dropped, and kept: it has data"
+            ]
+        );
+    }
+}

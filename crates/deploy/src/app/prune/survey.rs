@@ -229,6 +229,8 @@ fn objection(kind: Kind, live: &Value, data: Option<&str>, pruning: Pruning) -> 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use skep_api::Object;
+    use skep_test_kit::{config_map, namespace};
 
     use super::*;
 
@@ -267,5 +269,38 @@ mod tests {
         assert!(!goes(Kind::Node, "old"));
         assert!(!goes(Kind::Namespace, "shop"));
         assert!(goes(Kind::Namespace, "old"));
+    }
+
+    /// With `--delete-claims`.
+    fn judged(objects: &[Object]) -> Vec<Dropped> {
+        let pruning = Pruning {
+            delete_claims: true,
+            ..Pruning::default()
+        };
+        let mut all = Vec::new();
+        for live in objects.iter().map(Object::to_value) {
+            let id = ResourceId::of_document(&live).unwrap();
+            let mut one = Dropped::new(Target::Object(crate::app::entry(&id)), Verdict::Delete);
+            one.objects.push((id, live));
+            one.judge(&Cascade::default().losses(&[]), pruning);
+            all.push(one);
+        }
+        spare_containers(&mut all);
+        all
+    }
+
+    #[test]
+    fn a_marked_object_keeps_its_namespace_but_not_its_neighbours() {
+        let all = judged(&[
+            config_map("prices")
+                .namespace("shop")
+                .annotation("helm.sh/resource-policy", "keep")
+                .object(),
+            namespace("shop").object(),
+            config_map("banner").namespace("shop").object(),
+            namespace("old").object(),
+        ]);
+        let deleted = Vec::from_iter(all.iter().map(|one| one.verdict == Verdict::Delete));
+        assert_eq!(deleted, [false, false, true, true]);
     }
 }

@@ -384,3 +384,6 @@ fn failure(state: &ContainerState) -> Option<String> {
         .map(|line| format!(" ({})", line.escape_debug()));
     Some(format!("exited with code {code}{}", why.unwrap_or_default()))
 }
+
+#[cfg(test)]
+mod tests;
