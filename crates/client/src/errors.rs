@@ -79,9 +79,14 @@ pub fn describe(error: &anyhow::Error) -> String {
     format!("error: {error:#}")
 }
 
+/// As [`describe`] without the leading `error: `, for use inside a sentence.
+pub fn message(error: &anyhow::Error) -> String {
+    describe(error).trim_start_matches("error: ").to_owned()
+}
+
 /// Puts a sentence before an error. A context would not be shown before an error of the server.
 pub fn after(sentence: impl std::fmt::Display, error: &anyhow::Error) -> anyhow::Error {
-    anyhow::anyhow!("{sentence}: {}", describe(error).trim_start_matches("error: "))
+    anyhow::anyhow!("{sentence}: {}", message(error))
 }
 
 /// The reason of a failed call in Kubernetes' terms, such as `NotFound`.

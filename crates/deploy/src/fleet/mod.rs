@@ -99,9 +99,6 @@ pub async fn join<T>(parallel: usize, tasks: impl Iterator<Item = impl Future<Ou
 
 /// An error as part of a line about its cluster.
 pub fn one_line(error: &anyhow::Error) -> String {
-    let text = errors::describe(error);
-    text.trim_start_matches("error: ")
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ")
+    let text = errors::message(error);
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

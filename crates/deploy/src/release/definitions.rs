@@ -72,11 +72,10 @@ impl Definitions {
                 }
                 Err(error) if is_transient(&error) => return Err(error),
                 Err(error) => {
-                    let why = errors::describe(&error);
                     session.ctx.warn(format_args!(
                         "{} is not applied: {}",
                         document.id,
-                        why.trim_start_matches("error: ")
+                        errors::message(&error)
                     ));
                 }
             }

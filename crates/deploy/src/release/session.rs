@@ -54,10 +54,8 @@ impl Session<'_> {
             };
             if Some(position()) > furthest {
                 (furthest, stalled_since) = (Some(position()), Instant::now());
-                self.ctx.warn(format_args!(
-                    "trying again after: {}",
-                    errors::describe(&error).trim_start_matches("error: ")
-                ));
+                self.ctx
+                    .warn(format_args!("trying again after: {}", errors::message(&error)));
             }
             if !self.options.timeout.is_zero() && stalled_since.elapsed() >= self.options.timeout {
                 self.ctx
