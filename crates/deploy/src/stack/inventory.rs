@@ -29,7 +29,8 @@ pub(super) const STORAGE: [Kind; 3] = [
 ];
 
 /// The kinds beside workloads whose spec or status a stack reads.
-const DECODED: [Kind; 5] = [
+const DECODED: [Kind; 6] = [
+    Kind::PersistentVolumeClaim,
     Kind::Pod,
     Kind::Service,
     Kind::NetworkPolicy,
@@ -64,7 +65,7 @@ impl Item {
         Ok(Self { id, object, typed })
     }
 
-    /// The object as a workload, Pod, Service, NetworkPolicy, PersistentVolume or StorageClass; `None` if it is of another kind.
+    /// The object as a workload, Pod, Service, NetworkPolicy, claim, PersistentVolume or StorageClass; `None` if it is of another kind.
     pub fn get<K: Resource>(&self) -> Option<&K> {
         K::from_object(self.typed.as_ref()?)
     }

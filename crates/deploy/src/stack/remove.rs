@@ -2,7 +2,8 @@
 
 use futures::future::try_join_all;
 use skep_api::{
-    Kind, PersistentVolume, ReclaimPolicy, StorageClass, stack::DOCKER_VOLUME, well_known::IN_EVERY_NAMESPACE,
+    Kind, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, StorageClass, stack::DOCKER_VOLUME,
+    well_known::IN_EVERY_NAMESPACE,
 };
 use skep_client::{Context, discovery, errors};
 
@@ -122,18 +123,17 @@ async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Ki
 
 /// True for a claim, unless the stack's own class or volume retains its data.
 fn erases_data(item: &Item, own: &[Item]) -> bool {
-    let spec = &item.object["spec"];
-    let retains = |other: &Item| match other.id.kind {
-        Kind::StorageClass => {
-            spec["storageClassName"] == other.id.name && other.object["reclaimPolicy"] == "Retain"
-        }
-        Kind::PersistentVolume => {
-            spec["volumeName"] == other.id.name
-                && other.object["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
-        }
-        _ => false,
+    let Some(PersistentVolumeClaim { spec, .. }) = item.get() else {
+        return false;
     };
-    item.id.kind == Kind::PersistentVolumeClaim && !own.iter().any(retains)
+    let mut classes = own.iter().filter_map(Item::get::<StorageClass>);
+    let mut volumes = own.iter().filter_map(Item::get::<PersistentVolume>);
+    !classes.any(|class| {
+        class.metadata.name == spec.class() && class.reclaim_policy == Some(ReclaimPolicy::Retain)
+    }) && !volumes.any(|volume| {
+        volume.metadata.name == spec.volume_name
+            && volume.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain
+    })
 }
 
 /// The objects that deleting the namespace would take along, without those that controllers derive from others.
