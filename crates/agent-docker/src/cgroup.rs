@@ -13,8 +13,8 @@ use skep_agent_runtime::{CgroupSpec, RuntimeError};
 use tokio::process::Command;
 
 use super::{
-    create::{CPU_PERIOD, memory, quota},
     error,
+    resources::{CPU_PERIOD, memory, quota},
 };
 
 const CGROUPS: &str = "/sys/fs/cgroup";

@@ -13,16 +13,16 @@ use bollard::{
 };
 use skep_agent_runtime::{ContainerId, ContainerSpec, Mount, NetworkMode, PortMapping, RuntimeError};
 
-use super::{error, images, storage};
+use super::{
+    error, images,
+    resources::{CPU_PERIOD, memory, quota},
+    storage,
+};
 
 /// Number of log files, so that some log is left when a new one is begun.
 const LOG_FILES: u64 = 2;
 /// The default size limit of logs.
 const LOG_BYTES_MAX: u64 = 20 * 1024 * 1024;
-/// Period of the CPU quota in microseconds, as in Kubernetes.
-pub(super) const CPU_PERIOD: i64 = 100_000;
-/// The smallest memory limit that the engine accepts.
-const MEMORY_LIMIT_MIN: i64 = 6 << 20;
 
 /// Creates the container, or finds the existing one with the same name and labels.
 pub(super) async fn create(client: &Client, spec: &ContainerSpec) -> Result<ContainerId, RuntimeError> {
@@ -89,16 +89,6 @@ fn body(spec: &ContainerSpec) -> ContainerCreateBody {
         networking_config: networking_config(spec),
         ..ContainerCreateBody::default()
     }
-}
-
-/// The engine's value for a memory limit; `None` for none.
-pub(super) fn memory(limit_bytes: i64) -> Option<i64> {
-    (limit_bytes > 0).then(|| limit_bytes.max(MEMORY_LIMIT_MIN))
-}
-
-/// The engine's value for a CPU limit; `None` for none. Not `nano_cpus`, which it refuses above the machine's number of CPUs.
-pub(super) fn quota(limit_millis: i64) -> Option<i64> {
-    (limit_millis > 0).then(|| limit_millis.saturating_mul(CPU_PERIOD / 1000))
 }
 
 fn host_config(spec: &ContainerSpec) -> HostConfig {

@@ -19,6 +19,7 @@ mod leash;
 mod lifecycle;
 mod logs;
 mod network;
+mod resources;
 mod stats;
 mod storage;
 mod usage;

@@ -14,7 +14,7 @@ use bollard::{
 use futures::{StreamExt, TryStreamExt, stream};
 use skep_agent_runtime::{CgroupSpec, Container, RunState, RuntimeError};
 
-use super::{convert, create, error};
+use super::{convert, error, resources};
 
 /// Additional time for the engine to notice and report an exit after the grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(60);
@@ -90,11 +90,11 @@ pub(super) async fn set_cpus(client: &Client, id: &str, cpus: &str) -> Result<()
 }
 
 pub(super) async fn resize(client: &Client, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
-    let memory = create::memory(spec.memory_limit_bytes);
-    let quota = create::quota(spec.cpu_limit_millis);
+    let memory = resources::memory(spec.memory_limit_bytes);
+    let quota = resources::quota(spec.cpu_limit_millis);
     let update = ContainerUpdateBody {
         cpu_shares: Some(spec.cpu_shares),
-        cpu_period: quota.map(|_| create::CPU_PERIOD),
+        cpu_period: quota.map(|_| resources::CPU_PERIOD),
         cpu_quota: quota,
         memory,
         memory_swap: memory,

@@ -1,14 +1,8 @@
 //! Brings persistent volumes into pods: mounts them at `pods/{uid}/volumes/{name}`, or has the engine mount its own.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 
 use nix::mount::{MsFlags, mount};
-use skep_agent_node::volumes::tmpfs::mounts_below;
 use skep_agent_runtime::blocking::blocking;
 use skep_api::{
     AccessMode, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Volume, VolumeMode, well_known,
@@ -16,12 +10,11 @@ use skep_api::{
 
 use super::{
     Result, Storage, StorageError,
-    backend::Backend,
+    attachment::attached,
+    backend::{Backend, check_docker},
     csi::{self, Wanted},
     error::At,
-    fs_group, id,
-    manage::check_docker,
-    replication, size_bytes,
+    fs_group, id, replication, size_bytes,
     users::{self, Use},
 };
 
@@ -46,26 +39,6 @@ pub async fn attach(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// The record and the path of a volume that is in place.
-pub(super) async fn attached(
-    storage: &Arc<Storage>,
-    pod: &Arc<Pod>,
-    source: &Volume,
-) -> Result<Option<(Use, PathBuf)>> {
-    let storage = Arc::clone(storage);
-    let pod = Arc::clone(pod);
-    let source = source.clone();
-    blocking(move || {
-        let path = storage.volumes.mount_point(&pod, &source)?;
-        let is_mounted = !mounts_below(&path)?.is_empty();
-        let found = Use::read(&storage.data_dir, &pod.metadata.uid, &source.name)?;
-        Ok(found
-            .filter(|found| found.is_docker || is_mounted)
-            .map(|found| (found, path)))
-    })
-    .await
 }
 
 async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> Result<()> {
@@ -268,7 +241,7 @@ async fn promoted(
     };
     let is_mountable = || {
         let directory = directory.clone();
-        blocking(move || replication::device(&directory).is_ok())
+        blocking(move || replication::device(&directory.slot_owner()).is_ok())
     };
     let ready = async {
         while !is_mountable().await {

@@ -6,10 +6,10 @@ use skep_agent_node::{
     spec::absolute,
     volumes::{host_path, tmpfs::is_mount_point},
 };
-use skep_agent_runtime::EngineVolume;
+use skep_agent_runtime::{EngineStorage, EngineVolume};
 use skep_api::{HostPathVolumeSource, NfsVolumeSource, PersistentVolume, StorageDriver, VolumeMode};
 
-use super::{Result, StorageError, directory::Directory, id, mounts::Opened, users};
+use super::{Result, Storage, StorageError, directory::Directory, id, mounts::Opened, users};
 
 #[derive(Clone, Debug)]
 pub(super) enum Backend {
@@ -117,4 +117,29 @@ fn published(data_dir: &Path, id: &str) -> Result<Opened> {
         }
     }
     Err(StorageError::NotPublished)
+}
+
+pub(super) fn engine(storage: &Storage) -> Result<&dyn EngineStorage> {
+    storage
+        .runtime
+        .storage()
+        .ok_or_else(|| StorageError::NotNow("this engine has no volumes".to_owned()))
+}
+
+/// A Docker volume of one node has to be there; one that every node reaches is made known to this engine.
+pub(super) async fn check_docker(
+    storage: &Storage,
+    volume: &PersistentVolume,
+    own: &EngineVolume,
+) -> Result<()> {
+    if volume
+        .driver()
+        .is_some_and(|(driver, source)| !driver.is_node_local(&source.volume_attributes))
+    {
+        return Ok(engine(storage)?.create_volume(own).await?);
+    }
+    let exists = engine(storage)?.has_volume(&own.name).await?;
+    exists
+        .then_some(())
+        .ok_or_else(|| StorageError::Missing(format!("Docker volume {}", own.name)))
 }

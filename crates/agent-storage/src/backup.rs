@@ -21,7 +21,7 @@ use super::{
     error::At,
     in_place::SINGLE_FILE,
     mounts::Opened,
-    pause, program,
+    pause, program, space,
 };
 
 /// A copy leaves this much of a disk in any case: a server on it needs its reserve.
@@ -185,7 +185,7 @@ async fn check_whole_copies(storage: &Storage, members: &[Member]) -> Result<()>
         {
             let data = member.data.clone();
             let bytes = bytes_by_disk.entry(disk_of(copy)?).or_default();
-            *bytes += blocking(move || directory::used_bytes(&data)).await?;
+            *bytes += blocking(move || space::used_bytes(&data)).await?;
             check_room(storage, copy, *bytes)?;
         }
     }

@@ -7,22 +7,21 @@ use std::{
     process::Stdio,
 };
 
-use nix::{sys::statvfs::statvfs, unistd::syncfs};
-use skep_agent_node::volumes::walk::{self, Usage};
+use nix::unistd::syncfs;
+use skep_agent_node::volumes::walk;
 use skep_api::{CsiVolumeSource, StorageDriver, VolumeLimit};
 use skep_sys::file::{Durability, rename, sync_dir};
 
 use super::{
     Result, StorageError,
     error::At,
-    loop_file::{self, Layout},
+    loop_file::{self, IMAGE, Layout},
     mounts::{Opened, unique_directory},
     program, quota,
     replication::{self, Content},
 };
 
 const DATA: &str = "data";
-pub(super) const IMAGE: &str = "disk.img";
 
 /// The place of a volume, which need not exist.
 #[derive(Clone, Debug)]
@@ -60,7 +59,7 @@ impl Directory {
     pub(super) fn open(&self) -> Result<Opened> {
         let place = self.existing()?;
         if self.is_replicated() {
-            let device = PathBuf::from(replication::device(self)?);
+            let device = PathBuf::from(replication::device(&self.slot_owner())?);
             return Ok(Opened::ext4(&self.data_dir, &device, &self.mount_options)?.join(DATA));
         }
         self.data_in(place)
@@ -168,6 +167,11 @@ impl Directory {
         Ok(place.join(DATA))
     }
 
+    /// Identifies the volume among the DRBD slots of this machine.
+    pub(super) fn slot_owner(&self) -> PathBuf {
+        replication::owner(&self.data_dir, &self.source.volume_handle)
+    }
+
     pub(super) fn is_replicated(&self) -> bool {
         self.source.driver == StorageDriver::Replicated.name()
     }
@@ -260,29 +264,4 @@ pub(super) async fn copy(from: &Path, to: &Path) -> Result<()> {
         .stderr(Stdio::piped())
         .kill_on_drop(true);
     program::outcome("cp", cp.output().await).map(drop)
-}
-
-pub(super) fn used_bytes(data: &Path) -> Result<u64> {
-    match walk::usage(data).at("measure", data)? {
-        Usage::Bytes(bytes) => Ok(bytes),
-        Usage::Hidden => Err(StorageError::NotNow(
-            "the volume has too many or too deep directories to be measured".to_owned(),
-        )),
-    }
-}
-
-pub(super) fn free_bytes(path: &Path) -> Result<u64> {
-    statvfs(path)
-        .map(|disk| disk.blocks_available() * disk.fragment_size())
-        .at("look at", path)
-}
-
-pub(super) fn check_room(path: &Path, bytes: u64) -> Result<()> {
-    if bytes <= free_bytes(path)? {
-        return Ok(());
-    }
-    Err(StorageError::NotNow(format!(
-        "there is no room for {} MiB more: free some space, or request another size",
-        bytes.div_ceil(1 << 20)
-    )))
 }

@@ -13,12 +13,8 @@ use skep_api::{Container, Pod, VolumeMount};
 use tokio::sync::OwnedRwLockReadGuard;
 
 use super::{
-    Result, Storage, StorageError,
-    attach::{DEVICE, attached},
-    error::At,
-    manage::engine,
-    source::path_id,
-    users::Use,
+    Result, Storage, StorageError, attach::DEVICE, attachment::attached, backend::engine, error::At,
+    source::path_id, users::Use,
 };
 
 /// The persistent volumes of a pod by name. None is copied while this lives.

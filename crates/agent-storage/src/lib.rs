@@ -6,6 +6,7 @@
 
 mod archive;
 mod attach;
+mod attachment;
 mod backend;
 mod backup;
 mod changes;
@@ -19,12 +20,14 @@ mod loop_file;
 mod manage;
 mod mounts;
 mod pause;
+mod populate;
 mod program;
 mod quota;
 mod reconciler;
 pub mod replication;
 mod restore;
 mod source;
+mod space;
 mod strays;
 mod users;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skep_agent_runtime::{EngineStorage, EngineVolume, blocking::blocking};
+use skep_agent_runtime::blocking::blocking;
 use skep_api::{
     PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, VolumeLimit, VolumePhase, well_known,
 };
@@ -10,9 +10,9 @@ use skep_proto::VolumeReport;
 
 use super::{
     Result, Storage, StorageError,
-    backend::Backend,
+    backend::{Backend, check_docker, engine},
     directory::Directory,
-    id, pause, replication, restore, size_bytes,
+    id, pause, populate, replication, size_bytes,
     strays::{self, Label},
     users,
 };
@@ -61,13 +61,13 @@ async fn advance(
                 .await
                 .map(|()| status.data = VolumeData::Erased);
         }
-        (_, Backend::Docker(_)) if is_new && restore::is_awaited(storage, volume) => return Ok(()),
+        (_, Backend::Docker(_)) if is_new && populate::is_awaited(storage, volume) => return Ok(()),
         (_, Backend::Docker(own)) if is_new => engine(storage)?
             .create_volume(&own)
             .await
             .map(|()| VolumeLimit::None)?,
         (_, Backend::Docker(own)) => {
-            restore::remove_mark(storage, volume);
+            populate::remove_mark(storage, volume);
             check_docker(storage, volume, &own)
                 .await
                 .map(|()| VolumeLimit::None)?
@@ -127,12 +127,12 @@ async fn provision(storage: &Arc<Storage>, volume: &PersistentVolume, directory:
     if exists || volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
         return Ok(exists);
     }
-    let draft = restore::draft(storage, volume, directory).await?;
+    let draft = populate::draft(storage, volume, directory).await?;
     let filled = match volume.metadata.annotations.get(well_known::COPY_OF) {
         Some(name) => copy(storage, name, &draft.data.path).await,
         None => Ok(()),
     };
-    restore::commit(storage, volume, directory, draft, filled)
+    populate::commit(storage, volume, directory, draft, filled)
         .await
         .map(|()| true)
 }
@@ -187,29 +187,4 @@ async fn erase(storage: &Storage, volume: &PersistentVolume, backend: Backend) -
         Backend::Docker(own) => Ok(engine(storage)?.remove_volume(&own).await?),
         _ => Ok(()),
     }
-}
-
-/// A Docker volume of one node has to be there; one that every node reaches is made known to this engine.
-pub(super) async fn check_docker(
-    storage: &Storage,
-    volume: &PersistentVolume,
-    own: &EngineVolume,
-) -> Result<()> {
-    if volume
-        .driver()
-        .is_some_and(|(driver, source)| !driver.is_node_local(&source.volume_attributes))
-    {
-        return Ok(engine(storage)?.create_volume(own).await?);
-    }
-    let exists = engine(storage)?.has_volume(&own.name).await?;
-    exists
-        .then_some(())
-        .ok_or_else(|| StorageError::Missing(format!("Docker volume {}", own.name)))
-}
-
-pub(super) fn engine(storage: &Storage) -> Result<&dyn EngineStorage> {
-    storage
-        .runtime
-        .storage()
-        .ok_or_else(|| StorageError::NotNow("this engine has no volumes".to_owned()))
 }

@@ -5,12 +5,16 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::Path,
+    time::Duration,
 };
 
 use skep_agent_node::{Note, spec::label};
 use skep_agent_runtime::{Container, RunState, RuntimeError, blocking::blocking};
 
-use super::{Result, Storage, StorageError, directory, error::At, manage::engine, users};
+use super::{Result, Storage, StorageError, backend::engine, directory, error::At, space, users};
+
+/// The delay before a call is repeated while the engine is unavailable.
+const ENGINE_RETRY: Duration = Duration::from_secs(1);
 
 /// Lists the paused containers, so that the next agent resumes them if this one is killed.
 const RECORD: &str = "node.paused";
@@ -49,7 +53,7 @@ pub(super) async fn running(storage: &Storage, pods: BTreeSet<String>) -> Result
 pub(super) async fn copy(storage: &Storage, writers: Vec<Container>, from: &Path, to: &Path) -> Result<()> {
     let source = from.to_owned();
     let target = to.to_owned();
-    blocking(move || directory::check_room(&target, directory::used_bytes(&source)?)).await?;
+    blocking(move || space::check_room(&target, space::used_bytes(&source)?)).await?;
     during(
         storage,
         writers,
@@ -138,7 +142,7 @@ async fn resume_recorded(storage: &Storage) -> Result<()> {
     for id in ids.lines() {
         loop {
             match engine(storage)?.resume(id).await {
-                Err(RuntimeError::Unavailable(_)) => tokio::time::sleep(super::reconciler::RETRY_MIN).await,
+                Err(RuntimeError::Unavailable(_)) => tokio::time::sleep(ENGINE_RETRY).await,
                 resumed => {
                     all = all.and(resumed);
                     break;

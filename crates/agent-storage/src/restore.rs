@@ -1,7 +1,6 @@
 //! Fills volumes and paths from tar archives: whole, or not at all.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -9,25 +8,21 @@ use std::{
 use futures::{Stream, TryStreamExt, stream};
 use skep_agent_node::spec::label;
 use skep_agent_runtime::blocking::blocking;
-use skep_api::{PersistentVolume, VolumeData, well_known::FROM_BACKUP};
+use skep_api::{PersistentVolume, VolumeData};
 use skep_proto::{ExistingFiles, VolumeContent};
-use skep_sys::{
-    Locked,
-    file::{Durability, Mode, replace},
-};
+use skep_sys::file::{Durability, Mode, replace};
 
 use super::{
     Result, Source, Storage, StorageError,
     archive::{self, Piece},
-    backend::Backend,
+    backend::{Backend, engine},
     changes,
-    directory::{Directory, Draft},
     error::At,
     id,
     in_place::{self, Staging},
-    manage::{engine, manage},
+    manage::manage,
     mounts::Opened,
-    size_bytes,
+    populate::{commit, draft, is_awaited, mark},
     source::{docker_directory, resolve},
 };
 
@@ -86,58 +81,6 @@ pub async fn restore_in_place(
 ) -> Result<Option<PathBuf>> {
     let _alone = storage.lock(&source.id()).await;
     fill(storage, source, upload).await
-}
-
-/// True while a new Docker volume waits for its backup. That it exists in the engine does not tell.
-pub(super) fn is_awaited(storage: &Storage, volume: &PersistentVolume) -> bool {
-    volume.metadata.annotations.contains_key(FROM_BACKUP) && !mark(storage, volume).exists()
-}
-
-/// Once the volume's status says that it is filled.
-pub(super) fn remove_mark(storage: &Storage, volume: &PersistentVolume) {
-    // Most volumes have none.
-    drop(fs::remove_file(mark(storage, volume)));
-}
-
-pub(super) async fn draft(
-    storage: &Storage,
-    volume: &PersistentVolume,
-    directory: &Directory,
-) -> Result<Draft> {
-    let layout = storage
-        .layouts
-        .locked()
-        .get(id(volume))
-        .copied()
-        .unwrap_or_default();
-    let bytes = size_bytes(volume);
-    let directory = directory.clone();
-    blocking(move || directory.draft(bytes, layout)).await
-}
-
-/// Commits the draft if it was `filled`; otherwise discards it, and notes the layout that could make the files fit.
-pub(super) async fn commit(
-    storage: &Storage,
-    volume: &PersistentVolume,
-    directory: &Directory,
-    draft: Draft,
-    mut filled: Result<()>,
-) -> Result<()> {
-    let layout = storage.layouts.locked().remove(id(volume)).unwrap_or_default();
-    if filled.is_err()
-        && directory.is_loop()
-        && let Some(next) = layout.after_failure(&draft.data.path)
-    {
-        storage.layouts.locked().insert(id(volume).to_owned(), next);
-        filled = Err(StorageError::NextLayout);
-    }
-    blocking(move || filled.and_then(|()| draft.commit())).await
-}
-
-fn mark(storage: &Storage, volume: &PersistentVolume) -> PathBuf {
-    storage
-        .data_dir
-        .join(format!("node.filled-{}", volume.metadata.uid))
 }
 
 async fn fill(storage: &Storage, source: &Source, upload: Upload<impl Pieces>) -> Result<Option<PathBuf>> {

@@ -14,8 +14,13 @@ use skep_api::{PersistentVolume, hash::fnv, host_paths::is_within};
 use skep_proto::{VolumeContent, VolumeUsage};
 
 use super::{
-    DIRECTORY, Result, Storage, StorageError, backend::Backend, csi, directory, error::At, id, in_place,
-    manage::engine, mounts::Opened, pause,
+    DIRECTORY, Result, Storage, StorageError,
+    backend::{Backend, engine},
+    csi,
+    error::At,
+    id, in_place,
+    mounts::Opened,
+    pause, space,
 };
 
 /// The most mount points in an answer.
@@ -41,8 +46,8 @@ impl Source {
         let data = self.lock_and_open(storage).await?;
         blocking(move || {
             Ok(VolumeUsage {
-                used_bytes: directory::used_bytes(&data.path)?,
-                free_bytes: directory::free_bytes(&data.path)?,
+                used_bytes: space::used_bytes(&data.path)?,
+                free_bytes: space::free_bytes(&data.path)?,
                 ..VolumeUsage::default()
             })
         })

@@ -13,7 +13,7 @@ use skep_sys::file::{Durability, rename};
 
 use super::{
     attempts::Attempts,
-    error::CheckpointError,
+    error::{CheckpointError, is_damage},
     saved::Saved,
     store::{Changes, Opened, Store, sync_directory},
     trial,
@@ -198,17 +198,6 @@ impl Place {
 
     fn store(&self) -> PathBuf {
         self.data_dir.join("checkpoint")
-    }
-}
-
-/// True if another attempt would fail in the same way.
-pub(super) fn is_damage(error: &CheckpointError) -> bool {
-    match error {
-        CheckpointError::Store(sled::Error::Io(error)) => {
-            matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
-        }
-        CheckpointError::Store(_) => true,
-        _ => false,
     }
 }
 

@@ -1,6 +1,9 @@
 //! Errors of the checkpoint.
 
-use std::{io, path::PathBuf};
+use std::{
+    io::{self, ErrorKind},
+    path::PathBuf,
+};
 
 /// Why a checkpoint cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -42,5 +45,16 @@ impl CheckpointError {
     pub(super) fn file(path: &std::path::Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::File { path, source }
+    }
+}
+
+/// True if another attempt would fail in the same way.
+pub(super) fn is_damage(error: &CheckpointError) -> bool {
+    match error {
+        CheckpointError::Store(sled::Error::Io(error)) => {
+            matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
+        }
+        CheckpointError::Store(_) => true,
+        _ => false,
     }
 }

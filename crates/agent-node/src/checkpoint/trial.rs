@@ -13,7 +13,10 @@ use nix::{
     sys::resource::{Resource, setrlimit},
 };
 
-use super::{disk::is_damage, error::CheckpointError, store::open_sled};
+use super::{
+    error::{CheckpointError, is_damage},
+    store::open_sled,
+};
 
 /// The exit codes for a damaged store, and of a Rust program after a panic that unwinds.
 const DAMAGED: u8 = 3;

@@ -3,7 +3,7 @@
 //! change the network (routes, firewall, kernel settings), there is one, so that the container finds it changed.
 
 use skep_agent_runtime::{ContainerSpec, HOLDER_COMMAND, HOLDER_IMAGE};
-use skep_api::{Container, Pod, SecurityContext};
+use skep_api::Pod;
 
 use super::{ContainerKind, Inputs, SpecError, container_name, labels, network, security};
 
@@ -11,26 +11,6 @@ use super::{ContainerKind, Inputs, SpecError, container_name, labels, network, s
 const HOLDER_OOM_SCORE_ADJ: i64 = -998;
 /// It writes nothing.
 const HOLDER_LOG_BYTES: u64 = 64 * 1024;
-
-/// True for pods whose containers share namespaces.
-pub fn needs_holder(pod: &Pod) -> bool {
-    let changes_network = |container: &Container| {
-        let context = container.security_context.as_deref();
-        context.is_some_and(|context| context.privileged == Some(true) || may_change_network(context))
-    };
-    pod.spec.lasting_containers().count() > 1
-        || (!pod.spec.host_network && pod.spec.init_containers.iter().any(changes_network))
-}
-
-fn may_change_network(context: &SecurityContext) -> bool {
-    let added = context
-        .capabilities
-        .iter()
-        .flat_map(|capabilities| &capabilities.add);
-    security::capabilities(&added.cloned().collect::<Vec<_>>())
-        .iter()
-        .any(|right| ["NET_ADMIN", "ALL"].contains(&right.as_str()))
-}
 
 /// The holder of a pod. Of the inputs it takes `cluster`, `node`, `attempt`, `network`, `address`, `dns` and `own`.
 pub fn holder(pod: &Pod, inputs: &Inputs<'_>) -> Result<ContainerSpec, SpecError> {

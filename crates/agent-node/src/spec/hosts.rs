@@ -2,7 +2,7 @@
 
 use skep_api::Pod;
 
-use super::{network::hostname, unconnected::full_hostname};
+use super::{names::hostname, unconnected::full_hostname};
 
 /// `localhost` is IPv4 only: a pod may have no other address, and some clients would try `::1` alone.
 const LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n";

@@ -5,40 +5,7 @@ use skep_api::{
     Container, HARDENED_ANNOTATION, NON_ROOT_ID, Pod, SupplementalGroupsPolicy, stack::ContainerOptions,
 };
 
-use super::SpecError;
-
-/// Why a container that must not run as root may not start. Kubernetes' words.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RunAsNonRootError {
-    /// The image's user is root, and the pod names no other.
-    #[error("container has runAsNonRoot and image will run as root (pod: \"{pod}\", container: {container})")]
-    ImageIsRoot {
-        /// `{name}_{namespace}({uid})`
-        pod: String,
-        /// The container's name.
-        container: String,
-    },
-    /// The pod itself asks for root.
-    #[error("container's runAsUser breaks non-root policy (pod: \"{pod}\", container: {container})")]
-    RunAsRoot {
-        /// `{name}_{namespace}({uid})`
-        pod: String,
-        /// The container's name.
-        container: String,
-    },
-    /// The image's user is a name, which may stand for root.
-    #[error(
-        "container has runAsNonRoot and image has non-numeric user ({user}), cannot verify user is non-root (pod: \"{pod}\", container: {container})"
-    )]
-    NotNumeric {
-        /// The image's user.
-        user: String,
-        /// `{name}_{namespace}({uid})`
-        pod: String,
-        /// The container's name.
-        container: String,
-    },
-}
+use super::{SpecError, error::RunAsNonRootError};
 
 /// `user[:group]` for the engine; empty: the image's. The container's own wishes win over the pod's.
 pub fn user(pod: &Pod, container: &Container, image: &ImageInfo) -> Result<String, RunAsNonRootError> {

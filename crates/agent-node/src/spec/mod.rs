@@ -4,6 +4,7 @@
 mod container;
 mod dns;
 pub mod env;
+mod error;
 mod expand;
 mod fields;
 pub mod gate;
@@ -27,27 +28,25 @@ mod unconnected;
 
 pub use container::container;
 pub use dns::Dns;
+pub use error::{RunAsNonRootError, SpecError};
 pub use expand::TooLarge;
 pub use fields::FieldError;
-pub use holder::{holder, needs_holder};
-pub use identity::RunAsNonRootError;
-pub use inputs::{ContainerKind, Grant, Inputs, OwnNetwork, SpecError};
+pub(crate) use fields::{pod_field, resource_field};
+pub use holder::holder;
+pub use hosts::{hosts_file, hosts_file_of_node};
+pub use identity::user;
+pub use inputs::{ContainerKind, Grant, Inputs, OwnNetwork};
 pub use ipv6::PodIpv6;
 pub use labels::{ContainerLabels, label, node_labels};
 pub use links::service_links;
 pub use names::{container_hash, container_name};
-pub use pull::pull_credentials;
-pub use resources::{oom_score_adj, qos_class};
-pub use security::localhost_profile;
-pub use sources::{Facts, Sources};
-
-pub(crate) use fields::{pod_field, resource_field};
-pub use hosts::{hosts_file, hosts_file_of_node};
-pub use identity::user;
+pub use network::needs_holder;
 pub use options::{apply_options, node_aliases};
 pub use paths::absolute;
-pub use resources::{container_cgroup, pod_cgroup};
-pub use security::{forbidden_sysctl, unknown_capabilities};
+pub use pull::pull_credentials;
+pub use resources::{container_cgroup, oom_score_adj, pod_cgroup, qos_class};
+pub use security::{forbidden_sysctl, localhost_profile, unknown_capabilities};
+pub use sources::{Facts, Sources};
 pub use sub_path::expand_sub_paths;
 
 #[cfg(test)]

@@ -3,6 +3,9 @@
 use sha2::{Digest, Sha256};
 use skep_api::{Container, Pod};
 
+/// Longest host name the kernel takes.
+const HOSTNAME_MAX: usize = 63;
+
 /// Longest part of a pod's or container's name that goes into the engine's name; the uid keeps it unique.
 const PART_MAX: usize = 63;
 
@@ -38,4 +41,14 @@ fn shorten(text: &str) -> &str {
         .nth(PART_MAX)
         .map_or(text.len(), |(index, _)| index);
     &text[..end]
+}
+
+pub(super) fn hostname(pod: &Pod) -> String {
+    let name = if pod.spec.hostname.is_empty() {
+        &pod.metadata.name
+    } else {
+        &pod.spec.hostname
+    };
+    let cut: String = name.chars().take(HOSTNAME_MAX).collect();
+    cut.trim_end_matches(['-', '.']).to_owned()
 }

@@ -3,12 +3,9 @@
 use std::net::IpAddr;
 
 use skep_agent_runtime::{ContainerSpec, NetworkMode, PortMapping};
-use skep_api::{Pod, Protocol};
+use skep_api::{Container, Pod, Protocol, SecurityContext};
 
-use super::{ContainerKind, Inputs, SpecError, dns, holder::needs_holder, unconnected};
-
-/// Longest host name the kernel takes.
-const HOSTNAME_MAX: usize = 63;
+use super::{ContainerKind, Inputs, SpecError, dns, names::hostname, security, unconnected};
 
 /// Puts the container into its namespaces. What the owner of the network's decides for all (host name, name servers,
 /// hosts, ports) is stated on the owner only: the engine refuses it elsewhere.
@@ -85,16 +82,6 @@ fn pid_mode(pod: &Pod, inputs: &Inputs<'_>) -> String {
     }
 }
 
-pub(super) fn hostname(pod: &Pod) -> String {
-    let name = if pod.spec.hostname.is_empty() {
-        &pod.metadata.name
-    } else {
-        &pod.spec.hostname
-    };
-    let cut: String = name.chars().take(HOSTNAME_MAX).collect();
-    cut.trim_end_matches(['-', '.']).to_owned()
-}
-
 fn extra_hosts(pod: &Pod) -> Vec<String> {
     let aliases = pod.spec.host_aliases.iter();
     aliases
@@ -124,4 +111,24 @@ fn ports(pod: &Pod) -> Vec<PortMapping> {
             })
         })
         .collect()
+}
+
+/// True for pods whose containers share namespaces.
+pub fn needs_holder(pod: &Pod) -> bool {
+    let changes_network = |container: &Container| {
+        let context = container.security_context.as_deref();
+        context.is_some_and(|context| context.privileged == Some(true) || may_change_network(context))
+    };
+    pod.spec.lasting_containers().count() > 1
+        || (!pod.spec.host_network && pod.spec.init_containers.iter().any(changes_network))
+}
+
+fn may_change_network(context: &SecurityContext) -> bool {
+    let added = context
+        .capabilities
+        .iter()
+        .flat_map(|capabilities| &capabilities.add);
+    security::capabilities(&added.cloned().collect::<Vec<_>>())
+        .iter()
+        .any(|right| ["NET_ADMIN", "ALL"].contains(&right.as_str()))
 }

@@ -6,7 +6,7 @@ use skep_agent_runtime::{ContainerSpec, NetworkMode};
 use skep_api::Pod;
 use skep_net_plan::names::ResolvConf;
 
-use super::{OwnNetwork, SpecError, network::hostname};
+use super::{OwnNetwork, SpecError, names::hostname};
 
 /// Longest host name the kernel takes.
 const HOSTNAME_MAX: usize = 64;

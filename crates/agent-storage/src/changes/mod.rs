@@ -3,6 +3,7 @@
 //! The base is read while the pods run, and its [`Listing`] names the files that it has whole. The changes are the [`Unchanged`] paths and
 //! an archive of all others. In doubt, a file counts as changed. The node keeps nothing between the two.
 
+mod apply;
 mod listing;
 #[cfg(test)]
 mod tests;
@@ -10,4 +11,4 @@ mod unchanged;
 mod walk;
 
 pub use self::listing::Listing;
-pub(super) use self::unchanged::{Unchanged, apply};
+pub(super) use self::{apply::apply, unchanged::Unchanged};

@@ -1,4 +1,4 @@
-//! The head of a volume's changes, and how these are applied to their base.
+//! The head of a volume's changes: the paths that are the same in the base.
 
 use std::{
     ffi::OsStr,
@@ -6,16 +6,14 @@ use std::{
     io,
     os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
-    pin::pin,
 };
 
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::{Stream, TryStreamExt};
 use skep_agent_node::volumes::walk;
-use skep_agent_runtime::blocking::blocking;
 use skep_sys::file::{Durability, rename};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::{Result, StorageError, archive, error::At};
+use crate::{Result, StorageError, error::At};
 
 /// Paths that do not fit count as changed.
 const LINES_BYTES_MAX: usize = 128 << 20;
@@ -27,22 +25,6 @@ pub(crate) struct Unchanged {
     lines: Vec<u8>,
     /// The size of all other files on disk.
     pub(crate) other_bytes: u64,
-}
-
-/// Changes a base that is unpacked in a directory which nobody else uses. The volume never holds both versions of a file, and tar unpacks
-/// into an empty directory, where no symlink can lead it out.
-pub(crate) async fn apply(data: &Path, changes: impl Stream<Item = Result<Vec<u8>>>) -> Result<()> {
-    let mut changes = pin!(changes);
-    let (unchanged, first) = Unchanged::read(&mut changes).await?;
-    let directory = data.to_owned();
-    let aside = data.with_file_name("unchanged");
-    let (unchanged, directory, aside) = blocking(move || {
-        unchanged.set_aside(&directory, &aside)?;
-        Ok::<_, StorageError>((unchanged, directory, aside))
-    })
-    .await?;
-    archive::unpack(data, stream::iter([Ok(first)]).chain(changes)).await?;
-    blocking(move || unchanged.put_back(&directory, &aside)).await
 }
 
 impl Unchanged {
@@ -66,7 +48,9 @@ impl Unchanged {
     }
 
     /// Returns the bytes after the head too.
-    async fn read(changes: &mut (impl Stream<Item = Result<Vec<u8>>> + Unpin)) -> Result<(Self, Vec<u8>)> {
+    pub(super) async fn read(
+        changes: &mut (impl Stream<Item = Result<Vec<u8>>> + Unpin),
+    ) -> Result<(Self, Vec<u8>)> {
         let mut head = Self::default();
         while head.lines.len() <= LINES_BYTES_MAX
             && let Some(chunk) = changes.try_next().await?
@@ -91,7 +75,7 @@ impl Unchanged {
     }
 
     /// Leaves `data` empty.
-    fn set_aside(&self, data: &Path, aside: &Path) -> Result<()> {
+    pub(super) fn set_aside(&self, data: &Path, aside: &Path) -> Result<()> {
         fs::create_dir(aside).at("create", aside)?;
         let root = File::open(data).at("open", data)?;
         for (path, place) in self.paths(aside) {
@@ -102,7 +86,7 @@ impl Unchanged {
         fs::create_dir(data).at("create", data)
     }
 
-    fn put_back(&self, data: &Path, aside: &Path) -> Result<()> {
+    pub(super) fn put_back(&self, data: &Path, aside: &Path) -> Result<()> {
         let root = File::open(data).at("open", data)?;
         for (path, place) in self.paths(aside) {
             in_parent(&root, path, |entry| rename(&place, entry, Durability::Cached)).at("restore", path)?;

@@ -16,7 +16,7 @@ use skep_agent_node::{
 use skep_agent_runtime::blocking::blocking;
 use skep_api::{Pod, csi};
 
-use super::{Publication, Wanted};
+use super::{Wanted, publication::Publication};
 use crate::{Result, Storage, StorageError, error::At};
 
 /// Registrars create their sockets here.

@@ -4,6 +4,7 @@
 //! pod mounts the kubelet's directory, as that of a driver does, the directory is not touched and no task wakes.
 
 mod directory;
+mod publication;
 mod publish;
 mod registry;
 mod release;
@@ -16,16 +17,17 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use serde::{Deserialize, Serialize};
 use skep_agent_node::{Link, NodeHealth};
 use skep_agent_runtime::blocking::blocking;
-use skep_api::{CsiVolumeSource, Node, NodeCsiDriver};
+use skep_api::{Node, NodeCsiDriver};
 use skep_sys::Locked;
-use skep_volume_csi::{CallError, Socket};
+use skep_volume_csi::Socket;
 use tokio::sync::{SetOnce, watch};
 
 pub use self::release::{release_pod, unmount_all};
-pub(super) use self::{directory::prepare, publish::publish, upkeep::usage, wanted::Wanted};
+pub(super) use self::{
+    directory::prepare, publication::Publication, publish::publish, upkeep::usage, wanted::Wanted,
+};
 use super::{
     Result, Storage, StorageError,
     users::{self, Use},
@@ -61,28 +63,6 @@ struct Plugin {
     registrar: PathBuf,
     socket: Socket,
     driver: NodeCsiDriver,
-}
-
-/// Everything needed to undo a pod's use of a volume, when the objects are gone.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Publication {
-    driver: String,
-    handle: String,
-    /// `None` if the driver does not stage the volume.
-    staging: Option<PathBuf>,
-    pub(super) target: PathBuf,
-    pub(super) is_block: bool,
-    needs_attachment: bool,
-    progress: Progress,
-}
-
-/// The last call that may have had an effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Progress {
-    None,
-    Staged,
-    Published,
 }
 
 /// Runs for ever.
@@ -157,24 +137,6 @@ impl Csi {
         change(&mut self.state.locked());
         self.health.changed.notify_one();
         self.wake();
-    }
-}
-
-impl Publication {
-    fn unique_name(&self) -> String {
-        let source = CsiVolumeSource {
-            driver: self.driver.clone(),
-            volume_handle: self.handle.clone(),
-            ..CsiVolumeSource::default()
-        };
-        source.unique_name()
-    }
-
-    fn failed(&self, source: CallError) -> StorageError {
-        StorageError::Driver {
-            driver: self.driver.clone(),
-            error: source,
-        }
     }
 }
 

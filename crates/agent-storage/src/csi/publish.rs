@@ -1,19 +1,25 @@
-//! Has a driver stage and publish a pod's volume.
+//! Has a driver stage, publish and expand a pod's volume.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use skep_agent_runtime::blocking::blocking;
 use skep_api::{
-    Kind,
+    Kind, PersistentVolumeStatus, Struct,
     csi::{Attachment, Lifecycle},
 };
+use skep_proto::VolumeReport;
 use skep_sys::Locked;
 use skep_volume_csi::{
     CallError, Socket,
-    messages::{Abilities, Map, Publish, Stage, ability},
+    messages::{Abilities, Expand, Map, Publish, Size, Stage, ability},
 };
 
-use super::{Progress, Publication, Wanted, directory, save, upkeep, wanted::secrets};
+use super::{
+    Wanted, directory,
+    publication::{Progress, Publication},
+    save,
+    wanted::secrets,
+};
 use crate::{Result, Storage, StorageError, users::Use};
 
 /// Registration and attaching are a pod's ordinary wait, and no failure until they have taken this long.
@@ -79,9 +85,9 @@ pub(crate) async fn publish(storage: &Arc<Storage>, wanted: &Wanted, record: &Us
     let placed = publication.clone();
     let is_inline = wanted.bound.is_none();
     blocking(move || directory::check_published(&placed, is_inline)).await?;
-    if upkeep::awaits_expansion(wanted) {
+    if awaits_expansion(wanted) {
         // The failure is in the claim's status, and keeps no pod from its data.
-        drop(upkeep::expand(&calls, &publication).await);
+        drop(expand(&calls, &publication).await);
     }
     Ok(Published {
         path: publication.target,
@@ -243,7 +249,60 @@ impl<'a> Calls<'a> {
     }
 }
 
-pub(super) fn staging_path(publication: &Publication) -> String {
+fn staging_path(publication: &Publication) -> String {
     let path = publication.staging.as_ref();
     path.map(|path| path.display().to_string()).unwrap_or_default()
+}
+
+/// True if the driver's resizer has left the file system to the nodes, and none has grown it.
+pub(super) fn awaits_expansion(wanted: &Wanted) -> bool {
+    let bound = wanted.bound.as_ref();
+    bound.is_some_and(|(claim, volume)| {
+        claim.awaits_node_expansion() && volume.status.capacity < Some(volume.size())
+    })
+}
+
+/// Grows the file system to the volume's size, and reports the result.
+pub(super) async fn expand(calls: &Calls<'_>, publication: &Publication) -> Result<()> {
+    let storage = calls.storage;
+    let wanted = calls.wanted;
+    let Some((_, volume)) = &wanted.bound else {
+        return Ok(());
+    };
+    let expanded = async {
+        if !calls.abilities.has(ability::EXPAND) {
+            return Err(StorageError::NotNow(format!(
+                "the CSI driver {} cannot expand volumes on a node",
+                publication.driver
+            )));
+        }
+        let request = Expand {
+            volume_id: publication.handle.clone(),
+            target_path: publication.target.display().to_string(),
+            size: Some(Size {
+                required_bytes: volume.size().units(),
+            }),
+            staging_path: staging_path(publication),
+            capability: Some(wanted.capability(&calls.abilities)),
+            secrets: secrets(storage, wanted.source.node_expand_secret_ref.as_deref())?,
+        };
+        calls
+            .socket
+            .expand(request)
+            .await
+            .map_err(|error| publication.failed(error))
+    }
+    .await;
+    let mut status = PersistentVolumeStatus::default();
+    match &expanded {
+        Ok(()) => status.capacity = Some(volume.size()),
+        Err(error) => status.error = format!("node {}: {error}", storage.config.node_name),
+    }
+    storage.outbox.volume(VolumeReport {
+        name: volume.metadata.name.clone(),
+        uid: volume.metadata.uid.clone(),
+        status: Struct::of(&status).ok(),
+        copy: None,
+    });
+    expanded
 }

@@ -8,7 +8,10 @@ use skep_agent_runtime::blocking::blocking;
 use skep_sys::Locked;
 use skep_volume_csi::{CallError, messages::Undo};
 
-use super::{Progress, Publication, Slot, directory};
+use super::{
+    Slot, directory,
+    publication::{Progress, Publication},
+};
 use crate::{
     Result, Storage,
     users::{self, Use},

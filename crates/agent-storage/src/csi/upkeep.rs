@@ -4,22 +4,22 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use skep_agent_node::{Note, spec::label};
 use skep_agent_runtime::{RunState, blocking::joined};
-use skep_api::{PersistentVolume, PersistentVolumeStatus, Quantity, STORAGE, Struct, Volume};
-use skep_proto::{VolumeReport, VolumeUsage};
+use skep_api::{PersistentVolume, Quantity, STORAGE, Volume};
+use skep_proto::VolumeUsage;
 use skep_sys::{Backoff, Locked};
-use skep_volume_csi::messages::{BYTES, Expand, Measure, Size, ability};
+use skep_volume_csi::messages::{BYTES, Measure, ability};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
 };
 
 use super::{
-    Progress, Publication, Slot, Wanted,
-    publish::{Calls, staging_path},
+    Slot, Wanted,
+    publication::{Progress, Publication},
+    publish::{Calls, awaits_expansion, expand},
     release_pod,
-    wanted::secrets,
 };
-use crate::{Result, Storage, StorageError, attach::attached};
+use crate::{Result, Storage, StorageError, attachment::attached};
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(60);
@@ -65,59 +65,6 @@ pub(super) async fn run(storage: &Arc<Storage>) {
             },
         }
     }
-}
-
-/// True if the driver's resizer has left the file system to the nodes, and none has grown it.
-pub(super) fn awaits_expansion(wanted: &Wanted) -> bool {
-    let bound = wanted.bound.as_ref();
-    bound.is_some_and(|(claim, volume)| {
-        claim.awaits_node_expansion() && volume.status.capacity < Some(volume.size())
-    })
-}
-
-/// Grows the file system to the volume's size, and reports the result.
-pub(super) async fn expand(calls: &Calls<'_>, publication: &Publication) -> Result<()> {
-    let storage = calls.storage;
-    let wanted = calls.wanted;
-    let Some((_, volume)) = &wanted.bound else {
-        return Ok(());
-    };
-    let expanded = async {
-        if !calls.abilities.has(ability::EXPAND) {
-            return Err(StorageError::NotNow(format!(
-                "the CSI driver {} cannot expand volumes on a node",
-                publication.driver
-            )));
-        }
-        let request = Expand {
-            volume_id: publication.handle.clone(),
-            target_path: publication.target.display().to_string(),
-            size: Some(Size {
-                required_bytes: volume.size().units(),
-            }),
-            staging_path: staging_path(publication),
-            capability: Some(wanted.capability(&calls.abilities)),
-            secrets: secrets(storage, wanted.source.node_expand_secret_ref.as_deref())?,
-        };
-        calls
-            .socket
-            .expand(request)
-            .await
-            .map_err(|error| publication.failed(error))
-    }
-    .await;
-    let mut status = PersistentVolumeStatus::default();
-    match &expanded {
-        Ok(()) => status.capacity = Some(volume.size()),
-        Err(error) => status.error = format!("node {}: {error}", storage.config.node_name),
-    }
-    storage.outbox.volume(VolumeReport {
-        name: volume.metadata.name.clone(),
-        uid: volume.metadata.uid.clone(),
-        status: Struct::of(&status).ok(),
-        copy: None,
-    });
-    expanded
 }
 
 /// The driver's figures for a volume that a pod of this node has.

@@ -126,7 +126,10 @@ impl Target {
 
     fn up(&self) -> Result<()> {
         drbd::load(&self.storage.data_dir)?;
-        drbd::up(Slot::take(&self.directory)?, &self.directory.place()?.path)
+        drbd::up(
+            Slot::take(&self.directory.slot_owner())?,
+            &self.directory.place()?.path,
+        )
     }
 
     fn erase(&self) -> Result<()> {

@@ -11,9 +11,8 @@ use skep_volume_replication::Stored;
 
 use crate::{
     Result,
-    directory::IMAGE,
     error::At,
-    loop_file,
+    loop_file::{self, IMAGE},
     program::{command, run},
 };
 

@@ -34,7 +34,7 @@ impl Local {
         if let Ok(place) = directory.place() {
             (local.stored, local.place) = (files::load(&place.path), place.path.clone());
         }
-        if let Some(slot) = Slot::find(directory) {
+        if let Some(slot) = Slot::find(&directory.slot_owner()) {
             (local.slot, local.status) = (Some(slot), slot.status()?);
             (local.connection, local.secret) = (slot.connection(), slot.secret()?);
         }

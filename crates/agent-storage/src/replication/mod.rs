@@ -16,14 +16,17 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use skep_agent_node::{Link, NodeHealth, PodAddresses};
 use skep_agent_runtime::blocking::{blocking, joined};
-use skep_api::{CopyDisk, PersistentVolume, VolumeData};
+use skep_api::{PersistentVolume, VolumeData};
 use tokio::{sync::watch, task::JoinSet};
 
 pub use self::drbd::is_available;
-pub(super) use self::files::{Content, add_metadata};
 use self::{copy::LocalCopy, slot::Slot, status::Statuses};
+pub(super) use self::{
+    files::{Content, add_metadata},
+    slot::{device, owner},
+};
 use super::{
-    Result, Storage, StorageError,
+    Result, Storage,
     directory::Directory,
     loop_file,
     program::{command, run},
@@ -79,28 +82,6 @@ pub async fn supervise(handles: Arc<Handles>) {
     }
 }
 
-/// The path of the volume's device, if it can be mounted now; blocks.
-pub(super) fn device(directory: &Directory) -> Result<String> {
-    let slot = Slot::find(directory);
-    let found = slot
-        .map(Slot::status)
-        .transpose()?
-        .flatten()
-        .map(|status| status.device);
-    let why = match (slot, found) {
-        (_, Some(device)) if device.is_frozen => {
-            "it has lost the other copy, and waits for the servers' decision"
-        }
-        (Some(slot), Some(device)) if device.is_primary && device.disk == CopyDisk::UpToDate => {
-            return Ok(slot.device());
-        }
-        _ => "this node is not its primary yet",
-    };
-    Err(StorageError::NotNow(format!(
-        "the replicated volume cannot be mounted: {why}"
-    )))
-}
-
 /// Expands the device and its file system; false until both nodes have made room, and are in step. Blocks.
 pub(super) fn grow(directory: &Directory, volume: &PersistentVolume) -> Result<bool> {
     let has_room = volume.replication().is_some_and(|record| {
@@ -109,7 +90,7 @@ pub(super) fn grow(directory: &Directory, volume: &PersistentVolume) -> Result<b
                 .active()
                 .all(|copy| copy.observed.bytes >= volume.size().units())
     });
-    let Some(slot) = Slot::find(directory).filter(|_| has_room) else {
+    let Some(slot) = Slot::find(&directory.slot_owner()).filter(|_| has_room) else {
         return Ok(false);
     };
     let mounted = directory.open()?;

@@ -10,10 +10,11 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use skep_api::CopyDisk;
 use skep_sys::file::{Durability, Mode, replace};
 
 use super::status::{self, Status};
-use crate::{Result, StorageError, directory::Directory, error::At};
+use crate::{Result, StorageError, error::At};
 
 /// The helper's script has this path too.
 pub(super) const DIRECTORY: &str = "/run/skep-drbd";
@@ -33,9 +34,10 @@ pub(super) struct Connection {
 }
 
 impl Slot {
-    pub(super) fn find(directory: &Directory) -> Option<Self> {
-        let wanted = owner(directory);
-        all().find(|(_, owner)| *owner == wanted).map(|(slot, _)| slot)
+    pub(super) fn find(owner: &Path) -> Option<Self> {
+        all()
+            .find(|(_, target)| target.as_path() == owner)
+            .map(|(slot, _)| slot)
     }
 
     pub(super) fn of_agent(data_dir: &Path) -> impl Iterator<Item = Self> {
@@ -46,8 +48,8 @@ impl Slot {
     }
 
     /// The volume's slot, or else the first that no volume, device or program has.
-    pub(super) fn take(directory: &Directory) -> Result<Self> {
-        if let Some(slot) = Self::find(directory) {
+    pub(super) fn take(owner: &Path) -> Result<Self> {
+        if let Some(slot) = Self::find(owner) {
             return Ok(slot);
         }
         create_directory()?;
@@ -56,7 +58,7 @@ impl Slot {
             if TcpListener::bind((Ipv4Addr::UNSPECIFIED, slot.0)).is_err() {
                 continue;
             }
-            match symlink(owner(directory), slot.path("")) {
+            match symlink(owner, slot.path("")) {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 made => return made.map(|()| slot).at("create", &slot.path("")),
             }
@@ -153,10 +155,33 @@ fn all() -> impl Iterator<Item = (Slot, PathBuf)> {
     })
 }
 
-fn owner(directory: &Directory) -> PathBuf {
-    resolved(&directory.data_dir).join(&directory.source.volume_handle)
+/// The target of a slot's symlink, which identifies the agent and the volume.
+pub(crate) fn owner(data_dir: &Path, handle: &str) -> PathBuf {
+    resolved(data_dir).join(handle)
 }
 
 pub(super) fn resolved(data_dir: &Path) -> PathBuf {
     fs::canonicalize(data_dir).unwrap_or_else(|_| data_dir.to_owned())
+}
+
+/// The path of the volume's device, if it can be mounted now; blocks.
+pub(crate) fn device(owner: &Path) -> Result<String> {
+    let slot = Slot::find(owner);
+    let found = slot
+        .map(Slot::status)
+        .transpose()?
+        .flatten()
+        .map(|status| status.device);
+    let why = match (slot, found) {
+        (_, Some(device)) if device.is_frozen => {
+            "it has lost the other copy, and waits for the servers' decision"
+        }
+        (Some(slot), Some(device)) if device.is_primary && device.disk == CopyDisk::UpToDate => {
+            return Ok(slot.device());
+        }
+        _ => "this node is not its primary yet",
+    };
+    Err(StorageError::NotNow(format!(
+        "the replicated volume cannot be mounted: {why}"
+    )))
 }

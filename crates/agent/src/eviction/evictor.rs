@@ -15,7 +15,8 @@ use tokio::{
 
 use super::{
     levels, rank,
-    thresholds::{Shortage, Thresholds},
+    shortage::Shortage,
+    thresholds::Thresholds,
     usage::{self, OnDisk},
 };
 use crate::{devices::Devices, engine::EngineState, images::gc};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use skep_agent_node::config::{Pressure, Signal};
 
-use super::thresholds::Shortage;
+use super::shortage::Shortage;
 
 /// Divisor: an eviction has to free at least a tenth of what is missing; if the largest pod frees less, something else is
 /// filling the disk.

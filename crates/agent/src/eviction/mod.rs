@@ -4,6 +4,7 @@ mod evictor;
 mod gains;
 mod levels;
 mod rank;
+mod shortage;
 mod thresholds;
 mod usage;
 

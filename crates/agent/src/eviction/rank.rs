@@ -2,7 +2,7 @@
 
 use skep_agent_node::config::Signal;
 
-use super::thresholds::Shortage;
+use super::shortage::Shortage;
 
 /// Pods with this priority or a higher one are critical and never evicted.
 const CRITICAL: i32 = 2_000_000_000;

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use skep_agent_node::config::{Amount, EvictionConfig, Pressure, Signal};
 use skep_api::Time;
 
-use super::{gains::Gains, levels::Levels};
+use super::{gains::Gains, levels::Levels, shortage::Shortage};
 
 /// Remembers since when thresholds are crossed, and recent pressures.
 #[derive(Clone, Debug, Default)]
@@ -24,18 +24,6 @@ pub(super) struct Verdict {
     pub(super) pressures: BTreeMap<Pressure, String>,
     /// The most urgent threshold for which a pod has to be evicted now.
     pub(super) act: Option<Shortage>,
-}
-
-/// A crossed threshold.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Shortage {
-    pub(super) signal: Signal,
-    /// The required amount.
-    pub(super) threshold: u64,
-    /// The available amount.
-    pub(super) available: u64,
-    /// The termination grace period for the pod.
-    pub(super) grace: Duration,
 }
 
 /// Termination grace period of an immediate eviction: enough for a signal.
@@ -93,19 +81,6 @@ impl Thresholds {
                 .collect(),
             act,
         }
-    }
-}
-
-impl std::fmt::Display for Shortage {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let shown = |amount| self.signal.shown(amount);
-        write!(
-            f,
-            "{} fell to {}, below {}",
-            self.signal,
-            shown(self.available),
-            shown(self.threshold)
-        )
     }
 }
 

@@ -12,7 +12,7 @@ use skep_net_plan::{
 use skep_proto::EventReport;
 use tokio::time::Instant;
 
-use super::{Network, ingress::Ingress, manager::Handles, timer::Timer};
+use super::{Network, handles::Handles, ingress::Ingress, timer::Timer};
 
 /// How often the listeners are read while a Service wants a port of the node.
 const LOOK_EVERY: Duration = Duration::from_secs(5);

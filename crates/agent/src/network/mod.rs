@@ -7,6 +7,7 @@ mod api_proxy;
 mod begun;
 mod drain;
 mod feed;
+mod handles;
 mod host_ports;
 pub(crate) mod ingress;
 mod listeners;
@@ -38,9 +39,7 @@ use skep_sys::{Locked, RwLocked};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 pub(crate) use self::{
-    begun::has_begun,
-    manager::{Handles, NetworkManager},
-    probes::probe_nodes,
+    begun::has_begun, handles::Handles, manager::NetworkManager, probes::probe_nodes,
     sweep::sweep_connections,
 };
 use self::{drain::Revisions, host_ports::HostPorts, netd::Netd};

@@ -22,8 +22,8 @@ use tonic::Streaming;
 use super::{
     TunnelHandles,
     connect::{DialError, Dialer, node_client},
+    dispatch::Tunnels,
     reconnect::Reconnect,
-    tunnel::Tunnels,
 };
 use crate::{
     alerts::Alerts,

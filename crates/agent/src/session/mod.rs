@@ -5,6 +5,7 @@ mod blob;
 mod client;
 mod connect;
 mod copy;
+mod dispatch;
 mod exec;
 mod logs;
 mod ping;

@@ -9,7 +9,7 @@ use skep_api::{
     convert, node_label, tunnels::Tunnels, well_known::HOSTNAME,
 };
 
-use super::{conditions::conditions, reporter::Handles};
+use super::{conditions::conditions, handles::Handles};
 use crate::{devices::Devices, engine::EngineState};
 
 /// The most reported images, largest first, as in Kubernetes.

@@ -5,9 +5,8 @@ use std::{
     time::Duration,
 };
 
-use skep_agent_node::{Machine, NodeHealth, Outbox, PodAddresses, clock, config::AgentConfig};
-use skep_agent_runtime::{ImageInfo, Runtime};
-use skep_agent_storage::Storage;
+use skep_agent_node::clock;
+use skep_agent_runtime::ImageInfo;
 use skep_api::{Node, NodeCondition, Struct, convert};
 use tokio::{
     sync::watch,
@@ -15,30 +14,15 @@ use tokio::{
 };
 
 use super::{
-    MachineMonitor,
     conditions::ENGINE_TIMEOUT,
+    handles::Handles,
     object::{NodeView, node},
 };
-use crate::{devices::Devices, engine::EngineState, images::Images, network::ingress::Ingress};
+use crate::engine::EngineState;
 
 const MEASURED_EVERY: Duration = Duration::from_secs(10);
 const REPORT_EVERY: Duration = Duration::from_secs(300);
 const IMAGES_EVERY: Duration = Duration::from_secs(300);
-
-/// The handles used by the node's status report.
-pub(crate) struct Handles {
-    pub(crate) config: Arc<AgentConfig>,
-    pub(crate) health: Arc<NodeHealth>,
-    pub(crate) machine: Arc<Machine>,
-    pub(crate) addresses: Arc<PodAddresses>,
-    pub(crate) outbox: Arc<Outbox>,
-    pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) images: Arc<Images>,
-    pub(crate) devices: Arc<Devices>,
-    pub(crate) ingress: Arc<Ingress>,
-    pub(crate) storage: Arc<Storage>,
-    pub(crate) machine_monitor: Arc<MachineMonitor>,
-}
 
 struct Reporter {
     handles: Arc<Handles>,

@@ -13,7 +13,7 @@ use skep_image_registry::{
 };
 use tokio::time::timeout;
 
-use super::{collector::Handles, policy::bytes_to_free};
+use super::{handles::Handles, policy::bytes_to_free};
 
 /// Pulls and evictions wait for a sweep.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use skep_agent_node::{clock, config::AgentConfig, gauges::disk};
-use skep_agent_runtime::{Runtime, RuntimeError, blocking::blocking};
+use skep_agent_node::{clock, gauges::disk};
+use skep_agent_runtime::{RuntimeError, blocking::blocking};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::MissedTickBehavior,
@@ -15,24 +15,16 @@ use tokio::{
 
 use super::{
     blobs::{Sweeper, importable, is_offline},
+    handles::Handles,
     policy::{Uses, bytes_to_free, choose},
     pulled::key_of,
 };
-use crate::{devices::Devices, engine::EngineState, images::Images};
+use crate::engine::EngineState;
 
 const EVERY: Duration = Duration::from_secs(300);
 
 /// A request to remove all unused images that were pulled here; answered with the number of freed bytes.
 pub(crate) type Reclaim = oneshot::Sender<u64>;
-
-/// The handles used by the image collector.
-pub(crate) struct Handles {
-    pub(crate) config: Arc<AgentConfig>,
-    pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) images: Arc<Images>,
-    pub(crate) exchange: skep_image_transfer::Node,
-    pub(crate) devices: Arc<Devices>,
-}
 
 /// Removes all unused images that were pulled here; returns the number of freed bytes.
 pub(crate) async fn reclaim(collector: &mpsc::Sender<Reclaim>) -> u64 {

@@ -2,9 +2,11 @@
 
 mod blobs;
 mod collector;
+mod handles;
 mod names;
 mod policy;
 mod pulled;
 
-pub(crate) use collector::{Handles, Reclaim, collect, reclaim};
+pub(crate) use collector::{Reclaim, collect, reclaim};
+pub(crate) use handles::Handles;
 pub(crate) use pulled::{Pulled, key_of};

@@ -7,14 +7,11 @@ mod wireguard;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
-use skep_agent_node::{
-    Bridge, Events, Link, Machine, NodeHealth, NodeIdentity, Note, Outbox, PodAddresses,
-    checkpoint::Checkpoint, config::AgentConfig,
-};
+use skep_agent_node::{Bridge, Note};
 use skep_agent_runtime::RuntimeError;
 use skep_api::IpFamily;
 use skep_net_kernel::{Error, Notice};
@@ -28,38 +25,20 @@ use tokio::{
 
 use self::{node::explain, wireguard::Wireguard};
 use super::{
-    Command, Commands, Member, Network, Reply,
+    Command, Commands, Member, Reply,
     api_proxy::ApiProxy,
-    ingress::Ingress,
+    handles::Handles,
     listeners::Listeners,
     refusals::Refusals,
     timer::{Retry, Timer},
 };
-use crate::engine::leftovers::{Left, Leftovers};
+use crate::engine::leftovers::Left;
 
 /// How often a pod that cannot be connected is tried again.
 const REPAIR_EVERY: Duration = Duration::from_secs(5);
 
 /// How long what the network depends on may be newer than the disk says.
 const CHECKPOINT_DELAY: Duration = Duration::from_secs(5);
-
-/// The handles used by the network manager.
-pub(crate) struct Handles {
-    pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<NodeIdentity>,
-    pub(crate) machine: Arc<Machine>,
-    pub(crate) health: Arc<NodeHealth>,
-    pub(crate) addresses: Arc<PodAddresses>,
-    pub(crate) events: Arc<Events>,
-    pub(crate) outbox: Arc<Outbox>,
-    pub(crate) link: Arc<Link>,
-    pub(crate) checkpoint: Arc<Checkpoint>,
-    pub(crate) network: Arc<Network>,
-    pub(crate) ingress: Arc<Ingress>,
-    pub(crate) leftovers: Arc<Leftovers>,
-    /// The nodes that do not answer probes.
-    pub(crate) silent: Mutex<BTreeSet<String>>,
-}
 
 /// Applies orders and the kernel's notices to the planner, and its plans to the dataplane.
 pub(crate) struct NetworkManager {

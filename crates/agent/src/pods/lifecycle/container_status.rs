@@ -12,13 +12,10 @@ use super::{
     goal::Goal,
     next::{Next, ended_for_good, is_resumed, next},
     plan::Plan,
-    resize, start,
+    resize,
+    run::container_id,
+    startup::{self, is_up},
 };
-
-/// A container's id in the format of statuses.
-pub(super) fn container_id(id: &str) -> String {
-    format!("docker://{id}")
-}
 
 /// Computes the status; tells `plan` when it will change with time.
 pub(super) fn container_status(
@@ -83,44 +80,6 @@ fn of_runs(
     }
 }
 
-/// True for a sidecar that runs, with its hook completed and its startup probe passed: the containers after it may start.
-pub(super) fn has_started(observed: &Observed, container: &Container) -> bool {
-    let Some(run) = observed.latest(&container.name).filter(|run| run.is_running()) else {
-        return false;
-    };
-    let known = observed.status.container(&container.name);
-    !start::hook_is_pending(observed, container, run) && is_up(observed, container, run, known, true).started
-}
-
-struct Up {
-    started: bool,
-    ready: bool,
-}
-
-/// The probes' results; until there are any, the last reported ones for this run.
-fn is_up(
-    observed: &Observed,
-    container: &Container,
-    run: &Run,
-    known: Option<&ContainerStatus>,
-    running: bool,
-) -> Up {
-    let container = run.with_probes(container);
-    let probed = observed.probes.get(&run.id);
-    let known = known.filter(|status| status.container_id == container_id(&run.id));
-    let started = running
-        && (container.startup_probe.is_none()
-            || probed
-                .and_then(|probed| probed.started)
-                .unwrap_or_else(|| known.is_some_and(|status| status.started == Some(true))));
-    let ready = started
-        && (container.readiness_probe.is_none()
-            || probed
-                .and_then(|probed| probed.ready)
-                .unwrap_or_else(|| known.is_some_and(|status| status.ready)));
-    Up { started, ready }
-}
-
 #[expect(
     clippy::too_many_arguments,
     reason = "the parts of one question, asked in one place"
@@ -137,7 +96,7 @@ fn state(
 ) -> ContainerState {
     match &run.state {
         RunState::Created => waiting(why_waiting(desired, observed, container, role, now, plan)),
-        RunState::Running { .. } if role.lasts() && start::hook_is_pending(observed, container, run) => {
+        RunState::Running { .. } if role.lasts() && startup::hook_is_pending(observed, container, run) => {
             waiting(reason("ContainerCreating", ""))
         }
         RunState::Running { started } => ContainerState {
@@ -218,7 +177,7 @@ fn without_run(
 }
 
 fn is_due(desired: &Desired, observed: &Observed, now: Time) -> bool {
-    start::unfinished_init(desired, observed, now).is_some()
+    startup::unfinished_init(desired, observed, now).is_some()
 }
 
 fn last_of(status: &ContainerStatus) -> ContainerState {

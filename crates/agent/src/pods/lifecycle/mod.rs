@@ -16,6 +16,7 @@ mod resize;
 mod run;
 mod sandbox;
 mod start;
+mod startup;
 mod status;
 mod step;
 

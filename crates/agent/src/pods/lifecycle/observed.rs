@@ -9,7 +9,7 @@ use std::{
 use skep_agent_runtime::{ContainerId, ImageInfo, RunState};
 use skep_api::{PodStatus, ResourceRequirements, Time};
 
-use super::{Run, Work, container_status::container_id};
+use super::{Run, Work, run::container_id};
 use crate::{devices::PodDevices, eviction::Evicted};
 
 /// The observed state of a pod. Everything but `images`, `failed`, `working` and `hooks` can be rebuilt from the engine.

@@ -2,7 +2,7 @@
 
 use skep_api::{Condition, ConditionStatus, Container, Pod, ResizeRestartPolicy, ResourceRequirements, Time};
 
-use super::{Desired, Observed, Run, Work, container_status::container_id};
+use super::{Desired, Observed, Run, Work, run::container_id};
 
 /// The resources of a run from before the agent's start: as reported for it, else as it was created. An older agent did neither,
 /// and its pods could not be resized.

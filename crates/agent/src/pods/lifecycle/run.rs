@@ -156,3 +156,8 @@ impl Run {
 fn document<T: DeserializeOwned>(labels: &BTreeMap<String, String>, label: &str) -> Option<T> {
     serde_json::from_str(labels.get(label)?).ok()
 }
+
+/// A container's id in the format of statuses.
+pub(super) fn container_id(id: &str) -> String {
+    format!("docker://{id}")
+}

@@ -4,13 +4,13 @@ use skep_agent_node::spec::needs_holder;
 use skep_api::{Container, Time};
 
 use super::{
-    Action, Address, Desired, Hook, Observed, Role, Run, VolumeState, container_status,
+    Action, Address, Desired, Hook, Observed, Role, Run, VolumeState,
     end::{self, Ending},
     ephemeral,
     next::{Next, is_changed, next},
     plan::Plan,
     resize,
-    sandbox::is_present,
+    startup::{hook_is_pending, unfinished_init},
 };
 
 /// Runs of a container that are kept: the current one and the previous one, for its log and last state.
@@ -65,35 +65,6 @@ fn due<'a>(desired: &'a Desired, observed: &Observed, now: Time) -> Vec<(&'a Con
         }
         None => desired.containers().filter(|(_, role)| role.lasts()).collect(),
     }
-}
-
-/// The init container that is to complete next. `None` once a later container was started in the current sandbox, or all
-/// are done.
-pub(super) fn unfinished_init<'a>(
-    desired: &'a Desired,
-    observed: &Observed,
-    now: Time,
-) -> Option<&'a Container> {
-    let mains = &desired.pod.spec.containers;
-    let runs = mains
-        .iter()
-        .filter_map(|container| observed.latest(&container.name));
-    let is_over = |container| {
-        let next = next(desired, observed, container, Role::Main, now);
-        matches!(next, Next::Over { .. })
-    };
-    if runs.into_iter().any(|run| is_present(desired, observed, run)) || mains.iter().all(is_over) {
-        return None;
-    }
-    let is_done = |(container, role): &(&Container, Role)| {
-        if role.lasts() {
-            container_status::has_started(observed, container)
-        } else {
-            next(desired, observed, container, *role, now) == Next::Over { well: true }
-        }
-    };
-    let mut inits = desired.init_containers();
-    inits.find(|one| !is_done(one)).map(|(container, _)| container)
 }
 
 /// True if the volumes allow containers to start; an update does not delay them.
@@ -220,27 +191,6 @@ fn look_after(
     if end::stop(observed, now, name, run, ending, plan) {
         plan.say(name, false, "Killing", why);
     }
-}
-
-/// True if the container's postStart hook has not completed yet.
-pub(super) fn hook_is_pending(observed: &Observed, container: &Container, run: &Run) -> bool {
-    let has_hook = container
-        .lifecycle
-        .as_ref()
-        .is_some_and(|lifecycle| lifecycle.post_start.is_some());
-    has_hook && !observed.hooks.contains_key(&run.id) && !was_reported_running(observed, container, run)
-}
-
-fn was_reported_running(observed: &Observed, container: &Container, run: &Run) -> bool {
-    let id = container_status::container_id(&run.id);
-    let status = &observed.status;
-    let mut statuses = status
-        .container_statuses
-        .iter()
-        .chain(&status.init_container_statuses);
-    statuses.any(|status| {
-        status.name == container.name && status.container_id == id && status.state.running.is_some()
-    })
 }
 
 fn probe_grace(container: &Container, probe: &str) -> Option<std::time::Duration> {

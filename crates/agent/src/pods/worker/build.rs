@@ -12,7 +12,7 @@ use skep_agent_storage::{self as storage, Held};
 use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
 use skep_net_plan::names::ResolvConf;
 
-use super::{execute::Job, image::lacks_tag, image_policy, name_files};
+use super::{image::lacks_tag, image_policy, job::Job, name_files};
 use crate::pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL};
 
 pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {

@@ -1,16 +1,15 @@
 //! Connects a pod. Until then the gate holds the process back that its network namespace was made for.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use skep_agent_node::{
     config::AgentConfig,
     spec::{ContainerKind, ContainerLabels, gate},
-    volumes::Volumes,
 };
-use skep_agent_runtime::{Container, ContainerNetwork, RunState, Runtime, RuntimeError, blocking::blocking};
+use skep_agent_runtime::{Container, ContainerNetwork, RunState, RuntimeError, blocking::blocking};
 use skep_api::{DnsPolicy, Pod};
 
-use super::execute::Job;
+use super::{connector::Connector, job::Job};
 use crate::network::{Network, has_begun};
 
 /// How long the gate may take once the pod is connected.
@@ -18,16 +17,6 @@ const GATE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The pause before an inspection is repeated.
 const INSPECT_RETRY: Duration = Duration::from_secs(1);
-
-/// Connects running containers to the pods' network.
-pub(crate) struct Connector {
-    pub(crate) config: Arc<AgentConfig>,
-    pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) volumes: Volumes,
-    pub(crate) network: Arc<Network>,
-    /// The program that containers begin with where the agent connects pods itself; see [`skep_agent_node::spec::gate`].
-    pub(crate) gate: PathBuf,
-}
 
 /// Connects the pod of a container that was just started, and returns once it runs its command.
 ///

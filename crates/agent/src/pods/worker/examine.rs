@@ -12,10 +12,7 @@ use skep_agent_runtime::{
 };
 use skep_api::{Container as PodContainer, TerminationMessagePolicy, Time};
 
-use super::{
-    connect::{self, Connector},
-    outcome::Seen,
-};
+use super::{connect, connector::Connector, outcome::Seen};
 use crate::pods::lifecycle::{Desired, HOLDER, Run};
 
 /// Kubernetes' bounds on last words from a log.

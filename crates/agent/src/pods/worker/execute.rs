@@ -1,82 +1,23 @@
 //! Does what a step says. There are no choices left here, only I/O.
 
-use std::{
-    collections::BTreeMap,
-    net::Ipv4Addr,
-    sync::{Arc, atomic::AtomicBool},
-};
+use std::sync::Arc;
 
-use skep_agent_node::{
-    Events, Link, Machine, NodeIdentity, Note, Objects, PodAddresses,
-    config::AgentConfig,
-    spec::{self, Facts},
-    volumes::Volumes,
-};
-use skep_agent_runtime::{ImageInfo, Runtime, RuntimeError, blocking::blocking};
-use skep_agent_storage::{self as storage, Storage, StorageError};
-use skep_api::Container;
-use tokio::sync::Semaphore;
+use skep_agent_node::spec;
+use skep_agent_runtime::{RuntimeError, blocking::blocking};
+use skep_agent_storage::{self as storage, StorageError};
 
 use super::{
-    Connector, image, image_volumes, in_use, logs,
-    outcome::{Outcome, Problem, Seen},
+    image, image_volumes, in_use,
+    job::Job,
+    logs,
+    outcome::{Done, Outcome, Problem, Seen},
     start, stop,
-    tokens::{PodSources, Tokens},
+    tokens::PodSources,
 };
-use crate::{
-    devices::Devices,
-    images::Images,
-    network::Network,
-    pods::{
-        check::{self, CheckError, Target},
-        lifecycle::{Action, Desired, HOLDER, Hook, Namespaces, VolumeState},
-    },
+use crate::pods::{
+    check::{self, CheckError},
+    lifecycle::{Action, Hook, VolumeState},
 };
-
-/// The handles and node-wide limits with which a pod's actions are executed.
-pub(crate) struct Executor {
-    pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<NodeIdentity>,
-    pub(crate) machine: Arc<Machine>,
-    pub(crate) addresses: Arc<PodAddresses>,
-    pub(crate) events: Arc<Events>,
-    pub(crate) link: Arc<Link>,
-    pub(crate) objects: Arc<Objects>,
-    pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) volumes: Volumes,
-    pub(crate) storage: Arc<Storage>,
-    pub(crate) images: Arc<Images>,
-    pub(crate) exchange: skep_image_transfer::Node,
-    pub(crate) devices: Arc<Devices>,
-    pub(crate) network: Arc<Network>,
-    pub(crate) connector: Arc<Connector>,
-    /// Limits how many containers are created and started concurrently.
-    pub(crate) starts: Semaphore,
-    /// Set if the engine may not lower OOM scores on this machine; trying again costs a failed start each time.
-    pub(crate) oom_score_refused: AtomicBool,
-}
-
-/// What an action needs to know besides itself.
-#[derive(Clone)]
-pub(super) struct Job {
-    pub(super) executor: Arc<Executor>,
-    pub(super) desired: Desired,
-    pub(super) address: Option<Ipv4Addr>,
-    /// The engine's id of the pod's holder.
-    pub(super) holder: Option<String>,
-    /// For the start of an ephemeral container: the namespaces that it joins.
-    pub(super) joins: Option<Namespaces>,
-    /// The sandbox of containers that are started now.
-    pub(super) sandbox: String,
-    /// Images that are there, by container.
-    pub(super) images: BTreeMap<String, ImageInfo>,
-    /// Volumes are there already and only need new contents.
-    pub(super) volumes_ready: bool,
-    pub(super) tokens: Arc<Tokens>,
-}
-
-/// What is seen; or what is seen nevertheless, and what failed.
-pub(super) type Done = Result<Vec<Seen>, (Vec<Seen>, Problem)>;
 
 impl Job {
     /// Does the action to its end.
@@ -109,61 +50,6 @@ impl Job {
             | Action::Say(_) => Ok(Vec::new()),
         };
         Outcome::of(work, done)
-    }
-
-    /// The container of the pod by name.
-    pub(super) fn container(&self, name: &str) -> Option<&Container> {
-        self.desired
-            .containers()
-            .map(|(container, _)| container)
-            .find(|container| container.name == name)
-    }
-
-    /// Tells of something that happened to the pod.
-    pub(super) fn note(&self, container: &str, warning: bool, reason: &'static str, message: String) {
-        let container = if container == HOLDER { "" } else { container };
-        let note = Note {
-            container: container.to_owned(),
-            warning,
-            reason,
-            message,
-        };
-        self.executor.events.pod(&self.desired.pod, note);
-    }
-
-    /// Facts about the node that pods can refer to.
-    pub(super) fn facts(&self) -> Facts {
-        Facts {
-            node_name: self.executor.config.node_name.clone(),
-            host_ip: self.executor.addresses.host_ip(),
-            pod_address: self.address,
-            ipv6: self
-                .executor
-                .network
-                .ipv6_of(&self.desired.pod, &self.executor.machine.facts())
-                .unwrap_or_default(),
-            allocatable: self.executor.machine.facts().allocatable.clone(),
-            service_links: Vec::new(),
-        }
-    }
-
-    /// A container to ask.
-    pub(super) fn target(&self, container: &Container, id: &str) -> Target {
-        let network = match self.address {
-            _ if self.desired.pod.spec.host_network => {
-                check::Network::Node(self.executor.machine.subscribe())
-            }
-            Some(address) => {
-                check::Network::Pod(self.executor.network.primary().address(address).to_string())
-            }
-            None => check::Network::Pod(self.executor.addresses.host_ip()),
-        };
-        Target {
-            runtime: Arc::clone(&self.executor.runtime),
-            id: id.to_owned(),
-            network,
-            container: Arc::new(container.clone()),
-        }
     }
 
     async fn renew_tokens(&self) {

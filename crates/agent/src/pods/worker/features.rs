@@ -7,7 +7,7 @@ use skep_agent_runtime::ContainerSpec;
 use skep_api::{Kind, Object, ObjectKey};
 use skep_sys::Locked;
 
-use super::{execute::Job, outcome::Problem};
+use super::{job::Job, outcome::Problem};
 use crate::devices::gpu_runtime;
 
 /// The waiting reason of a container whose runtime the node lacks.

@@ -1,20 +1,17 @@
 //! Sees to it that a container's image is there, by its pull policy. With any policy, a name in the cluster's registry wins
 //! over the engine's.
 
-use std::{
-    sync::{Arc, atomic::Ordering},
-    time::Instant,
-};
+use std::{sync::atomic::Ordering, time::Instant};
 
-use skep_agent_node::spec::{Sources, pull_credentials};
+use skep_agent_node::spec::pull_credentials;
 use skep_agent_runtime::{ImageInfo, RuntimeError};
-use skep_api::{Container, ImagePullPolicy, Secret, image::Reference};
+use skep_api::{Container, ImagePullPolicy, image::Reference};
 use skep_proto::pod_messages;
 
 use super::{
-    execute::{Done, Job},
     image_policy,
-    outcome::{Problem, Seen},
+    job::{Job, secrets},
+    outcome::{Done, Problem, Seen},
 };
 use crate::pods::lifecycle::Image;
 
@@ -153,18 +150,6 @@ async fn pull_as_any(job: &Job, image: &str) -> Result<ImageInfo, RuntimeError> 
         result = job.executor.images.pull(image, Some(user)).await;
     }
     result
-}
-
-pub(super) fn secrets(job: &Job) -> Vec<Arc<Secret>> {
-    let pod = &job.desired.pod;
-    let names = pod.spec.image_pull_secrets.iter();
-    names
-        .filter_map(|reference| {
-            job.executor
-                .objects
-                .secret(&pod.metadata.namespace, &reference.name)
-        })
-        .collect()
 }
 
 /// The stated policy; Always for `:latest` and no tag, else IfNotPresent.

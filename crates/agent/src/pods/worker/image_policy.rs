@@ -10,7 +10,10 @@ use skep_api::{
 use skep_image_policy::{Checker, Evidence, FirstOf, Lookup, Signature, Signatures, Verdict};
 use tokio::time::Instant;
 
-use super::{execute::Job, image::secrets, outcome::Problem};
+use super::{
+    job::{Job, secrets},
+    outcome::Problem,
+};
 use crate::images::registry;
 
 /// The waiting reason of a container whose image is refused.

@@ -7,7 +7,7 @@ use skep_agent_runtime::blocking::blocking;
 use skep_agent_storage::StorageError;
 use skep_api::Container;
 
-use super::{execute::Job, image};
+use super::{image, job::Job};
 
 /// Fills those that are not there yet. Their images are checked and pulled like those of containers.
 pub(super) async fn set_up(job: &Job) -> Result<(), StorageError> {

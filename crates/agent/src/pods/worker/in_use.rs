@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skep_agent_node::spec::label;
 use skep_agent_runtime::RunState;
 
-use super::{execute::Job, outcome::Problem};
+use super::{job::Job, outcome::Problem};
 
 /// Asks the engine for containers of the pod, whatever their cluster and node: the pod's own are gone by now.
 ///

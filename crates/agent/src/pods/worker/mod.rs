@@ -2,6 +2,7 @@
 
 mod build;
 mod connect;
+mod connector;
 mod devices;
 mod examine;
 mod execute;
@@ -11,6 +12,7 @@ mod image_policy;
 mod image_volumes;
 mod in_use;
 mod inbox;
+mod job;
 mod logs;
 mod name_files;
 mod news;
@@ -23,7 +25,7 @@ mod task;
 mod tokens;
 mod trouble;
 
-pub(crate) use connect::Connector;
-pub(crate) use execute::Executor;
+pub(crate) use connector::Connector;
 pub(crate) use inbox::Inbox;
+pub(crate) use job::Executor;
 pub(crate) use task::{Worker, WorkerHandles};

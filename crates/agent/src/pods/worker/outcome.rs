@@ -8,6 +8,9 @@ use crate::{
     pods::lifecycle::{Failure, Hook, Image, Observed, Run, VolumeState, Work},
 };
 
+/// What is seen; or what is seen nevertheless, and what failed.
+pub(super) type Done = Result<Vec<Seen>, (Vec<Seen>, Problem)>;
+
 /// Digits of the engine's ids.
 const ID_LENGTH: usize = 64;
 

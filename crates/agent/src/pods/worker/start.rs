@@ -12,9 +12,10 @@ use skep_agent_storage::{self as storage, Held};
 use super::{
     build, connect,
     examine::{examine, not_started},
-    execute::{Done, Job},
-    features, logs,
-    outcome::{Problem, Seen},
+    features,
+    job::Job,
+    logs,
+    outcome::{Done, Problem, Seen},
 };
 use crate::pods::lifecycle::{HOLDER, Run, VolumeState};
 

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use super::{
     examine,
-    execute::{Done, Job},
-    outcome::{Problem, Seen},
+    job::Job,
+    outcome::{Done, Problem, Seen},
 };
 use crate::pods::check;
 

@@ -22,8 +22,7 @@ use tokio::{
 };
 
 use super::{
-    Connector, Executor, Inbox, connect, examine, execute::Job, logs, outcome::Outcome, storage,
-    tokens::Tokens,
+    Connector, Executor, Inbox, connect, examine, job::Job, logs, outcome::Outcome, storage, tokens::Tokens,
 };
 use crate::{
     devices::Devices,

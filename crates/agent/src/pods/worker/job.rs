@@ -1,0 +1,140 @@
+//! The context in which a pod's action runs: the node's handles and a snapshot of the pod.
+
+use std::{
+    collections::BTreeMap,
+    net::Ipv4Addr,
+    sync::{Arc, atomic::AtomicBool},
+};
+
+use skep_agent_node::{
+    Events, Link, Machine, NodeIdentity, Note, Objects, PodAddresses,
+    config::AgentConfig,
+    spec::{Facts, Sources},
+    volumes::Volumes,
+};
+use skep_agent_runtime::{ImageInfo, Runtime};
+use skep_agent_storage::Storage;
+use skep_api::{Container, Secret};
+use tokio::sync::Semaphore;
+
+use super::{Connector, tokens::Tokens};
+use crate::{
+    devices::Devices,
+    images::Images,
+    network::Network,
+    pods::{
+        check::{self, Target},
+        lifecycle::{Desired, HOLDER, Namespaces},
+    },
+};
+
+/// The handles and node-wide limits with which a pod's actions are executed.
+pub(crate) struct Executor {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<NodeIdentity>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) volumes: Volumes,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) images: Arc<Images>,
+    pub(crate) exchange: skep_image_transfer::Node,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) connector: Arc<Connector>,
+    /// Limits how many containers are created and started concurrently.
+    pub(crate) starts: Semaphore,
+    /// Set if the engine may not lower OOM scores on this machine; trying again costs a failed start each time.
+    pub(crate) oom_score_refused: AtomicBool,
+}
+
+/// What an action needs to know besides itself.
+#[derive(Clone)]
+pub(super) struct Job {
+    pub(super) executor: Arc<Executor>,
+    pub(super) desired: Desired,
+    pub(super) address: Option<Ipv4Addr>,
+    /// The engine's id of the pod's holder.
+    pub(super) holder: Option<String>,
+    /// For the start of an ephemeral container: the namespaces that it joins.
+    pub(super) joins: Option<Namespaces>,
+    /// The sandbox of containers that are started now.
+    pub(super) sandbox: String,
+    /// Images that are there, by container.
+    pub(super) images: BTreeMap<String, ImageInfo>,
+    /// Volumes are there already and only need new contents.
+    pub(super) volumes_ready: bool,
+    pub(super) tokens: Arc<Tokens>,
+}
+
+impl Job {
+    /// The container of the pod by name.
+    pub(super) fn container(&self, name: &str) -> Option<&Container> {
+        self.desired
+            .containers()
+            .map(|(container, _)| container)
+            .find(|container| container.name == name)
+    }
+
+    /// Tells of something that happened to the pod.
+    pub(super) fn note(&self, container: &str, warning: bool, reason: &'static str, message: String) {
+        let container = if container == HOLDER { "" } else { container };
+        let note = Note {
+            container: container.to_owned(),
+            warning,
+            reason,
+            message,
+        };
+        self.executor.events.pod(&self.desired.pod, note);
+    }
+
+    /// Facts about the node that pods can refer to.
+    pub(super) fn facts(&self) -> Facts {
+        Facts {
+            node_name: self.executor.config.node_name.clone(),
+            host_ip: self.executor.addresses.host_ip(),
+            pod_address: self.address,
+            ipv6: self
+                .executor
+                .network
+                .ipv6_of(&self.desired.pod, &self.executor.machine.facts())
+                .unwrap_or_default(),
+            allocatable: self.executor.machine.facts().allocatable.clone(),
+            service_links: Vec::new(),
+        }
+    }
+
+    /// A container to ask.
+    pub(super) fn target(&self, container: &Container, id: &str) -> Target {
+        let network = match self.address {
+            _ if self.desired.pod.spec.host_network => {
+                check::Network::Node(self.executor.machine.subscribe())
+            }
+            Some(address) => {
+                check::Network::Pod(self.executor.network.primary().address(address).to_string())
+            }
+            None => check::Network::Pod(self.executor.addresses.host_ip()),
+        };
+        Target {
+            runtime: Arc::clone(&self.executor.runtime),
+            id: id.to_owned(),
+            network,
+            container: Arc::new(container.clone()),
+        }
+    }
+}
+
+pub(super) fn secrets(job: &Job) -> Vec<Arc<Secret>> {
+    let pod = &job.desired.pod;
+    let names = pod.spec.image_pull_secrets.iter();
+    names
+        .filter_map(|reference| {
+            job.executor
+                .objects
+                .secret(&pod.metadata.namespace, &reference.name)
+        })
+        .collect()
+}
