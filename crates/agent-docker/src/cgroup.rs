@@ -1,6 +1,6 @@
 //! The parent cgroup of a pod's containers. The engine places containers in one, but sets no limits on it and never removes it.
 //!
-//! It is a sibling of the engine's other containers, so that CPU weights compare: `/docker/skep_UID` with the cgroupfs driver,
+//! The cgroup is a sibling of the engine's other containers, so that CPU weights compare: `/docker/skep_UID` with the cgroupfs driver,
 //! `system-skep_UID.slice` with the systemd driver.
 
 use std::{

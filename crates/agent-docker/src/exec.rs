@@ -72,7 +72,7 @@ pub(super) enum Terminal {
 
 type Outputs = BoxStream<'static, Result<Output, RuntimeError>>;
 
-/// A process whose exit code is asked for when its output has ended.
+/// A process whose exit code is queried when its output has ended.
 pub(super) fn process(
     input: mpsc::Sender<ExecInput>,
     output: Outputs,

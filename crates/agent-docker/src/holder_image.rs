@@ -1,7 +1,7 @@
 //! Builds the image of the holder, the container that owns a pod's namespaces (Kubernetes' pause container), so that no
 //! registry is needed.
 //!
-//! It contains one static program that sleeps for ever. It ignores SIGCHLD, so that the kernel reaps the orphans of a pod
+//! The image contains one static program that sleeps for ever. The program ignores SIGCHLD, so that the kernel reaps the orphans of a pod
 //! with a shared PID namespace. As PID 1 it does not react to SIGTERM either: holders are stopped without a grace period.
 
 use bollard::{Docker as Client, body_full, query_parameters::CreateImageOptionsBuilder};

@@ -141,7 +141,7 @@ fn health_check(found: HealthConfig) -> HealthCheck {
     }
 }
 
-/// The list does not tell the user, nor what is run.
+/// The list lacks the image's user and command.
 fn from_summary(found: ImageSummary) -> ImageInfo {
     ImageInfo {
         id: found.id,

@@ -51,7 +51,7 @@ pub struct Docker {
     holder_image: Mutex<()>,
     /// Ids of the containers that were paused through this adapter.
     paused: std::sync::Mutex<BTreeSet<String>>,
-    /// The engine's data directory, as it last said.
+    /// The engine's data directory, as last reported.
     root: std::sync::Mutex<Option<PathBuf>>,
 }
 

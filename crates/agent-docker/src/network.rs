@@ -15,7 +15,7 @@ use super::error;
 /// The longest name of a network interface.
 const INTERFACE_NAME_MAX: usize = 15;
 
-/// What the engine says of a container that is on other networks, or on none.
+/// The engine's error for a container that is on other networks, or on none.
 const NOT_ON_IT: &str = "is not connected to";
 
 /// Takes a container off a network.

@@ -115,7 +115,7 @@ impl EngineStorage for Docker {
         let id = self.create_idle(image, Vec::new()).await?;
         let export = client.export_container(&id).map_err(io::Error::other).boxed();
         let export = SyncIoBridge::new(StreamReader::new(export));
-        // It writes nothing outside the directory, makes no devices, and drops setuid bits.
+        // Unpacking writes nothing outside the directory, makes no devices, and drops setuid bits.
         let unpacked = spawn_blocking(move || {
             let mut archive = tar::Archive::new(export);
             archive.set_preserve_ownerships(true);

@@ -100,7 +100,7 @@ pub(super) fn choose(wanted: &NodeIp, all: &Interfaces, hints: &Hints) -> Result
     }
 }
 
-/// It has the addresses that the agent itself has set for its pods.
+/// The interface has the addresses that the agent itself has set for its pods.
 const LOOPBACK: &str = "lo";
 
 /// True for the bridges of engines and hypervisors, whose addresses other machines cannot reach.

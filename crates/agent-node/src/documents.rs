@@ -4,7 +4,7 @@
 use serde_json::Value;
 use skep_api::{Object, ObjectKey, Struct, convert};
 
-/// What a message of a server brings.
+/// The contents of a server's message.
 pub struct Documents {
     /// The documents that were decoded.
     pub objects: Vec<Object>,

@@ -1,4 +1,4 @@
-//! What the node's tasks contribute to its conditions: resource pressures, engine errors, reasons to start no pods.
+//! The inputs of the node's conditions: resource pressures, engine errors, reasons to start no pods.
 
 use std::{collections::BTreeMap, sync::Mutex};
 
@@ -55,7 +55,7 @@ impl NodeHealth {
         });
     }
 
-    /// Sets the cluster's settings that the node has followed, and what keeps it from IPv6; true if that is news.
+    /// Sets the cluster's settings that the node has followed, and the reason why it has no IPv6; true if they have changed.
     pub fn set_ipv6(&self, prefix: Option<Ipv6Prefix>, ipv6_only: bool, obstacle: &str) -> bool {
         let ipv6 = prefix.map(|prefix| prefix.to_string()).unwrap_or_default();
         self.change_tunnels(|known| Tunnels {

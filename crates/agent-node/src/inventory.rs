@@ -1,4 +1,4 @@
-//! The running containers, kept from the engine's lists and events: a reading asks the engine only about what has changed.
+//! The running containers, kept from the engine's lists and events: a reading inspects only the containers that have changed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

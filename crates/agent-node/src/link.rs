@@ -78,9 +78,9 @@ pub enum Answer {
     /// None: the server could not be reached.
     #[default]
     None,
-    /// It cannot answer at the moment.
+    /// The server cannot answer at the moment.
     Later,
-    /// It does not accept this machine as the node, or no longer.
+    /// The server does not accept this machine as the node, or no longer.
     Refused,
 }
 

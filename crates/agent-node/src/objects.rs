@@ -27,7 +27,7 @@ struct Tables {
     policy_inputs: Arc<PolicyInputs>,
 }
 
-/// What decides whether and how a container may start: image policies, namespaces, scan reports and runtime classes.
+/// The objects that decide whether and how a container may start: image policies, namespaces, scan reports and runtime classes.
 pub type PolicyInputs = BTreeMap<(Kind, ObjectKey), Arc<Object>>;
 
 /// True for the kinds of [`PolicyInputs`].

@@ -33,9 +33,9 @@ struct State {
     unsent: BTreeSet<String>,
     node: Option<Struct>,
     node_unsent: bool,
-    /// The revision of the network's rules here, where it was not told yet.
+    /// The revision of the node's network rules, if not reported yet.
     network: Option<u64>,
-    /// Requests for Ingresses that were not told yet.
+    /// Requests for Ingresses that were not reported yet.
     traffic: BTreeMap<Route, Answered>,
     /// Unsent reports by the name of their volume, and whether they are about a copy.
     volumes: BTreeMap<(String, bool), VolumeReport>,
@@ -102,7 +102,7 @@ impl Outbox {
         self.changed.notify_one();
     }
 
-    /// Tells that the node's rules are those of this revision.
+    /// Reports that the node's rules are those of this revision.
     pub fn network_applied(&self, revision: u64) {
         self.lock().network = Some(revision);
         self.changed.notify_one();
@@ -154,7 +154,7 @@ impl Outbox {
         let State { pods, unsent, .. } = &mut *state;
         unsent.extend(pods.keys().cloned());
         state.node_unsent = state.node.is_some();
-        // A new snapshot comes first: its revision is told once the rules are of it.
+        // A new snapshot comes first: its revision is reported once the rules match it.
         state.network = None;
         while let Some((_, events)) = state.unconfirmed.pop_back() {
             for event in events.into_iter().rev() {

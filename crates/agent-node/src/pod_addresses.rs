@@ -38,9 +38,9 @@ pub enum Bridge {
     /// Nobody has tried to set it up yet.
     #[default]
     Untried,
-    /// It is as wanted.
+    /// The bridge exists as configured.
     Ready,
-    /// It is not there, and why.
+    /// The bridge is missing, for this reason.
     Failed(String),
     /// There is none: the agent connects pods itself.
     Replaced,
@@ -116,7 +116,7 @@ impl PodAddresses {
         address.map(|address| address.to_string()).unwrap_or_default()
     }
 
-    /// Whether the bridge is as wanted; true where that is news.
+    /// Sets the bridge's state; true if it has changed.
     pub fn set_bridge(&self, bridge: &Bridge) -> bool {
         let is_news = std::mem::replace(&mut self.net().bridge, bridge.clone()) != *bridge;
         if is_news {

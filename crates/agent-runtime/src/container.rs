@@ -74,20 +74,20 @@ pub struct ContainerEvent {
     pub id: ContainerId,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// What happened.
+    /// The kind of event.
     pub kind: ContainerEventKind,
 }
 
 /// The type of a container event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContainerEventKind {
-    /// It was started.
+    /// The container was started.
     Started,
-    /// It exited.
+    /// The container exited.
     Died,
     /// The kernel killed it or one of its processes for lack of memory.
     OutOfMemory,
-    /// It was removed.
+    /// The container was removed.
     Removed,
 }
 
@@ -96,7 +96,7 @@ pub enum ContainerEventKind {
 pub struct Activity {
     /// The container's labels.
     pub labels: BTreeMap<String, String>,
-    /// What happened.
+    /// The kind of event.
     pub kind: ActivityKind,
 }
 

@@ -126,7 +126,7 @@ async fn extract(empty: &Path, archive: impl Stream<Item = Result<Vec<u8>>>, opt
     let mut input = child.stdin.take().expect("it is piped");
     let mut archive = stream::iter([Ok(head)]).chain(&mut rest);
     let received = async move {
-        // If tar stops reading, its own message says why.
+        // If tar stops reading, its own message has the reason.
         while let Some(chunk) = archive.next().await
             && input.write_all(&chunk?).await.is_ok()
         {}
@@ -155,7 +155,7 @@ fn packer(data: &Path, selection: Selection<'_>, archive: Stdio) -> Result<Child
 /// Waits for the end of a [`packer`], which reads all its input before it writes.
 async fn packed(mut child: Child, selection: Selection<'_>) -> Result<()> {
     if let (Selection::Changed(unchanged), Some(mut input)) = (selection, child.stdin.take()) {
-        // If tar has ended, its own message says why.
+        // If tar has ended, its own message has the reason.
         drop(input.write_all(unchanged.lines()).await);
     }
     match child.wait_with_output().await {

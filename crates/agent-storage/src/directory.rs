@@ -137,7 +137,7 @@ impl Directory {
         } else if path.is_empty() {
             Opened::plain(self.data_dir.join(super::DIRECTORY))
         } else {
-            // It is not created: its disk may only be unmounted.
+            // The path is not created: its disk may only be unmounted.
             fs::metadata(path).at("find the class's path", Path::new(path))?;
             Opened::plain(path)
         };

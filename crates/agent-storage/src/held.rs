@@ -41,7 +41,7 @@ pub async fn hold(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<Held> {
     Ok(Held { uses, _locks: locks })
 }
 
-/// Adapts the mounts of a new container to its persistent volumes, and fills empty ones from its image where asked.
+/// Adapts the mounts of a new container to its persistent volumes, and fills empty ones from its image if requested.
 pub async fn complete(
     storage: &Storage,
     held: &Held,

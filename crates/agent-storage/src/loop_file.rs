@@ -122,7 +122,7 @@ pub(super) fn reserve(image: &Path, bytes: u64) -> Result<()> {
     posix_fallocate(&file, 0, i64::try_from(bytes).unwrap_or(i64::MAX)).at("reserve room for", image)
 }
 
-/// The file's length does not tell whether the file system in it has grown.
+/// The file's length does not show whether the file system in it has grown.
 fn record(image: &Path, bytes: u64) -> Result<()> {
     let path = image.with_extension("size");
     fs::write(&path, bytes.to_string()).at("write", &path)

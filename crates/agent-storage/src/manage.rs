@@ -20,7 +20,7 @@ use super::{
 /// The longest error that is reported.
 const ERROR_BYTES_MAX: usize = 1024;
 
-/// Does what the volume's status asks for, and reports the result. True if there is nothing left to do or to report.
+/// Reconciles the volume with its status, and reports the result. True if there is nothing left to do or to report.
 pub(super) async fn manage(storage: &Arc<Storage>, volume: &PersistentVolume) -> bool {
     let _alone = storage.lock(id(volume)).await;
     let mut status = PersistentVolumeStatus {

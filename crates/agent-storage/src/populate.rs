@@ -47,12 +47,12 @@ pub(super) async fn commit(
     blocking(move || filled.and_then(|()| draft.commit())).await
 }
 
-/// True while a new Docker volume waits for its backup. That it exists in the engine does not tell.
+/// True while a new Docker volume waits for its backup. Its existence in the engine does not prove that it is filled.
 pub(super) fn is_awaited(storage: &Storage, volume: &PersistentVolume) -> bool {
     volume.metadata.annotations.contains_key(FROM_BACKUP) && !mark(storage, volume).exists()
 }
 
-/// Once the volume's status says that it is filled.
+/// Called once the volume's status records that it is filled.
 pub(super) fn remove_mark(storage: &Storage, volume: &PersistentVolume) {
     // Most volumes have none.
     drop(fs::remove_file(mark(storage, volume)));

@@ -15,7 +15,7 @@ const RETRY_MAX: Duration = Duration::from_secs(15);
 /// A failing copy pauses pods each time.
 const RETRY_PENDING_MAX: Duration = Duration::from_secs(300);
 
-/// How often the engine is asked for its volumes: `docker volume prune` removes those without a container.
+/// How often the engine's volumes are checked: `docker volume prune` removes those without a container.
 const RECHECK_EVERY: Duration = Duration::from_secs(60);
 
 /// The most volumes worked on concurrently.

@@ -24,7 +24,7 @@ use tokio_util::io::{StreamReader, SyncIoBridge};
 
 use super::{BLOCK_BYTES, CHUNK_BYTES, QUEUE_MAX, Root, at, check_depth, root::path_of};
 
-/// Where a copy goes. The archive has no say in that.
+/// The destination of a copy, which the archive cannot change.
 #[derive(Debug)]
 pub struct Destination {
     /// Where `path` is resolved.

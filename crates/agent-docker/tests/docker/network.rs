@@ -219,7 +219,7 @@ async fn a_container_leaves_its_bridge_and_runs_on() {
     let before = engine.container(&id).await;
     assert_eq!(before.network, ContainerNetwork::Engine(network.name.clone()));
     for _ in 0..2 {
-        // What has left already is as good.
+        // Leaving is idempotent.
         let left = engine.docker.leave_network(&network.name, &id).await;
         left.expect("it leaves");
     }

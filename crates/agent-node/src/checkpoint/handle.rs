@@ -35,7 +35,7 @@ struct State {
     names: BTreeSet<String>,
     /// True once a server has sent all objects; everything else is deleted then.
     is_told: bool,
-    /// While all that the network depends on is told anew: what was named so far.
+    /// During a snapshot of the network facts: the keys received so far.
     facts: Option<BTreeSet<String>>,
     /// See [`Saved::mesh`].
     mesh: Vec<u8>,
@@ -112,12 +112,12 @@ impl Checkpoint {
         self.change(|state| state.remove(&named(kind, &key.namespace, &key.name)));
     }
 
-    /// All that the network depends on is told anew from now on.
+    /// Begins a snapshot of the network facts.
     pub fn begin_facts(&self) {
         self.lock().facts = Some(BTreeSet::new());
     }
 
-    /// What the network depends on is new or has changed. It waits for [`Checkpoint::keep_facts`]: other nodes change it all the time.
+    /// Records a new or changed network fact. The write waits for [`Checkpoint::keep_facts`]: other nodes change facts all the time.
     pub fn put_fact(&self, object: &Object) {
         let mut state = self.lock();
         let name = fact_name(object.kind(), &object.key());
@@ -132,7 +132,7 @@ impl Checkpoint {
         self.lock().remove(&fact_name(kind, key));
     }
 
-    /// All is told: what was not named is gone.
+    /// Ends the snapshot, and removes the facts that were not in it.
     pub fn end_facts(&self) {
         let mut state = self.lock();
         let Some(facts) = state.facts.take() else { return };

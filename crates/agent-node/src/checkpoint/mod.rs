@@ -1,6 +1,6 @@
 //! The checkpoint: the node's assignments on disk, from which pods are started after a reboot if no server can be reached.
 //!
-//! It is encrypted with a key of this node. As a mere copy, it can be lost: if it is damaged, it is set aside and filled
+//! The checkpoint is encrypted with a key of this node. As a mere copy, it can be lost: if it is damaged, it is set aside and filled
 //! again by the next session, and nothing is deleted meanwhile.
 
 mod attempts;

@@ -27,9 +27,9 @@ pub struct Saved {
     pub owner: Option<Owner>,
     /// The Node, config maps, secrets, and pods with their last reported status.
     pub objects: Vec<Object>,
-    /// What the pods' network depends on.
+    /// The network facts: the objects on which the pod network depends.
     pub facts: Vec<Object>,
-    /// The network's settings; `None` for a node that has not heard of any.
+    /// The network's settings; `None` for a node that has not received any.
     pub settings: Option<NetworkSettings>,
     /// The keys and certificates for mutual TLS between workloads, as JSON.
     pub mesh: Vec<u8>,
@@ -113,7 +113,7 @@ pub(super) const MESH: &str = "WorkloadCertificates";
 
 const FACT: &str = "Fact/";
 
-/// What the pods' network depends on, wrapped: releases that know nothing of it must not take a pod of another node for one of theirs.
+/// A network fact, wrapped: releases that know nothing of it must not take a pod of another node for one of theirs.
 #[derive(Serialize, Deserialize)]
 struct Fact<T> {
     fact: T,

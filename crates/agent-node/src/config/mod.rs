@@ -45,7 +45,7 @@ pub struct AgentConfig {
     pub taints: Vec<Taint>,
     /// The address at which other nodes reach this one.
     pub node_ip: NodeIp,
-    /// Who connects pods.
+    /// The provider of the pod network.
     pub pod_network: PodNetwork,
     /// Where the node serves Ingresses, which it can where the agent connects pods.
     pub ingress: Option<IngressConfig>,
@@ -171,7 +171,7 @@ pub enum NodeIp {
     Interface(String),
 }
 
-/// Who connects pods.
+/// The provider of the pod network.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PodNetwork {
     /// The agent, with Services, policies and the names of the cluster.

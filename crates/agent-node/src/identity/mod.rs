@@ -37,7 +37,7 @@ pub struct NodeIdentity {
     state: Mutex<State>,
 }
 
-/// What has changed since the agent's start.
+/// The changes since the agent's start.
 #[derive(Debug, Default)]
 struct State {
     /// True once a server has confirmed the cluster.

@@ -1,4 +1,4 @@
-//! Where names are looked up. There is no cluster DNS: ClusterFirst looks where the node looks.
+//! A pod's DNS configuration. There is no cluster DNS: ClusterFirst uses the node's name servers.
 
 use std::net::IpAddr;
 
@@ -17,7 +17,7 @@ pub struct Dns {
     pub options: Vec<String>,
 }
 
-/// Where systemd-resolved writes the name servers that it asks itself; `/etc/resolv.conf` then names only its own, which cannot
+/// Where systemd-resolved writes its upstream name servers; `/etc/resolv.conf` then names only its own, which cannot
 /// be reached from a pod's network.
 const RESOLVED: &str = "/run/systemd/resolve/resolv.conf";
 const RESOLVED_STUB: &str = "127.0.0.53";
@@ -66,7 +66,7 @@ pub(super) fn check(pod: &Pod) -> Result<(), SpecError> {
     })
 }
 
-/// In the engine's terms; empty lists leave the choice to the engine, which looks where the node looks.
+/// In the engine's terms; empty lists leave the choice to the engine, which uses the node's configuration.
 pub(super) fn for_pod(pod: &Pod, node: &Dns) -> (Vec<String>, Vec<String>, Vec<String>) {
     let nothing = PodDnsConfig::default();
     let config = pod.spec.dns_config.as_deref().unwrap_or(&nothing);

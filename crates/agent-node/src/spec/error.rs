@@ -3,7 +3,7 @@
 /// Why a container cannot be made as the pod wants it. Status reason: `CreateContainerConfigError`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
-    /// It must not run as root, and would or might.
+    /// The container must not run as root, and would or might.
     #[error(transparent)]
     RunAsNonRoot(#[from] RunAsNonRootError),
     /// The pod shares namespaces, and its holder is missing.
@@ -54,7 +54,7 @@ pub enum RunAsNonRootError {
         /// The container's name.
         container: String,
     },
-    /// The pod itself asks for root.
+    /// The pod itself requests root.
     #[error("container's runAsUser breaks non-root policy (pod: \"{pod}\", container: {container})")]
     RunAsRoot {
         /// `{name}_{namespace}({uid})`

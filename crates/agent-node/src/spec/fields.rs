@@ -9,10 +9,10 @@ use super::Facts;
 /// Why a field has no text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FieldError {
-    /// There is no such field to ask for.
+    /// The downward API has no such field.
     #[error("unsupported fieldPath: {0}")]
     Path(String),
-    /// There is no such resource to ask for.
+    /// The downward API has no such resource.
     #[error("unsupported container resource: {0}")]
     Resource(String),
     /// The pod has no such container.

@@ -1,7 +1,7 @@
 //! The gate: the program that a container begins with. It executes the container's command once the pod is connected.
 //!
 //! The engine has no step between making a network namespace and starting the process in it, so the process itself waits. Where the
-//! command cannot be executed, the gate says why in the file for the container's last words.
+//! command cannot be executed, the gate writes the reason as the container's termination message.
 
 use std::path::Path;
 
@@ -10,14 +10,14 @@ use skep_agent_runtime::{ContainerSpec, ImageInfo, Mount};
 /// Where containers see it. What is mounted below `/dev` leaves nothing in their own files.
 const GATE: &str = "/dev/skep-gate";
 
-/// What its line begins with where it cannot execute the command.
+/// The prefix of the gate's message if it cannot execute the command.
 const REFUSAL: &str = "skep-gate: ";
 
 /// Has the container begin with the gate. `last_words` is the file that it may write to; empty for none.
 pub(super) fn put_before(spec: &mut ContainerSpec, last_words: &str, gate: &Path, image: &ImageInfo) {
     let command = command(spec, image);
     if command.is_empty() {
-        // The engine refuses it, and says so.
+        // The engine refuses such a container with its own error.
         return;
     }
     spec.entrypoint = vec![GATE.to_owned(), last_words.to_owned()];
@@ -35,7 +35,7 @@ pub fn refusal(last_words: &str) -> Option<&str> {
     last_words.strip_prefix(REFUSAL).map(str::trim)
 }
 
-/// What the container runs, by the engine's rules: an entry point of the pod's replaces the image's command as well.
+/// The container's command line, by the engine's rules: an entry point of the pod's replaces the image's command as well.
 fn command(spec: &ContainerSpec, image: &ImageInfo) -> Vec<String> {
     let (program, arguments) = match (&spec.entrypoint[..], &spec.command[..]) {
         ([], []) => (&image.entrypoint[..], &image.command[..]),

@@ -9,7 +9,7 @@ use super::{ContainerKind, Inputs, SpecError, container_name, labels, network, s
 
 /// The last to be killed when memory runs out, as Kubernetes' own.
 const HOLDER_OOM_SCORE_ADJ: i64 = -998;
-/// It writes nothing.
+/// The holder writes nothing.
 const HOLDER_LOG_BYTES: u64 = 64 * 1024;
 
 /// The holder of a pod. Of the inputs it takes `cluster`, `node`, `attempt`, `network`, `address`, `dns` and `own`.

@@ -1,4 +1,4 @@
-//! What a container's spec is made from besides the pod.
+//! The inputs of a container's spec besides the pod.
 
 use std::{fmt, net::Ipv4Addr, path::Path};
 
@@ -7,7 +7,7 @@ use skep_net_plan::names::ResolvConf;
 
 use super::Dns;
 
-/// Everything about one run of a container that the pod does not say.
+/// Everything about one run of a container that is not in the pod's spec.
 #[derive(Clone, Debug)]
 pub struct Inputs<'a> {
     /// The cluster's id.
@@ -32,7 +32,7 @@ pub struct Inputs<'a> {
     pub holder: Option<&'a str>,
     /// Text of the Localhost seccomp profile that [`super::localhost_profile`] names.
     pub seccomp_profile: Option<&'a str>,
-    /// Where the node looks names up.
+    /// The node's DNS configuration.
     pub dns: &'a Dns,
     /// Where the agent connects the pod: what takes the place of `network` and `dns`.
     pub own: Option<OwnNetwork<'a>>,
@@ -44,18 +44,18 @@ pub struct Inputs<'a> {
     pub log_bytes_max: u64,
 }
 
-/// What a pod that the agent connects itself begins with.
+/// The network inputs of a pod that the agent connects itself.
 #[derive(Clone, Copy, Debug)]
 pub struct OwnNetwork<'a> {
     /// The gate's file on the node: the program that holds commands back until their pod is connected.
     pub gate: &'a Path,
-    /// Where the pod looks names up.
+    /// The pod's DNS configuration.
     pub dns: &'a ResolvConf,
-    /// What the names of the cluster's services end with.
+    /// The cluster domain: the suffix of the names of Services.
     pub domain: &'a str,
 }
 
-/// What a container is given by the piece: devices, and CPUs of its own.
+/// The devices and exclusive CPUs allocated to a container.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grant {
     /// Device files of the node.
@@ -66,13 +66,13 @@ pub struct Grant {
     pub cpus: String,
     /// Nobody else runs on these CPUs.
     pub own_cpus: bool,
-    /// Variables that tell the container what it has.
+    /// Environment variables that name the allocated devices.
     pub env: Vec<(String, String)>,
-    /// What the whole pod has, to find it again by; empty for nothing.
+    /// The whole pod's allocation, from which it can be recovered; empty if it has none.
     pub label: String,
 }
 
-/// What a container is to its pod. Written as `init`, `app`, `holder`, `ephemeral`.
+/// A container's role in its pod. Written as `init`, `app`, `holder`, `ephemeral`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ContainerKind {
     /// Runs to its end before the others start.

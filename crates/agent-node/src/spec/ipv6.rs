@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use skep_api::{Ipv6Prefix, PrimaryFamily};
 
-/// What a pod has of IPv6; the default is nothing.
+/// A pod's IPv6 configuration; by default it has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PodIpv6 {
     /// `None` for a pod with IPv4 only.

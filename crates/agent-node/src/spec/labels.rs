@@ -65,7 +65,7 @@ pub struct ContainerLabels {
     pub grace_seconds: i64,
     /// The container's name within the pod; empty for a holder.
     pub container_name: String,
-    /// What it is to its pod.
+    /// The container's role in its pod.
     pub kind: ContainerKind,
     /// How often it was started before.
     pub attempt: u32,

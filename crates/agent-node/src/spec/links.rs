@@ -2,7 +2,7 @@
 
 use skep_api::{Protocol, Service};
 
-/// Those of one service; none for a service without a virtual IP or ports.
+/// The variables of one service; none for a service without a virtual IP or ports.
 pub fn service_links(service: &Service) -> Vec<(String, String)> {
     let spec = &service.spec;
     let ip = &service.spec.cluster_ip;

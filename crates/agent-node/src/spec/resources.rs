@@ -16,7 +16,7 @@ pub fn qos_class(pod: &Pod) -> QosClass {
     pod.spec.qos_class()
 }
 
-/// What a container needs and may use: what is stated for the pod as a whole holds for its only container, and a limit of the
+/// A container's requests and limits: pod-level resources hold for its only container, and a limit of the
 /// pod holds for each container that has none of its own.
 pub(super) fn effective(pod: &Pod, container: &Container) -> ResourceRequirements {
     let mut resources = container.resources.clone();
@@ -59,7 +59,7 @@ pub fn pod_cgroup(pod: &Pod) -> Option<CgroupSpec> {
     })
 }
 
-/// Who is killed first when the node's memory runs out, -1000 to 1000: the more memory a burstable container asks for,
+/// The OOM score adjustment, -1000 to 1000: the more memory a burstable container requests,
 /// the later it goes.
 pub fn oom_score_adj(pod: &Pod, container: &Container, node_memory_bytes: i64) -> i64 {
     match qos_class(pod) {

@@ -1,4 +1,4 @@
-//! What a container's processes may do, in the engine's terms.
+//! A container's security context, in the engine's terms.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ pub fn localhost_profile<'a>(pod: &'a Pod, container: &'a Container) -> Option<&
         .map(|profile| profile.localhost_profile.as_str())
 }
 
-/// Security options of the engine. A privileged container has no seccomp filter whatever it asks for, as everywhere.
+/// Security options of the engine. A privileged container has no seccomp filter whatever it requests, as everywhere.
 pub(super) fn options(
     pod: &Pod,
     container: &Container,

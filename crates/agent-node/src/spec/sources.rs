@@ -1,4 +1,4 @@
-//! What a pod's containers and volumes are filled from.
+//! The sources of a pod's environment variables and volume contents.
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -19,7 +19,7 @@ pub trait Sources: Send + Sync {
     }
 }
 
-/// What a pod may ask of its node.
+/// Facts about the node that a pod can refer to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Facts {
     /// The node's name.
@@ -30,7 +30,7 @@ pub struct Facts {
     pub pod_address: Option<Ipv4Addr>,
     /// The second addresses of both.
     pub ipv6: super::PodIpv6,
-    /// What a container without limits may use at most.
+    /// The node's allocatable resources: the maximum for a container without limits.
     pub allocatable: ResourceList,
     /// Variables with the addresses of the services of the pod's namespace.
     pub service_links: Vec<(String, String)>,

@@ -1,4 +1,4 @@
-//! What the engine writes for a container that it connects to nothing, as the agent does that.
+//! Host name and DNS settings for a container that the agent, not the engine, connects.
 
 use std::net::Ipv4Addr;
 
@@ -11,7 +11,7 @@ use super::{OwnNetwork, SpecError, names::hostname};
 /// Longest host name the kernel takes.
 const HOSTNAME_MAX: usize = 64;
 
-/// Says where names are looked up, and what the pod is called.
+/// Sets the pod's DNS configuration and host name.
 pub(super) fn apply(
     spec: &mut ContainerSpec,
     pod: &Pod,

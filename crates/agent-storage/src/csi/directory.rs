@@ -57,7 +57,7 @@ fn share(root: &Path) -> Result<()> {
         mount(source, root, None::<&str>, flags | MsFlags::MS_REC, None::<&str>)
             .at("share the mounts of", root)
     };
-    // Of two mounts at one path, Docker looks at the lower one.
+    // Of two mounts at one path, Docker checks the lower one.
     if !is_mount_point(root)? {
         at(Some(root), MsFlags::MS_BIND)?;
     }

@@ -33,7 +33,7 @@ use super::{
     users::{self, Use},
 };
 
-/// The registered drivers, and the volumes that they have been asked for.
+/// The registered drivers, and the volumes requested from them.
 pub struct Csi {
     state: Mutex<State>,
     is_active: SetOnce<()>,

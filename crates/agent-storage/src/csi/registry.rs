@@ -106,7 +106,7 @@ async fn register(storage: &Storage, registrar: &Socket) -> bool {
                 info.name.escape_debug().to_string()
             );
             storage.events.node(true, "FailedRegistration", message);
-            // A registrar exits when it hears this.
+            // A registrar exits on this reply.
             drop(
                 registrar
                     .notify(Registration {

@@ -1,4 +1,4 @@
-//! Looks after published volumes: expands, republishes and measures them, and releases those of pods that have ended.
+//! Maintains published volumes: expands, republishes and measures them, and releases those of pods that have ended.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

@@ -113,7 +113,7 @@ impl Wanted {
         is_wanted && !self.is_block() && !abilities.has(ability::MOUNT_GROUP)
     }
 
-    /// The volume's attributes, with the pod's identity and tokens if the driver asks for them.
+    /// The volume's attributes, with the pod's identity and tokens if the driver requests them.
     pub(super) async fn context_for_pod(&self, storage: &Storage) -> Result<Map> {
         let meta = &self.pod.metadata;
         let mut context = self.source.volume_attributes.clone();

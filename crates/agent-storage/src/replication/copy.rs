@@ -1,4 +1,4 @@
-//! The task of one copy: observes, asks `skep-volume-replication` for the next step, reports, and acts.
+//! The task of one copy: observes, gets the next step from `skep-volume-replication`, reports, and acts.
 
 use std::{
     collections::BTreeMap,
@@ -24,7 +24,7 @@ const PRIMARY_TIMEOUT: Duration = Duration::from_secs(8);
 const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(8);
 
-/// How often a copy at rest looks for a new address, and for missing files.
+/// How often a copy at rest checks for a new address, and for missing files.
 const RECHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// So many connections that DRBD has ended itself count as an error.
@@ -48,7 +48,7 @@ pub(super) struct LocalCopy {
     reported: Option<(Instant, Report)>,
 }
 
-/// When to look again, unless the record or the device changes.
+/// When to poll again, unless the record or the device changes.
 enum Next {
     After(Duration),
     Never,

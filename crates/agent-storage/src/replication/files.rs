@@ -22,7 +22,7 @@ const EPOCH: &str = "epoch.json";
 /// The epoch is overwritten in place, within one sector.
 const EPOCH_BYTES: usize = 128;
 
-/// What a new image holds.
+/// The content of a new image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
     /// The volume's file system.

@@ -33,7 +33,7 @@ use super::{
     size_bytes,
 };
 
-/// How often the devices are looked at, while there are any. A primary that has lost its peer stays frozen for up to this much longer.
+/// How often the devices are polled, while there are any. A primary that has lost its peer stays frozen for up to this much longer.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// The handles used by the copies.
@@ -97,7 +97,7 @@ pub(super) fn grow(directory: &Directory, volume: &PersistentVolume) -> Result<b
     let is_grown =
         || drbd::device_bytes(slot).map(|bytes| bytes >= loop_file::image_bytes(size_bytes(volume)));
     let fsfreeze = |option| run(command("fsfreeze").arg(option).arg(&mounted.path));
-    // It fails unless a killed agent has left the file system frozen.
+    // Thawing fails unless a killed agent has left the file system frozen.
     drop(fsfreeze("--unfreeze"));
     if !is_grown()? {
         // `resize` waits for writes in flight, with a lock that `resume-io` needs. If the peer died now, the volume would never go on.
@@ -105,7 +105,7 @@ pub(super) fn grow(directory: &Directory, volume: &PersistentVolume) -> Result<b
         let resized = drbd::resize(slot);
         fsfreeze("--unfreeze").and(resized)?;
     }
-    // DRBD asks the peer for its size, and grows once it has the answer.
+    // DRBD requests the peer's size, and grows once it has the answer.
     if !is_grown()? {
         return Ok(false);
     }

@@ -107,7 +107,7 @@ impl Slot {
         self.write("connection", &serde_json::to_string(connection).expect("texts"))
     }
 
-    /// Sets whether the helper tells DRBD that the peer is fenced. It may only while the device has no connection to lose.
+    /// Sets whether the helper reports to DRBD that the peer is fenced. It may only while the device has no connection to lose.
     pub(super) fn set_alone(self, is_alone: bool) -> Result<()> {
         if is_alone {
             self.write("alone", "")

@@ -65,7 +65,7 @@ impl ProcessTable {
         container: &Container,
     ) -> Option<(Vec<Process>, Vec<Socket>)> {
         let first = self.entries.get(&pid)?;
-        // The engine names the source of /etc/hostname after the container, which tells an escape from a reused pid.
+        // The engine names the source of /etc/hostname after the container, which distinguishes an escape from a reused pid.
         let has_mounts = || {
             fs::read_to_string(first.directory.join("mountinfo"))
                 .is_ok_and(|text| text.contains(&format!("{id}/hostname ")))

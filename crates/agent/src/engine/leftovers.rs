@@ -1,6 +1,6 @@
-//! What earlier clusters of this machine, and other ways to connect pods, have left in the engine: networks in the way of this
+//! Leftovers in the engine from earlier clusters and other network modes: networks that conflict with this
 //! node's, and containers that run on.
-//! Containers are never ended without being asked.
+//! Containers are never ended unless the operator requests it.
 
 use std::{
     collections::BTreeSet,
@@ -75,7 +75,7 @@ pub(crate) async fn ensure_network(leftovers: &Leftovers, wanted: &Network) -> R
     leftovers.runtime.ensure_network(wanted).await
 }
 
-/// What can be done about a network that has the node's addresses.
+/// The remedy for a network that has the node's addresses.
 enum Remedy {
     /// Nothing: it is not skep's, or differs too much.
     Refuse,
@@ -127,7 +127,7 @@ async fn remedy(
     })
 }
 
-/// What there is of this node's addresses besides its pods, where the agent connects those itself.
+/// Other users of this node's pod addresses, if the agent connects pods itself.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Left {
     /// Addresses of containers that are no pods of this node.
@@ -136,11 +136,11 @@ pub(crate) struct Left {
     pub(crate) bridges: bool,
 }
 
-/// Makes way for pods that the agent connects itself, with addresses of this block: removes bridges for pods that no container is
+/// Clears conflicts for pods that the agent connects itself, with addresses of this block: removes bridges for pods that no container is
 /// on.
 ///
 /// # Errors
-/// Where somebody else has the addresses, in words that say what to do.
+/// If the addresses are in use; the message names the remedy.
 pub(crate) async fn make_way(leftovers: &Leftovers, block: &str) -> Result<Left, RuntimeError> {
     let mut left = Left::default();
     for network in leftovers.runtime.networks_at(block).await? {

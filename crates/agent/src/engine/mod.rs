@@ -38,7 +38,7 @@ pub(crate) struct EngineWatch {
     pub(crate) leftovers: Arc<Leftovers>,
 }
 
-/// News from the engine.
+/// An update from the engine.
 #[derive(Debug)]
 pub(crate) enum EngineUpdate {
     /// The engine answers again. A list follows.

@@ -139,7 +139,7 @@ impl Evictor {
             if since.elapsed() < TERMINATION_TIMEOUT && self.is_there(&uid, &running).await {
                 return Ok(None);
             }
-            // The released resources may not be visible yet: the next measurement tells.
+            // The released resources may not be visible yet: the next measurement shows them.
             self.going = None;
             return Ok(None);
         }

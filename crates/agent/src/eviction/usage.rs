@@ -13,7 +13,7 @@ use skep_api::{Pod, ResourceRequirements};
 
 use super::rank::{ContainerUse, PodUse};
 
-/// What is on the disk of a signal.
+/// The data that shares the file system of a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct OnDisk {
     /// Writable layers and logs of containers.

@@ -28,7 +28,7 @@ const REQUEST_BYTES_MAX: usize = 512 << 10;
 /// A line's share of a request, besides its text.
 const LINE_OVERHEAD_BYTES: usize = 48;
 
-/// Longer than a server takes to give up on a receiver.
+/// Longer than a server's timeout for a receiver.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Between the readers and the requests.

@@ -74,7 +74,7 @@ impl Membership {
         &self.servers
     }
 
-    /// Asks for servers on the link of the address `from`. True if one answers at an unknown address, which is dialled next.
+    /// Discovers servers on the link of the address `from`. True if one answers at an unknown address, which is dialled next.
     pub(crate) async fn search(&self, cluster_id: &str, from: Option<IpAddr>) -> bool {
         let found = self.wire.search(cluster_id, &self.servers.all(), from).await;
         self.servers.add_found(found)

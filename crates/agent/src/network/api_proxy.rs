@@ -84,7 +84,7 @@ async fn accept(
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        // A server that listens on loopback must not become reachable for other machines unless somebody asks for it.
+        // A server that listens on loopback must not become reachable for other machines unless that is configured.
         let is_local = node.primary.block(node.pods).contains(peer.ip()) || peer.ip() == node.address;
         let is_admitted = is_local || is_announced(&network);
         let Some(connection) = upstream.borrow().connection.clone().filter(|_| is_admitted) else {

@@ -4,13 +4,13 @@ use std::{fs, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
 use skep_sys::Backoff;
 
-/// Between two looks at first; each one is twice as long.
+/// The first poll interval; it doubles each time.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// Waits until a process has gone on from the program at this path, the gate, to another one. False where it has ended before.
 ///
-/// The kernel tells nobody of an `execve`, so this looks again and again: it takes the process a fraction of a millisecond once its
+/// The kernel has no notification for an `execve`, so this polls: it takes the process a fraction of a millisecond once its
 /// pod is connected.
 pub(crate) async fn has_begun(program: &Path, pid: i32) -> bool {
     let file = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino())).ok();

@@ -1,4 +1,4 @@
-//! Takes a pod out of its services before its processes are told to end: clients go elsewhere meanwhile, on all nodes.
+//! Takes a pod out of its services before its processes are signalled: clients go elsewhere meanwhile, on all nodes.
 
 use std::{
     net::{IpAddr, Ipv4Addr},

@@ -1,4 +1,4 @@
-//! Takes in what a server says that the network depends on, and keeps it for a time without one.
+//! Receives the network facts from a server, and checkpoints them for offline operation.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -12,7 +12,7 @@ use skep_proto::{NetworkFacts, NetworkSettings, Removal};
 
 use super::NetworkManager;
 
-/// The addresses of services where no server has said which.
+/// The Service CIDR if no server has sent one.
 const SERVICES: Cidr = Cidr {
     address: IpAddr::V4(Ipv4Addr::new(10, 96, 0, 0)),
     prefix: 12,
@@ -25,7 +25,7 @@ const NOWHERE: Cidr = Cidr {
     prefix: 32,
 };
 
-/// The network's settings. Servers of earlier releases do not tell any: then a node knows of no pods but its own, which have
+/// The network's settings. Servers of earlier releases do not send any: then a node knows of no pods but its own, which have
 /// addresses of `block`.
 pub(super) fn settings(told: Option<&NetworkSettings>, block: &str) -> Settings {
     let nothing = NetworkSettings::default();
@@ -118,7 +118,7 @@ impl NetworkManager {
         self.handles.network.revisions.known.send_modify(|_| {});
     }
 
-    /// Begins anew where the settings have changed: all else is told after them.
+    /// Starts over if the settings have changed: all facts are sent after them.
     fn set_settings(&mut self, told: NetworkSettings) {
         if self.settings.as_ref() != Some(&told) {
             self.settings = Some(told);
@@ -126,7 +126,7 @@ impl NetworkManager {
         }
     }
 
-    /// No server has told anything, as those of earlier releases: there is nothing but the node's own pods.
+    /// No server has sent facts, like those of earlier releases: there is nothing but the node's own pods.
     pub(super) fn use_default_settings(&mut self) {
         self.replan();
         let mut planner = self.handles.network.change();

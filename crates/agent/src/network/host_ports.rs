@@ -174,7 +174,7 @@ async fn pass_connections(listener: TcpListener, target: SocketAddr) {
     loop {
         tokio::select! {
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                // Who comes from elsewhere has passed by the rules, which say who may reach the pod.
+                // A client from elsewhere has bypassed the rules that restrict access to the pod.
                 Ok((client, from)) if is_local(from, client.local_addr()) => drop(connections.spawn(carry(client, target))),
                 Ok(_) => {}
                 Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
@@ -203,7 +203,7 @@ async fn pass_datagrams(socket: Arc<UdpSocket>, target: SocketAddr) {
     loop {
         let (length, from) = match socket.recv_from(&mut buffer).await {
             Ok((length, from)) if is_local(from, socket.local_addr()) => (length, from),
-            // Such as the news that a client has gone.
+            // Such as the error that a client has gone.
             _ => continue,
         };
         while conversations.try_join_next().is_some() {}

@@ -1,4 +1,4 @@
-//! Tells the planner on which of the Services' ports programs of the machine listen, and reports these conflicts as events.
+//! Records in the planner on which of the Services' ports programs of the machine listen, and reports these conflicts as events.
 //! Opens those that Services want at 127.0.0.1.
 
 use std::{collections::BTreeSet, time::Duration};
@@ -20,7 +20,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// How often a lasting conflict is reported again, so that its event does not expire.
 const REPORT_EVERY: Duration = Duration::from_secs(30 * 60);
 
-/// The last look at the machine's listeners.
+/// When the machine's listeners were last polled.
 #[derive(Debug, Default)]
 pub(super) struct Listeners {
     pub(super) timer: Timer,

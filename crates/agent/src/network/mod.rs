@@ -1,6 +1,6 @@
 //! The pods' network: rules that follow the cluster's facts, and an interface for each pod.
 //!
-//! [`NetworkManager`] makes all changes of rules and routes, one after the other. Workers ask it to let a pod in, and connect the pod once
+//! [`NetworkManager`] makes all changes of rules and routes, one after the other. Workers request a pod's admission, and connect the pod once
 //! its rules stand; the gate, a program that containers begin with, holds their commands back until then.
 
 mod api_proxy;
@@ -53,7 +53,7 @@ const DNS_PORT: i32 = 53;
 /// The pods' network, for those who use it.
 pub(crate) struct Network {
     dataplane: Arc<dyn Dataplane>,
-    /// What the network depends on, and the rules that follow.
+    /// The network facts, and the rules derived from them.
     planner: Arc<RwLock<Planner>>,
     revisions: Revisions,
     ports: HostPorts,
@@ -98,9 +98,9 @@ pub(crate) struct Member {
 /// Whoever waits for the rules to be as they should.
 type Reply = oneshot::Sender<Result<(), String>>;
 
-/// What the manager is to do.
+/// A command for the network manager.
 enum Command {
-    /// Heed what a server says.
+    /// Apply the facts from a server.
     Learn(NetworkFacts),
     /// Go on with what was known when the agent ended.
     Remember(Vec<Object>, Option<NetworkSettings>),
@@ -112,7 +112,7 @@ enum Command {
     Admit(Member, Reply),
     /// A pod could not be connected: try again.
     Repair(Member),
-    /// A pod is about to hear the addresses of a name, which a policy may let it connect to.
+    /// A pod is about to receive the addresses of a name, which a policy may let it connect to.
     Resolved {
         uid: String,
         name: String,
@@ -146,7 +146,7 @@ impl Network {
         (network, Commands(receiver))
     }
 
-    /// Heeds what a server says. Waits while the manager has much to do.
+    /// Queues the facts from a server. Waits while the manager's queue is full.
     pub(crate) async fn learn(&self, facts: NetworkFacts) {
         self.command(Command::Learn(facts)).await;
     }
@@ -198,7 +198,7 @@ impl Network {
     /// Connects a pod that was let in. Repeated, it changes nothing.
     ///
     /// # Errors
-    /// What the kernel says. The manager tries again while the pod is there.
+    /// The kernel's error. The manager tries again while the pod is there.
     pub(crate) async fn connect(&self, member: &Member) -> Result<(), String> {
         let answers_inside = member.interface.resolver.is_some();
         if answers_inside {
@@ -208,7 +208,7 @@ impl Network {
         match self.attach(member).await {
             Ok(()) if answers_inside => Ok(()),
             Ok(()) => self.netd.serve(member).await,
-            // Whoever waits for the process hears of its end from the engine.
+            // The engine reports the process's exit to the waiting worker.
             Err(skep_net_kernel::Error::Gone(_)) => Ok(()),
             Err(error) => {
                 self.command(Command::Repair(member.clone())).await;
@@ -254,7 +254,7 @@ impl Network {
         }
     }
 
-    /// What a pod has of IPv6; `None` until the first rules stand, and on an engine's network.
+    /// A pod's IPv6 configuration; `None` until the first rules are applied, and on an engine's network.
     pub(crate) fn ipv6_of(&self, pod: &Pod, machine: &MachineFacts) -> Option<PodIpv6> {
         self.ipv6.borrow().as_ref().map(|ipv6| PodIpv6 {
             prefix: ipv6.prefix_of(pod),
@@ -329,13 +329,13 @@ impl Network {
     /// Removes all that the pods of this owner have in the kernel.
     ///
     /// # Errors
-    /// What the kernel says.
+    /// The kernel's error.
     pub(crate) async fn tear_down(&self, owner: &str) -> Result<(), String> {
         let gone = self.dataplane.tear_down(owner).await;
         gone.map_err(|error| with_causes(&error))
     }
 
-    /// Where a pod looks names up, on a machine that looks there; and what the names of services end with.
+    /// A pod's resolver configuration, given the machine's; and the cluster domain.
     pub(crate) fn names(&self, pod: &Pod, machine: &ResolvConf) -> (ResolvConf, String) {
         let resolver = self.resolver();
         let domain = self.planner().settings().domain.clone();

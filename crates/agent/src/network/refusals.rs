@@ -1,21 +1,21 @@
-//! Connections that policies refuse, told as events: each once a minute, and not too many.
+//! Connections that policies refuse, reported as events: each once a minute, and not too many.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use tokio::time::Instant;
 
-/// The same is told again after this long, while it goes on.
+/// A recurring refusal is reported again after this long.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
-/// Different ones that are told within that time; a port scan has thousands.
+/// The most distinct refusals reported within that time; a port scan has thousands.
 const TOLD_MAX: usize = 20;
 
-/// What was told a short while ago.
+/// The recently reported refusals.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals(BTreeMap<String, Instant>);
 
 impl Refusals {
-    /// True where this is to be told.
+    /// True if this refusal is to be reported.
     pub(crate) fn is_news(&mut self, words: &str) -> bool {
         self.0.retain(|_, told| told.elapsed() < REPEAT_AFTER);
         if self.0.len() >= TOLD_MAX || self.0.contains_key(words) {

@@ -1,4 +1,4 @@
-//! Times at which the manager looks at something again.
+//! Timers for the manager's polls and retries.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// A time at which to look again; none is for ever.
+/// The time of the next poll; never, if unset.
 #[derive(Debug, Default)]
 pub(super) struct Timer(Option<Instant>);
 

@@ -68,7 +68,7 @@ const MARKS: [&str; 3] = ["agent.lock", "LOCK", "member.json"];
 /// Files or directories of one purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
-    /// What they contain, for people.
+    /// A description of the files' contents.
     pub what: String,
     /// Path of the file or directory.
     pub path: PathBuf,
@@ -311,7 +311,7 @@ fn entries(dir: &Path) -> Result<Vec<PathBuf>, ResetError> {
     Ok(found)
 }
 
-/// What is mounted below the directory: skep's own, which are its pods' and the gate, and what others have mounted.
+/// The mounts below the directory: skep's own, which are its pods' and the gate, and foreign ones.
 fn mounts(data_dir: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), ResetError> {
     let all = skep_sys::mountinfo::read().map_err(|source| ResetError::Files {
         path: data_dir.to_owned(),

@@ -60,7 +60,7 @@ pub enum ResetError {
     Left(Vec<String>),
 }
 
-/// What belongs to skep on a machine.
+/// The resources of skep on a machine.
 #[derive(Debug, Default)]
 pub struct Found {
     /// Containers of the data directory.
@@ -154,7 +154,7 @@ impl Reset {
         Ok(())
     }
 
-    /// Removes what was found; `told` is called for each completed step.
+    /// Removes the listed resources; `told` is called for each completed step.
     ///
     /// # Errors
     /// Names what is left and why. Files are kept while a container may use them.

@@ -50,7 +50,7 @@ pub(super) async fn end(data_dir: &Path) -> Result<(), Vec<String>> {
             return Err(left.collect());
         }
         for id in left {
-            // It may be gone by now.
+            // The process may have exited by now.
             let _ = kill(Pid::from_raw(id), Signal::SIGKILL);
         }
         sleep(Duration::from_millis(20)).await;

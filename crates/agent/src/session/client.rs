@@ -72,7 +72,7 @@ pub(crate) struct Session {
     node: watch::Receiver<Struct>,
     /// Since when the present session stands.
     connected_since: Option<Instant>,
-    /// Why each server did not do, as it was told of last.
+    /// The last logged error of each server.
     told: BTreeMap<String, String>,
 }
 
@@ -98,7 +98,7 @@ enum SessionError {
     OtherCluster { ours: String, theirs: String },
 }
 
-/// What a server has said with this.
+/// Classifies a server's response.
 fn answer(error: &SessionError) -> Answer {
     let SessionError::Status(status) = error else {
         return Answer::None;
@@ -215,7 +215,7 @@ impl Session {
         }
     }
 
-    /// Looks for the servers on the node's link, as their addresses may have changed. True if there is a new one to dial.
+    /// Discovers the servers on the node's link, as their addresses may have changed. True if there is a new one to dial.
     async fn search(&self) -> bool {
         let Some(membership) = &self.membership else {
             return false;
@@ -240,7 +240,7 @@ impl Session {
         }
     }
 
-    /// The server's first word; how often it wants to hear something.
+    /// Handles the server's welcome; returns the heartbeat interval.
     async fn welcome(&self, down: &mut Streaming<ServerMessage>) -> Result<Duration, SessionError> {
         let first = tokio::time::timeout(WELCOME_TIMEOUT, down.message()).await;
         let first = first.map_err(|_| SessionError::NoWelcome)?.map_err(status)?;
@@ -256,7 +256,7 @@ impl Session {
             ours,
             theirs: theirs.clone(),
         });
-        // The server lists the node from its hello on: it is to say there why it takes no pods.
+        // The server lists the node from its hello on: the hello has to state why it takes no pods.
         let why = joined.as_ref().err().map(ToString::to_string);
         self.handles.health.bar(OTHER_CLUSTER, why.as_deref());
         joined?;
@@ -264,7 +264,7 @@ impl Session {
         Ok(heartbeat_of(&welcome))
     }
 
-    /// Keeps what the server tells of itself and the others.
+    /// Stores the addresses that the server announces for itself and its peers.
     fn apply_welcome(&self, welcome: &Welcome) {
         self.handles.link.set_ca_bundle(&welcome.ca_bundle_pem);
         self.handles.alerts.configure(welcome.alerts.as_ref());
@@ -316,7 +316,7 @@ impl Session {
     }
 }
 
-/// How often the server wants to hear something.
+/// The heartbeat interval that the server requests.
 fn heartbeat_of(welcome: &Welcome) -> Duration {
     Duration::from_secs(u64::from(welcome.heartbeat_seconds.max(1)))
 }

@@ -37,7 +37,7 @@ impl Tunnels {
         }
     }
 
-    /// Opens a stream that the server asks for.
+    /// Opens a stream that the server requests.
     pub(super) fn open(&mut self, open: OpenTunnel) {
         let handles = Arc::clone(&self.handles);
         let client = self.client.clone();

@@ -1,4 +1,4 @@
-//! The conversation with the server: reports up, assignments down, and the streams to pods that it asks for.
+//! The session with the server: reports up, assignments down, and the streams to pods that it requests.
 
 mod attach;
 mod blob;

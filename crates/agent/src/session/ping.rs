@@ -95,7 +95,7 @@ async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> 
     Ok(exchange(socket, target, &Echoes::request(id), is_reply).await?.0)
 }
 
-/// Asks the pod's first name server for an address of the target's family (RFC 1035, RFC 3596).
+/// Queries the pod's first name server for an address of the target's family (RFC 1035, RFC 3596).
 async fn resolve(
     handles: &TunnelHandles,
     pod: &Pod,

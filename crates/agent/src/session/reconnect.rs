@@ -13,7 +13,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(1);
 /// After a session that was too short.
 const WAIT_SHORT: Duration = Duration::from_secs(1);
 
-/// Failures between two that are told of, once all servers have failed: some ten minutes.
+/// Failures between two that are logged, once all servers have failed: some ten minutes.
 const LOG_EVERY: usize = 80;
 
 /// How soon another server is dialled.
@@ -39,7 +39,7 @@ impl Reconnect {
     pub(super) fn ended(&mut self, duration: Option<Duration>) {
         match duration {
             Some(duration) if duration >= STABLE_AFTER => *self = Self::default(),
-            // It may be a server that ends each session at once.
+            // The server may end each session at once.
             Some(_) => self.backoff.lower_to(WAIT_SHORT),
             None => {}
         }

@@ -1,4 +1,4 @@
-//! Streams to and from pods: the server asks for one over the session, and the agent opens it.
+//! Streams to and from pods: the server requests one over the session, and the agent opens it.
 
 use std::sync::Arc;
 

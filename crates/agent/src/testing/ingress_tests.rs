@@ -1,4 +1,4 @@
-//! The proxy for Ingresses: when it runs, and what servers hear of it. A script stands in for it.
+//! The proxy for Ingresses: when it runs, and its reports to servers. A script stands in for it.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
@@ -13,7 +13,7 @@ use super::{
     server::Told,
 };
 
-/// Has one of its ports, follows revision 7, and ends when a file says so.
+/// Has one of its ports, follows revision 7, and ends when signalled through a file.
 const PROXY: &str = r#"#!/bin/sh
 echo started >> DIRECTORY/starts
 echo '{"listening":{"http":"0.0.0.0:80","https":null}}'

@@ -44,7 +44,7 @@ struct Tracked {
     run: Arc<Run>,
     process: Option<Process>,
     latest: Latest,
-    /// Set while the reading waits for the engine, with what the files did say.
+    /// Set while the reading waits for the engine, with the values read from files.
     incomplete: Option<Stats>,
 }
 

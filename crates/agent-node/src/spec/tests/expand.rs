@@ -28,7 +28,7 @@ fn known_variables_are_replaced_and_all_else_stays() {
     for (text, expected) in cases {
         let lookup = |name: &str| match name {
             "A" => Some("1"),
-            // What is put in is not looked at again.
+            // Substituted values are not expanded again.
             "B" => Some("$(A)"),
             _ => None,
         };

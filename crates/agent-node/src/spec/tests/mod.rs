@@ -48,7 +48,7 @@ pub(super) fn pod_of(mut container: Value) -> Pod {
     pod(json!({ "containers": [container] }))
 }
 
-/// What the first container of a pod becomes.
+/// The engine's spec for the first container of a pod.
 pub(super) fn first(pod: &Pod) -> Result<ContainerSpec, SpecError> {
     build(pod, |inputs| inputs)
 }

@@ -112,7 +112,7 @@ impl Pull<'_> {
         match self.resolver.in_cluster(&self.image).await? {
             Lookup::Found(found) => self.install(&found).await,
             _ if self.registry.node.is_offline() && self.present.is_some() => Ok(()),
-            // The tag may have been pushed, and a stranger's image of that name must not run in its place.
+            // The tag may have been pushed, and a third party's image of that name must not run in its place.
             Lookup::Unknown(error) if self.present.is_none() && self.image.digest().is_none() => {
                 Err(RuntimeError::Engine(format!(
                     "cannot look up {} in the cluster: {error}",
@@ -132,7 +132,7 @@ impl Pull<'_> {
         };
         tracing::info!(image = %self.image, error = %first, "cannot pull through the cluster's cache; the engine tries itself");
         match (self.by_engine().await, first) {
-            // The registry's answer says more than the engine's failure to get one.
+            // The registry's answer is more informative than the engine's failure to get one.
             (
                 Err(RuntimeError::Engine(_)),
                 answer @ (RuntimeError::NotFound(_) | RuntimeError::Unauthorized(_)),

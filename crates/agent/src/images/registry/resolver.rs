@@ -81,7 +81,7 @@ impl Resolver {
         Ok(Lookup::Found(Box::new(Found { root, origin })))
     }
 
-    /// Asks the image's registry; the cache stands in if that is unreachable, or the cluster is offline.
+    /// Queries the image's registry; the cache stands in if that is unreachable, or the cluster is offline.
     pub(super) async fn outside(&self, image: &Reference) -> Result<Found> {
         let Some(remote) = self.upstream() else {
             return self.cached(image).await.ok_or_else(|| not_in_cluster(image));

@@ -1,4 +1,4 @@
-//! What the proxy has to be told.
+//! The updates to send to the proxy.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::Ingress;
 /// Objects in one message.
 const OBJECTS_MAX: usize = 1000;
 
-/// What has changed since the proxy was last told.
+/// The changes since the last update of the proxy.
 #[derive(Default)]
 pub(super) struct Changes {
     /// The name of this node: its proxy listens for Gateways at its address in the pod network.
@@ -20,28 +20,28 @@ pub(super) struct Changes {
     /// Nothing is collected while there is no proxy.
     has_proxy: bool,
     objects: BTreeMap<(Kind, ObjectKey), Option<Object>>,
-    /// The proxy has to be told everything.
+    /// The proxy needs a snapshot.
     pub(super) needs_resync: bool,
     /// There may be something to serve for the first time, or nothing any more.
     is_doubtful: bool,
     /// The revision of the facts.
     pub(super) revision: u64,
-    /// The revision of the rules, until servers are told of it.
+    /// The revision of the rules, until it is reported to a server.
     pub(super) unreported: Option<u64>,
 }
 
-/// What is to be done.
+/// The supervisor's next action.
 #[derive(Debug, PartialEq)]
 pub(super) enum Wanted {
     /// Nothing is new.
     AsBefore,
     /// There is nothing to serve.
     NoProxy,
-    /// Tell the proxy.
+    /// Send this update to the proxy.
     Told(News),
 }
 
-/// What the proxy has to be told.
+/// The updates to send to the proxy.
 #[derive(Debug, PartialEq)]
 pub(super) struct News {
     /// True where this is all there is.
@@ -58,7 +58,7 @@ impl Changes {
         }
     }
 
-    /// True while there is something that the proxy was not told.
+    /// True while the proxy has a pending update.
     pub(super) fn has_news(&self) -> bool {
         self.needs_resync || !self.objects.is_empty()
     }
@@ -83,7 +83,7 @@ impl Changes {
 }
 
 impl Ingress {
-    /// What is to be done so that the proxy knows these facts, which nobody changes meanwhile. It counts as done.
+    /// The action that brings the proxy up to these facts, which must not change meanwhile. Clears the pending changes.
     pub(super) fn wanted(&self, facts: &Facts) -> Wanted {
         let mut changes = self.changes();
         if !facts.is_complete() {
@@ -145,7 +145,7 @@ fn decides(kind: Kind) -> bool {
     matches!(kind, Kind::Ingress | Kind::IngressClass | Kind::ConfigMap) || kind == Plan::kind()
 }
 
-/// True where skep serves an Ingress or a Gateway, or has to answer a certificate authority: of config maps, agents hear of no others.
+/// True where skep serves an Ingress or a Gateway, or has to answer a certificate authority: of config maps, agents receive no others.
 fn has_work(facts: &Facts) -> bool {
     let classes = || facts.list::<IngressClass>(None).map(|(_, class)| class);
     let mut ingresses = facts.list::<skep_api::Ingress>(None);
@@ -197,7 +197,7 @@ mod tests {
         serde_json::from_value(json!({ "apiVersion": version, "kind": kind, "metadata": metadata })).unwrap()
     }
 
-    /// What an agent hears, and its proxy after it.
+    /// An agent's facts, and the pending updates of its proxy.
     struct Site {
         facts: Facts,
         ingress: Ingress,
@@ -214,7 +214,7 @@ mod tests {
             self.ingress.remove(object.kind(), &object.key());
         }
 
-        /// Says in one line what is to be done.
+        /// Describes the next action in one line.
         fn wanted(&self) -> String {
             let news = match self.ingress.wanted(&self.facts) {
                 Wanted::Told(news) => news,

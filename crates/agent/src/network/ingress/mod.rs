@@ -1,8 +1,8 @@
 //! The node's proxy for Ingresses: a process of its own, `skep ingress`. As pods do, it goes on when the agent ends; the next
 //! agent starts another one, which takes over its listening sockets.
 //!
-//! [`Ingress`] collects what the proxy has to know, from the facts that servers tell for the network. [`supervise`] starts the proxy while
-//! there is something to serve, and tells it.
+//! [`Ingress`] collects the proxy's updates, from the facts that servers send for the network. [`supervise`] starts the proxy while
+//! there is something to serve, and sends it the updates.
 
 mod facts;
 mod process;
@@ -27,7 +27,7 @@ pub(crate) fn socket(directory: &Path) -> PathBuf {
     directory.join("ingress.sock")
 }
 
-/// What the agent's tasks say of Ingresses, and what is said of the proxy.
+/// State shared by the agent's tasks: the proxy's pending updates and its status.
 pub(crate) struct Ingress {
     changes: Mutex<Changes>,
     has_changed: Notify,
@@ -68,7 +68,7 @@ impl Ingress {
         self.has_changed.notify_one();
     }
 
-    /// The node's rules are those of this revision: servers are told once the proxy has it as well.
+    /// The node's rules are those of this revision: it is reported to a server once the proxy has it as well.
     pub(crate) fn rules_applied(&self, revision: u64) {
         self.changes().unreported = Some(revision);
         self.has_changed.notify_one();
@@ -79,7 +79,7 @@ impl Ingress {
         self.status.locked().clone()
     }
 
-    /// Returns true where that is news.
+    /// Returns true if the status has changed.
     fn set_status(&self, status: Option<NodeIngress>) -> bool {
         let mut known = self.status.locked();
         let is_news = *known != status;

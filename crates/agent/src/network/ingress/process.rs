@@ -18,7 +18,7 @@ use tokio::{
 
 use super::socket;
 
-/// A proxy that does not read what it is told within this time hangs.
+/// A proxy that does not read an update within this time hangs.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running proxy. It goes on when this is dropped.
@@ -28,10 +28,10 @@ pub(super) struct Proxy {
     reports: Lines<BufReader<ChildStdout>>,
 }
 
-/// What comes from a proxy.
+/// An event of the proxy process.
 pub(super) enum ProxyEvent {
     Report(Report),
-    /// It has ended: how.
+    /// The proxy has exited, as described.
     Ended(String),
 }
 
@@ -62,7 +62,7 @@ impl Proxy {
         })
     }
 
-    /// Tells it facts.
+    /// Sends facts to the proxy.
     ///
     /// # Errors
     /// Where it has ended or does not read: it is killed then.
@@ -76,13 +76,13 @@ impl Proxy {
         let written = timeout(WRITE_TIMEOUT, writing).await;
         let written = written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         if written.is_err() {
-            // Its end is heard of like any other.
+            // The exit is reported like any other.
             drop(self.process.start_kill());
         }
         written
     }
 
-    /// The next thing that it says. Nothing is lost where it is not waited for to the end.
+    /// The proxy's next event. Cancel safe.
     pub(super) async fn next(&mut self) -> ProxyEvent {
         while let Ok(Some(line)) = self.reports.next_line().await {
             match serde_json::from_str(&line) {
@@ -96,11 +96,11 @@ impl Proxy {
         }
     }
 
-    /// Tells it to end once it has answered all requests.
+    /// Signals the proxy to exit once it has answered all requests.
     pub(super) fn end(self) {
         let pid = self.process.id().and_then(|pid| i32::try_from(pid).ok());
         if let Some(pid) = pid {
-            // It may have ended by itself.
+            // The proxy may have exited by itself.
             let _ = kill(Pid::from_raw(pid), Signal::SIGTERM);
         }
     }

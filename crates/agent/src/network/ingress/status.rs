@@ -1,4 +1,4 @@
-//! What the proxy says of its ports, as the node's status has it.
+//! The state of the proxy's ports, for the node's status.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -20,7 +20,7 @@ impl ProxyStatus {
             .retain(|address, _| !served.contains(&Some(*address)));
     }
 
-    /// Takes note of an address that cannot be had, and says it in words.
+    /// Records an address that cannot be bound, and describes the error.
     pub(super) fn lacks(&mut self, address: SocketAddr, why: &str) -> String {
         let words = format!("port {}: {why}", address.port());
         self.troubles.insert(address, words.clone());

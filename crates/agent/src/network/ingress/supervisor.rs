@@ -1,4 +1,4 @@
-//! Starts the proxy, tells it what has changed, and passes on what it says.
+//! Starts the proxy, sends it updates, and forwards its reports.
 
 use std::{sync::Arc, time::Duration};
 
@@ -76,7 +76,7 @@ struct Supervisor {
     /// The proxy listens on IPv6 too.
     has_ipv6: bool,
     status: ProxyStatus,
-    /// The revision that the proxy was last told.
+    /// The revision last sent to the proxy.
     sent: u64,
     /// The last one of those that it follows.
     applied: u64,
@@ -191,7 +191,7 @@ impl Supervisor {
         }
     }
 
-    /// Tells servers which revision the node has, once the proxy has it like the rules: endpoints that were taken out get nothing
+    /// Reports which revision the node has, once the proxy has it like the rules: endpoints that were taken out get nothing
     /// more then.
     fn report_applied(&self) {
         let mut changes = self.handles.ingress.changes();
@@ -219,7 +219,7 @@ fn event(notice: Notice) -> EventReport {
     }
 }
 
-/// What a proxy says next; for ever where there is none.
+/// The proxy's next event; pending for ever if there is no proxy.
 async fn next(proxy: &mut Option<Proxy>) -> ProxyEvent {
     match proxy {
         Some(proxy) => proxy.next().await,

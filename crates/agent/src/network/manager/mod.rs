@@ -37,7 +37,7 @@ use crate::engine::leftovers::Left;
 /// How often a pod that cannot be connected is tried again.
 const REPAIR_EVERY: Duration = Duration::from_secs(5);
 
-/// How long what the network depends on may be newer than the disk says.
+/// How long the checkpoint of the network facts may lag.
 const CHECKPOINT_DELAY: Duration = Duration::from_secs(5);
 
 /// Applies orders and the kernel's notices to the planner, and its plans to the dataplane.
@@ -45,12 +45,12 @@ pub(crate) struct NetworkManager {
     pub(super) handles: Arc<Handles>,
     commands: mpsc::Receiver<Command>,
     notices: Option<mpsc::Receiver<Notice>>,
-    /// What servers have told of the whole network.
+    /// The cluster's network settings, as received from a server.
     pub(super) settings: Option<NetworkSettings>,
     /// The node's addresses for pods; nothing is done before they are known.
     pub(super) block: Option<String>,
     pub(super) members: BTreeMap<String, Member>,
-    /// Those who have a pod to be let in.
+    /// Replies to the workers that wait for a pod's admission.
     waiting: Vec<Reply>,
     /// Pods whose interface is to be made again.
     cut_off: Vec<Member>,
@@ -64,12 +64,12 @@ pub(crate) struct NetworkManager {
     pub(super) is_prepared: bool,
     /// The kernel has the rules on which the planner's next difference builds.
     pub(super) has_rules: bool,
-    /// Who else has addresses of the block is known.
+    /// True once the other users of the block's addresses are known.
     has_checked_leftovers: bool,
     /// At most one task, so that rules and routes never wait for the engine.
     leftovers_check: JoinSet<Result<Left, RuntimeError>>,
     leftovers_result: Option<Result<Left, RuntimeError>>,
-    /// The revision of the facts, until the server hears that the rules are of it.
+    /// The revision of the facts, until it is reported as applied.
     unreported: Option<u64>,
     refusals: Refusals,
     listeners: Listeners,
@@ -220,7 +220,7 @@ impl NetworkManager {
         }
     }
 
-    /// Tells of a connection that a pod's policies have refused, as an event of that pod.
+    /// Reports a connection that a pod's policies have refused, as an event of that pod.
     fn report_refusal(&mut self, refusal: Option<String>, interface: &str) {
         let Some(words) = refusal.filter(|words| self.refusals.is_news(words)) else {
             return;
@@ -259,7 +259,7 @@ impl NetworkManager {
     /// Brings the network to what it should be, and answers those who wait for it.
     async fn reconcile(&mut self) {
         let Some(block) = self.block.clone().filter(|_| self.is_complete()) else {
-            // The server may fall silent in the middle of what it tells.
+            // The server may fall silent in the middle of a snapshot.
             return self.repair.set(REPAIR_EVERY);
         };
         self.choose_ipv6(&block).await;
@@ -275,7 +275,7 @@ impl NetworkManager {
             .map_err(|error| explain(&error))
             .and_then(|()| self.has_primary_family());
         for reply in self.waiting.drain(..) {
-            // Who does not wait any more needs no answer.
+            // A caller that has stopped waiting needs no reply.
             drop(reply.send(done.clone()));
         }
         let state = match done {

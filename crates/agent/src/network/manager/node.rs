@@ -13,10 +13,10 @@ use crate::{
     network::{api_proxy::ApiProxy, mesh_error, overlap},
 };
 
-/// How often an engine that is away is asked again who else has addresses of the node's pods.
+/// How often an unavailable engine is queried again for other users of the pods' addresses.
 const ENGINE_EVERY: Duration = Duration::from_secs(1);
 
-/// How often bridges of earlier releases are looked at until they can go.
+/// How often bridges of earlier releases are checked until they can be removed.
 const BRIDGES_EVERY: Duration = Duration::from_secs(5);
 
 /// How long the rules of the agent before stay in force if pods that it connected are not admitted again.
@@ -96,7 +96,7 @@ impl NetworkManager {
         }
     }
 
-    /// Looks who else has addresses of the block; `None` until the engine has answered.
+    /// Finds other users of the block's addresses; `None` until the engine has answered.
     pub(super) fn check_leftovers(&mut self, block: &str) -> Option<Bridge> {
         if self.has_checked_leftovers {
             return Some(Bridge::Replaced);
@@ -119,7 +119,7 @@ impl NetworkManager {
                 self.has_checked_leftovers = true;
                 Some(Bridge::Replaced)
             }
-            // Of an engine that is away, the node tells anyway.
+            // The node's conditions report an unavailable engine anyway.
             Err(RuntimeError::Unavailable(_)) => {
                 self.repair.set(ENGINE_EVERY);
                 None

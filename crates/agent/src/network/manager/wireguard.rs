@@ -19,9 +19,9 @@ use crate::{
     network::{Member, timer::Timer},
 };
 
-/// How often handshakes are looked for in a transition: the kernel has no event for them.
+/// How often handshakes are polled in a transition: the kernel has no event for them.
 const POLL_EVERY: Duration = Duration::from_millis(250);
-/// How often a failure is tried again, and a stalled transition looked at.
+/// How often a failure is tried again, and a stalled transition checked.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
 /// When a missing handshake is reported. The kernel tries every five seconds.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -47,7 +47,7 @@ pub(super) struct Wireguard {
 }
 
 impl Wireguard {
-    /// Waits until it is time to look at the devices again.
+    /// Waits until it is time to poll the devices again.
     pub(super) async fn due(&mut self) {
         self.timer.expired().await;
         self.is_due = true;

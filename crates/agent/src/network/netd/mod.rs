@@ -222,7 +222,7 @@ impl Netd {
 impl State {
     fn send(&self, order: &Order) {
         if let Some(orders) = &self.orders {
-            // The supervisor hears of the process's end.
+            // The supervisor notices the process's exit.
             drop(orders.send(line(order)));
         }
     }

@@ -34,7 +34,7 @@ pub(super) async fn run_within(
     }
 }
 
-/// Tells an unresponsive engine from a slow command: an engine that is being restarted accepts connections without
+/// Distinguishes an unresponsive engine from a slow command: an engine that is being restarted accepts connections without
 /// answering.
 async fn unstarted(target: &Target, limit: Duration) -> CheckError {
     match timeout(ENGINE_TIMEOUT, target.runtime.container(&target.id)).await {

@@ -79,7 +79,7 @@ pub(crate) enum Action {
     Say(Note),
 }
 
-/// What an action works on. At most one action runs for each, and failures are counted for it.
+/// The target of an action. At most one action runs for each, and failures are counted for it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Work {
     /// The volumes.
@@ -105,7 +105,7 @@ pub(crate) enum Work {
 }
 
 impl Action {
-    /// What the action works on; `None` if it needs no executor.
+    /// The action's target; `None` if it needs no executor.
     pub(crate) fn work(&self) -> Option<Work> {
         Some(match self {
             Self::SetUpVolumes | Self::TearDownVolumes => Work::Volumes,

@@ -79,7 +79,7 @@ pub(super) fn conditions(
     conditions
 }
 
-/// Tells the server which volumes of images need a claim.
+/// Reports which volumes of images need a claim.
 fn image_volumes(observed: &Observed, reported: Option<&Condition>, now: Time) -> Option<Condition> {
     let latest = observed
         .runs

@@ -17,7 +17,7 @@ use super::{
     startup::{self, is_up},
 };
 
-/// Computes the status; tells `plan` when it will change with time.
+/// Computes the status; requeues `plan` for when it will change with time.
 pub(super) fn container_status(
     desired: &Desired,
     observed: &Observed,

@@ -25,13 +25,13 @@ struct World {
 /// The result of an action.
 #[derive(Clone, Copy, Debug)]
 enum Fate {
-    /// It succeeds.
+    /// The action succeeds.
     Done,
-    /// It fails.
+    /// The action fails.
     Fails,
-    /// It succeeds, but the answer is lost.
+    /// The action succeeds, but the answer is lost.
     Lost,
-    /// It succeeds, and the container exits at once.
+    /// The action succeeds, and the container exits at once.
     Dies,
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct Namespaces {
 /// The namespaces to join now.
 ///
 /// # Errors
-/// What the container has to wait for.
+/// The reason why the container has to wait.
 pub(crate) fn namespaces(
     desired: &Desired,
     observed: &Observed,

@@ -31,15 +31,15 @@ pub(super) enum Goal {
 pub(super) enum Cause {
     /// Its containers exited.
     Own,
-    /// It exceeded its deadline.
+    /// The pod exceeded its deadline.
     Deadline,
-    /// It was evicted.
+    /// The pod was evicted.
     Evicted,
     /// The node has rejected it, or does not have the requested devices.
     Refused,
 }
 
-/// Determines the goal, and tells `plan` when it may change with time.
+/// Determines the goal, and requeues `plan` for when it may change with time.
 pub(super) fn goal(desired: &Desired, observed: &Observed, now: Time) -> (Goal, Option<Time>) {
     if desired.ending.is_some() {
         return (Goal::Gone, None);

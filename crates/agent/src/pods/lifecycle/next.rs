@@ -25,13 +25,13 @@ pub(super) enum Next<'a> {
         /// Consecutive crashes so far.
         crashes: u32,
     },
-    /// It exists but was not started: start it.
+    /// The container exists but was not started: start it.
     Resume(&'a Run),
-    /// It was created from another definition or for another sandbox: remove it.
+    /// The container was created from another definition or for another sandbox: remove it.
     Discard(&'a Run),
-    /// It is running.
+    /// The container is running.
     Running(&'a Run),
-    /// It has exited and is not restarted.
+    /// The container has exited and is not restarted.
     Over {
         /// True if the exit code was 0.
         well: bool,
@@ -99,7 +99,7 @@ pub(super) fn next<'a>(
     }
 }
 
-/// What the container's options make of the pod's restart policy.
+/// The pod's restart policy, as overridden by the container's options.
 fn own_policy(desired: &Desired, container: &Container) -> Restart {
     ContainerOptions::of(&desired.pod.metadata, &container.name)
         .map_or(Restart::Always, |options| options.restart)

@@ -186,8 +186,8 @@ pub(crate) struct Probed {
 /// The result of a postStart hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Hook {
-    /// It succeeded.
+    /// The hook succeeded.
     Done,
-    /// It failed with this error.
+    /// The hook failed with this error.
     Failed(String),
 }

@@ -1,4 +1,4 @@
-//! Tests of Docker's restart policies and health checks, which a container's options ask for.
+//! Tests of Docker's restart policies and health checks, which a container's options request.
 
 use std::sync::Arc;
 

@@ -78,7 +78,7 @@ impl Run {
         (name.to_owned(), run)
     }
 
-    /// What the agent has noted of a run in the labels of its container.
+    /// The agent's record of a run, from the labels of its container.
     pub(crate) fn labelled(labels: &BTreeMap<String, String>) -> Self {
         Self {
             crashes: document(labels, CRASHES_LABEL).unwrap_or(0),

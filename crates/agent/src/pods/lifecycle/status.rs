@@ -10,7 +10,7 @@ use super::{
     plan::Plan,
 };
 
-/// Computes the status; tells `plan` when it will change with time.
+/// Computes the status; requeues `plan` for when it will change with time.
 pub(super) fn status(
     desired: &Desired,
     observed: &Observed,
@@ -74,7 +74,7 @@ fn cause(desired: &Desired, observed: &Observed, goal: Goal, phase: PodPhase) ->
     }
 }
 
-/// Those of the node, and those of the pod. Until the agent knows the cluster's families, the reported ones stay.
+/// The addresses of the node and of the pod. Until the agent knows the cluster's families, the reported ones stay.
 fn addresses(desired: &Desired, observed: &Observed) -> (Vec<PodIp>, Vec<PodIp>) {
     let ipv6 = desired.ipv6.unwrap_or_default();
     let number = |ip: &String| ip.parse().ok().map(skep_api::Ipv6Prefix::number);

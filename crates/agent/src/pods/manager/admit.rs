@@ -44,7 +44,7 @@ impl Manager {
         }
     }
 
-    /// Grants the resizes that fit now, and tells the other pods why theirs do not.
+    /// Grants the resizes that fit now, and gives the other pods the reason why theirs do not.
     pub(super) fn grant_resizes(&mut self) {
         let resized = self
             .pods

@@ -1,4 +1,4 @@
-//! What the engine has: each pod gets its containers, and what is nobody's goes.
+//! Adopts the engine's containers: each pod gets its own, and orphans are removed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,7 +23,7 @@ impl Manager {
         match news {
             EngineUpdate::Up => self.set_engine_away(false),
             EngineUpdate::Away => self.set_engine_away(true),
-            // Who starts a container hears so from the engine's answer.
+            // The worker that starts a container learns of the start from the engine's reply.
             EngineUpdate::Event(event) if event.kind == ContainerEventKind::Started => {}
             EngineUpdate::Event(event) => {
                 let uid = ContainerLabels::parse(&event.labels).map(|labels| labels.pod_uid);
@@ -71,8 +71,8 @@ impl Manager {
         }
     }
 
-    /// Once it is said what is to run, and the engine's first list is there: each pod gets its containers. What is left is
-    /// nobody's and goes, once it is a server that has said so.
+    /// Once the assignments and the engine's first list have arrived, each pod gets its containers. The others are
+    /// orphans, and are removed once the assignments come from a server.
     ///
     /// `before` is on whose word pods have run so far.
     pub(super) fn adopt(&mut self, before: Source) {
@@ -140,7 +140,7 @@ impl Manager {
         }
     }
 
-    /// What pods had before the agent's start: first those whose containers run, since a pod that is over may have given back what
+    /// Allocations from before the agent's start: first of pods whose containers run, since a pod that is over may have given back what
     /// its labels still name.
     fn restore_devices(&self, by_pod: &BTreeMap<String, Vec<Container>>) {
         for running in [true, false] {

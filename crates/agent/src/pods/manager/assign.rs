@@ -1,4 +1,4 @@
-//! What the server wants of this node, and what has changed about it.
+//! Applies the server's assignments for this node, and their changes.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -118,7 +118,7 @@ impl Manager {
         pods
     }
 
-    /// Config maps and secrets have changed: pods of their namespaces look again.
+    /// Config maps and secrets have changed: pods of their namespaces are requeued.
     pub(super) fn desire_again(&self, namespaces: &BTreeSet<String>, but: &BTreeSet<String>) {
         for (uid, assigned) in &self.pods {
             if namespaces.contains(&assigned.pod.metadata.namespace)
@@ -130,7 +130,7 @@ impl Manager {
         }
     }
 
-    /// Pods that cannot be read are told of, and what there is of them stays.
+    /// Pods that cannot be decoded are reported, and their containers and files stay.
     fn note_unread(&mut self, unread: Vec<Unread>) {
         for Unread { kind, key, uid, why } in unread {
             if kind != "Pod" || !self.unread.insert(uid.clone()) {
@@ -165,7 +165,7 @@ impl Manager {
         }
     }
 
-    /// Takes in a pod; true where its task was told. A pod without a task waits for its containers where all are `adopted`
+    /// Records a pod; true if its task was notified. A pod without a task waits for its containers where all are `adopted`
     /// next.
     pub(super) fn upsert(&mut self, pod: &Arc<Pod>, adopted: bool) -> bool {
         let uid = pod.metadata.uid.clone();

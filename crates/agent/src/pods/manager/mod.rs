@@ -1,4 +1,4 @@
-//! Who runs here: turns assignments and the engine's news into tasks of pods, and finds those that nobody wants any more.
+//! The pod manager: turns assignments and the engine's updates into tasks of pods, and finds orphans.
 
 mod admit;
 mod adopt;
@@ -42,7 +42,7 @@ use crate::{
     network::Network,
 };
 
-/// A server that is in reach may take so long to say what is to run; then the checkpoint is followed all the same.
+/// A reachable server may take this long to send the assignments; then the checkpoint is followed all the same.
 const ASSIGNMENTS_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The handles used by the pod manager.
@@ -66,21 +66,21 @@ pub(crate) struct Handles {
     pub(crate) worker: Arc<WorkerHandles>,
 }
 
-/// Turns assignments and the engine's news into tasks of pods.
+/// Turns assignments and the engine's updates into tasks of pods.
 pub(crate) struct Manager {
     handles: Arc<Handles>,
     pods: BTreeMap<String, Assigned>,
-    /// As a server has it, with the labels and resources that clients have added; `None` until one has told.
+    /// As a server has it, with the labels and resources that clients have added; `None` until one has sent it.
     node: Option<Box<Node>>,
     /// Pods of this node that this version cannot read, by uid: what there is of them is left alone.
     unread: BTreeSet<String>,
     workers: BTreeMap<String, Arc<Inbox>>,
     tasks: JoinSet<String>,
     /// Containers of the engine's last list that are no known pod's; `None` before its first one. They are nobody's only once a
-    /// server has said what is to run.
+    /// server has sent the assignments.
     listed: Option<Vec<Container>>,
     source: Source,
-    /// What was to run when the agent ended, until a server says what is.
+    /// The checkpointed assignments, until a server sends new ones.
     saved: Option<Saved>,
     engine_away: bool,
     /// Images of assigned pods, which are never removed.
@@ -121,7 +121,7 @@ enum NetworkState {
 }
 
 impl Manager {
-    /// Runs `saved` where no server says in time what is to run.
+    /// Runs `saved` if no server sends the assignments in time.
     pub(crate) fn new(
         handles: Arc<Handles>,
         saved: Saved,
@@ -145,7 +145,7 @@ impl Manager {
         }
     }
 
-    /// Runs until one of the sources of news ends.
+    /// Runs until one of the input channels closes.
     pub(crate) async fn run(
         mut self,
         mut assignments: mpsc::Receiver<Assignments>,
@@ -187,7 +187,7 @@ impl Manager {
         }
     }
 
-    /// What pods have waited for is there.
+    /// Wakes the pods, because a dependency has become available.
     fn retry(&self) {
         self.workers.values().for_each(|inbox| inbox.retry());
     }
@@ -217,7 +217,7 @@ impl Manager {
         self.note_pods();
     }
 
-    /// Tells the collector of images and who asks on the machine what runs here.
+    /// Publishes the node's pods to the image collector and the local API.
     fn note_pods(&self) {
         let pods = self.pods.values().map(|assigned| Arc::clone(&assigned.pod));
         self.handles.roster.set(pods, self.source == Source::Checkpoint);

@@ -15,13 +15,13 @@ use crate::engine::leftovers;
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// How often a bridge that is there is looked at: `docker network prune` takes it away while no container is on it.
+/// How often an existing bridge is checked: `docker network prune` takes it away while no container is on it.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// A bridge that was seen this long ago is looked at before a new pod starts.
+/// A bridge that was seen this long ago is checked before a new pod starts.
 const SEEN_WITHIN: Duration = Duration::from_secs(1);
 
-/// When the bridge is looked at next.
+/// When the bridge is checked next.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Retry {
     pub(super) at: Instant,
@@ -37,7 +37,7 @@ impl Retry {
         }
     }
 
-    /// It is there.
+    /// The bridge exists.
     fn seen() -> Self {
         Self {
             at: Instant::now() + LOOK_EVERY,
@@ -81,7 +81,7 @@ impl Manager {
         }
     }
 
-    /// True where there is a bridge to be set up or looked at, and an engine to do it.
+    /// True where there is a bridge to be set up or checked, and an engine to do it.
     pub(super) fn wants_network(&self) -> bool {
         self.network != NetworkState::Unknown && !self.engine_away
     }
@@ -124,7 +124,7 @@ impl Manager {
                     tracing::debug!(%error, "cannot remove the network of a former node name");
                 }
             }
-            // Of an engine that is away, the node tells anyway.
+            // The node's conditions report an unavailable engine anyway.
             Err(RuntimeError::Unavailable(_)) => self.network_retry.back_off(),
             Err(error) => {
                 self.network = NetworkState::Wanted;

@@ -7,7 +7,7 @@ use skep_agent_node::link::Answer;
 use super::{Manager, Source};
 
 impl Manager {
-    /// No server has said in time what is to run: the checkpoint's word is taken for it.
+    /// Falls back to the checkpoint if no server has sent the assignments in time.
     pub(super) async fn restore(&mut self) {
         let Some(saved) = self.saved.take() else { return };
         if self.handles.link.answer() == Answer::Refused {

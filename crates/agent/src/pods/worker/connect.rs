@@ -37,7 +37,7 @@ pub(super) async fn begin(job: &Job, id: &str) -> Result<(), RuntimeError> {
     let begun = tokio::time::timeout(GATE_TIMEOUT, has_begun(&connector.gate, container.pid)).await;
     match begun {
         Ok(true) => Ok(()),
-        // It has ended: for want of its command, or by itself, which the engine tells of.
+        // The process has exited: for want of its command, or by itself, which the engine reports.
         Ok(false) => refusal(connector, labels).await.map_or(Ok(()), |words| Err(RuntimeError::Invalid(words))),
         Err(_) => Err(RuntimeError::Engine(
             "the container does not begin although its pod is connected; does its seccomp profile allow netlink sockets?".to_owned(),
@@ -45,7 +45,7 @@ pub(super) async fn begin(job: &Job, id: &str) -> Result<(), RuntimeError> {
     }
 }
 
-/// Has the names of the cluster's services answered on the node's own network, where the pod looks there.
+/// Serves cluster DNS on the node's own network, if the pod's DNS policy needs that.
 pub(super) async fn serve_names(
     network: &Network,
     config: &AgentConfig,

@@ -12,7 +12,7 @@ use crate::{
 const WAITS: &str = "FailedAllocateDevices";
 
 impl Worker {
-    /// True where the pod has what it asks for now.
+    /// True if the pod now has the devices that it requests.
     pub(super) fn take_devices(&mut self) -> bool {
         let uid = &self.desired.pod.metadata.uid;
         match self.handles.devices.take(uid, &self.desired.wants) {
@@ -24,7 +24,7 @@ impl Worker {
             Err(shortage) if shortage.lasting => {
                 let message = format!("Allocate failed due to {shortage}, which is unexpected");
                 let is_news = self.observed.refused.replace(message).is_none();
-                // The next step tells of it.
+                // The next step reports it.
                 is_news
             }
             Err(shortage) => {

@@ -1,4 +1,4 @@
-//! Looks at a container: what it is doing, and its last words where it has ended.
+//! Inspects a container: its state and, if it has exited, its termination message.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::pods::lifecycle::{Desired, HOLDER, Run};
 const LOG_LINES_MAX: u64 = 80;
 const LOG_BYTES_MAX: usize = 2048;
 
-/// Asks the engine about a container.
+/// Inspects a container by its id.
 pub(super) async fn look(
     connector: &Arc<Connector>,
     desired: &Desired,

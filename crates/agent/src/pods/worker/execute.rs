@@ -1,4 +1,4 @@
-//! Does what a step says. There are no choices left here, only I/O.
+//! Executes the actions of a step. There are no choices left here, only I/O.
 
 use std::sync::Arc;
 

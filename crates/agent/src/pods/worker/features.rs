@@ -13,7 +13,7 @@ use crate::devices::gpu_runtime;
 /// The waiting reason of a container whose runtime the node lacks.
 pub(super) const NO_RUNTIME: &str = "FailedCreatePodSandBox";
 
-/// Asks the engine only if the container depends on one of these features.
+/// Queries the engine only if the container depends on one of these features.
 pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Result<(), Problem> {
     let no_runtime = |why: String| {
         let message = format!("Failed to create pod sandbox: {why}");

@@ -48,7 +48,7 @@ pub(super) async fn obtain(job: &Job, container: &Container) -> Result<ImageInfo
     }
 }
 
-/// What to do where a registry has no image that the machine has: it was built or loaded here.
+/// The remedy if a registry lacks an image that the machine has: it was built or loaded here.
 async fn remedy(job: &Job, container: &Container) -> Option<String> {
     let image = &container.image;
     let is_asked = policy(container) == ImagePullPolicy::Always;
@@ -83,7 +83,7 @@ async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
         }
         return Ok(present(job, container, info));
     }
-    // Manifests for air gaps say `Never`, and expect the images that were loaded beforehand.
+    // Manifests for air gaps set `Never`, and expect the images that were loaded beforehand.
     if policy == ImagePullPolicy::Never && !job.executor.images.is_in_cluster(image).await {
         let message = format!("Container image \"{image}\" is not present with pull policy of Never");
         job.note(&container.name, true, "ErrImageNeverPull", message.clone());
@@ -135,7 +135,7 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
     }
 }
 
-/// Tries one user after the other while the registry does not let them have the image: it says that there is none, or asks for
+/// Tries one user after the other while the registry does not let them have the image: it replies that there is none, or demands
 /// another user.
 async fn pull_as_any(job: &Job, image: &str) -> Result<ImageInfo, RuntimeError> {
     let mut users = pull_credentials(&secrets(job), image).into_iter();

@@ -27,7 +27,7 @@ struct Assigned<'a> {
     pod: &'a ObjectMeta,
 }
 
-/// Asks a registry only for a pod that is older than a policy or a key.
+/// Queries a registry only for a pod that is older than a policy or a key.
 pub(super) async fn check(job: &Job, container: &Container) -> Result<Verdict, Problem> {
     let assigned = Assigned::of(job);
     let image = &container.image;

@@ -7,10 +7,10 @@ use skep_agent_runtime::RunState;
 
 use super::{job::Job, outcome::Problem};
 
-/// Asks the engine for containers of the pod, whatever their cluster and node: the pod's own are gone by now.
+/// Lists the engine's containers of the pod, whatever their cluster and node: the pod's own are gone by now.
 ///
 /// # Errors
-/// Where there is one that has not ended, or the engine does not say.
+/// If one has not exited, or the engine does not reply.
 pub(super) async fn check(job: &Job) -> Result<(), Problem> {
     let uid = &job.desired.pod.metadata.uid;
     let labels = BTreeMap::from([(label::POD_UID.to_owned(), uid.clone())]);

@@ -1,4 +1,4 @@
-//! News for a pod's task. The newest of each kind replaces an older one, so it is bounded and nothing is lost.
+//! Updates for a pod's task. The newest of each kind replaces an older one, so it is bounded and nothing is lost.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// News for a pod's task.
+/// Updates for a pod's task.
 pub(crate) struct Inbox {
     news: Mutex<News>,
     arrived: Notify,
@@ -27,22 +27,22 @@ pub(crate) struct Inbox {
     pod: Mutex<Arc<skep_api::Pod>>,
 }
 
-/// What has arrived since the last look.
+/// The updates since the inbox was last emptied.
 #[derive(Default)]
 pub(crate) struct News {
-    /// What is wanted now.
+    /// The new desired state.
     pub(crate) desired: Option<Desired>,
-    /// All the pod's containers, and when the engine was asked for them.
+    /// All the pod's containers, and when the list was requested.
     pub(crate) listed: Option<(Time, Vec<Container>)>,
     /// Containers that something happened to.
     pub(crate) touched: BTreeSet<ContainerId>,
-    /// What probes have found.
+    /// The results of probes.
     pub(crate) probed: BTreeMap<ContainerId, Probed>,
     /// Whether the engine is away.
     pub(crate) engine_away: Option<bool>,
     /// The pod is to go for what the node is short of.
     pub(crate) evicted: Option<Evicted>,
-    /// What failed for lack of something may succeed now.
+    /// Work that failed for a missing dependency may succeed now.
     pub(crate) retry: bool,
 }
 
@@ -82,7 +82,7 @@ impl Inbox {
         self.tell(|news| news.engine_away = Some(away));
     }
 
-    /// What failed for lack of something may succeed now.
+    /// Work that failed for a missing dependency may succeed now.
     pub(crate) fn retry(&self) {
         self.tell(|news| news.retry = true);
     }
@@ -92,12 +92,12 @@ impl Inbox {
         self.tell(|news| news.evicted = Some(why));
     }
 
-    /// Waits for news.
+    /// Waits for an update.
     pub(super) async fn arrived(&self) {
         self.arrived.notified().await;
     }
 
-    /// Takes the news out.
+    /// Takes the pending updates.
     pub(super) fn take(&self) -> News {
         std::mem::take(&mut self.lock())
     }

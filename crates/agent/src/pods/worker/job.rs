@@ -51,7 +51,7 @@ pub(crate) struct Executor {
     pub(crate) oom_score_refused: AtomicBool,
 }
 
-/// What an action needs to know besides itself.
+/// The context of an action.
 #[derive(Clone)]
 pub(super) struct Job {
     pub(super) executor: Arc<Executor>,
@@ -79,7 +79,7 @@ impl Job {
             .find(|container| container.name == name)
     }
 
-    /// Tells of something that happened to the pod.
+    /// Emits an event about the pod.
     pub(super) fn note(&self, container: &str, warning: bool, reason: &'static str, message: String) {
         let container = if container == HOLDER { "" } else { container };
         let note = Note {
@@ -107,7 +107,7 @@ impl Job {
         }
     }
 
-    /// A container to ask.
+    /// The container as the target of a probe or hook.
     pub(super) fn target(&self, container: &Container, id: &str) -> Target {
         let network = match self.address {
             _ if self.desired.pod.spec.host_network => {

@@ -1,4 +1,4 @@
-//! One task for each pod: it gathers what is seen, asks [`crate::pods::lifecycle::step`] and has the actions done.
+//! One task for each pod: it gathers observations, calls [`crate::pods::lifecycle::step`] and executes the actions.
 
 mod build;
 mod connect;

@@ -1,4 +1,4 @@
-//! What a pod's task hears and looks at by itself.
+//! Updates a worker's observed state from its inbox and its own inspections.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -91,7 +91,7 @@ impl Worker {
         }
     }
 
-    /// Looks whether the pod's emptyDir volumes and containers hold more than they may.
+    /// Checks whether the pod's emptyDir volumes and containers hold more than they may.
     pub(super) fn measure_storage(&mut self) {
         let pod = Arc::clone(&self.desired.pod);
         let has_ended = matches!(self.observed.status.phase, PodPhase::Succeeded | PodPhase::Failed);
@@ -126,7 +126,7 @@ impl Worker {
         });
     }
 
-    /// Asks the engine about a container; while an answer is awaited, once more after it.
+    /// Inspects a container; if an inspection is in flight, once more after it.
     pub(super) fn look(&mut self, id: ContainerId) {
         if let Some(again) = self.looking.get_mut(&id) {
             *again = true;

@@ -8,7 +8,7 @@ use crate::{
     pods::lifecycle::{Failure, Hook, Image, Observed, Run, VolumeState, Work},
 };
 
-/// What is seen; or what is seen nevertheless, and what failed.
+/// An action's observations; on failure, those made so far and the error.
 pub(super) type Done = Result<Vec<Seen>, (Vec<Seen>, Problem)>;
 
 /// Digits of the engine's ids.
@@ -17,9 +17,9 @@ const ID_LENGTH: usize = 64;
 /// How an action ended.
 #[derive(Debug)]
 pub(super) struct Outcome {
-    /// What it worked on; `None` for a look at a container that nobody planned.
+    /// The action's target; `None` for an unplanned inspection of a container.
     pub(super) work: Option<Work>,
-    /// What is seen now.
+    /// The new observations.
     pub(super) seen: Vec<Seen>,
     /// Why it failed, if it did.
     pub(super) failure: Option<Problem>,
@@ -47,9 +47,9 @@ pub(super) enum Seen {
 pub(super) struct Problem {
     pub(super) reason: &'static str,
     pub(super) message: String,
-    /// The engine was away: this says nothing of the pod.
+    /// The engine was unavailable, which is not the pod's fault.
     pub(super) passing: bool,
-    /// The engine failed, not what it was asked for.
+    /// The engine is at fault, not the request.
     pub(super) engine: bool,
 }
 
@@ -121,7 +121,7 @@ impl Outcome {
                 };
                 let failure = Failure {
                     reason: problem.reason,
-                    // A status that says the same with another id each time would be written each time.
+                    // A status that repeats one error with another id each time would be written each time.
                     message: known.map_or(problem.message, |known| known.message.clone()),
                     at: now,
                     count,

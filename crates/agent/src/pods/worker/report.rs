@@ -1,4 +1,4 @@
-//! Has the probes of a pod's containers asked, and reports how the pod is doing.
+//! Schedules the probes of a pod's containers, and reports the pod's status.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::pods::{
 };
 
 impl Worker {
-    /// Reports how the pod is doing; true where that is news.
+    /// Reports the pod's status; true if it has changed.
     pub(super) fn publish(&mut self, status: PodStatus, gone: bool) -> bool {
         let is_new = status != self.observed.status;
         if !is_new && !gone && self.reported {
@@ -44,7 +44,7 @@ impl Worker {
         is_new
     }
 
-    /// Has the probes asked of the containers that run, and of no others.
+    /// Schedules the probes of the running containers, and of no others.
     pub(super) async fn watch_probes(&mut self) {
         let pod = Arc::clone(&self.desired.pod);
         let mut wanted = BTreeSet::new();
@@ -89,7 +89,7 @@ impl Worker {
         self.probed = wanted;
     }
 
-    /// What was reported of this very run before the agent's restart.
+    /// The status reported for this very run before the agent's restart.
     pub(super) fn known_of(&self, name: &str, id: &str) -> Probed {
         let id = format!("docker://{id}");
         let status = &self.observed.status;

@@ -196,7 +196,7 @@ async fn start_with_retries(job: &Job, id: &str) -> Result<(), RuntimeError> {
     job.executor.runtime.start(id).await
 }
 
-/// What a start has led to. One that the container is to blame for counts as a run that ended at once; after another failure
+/// The result of a start. A failure that the container is to blame for counts as a run that ended at once; after another failure
 /// the container is made anew, since what it was made for (a network, a holder) may be another one by then.
 async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), RuntimeError>) -> Done {
     let now = clock::now();
@@ -242,7 +242,7 @@ async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), Runtime
     }
 }
 
-/// What the engine fails at may be a mount whose place is gone: the volumes are set up again before the next try.
+/// The engine's error may be due to a mount whose source is gone: the volumes are set up again before the next try.
 fn unsure_of_volumes(problem: &Problem) -> Vec<Seen> {
     let unknown = problem.engine.then_some(Seen::Volumes(VolumeState::Unknown));
     unknown.into_iter().collect()

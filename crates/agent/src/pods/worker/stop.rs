@@ -9,7 +9,7 @@ use super::{
 };
 use crate::pods::check;
 
-/// What a container gets after a hook that took all the time, as in Kubernetes.
+/// The grace period after a hook that took all the time, as in Kubernetes.
 const AFTER_HOOK_MIN: Duration = Duration::from_secs(2);
 
 pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_stop: bool) -> Done {

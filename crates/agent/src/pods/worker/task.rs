@@ -57,10 +57,10 @@ pub(crate) struct Worker {
     pub(super) inbox: Arc<Inbox>,
     pub(super) desired: Desired,
     pub(super) observed: Observed,
-    /// When each run was first seen: a list that the engine gave before says nothing of it.
+    /// When each run was first seen: an older list of the engine does not cover it.
     pub(super) first_seen: BTreeMap<ContainerId, Time>,
     pub(super) probed: BTreeSet<ContainerId>,
-    /// Looks at containers that are going on, and those that are due again after them.
+    /// The inspections in flight, and whether each is due again afterwards.
     pub(super) looking: BTreeMap<ContainerId, bool>,
     pub(super) tasks: JoinSet<(Option<ContainerId>, Outcome)>,
     pub(super) reported: bool,

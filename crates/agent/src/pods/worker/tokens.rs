@@ -62,7 +62,7 @@ impl Tokens {
         cache.record(answer)
     }
 
-    /// Waits until the tokens are due and a server can be asked. Returns once for each call of [`Tokens::renew`].
+    /// Waits until the tokens are due and a server is reachable. Returns once for each call of [`Tokens::renew`].
     pub(super) async fn due(&self, link: &Link) {
         let Some(at) = self.cache().renew_at else {
             return pending().await;
@@ -87,7 +87,7 @@ impl Cache {
     fn record(&mut self, answer: Result<BTreeMap<Key, IssuedToken>, Status>) -> Result<(), Status> {
         match answer {
             Ok(issued) => {
-                // A token may hold longer than was asked for, to spare programs that never read it again.
+                // A token may hold longer than requested, to spare programs that never read it again.
                 let lifetimes = issued
                     .iter()
                     .map(|((_, asked), token)| token.expiration_seconds.min(*asked));

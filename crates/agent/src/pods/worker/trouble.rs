@@ -1,4 +1,4 @@
-//! What the engine fails to do for a pod: an event when it begins, and a word of the node's condition while it lasts.
+//! Reports the engine's errors for a pod: an event at the first one, and a message in the node's condition while they last.
 
 use skep_agent_node::Note;
 
@@ -9,7 +9,7 @@ use super::{
 use crate::pods::lifecycle::Work;
 
 impl Worker {
-    /// Tells of a failure of the engine once: tries go on every few seconds, and most end in the same words.
+    /// Reports an error of the engine once: retries go on every few seconds, and most fail with the same message.
     pub(super) fn report_engine_error(&self, outcome: &Outcome) {
         let (Some(work), Some(problem)) = (&outcome.work, &outcome.failure) else {
             return;
@@ -38,7 +38,7 @@ impl Worker {
         self.handles.events.pod(&self.desired.pod, note);
     }
 
-    /// Has the node say what the engine fails to do for this pod now.
+    /// Publishes the engine's current error for this pod in the node's condition.
     pub(super) fn note_trouble(&self) {
         let starts = self.observed.failed.iter().filter(|(work, failure)| {
             failure.engine && matches!(work, Work::Start(_) | Work::Image(_) | Work::Holder)
