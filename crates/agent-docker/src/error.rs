@@ -52,24 +52,24 @@ pub(super) fn classify(status: u16, message: String) -> RuntimeError {
 
 fn classify_text(message: String) -> RuntimeError {
     let lower = message.to_lowercase();
-    let says = |words: &[&str]| words.iter().any(|word| lower.contains(word));
-    if says(&[
+    let mentions = |words: &[&str]| words.iter().any(|word| lower.contains(word));
+    if mentions(&[
         "unauthorized",
         "no basic auth credentials",
         "authentication required",
         "access denied",
     ]) {
         RuntimeError::Unauthorized(message)
-    } else if says(&["manifest unknown", "repository does not exist"]) {
+    } else if mentions(&["manifest unknown", "repository does not exist"]) {
         RuntimeError::NotFound(message)
     } else if is_address_in_use(&lower) {
         RuntimeError::AddressInUse(message)
-    } else if says(&["unable to find user", "unable to find group"]) {
+    } else if mentions(&["unable to find user", "unable to find group"]) {
         // The fault is in the image's files, although the engine reports its own.
         RuntimeError::Invalid(message)
-    } else if says(&["oom_score_adj"]) {
+    } else if mentions(&["oom_score_adj"]) {
         RuntimeError::OomScore(message)
-    } else if says(&["could not select device driver"]) {
+    } else if mentions(&["could not select device driver"]) {
         RuntimeError::Engine(format!("{message}; {NO_GPU_RUNTIME}"))
     } else {
         RuntimeError::Engine(message)

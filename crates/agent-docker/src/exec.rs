@@ -18,7 +18,7 @@ use tokio::{
 };
 use tokio_util::codec::FramedRead;
 
-use super::{error, frames::Frames, hijack, leash::Leash};
+use super::{error, frames::Frames, hijack, kill_guard::KillGuard};
 
 /// The most buffered input messages.
 const INPUT_QUEUE: usize = 16;
@@ -45,7 +45,7 @@ pub(super) async fn exec(
         ..CreateExecOptions::<String>::default()
     };
     let exec_id = client.create_exec(id, options).await.map_err(error::from)?.id;
-    let leash = spec.ends_with_caller.then(|| Leash::new(client, &exec_id));
+    let kill_guard = spec.ends_with_caller.then(|| KillGuard::new(client, &exec_id));
     let path = format!("/v{}/exec/{exec_id}/start", client.client_version());
     let body = format!(r#"{{"Detach":false,"Tty":{}}}"#, spec.tty);
     let (output, input) = hijack::post(host, &path, &body).await?;
@@ -57,8 +57,8 @@ pub(super) async fn exec(
     let client = client.clone();
     Ok(process(input, output_of(output, spec.tty), async move {
         let code = exit_code_of(&client, &exec_id).await;
-        if let Some(leash) = leash {
-            leash.release();
+        if let Some(kill_guard) = kill_guard {
+            kill_guard.release();
         }
         code
     }))
@@ -121,8 +121,8 @@ async fn feed(
     mut stdin: hijack::Writer,
     mut input: mpsc::Receiver<ExecInput>,
 ) {
-    while let Some(told) = input.recv().await {
-        match told {
+    while let Some(message) = input.recv().await {
+        match message {
             ExecInput::Stdin(bytes) => {
                 let written = async {
                     stdin.write_all(&bytes).await?;

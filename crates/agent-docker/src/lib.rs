@@ -15,7 +15,7 @@ mod hijack;
 mod holder_image;
 mod images;
 mod import;
-mod leash;
+mod kill_guard;
 mod lifecycle;
 mod logs;
 mod network;
@@ -34,7 +34,7 @@ use async_trait::async_trait;
 use futures::stream::BoxStream;
 use skep_agent_runtime::{
     Activity, AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials,
-    EngineInfo, EngineStats, Exec, ExecSpec, FoundNetwork, ImageInfo, LogOptions, Network, Output, Runtime,
+    EngineInfo, EngineStats, Exec, ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Runtime,
     RuntimeError, Usage,
 };
 use skep_sys::Locked;
@@ -113,7 +113,7 @@ impl Runtime for Docker {
         network::ensure(self.client().await?, network).await
     }
 
-    async fn networks_at(&self, cidr: &str) -> Result<Vec<FoundNetwork>, RuntimeError> {
+    async fn networks_at(&self, cidr: &str) -> Result<Vec<NetworkInfo>, RuntimeError> {
         network::at(self.client().await?, cidr).await
     }
 

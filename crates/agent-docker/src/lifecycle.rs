@@ -21,7 +21,7 @@ const STOP_MARGIN: Duration = Duration::from_secs(60);
 /// Timeout for a removal started by somebody else.
 const REMOVAL_MAX: Duration = Duration::from_secs(30);
 /// The most concurrent inspections.
-const PARALLEL_LOOKS: usize = 8;
+const PARALLEL_INSPECTIONS: usize = 8;
 /// How long a list waits for the inspection of a container that has not started.
 const INSPECT_CREATED_TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for a running one, whose summary lacks more.
@@ -121,10 +121,10 @@ pub(super) async fn list(
         .filters(filters)
         .build();
     let found = client.list_containers(Some(options)).await.map_err(error::from)?;
-    let looks = stream::iter(found)
+    let inspections = stream::iter(found)
         .map(|summary| inspect_listed(client, summary))
-        .buffered(PARALLEL_LOOKS);
-    looks
+        .buffered(PARALLEL_INSPECTIONS);
+    inspections
         .try_filter_map(async |container| Ok(container))
         .try_collect()
         .await

@@ -8,7 +8,7 @@ use bollard::{
     query_parameters::{InspectNetworkOptions, ListNetworksOptions},
 };
 use sha2::{Digest, Sha256};
-use skep_agent_runtime::{FoundNetwork, Network, RuntimeError};
+use skep_agent_runtime::{Network, NetworkInfo, RuntimeError};
 
 use super::error;
 
@@ -59,7 +59,7 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<(), RuntimeErr
 }
 
 /// The networks that overlap this address range, with their containers, which the engine's list omits.
-pub(super) async fn at(client: &Client, cidr: &str) -> Result<Vec<FoundNetwork>, RuntimeError> {
+pub(super) async fn at(client: &Client, cidr: &str) -> Result<Vec<NetworkInfo>, RuntimeError> {
     let all = client.list_networks(None::<ListNetworksOptions>).await;
     let mut found = Vec::new();
     for network in all.map_err(error::from)? {
@@ -81,9 +81,9 @@ pub(super) async fn at(client: &Client, cidr: &str) -> Result<Vec<FoundNetwork>,
     Ok(found)
 }
 
-fn describe(network: NetworkInspect) -> FoundNetwork {
+fn describe(network: NetworkInspect) -> NetworkInfo {
     let address = |text: &str| text.split('/').next()?.parse().ok();
-    FoundNetwork {
+    NetworkInfo {
         cidrs: subnets(&network).into_iter().map(str::to_owned).collect(),
         name: network.name.unwrap_or_default(),
         labels: network.labels.unwrap_or_default().into_iter().collect(),

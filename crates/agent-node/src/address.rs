@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn virtual_and_link_local_addresses_give_way() {
+    fn virtual_and_link_local_addresses_have_lower_priority() {
         let words = "eth1=169.254.3.3/16 eth0=10.0.0.2/24 eth0=10.0.0.100/32";
         assert_eq!(detected(words, &Hints::default()), "10.0.0.2");
         assert_eq!(

@@ -10,7 +10,7 @@ use crate::clock;
 
 /// An event about the pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Note {
+pub struct PodEvent {
     /// The container that the event is about; empty for the pod.
     pub container: String,
     /// True for the type Warning.
@@ -37,10 +37,10 @@ impl Events {
     }
 
     /// Records an event about a pod.
-    pub fn pod(&self, pod: &Pod, note: Note) {
+    pub fn pod(&self, pod: &Pod, pod_event: PodEvent) {
         let meta = &pod.metadata;
-        let is_in = |list: &[Container]| list.iter().any(|container| container.name == note.container);
-        let field_path = match note.container.as_str() {
+        let is_in = |list: &[Container]| list.iter().any(|container| container.name == pod_event.container);
+        let field_path = match pod_event.container.as_str() {
             "" => String::new(),
             name if is_in(&pod.spec.init_containers) => format!("spec.initContainers{{{name}}}"),
             name if is_in(&pod.spec.ephemeral_containers) => format!("spec.ephemeralContainers{{{name}}}"),
@@ -52,9 +52,9 @@ impl Events {
             name: meta.name.clone(),
             uid: meta.uid.clone(),
             field_path,
-            warning: note.warning,
-            reason: note.reason.to_owned(),
-            message: note.message,
+            warning: pod_event.warning,
+            reason: pod_event.reason.to_owned(),
+            message: pod_event.message,
             alert: None,
             time_millis: clock::now().as_millis(),
         });

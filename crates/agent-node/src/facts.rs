@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_back_is_not_allocatable_and_never_less_than_nothing() {
+    fn allocatable_excludes_reservations_and_is_never_negative() {
         let list = |cpu: i64, memory: i64| {
             ResourceList::from([
                 ("cpu".to_owned(), Quantity::from_millis(cpu)),
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn disk_below_the_threshold_of_eviction_is_not_to_be_asked_for() {
+    fn disk_below_the_threshold_of_eviction_is_not_allocatable() {
         let capacity = ResourceList::from([("ephemeral-storage".to_owned(), Quantity::from_bytes(1000))]);
         assert_eq!(
             allocatable(&capacity, &AgentConfig::default())["ephemeral-storage"].units(),

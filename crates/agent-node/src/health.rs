@@ -16,7 +16,7 @@ pub type Pressures = BTreeMap<Pressure, String>;
 pub struct NodeHealth {
     pressures: Mutex<Pressures>,
     /// Engine errors by the uid of the waiting pod.
-    troubles: Mutex<BTreeMap<String, String>>,
+    engine_errors: Mutex<BTreeMap<String, String>>,
     /// Why no pod is started although the machine is healthy, by the reason of the node's condition.
     barred: Mutex<BTreeMap<&'static str, String>>,
     /// `None` until the node's network is set up.
@@ -69,32 +69,32 @@ impl NodeHealth {
     fn change_tunnels(&self, change: impl FnOnce(Tunnels) -> Tunnels) -> bool {
         let mut known = self.tunnels.locked();
         let new = Some(change(known.clone().unwrap_or_default()));
-        let is_news = *known != new;
-        if is_news {
+        let has_changed = *known != new;
+        if has_changed {
             *known = new;
             self.changed.notify_one();
         }
-        is_news
+        has_changed
     }
 
     /// Sets or clears the engine error for a pod.
-    pub fn set_trouble(&self, pod_uid: &str, words: Option<String>) {
-        let mut troubles = self.troubles.locked();
-        let is_news = troubles.get(pod_uid) != words.as_ref();
+    pub fn set_engine_error(&self, pod_uid: &str, words: Option<String>) {
+        let mut engine_errors = self.engine_errors.locked();
+        let has_changed = engine_errors.get(pod_uid) != words.as_ref();
         match words {
-            Some(words) => drop(troubles.insert(pod_uid.to_owned(), words)),
-            None => drop(troubles.remove(pod_uid)),
+            Some(words) => drop(engine_errors.insert(pod_uid.to_owned(), words)),
+            None => drop(engine_errors.remove(pod_uid)),
         }
-        drop(troubles);
-        if is_news {
+        drop(engine_errors);
+        if has_changed {
             self.changed.notify_one();
         }
     }
 
     /// An engine error that affects some pod.
-    pub fn trouble(&self) -> Option<String> {
-        let troubles = self.troubles.locked();
-        troubles.values().next().cloned()
+    pub fn engine_error(&self) -> Option<String> {
+        let engine_errors = self.engine_errors.locked();
+        engine_errors.values().next().cloned()
     }
 
     /// Sets or clears a reason for which no pods are started; the node's condition reports it.

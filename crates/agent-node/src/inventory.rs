@@ -13,10 +13,10 @@ use crate::spec::{ContainerKind, ContainerLabels};
 
 /// The node's running containers.
 #[derive(Debug, Default)]
-pub struct Inventory(Mutex<Known>);
+pub struct Inventory(Mutex<Cache>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct Cache {
     runs: BTreeMap<ContainerId, Arc<Run>>,
     /// Containers with an event since they were inspected.
     changed: BTreeSet<ContainerId>,
@@ -41,7 +41,7 @@ pub struct Run {
 impl Inventory {
     /// Takes the engine's complete list.
     pub fn replace(&self, containers: &[Container]) {
-        *self.lock() = Known {
+        *self.lock() = Cache {
             runs: containers.iter().filter_map(entry).collect(),
             changed: BTreeSet::new(),
         };
@@ -70,7 +70,7 @@ impl Inventory {
         self.lock().runs.values().cloned().collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, Cache> {
         self.0.locked()
     }
 }

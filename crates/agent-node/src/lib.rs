@@ -27,7 +27,7 @@ pub mod spec;
 pub mod volumes;
 
 pub use address::Uplink;
-pub use events::{Events, Note};
+pub use events::{Events, PodEvent};
 pub use facts::MachineFacts;
 pub use health::{NodeHealth, Pressures};
 pub use identity::NodeIdentity;

@@ -68,13 +68,13 @@ pub enum LinkState {
         /// The last error; empty if there was none.
         why: String,
         /// The server's answer to the last attempt, if any.
-        answer: Answer,
+        answer: ServerResponse,
     },
 }
 
 /// A server's answer to a connection attempt.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Answer {
+pub enum ServerResponse {
     /// None: the server could not be reached.
     #[default]
     None,
@@ -90,7 +90,7 @@ impl Link {
         let state = Mutex::new(LinkState::CutOff {
             since: now,
             why: String::new(),
-            answer: Answer::None,
+            answer: ServerResponse::None,
         });
         Self {
             state,
@@ -108,7 +108,7 @@ impl Link {
     }
 
     /// Records that the session ended or an attempt failed.
-    pub fn down(&self, now: Time, why: &str, answer: Answer) {
+    pub fn down(&self, now: Time, why: &str, answer: ServerResponse) {
         self.upstream
             .send_if_modified(|upstream| upstream.connection.take().is_some());
         self.set(|state| LinkState::CutOff {
@@ -149,8 +149,8 @@ impl Link {
         let mut was_lost = is_in(&lost.borrow(), server);
         let is_overtaken = |lost: &BTreeSet<IpAddr>| {
             let is_lost = is_in(lost, server);
-            let is_news = !std::mem::replace(&mut was_lost, is_lost) && is_lost;
-            is_news && servers().iter().any(|other| !is_in(lost, other))
+            let has_changed = !std::mem::replace(&mut was_lost, is_lost) && is_lost;
+            has_changed && servers().iter().any(|other| !is_in(lost, other))
         };
         drop(lost.wait_for(is_overtaken).await);
     }
@@ -169,9 +169,9 @@ impl Link {
     }
 
     /// The answer to the last attempt.
-    pub fn answer(&self) -> Answer {
+    pub fn answer(&self) -> ServerResponse {
         match self.state() {
-            LinkState::Up(_) => Answer::None,
+            LinkState::Up(_) => ServerResponse::None,
             LinkState::CutOff { answer, .. } => answer,
         }
     }

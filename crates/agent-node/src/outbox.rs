@@ -36,7 +36,7 @@ struct State {
     /// The revision of the node's network rules, if not reported yet.
     network: Option<u64>,
     /// Requests for Ingresses that were not reported yet.
-    traffic: BTreeMap<Route, Answered>,
+    traffic: BTreeMap<Route, RouteStats>,
     /// Unsent reports by the name of their volume, and whether they are about a copy.
     volumes: BTreeMap<(String, bool), VolumeReport>,
     usage: Option<UsageReport>,
@@ -50,7 +50,7 @@ type Route = [String; 4];
 
 /// The requests of a route.
 #[derive(Debug, Default)]
-struct Answered {
+struct RouteStats {
     requests: u64,
     failures: u64,
     micros: u64,
@@ -167,7 +167,7 @@ impl Outbox {
     }
 
     /// Sends all pod statuses again, at the server's request.
-    pub fn tell_pods_again(&self) {
+    pub fn resend_pods(&self) {
         let mut state = self.lock();
         let State { pods, unsent, .. } = &mut *state;
         unsent.extend(pods.keys().cloned());
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_session_hears_all_states_and_the_events_that_were_not_confirmed() {
+    fn a_new_session_receives_all_states_and_the_events_that_were_not_confirmed() {
         let outbox = Outbox::default();
         outbox.keep(report("known", false));
         outbox.report(report("new", false));
@@ -349,17 +349,17 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_asks_hears_all_pods_again_and_no_event_twice() {
+    fn on_request_a_server_receives_all_pods_again_and_no_event_twice() {
         let outbox = Outbox::default();
         outbox.report(report("a", false));
         outbox.event(event("First"));
         assert_eq!(drain(&outbox, 1), ["pods a", "events First"]);
-        outbox.tell_pods_again();
+        outbox.resend_pods();
         assert_eq!(drain(&outbox, 3), ["pods a"]);
     }
 
     #[test]
-    fn requests_of_a_route_are_told_together() {
+    fn requests_of_a_route_are_reported_together() {
         let outbox = Outbox::default();
         for answers in [[0, 5, 0, 0, 1], [0, 1, 0, 2, 0]] {
             outbox.ingress_traffic(Traffic {
@@ -393,13 +393,13 @@ mod tests {
         drain(&outbox, 1);
         (0..EVENTS_MAX).for_each(|n| outbox.event(event(&format!("new{n}"))));
         outbox.restart();
-        let told = drain(&outbox, 1).join(" ");
-        assert!(told.starts_with("events new0 new1 "), "{}", &told[..40]);
-        assert!(told.ends_with(&format!(" new{}", EVENTS_MAX - 1)));
+        let sent = drain(&outbox, 1).join(" ");
+        assert!(sent.starts_with("events new0 new1 "), "{}", &sent[..40]);
+        assert!(sent.ends_with(&format!(" new{}", EVENTS_MAX - 1)));
     }
 
     #[test]
-    fn a_pod_that_the_server_forgot_is_not_told_again() {
+    fn a_pod_that_the_server_forgot_is_not_reported_again() {
         let outbox = Outbox::default();
         outbox.report(report("a", true));
         outbox.forget("a");

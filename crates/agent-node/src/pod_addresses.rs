@@ -118,14 +118,14 @@ impl PodAddresses {
 
     /// Sets the bridge's state; true if it has changed.
     pub fn set_bridge(&self, bridge: &Bridge) -> bool {
-        let is_news = std::mem::replace(&mut self.net().bridge, bridge.clone()) != *bridge;
-        if is_news {
+        let has_changed = std::mem::replace(&mut self.net().bridge, bridge.clone()) != *bridge;
+        if has_changed {
             self.health.changed.notify_one();
         }
-        if is_news && *bridge == Bridge::Replaced {
+        if has_changed && *bridge == Bridge::Replaced {
             self.ready.notify_one();
         }
-        is_news
+        has_changed
     }
 
     /// Whether the bridge is as wanted: pods can have addresses once it is.

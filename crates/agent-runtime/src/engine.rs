@@ -51,7 +51,7 @@ pub struct Network {
 
 /// An existing network of the engine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FoundNetwork {
+pub struct NetworkInfo {
     /// Its name.
     pub name: String,
     /// Its address ranges, such as `10.244.0.0/24`.

@@ -19,7 +19,7 @@ pub use container::{
     Activity, ActivityKind, Container, ContainerEvent, ContainerEventKind, ContainerNetwork, RunState,
 };
 pub use container_spec::{BlockDevice, CgroupSpec, ContainerSpec, Mount, NetworkMode, PortMapping};
-pub use engine::{Credentials, EngineInfo, FoundNetwork, ImageInfo, Network, Usage};
+pub use engine::{Credentials, EngineInfo, ImageInfo, Network, NetworkInfo, Usage};
 pub use error::RuntimeError;
 pub use import::EngineImport;
 pub use import::{engine_ids, engine_name, refuse_alias};
@@ -46,7 +46,7 @@ pub trait Runtime: Send + Sync + 'static {
     async fn ensure_network(&self, network: &Network) -> Result<bool, RuntimeError>;
 
     /// The networks that overlap this address range.
-    async fn networks_at(&self, cidr: &str) -> Result<Vec<FoundNetwork>, RuntimeError>;
+    async fn networks_at(&self, cidr: &str) -> Result<Vec<NetworkInfo>, RuntimeError>;
 
     /// Takes a container off a network; it runs on without. One that is not on it is fine.
     async fn leave_network(&self, network: &str, id: &str) -> Result<(), RuntimeError>;

@@ -219,8 +219,8 @@ async fn bound(
         let volume = storage.objects.volume(&claim.spec.volume_name)?;
         (volume.belongs_to(&claim.metadata) && volume.is_usable()).then_some((claim, volume))
     };
-    let mut news = storage.assigned.subscribe();
-    let _ = tokio::time::timeout(PROVISION_TIMEOUT, news.wait_for(|_| find().is_some())).await;
+    let mut updates = storage.assigned.subscribe();
+    let _ = tokio::time::timeout(PROVISION_TIMEOUT, updates.wait_for(|_| find().is_some())).await;
     find().ok_or_else(|| {
         let claim = storage.objects.claim(key);
         let why = claim.as_ref().map_or("it does not exist", |claim| {

@@ -144,7 +144,7 @@ async fn copy_and_send(
         let data = source.open(storage).await?;
         let mut copy = None;
         if is_in_use || data.path.is_file() {
-            let scratch = Scratch::for_backup(&source.scratch_place(storage)?)?;
+            let scratch = Scratch::for_backup(&source.scratch_location(storage)?)?;
             copy = Some(scratch.path.clone());
             scratches.push(scratch);
         }
@@ -186,14 +186,14 @@ async fn check_whole_copies(storage: &Storage, members: &[Member]) -> Result<()>
             let data = member.data.clone();
             let bytes = bytes_by_disk.entry(disk_of(copy)?).or_default();
             *bytes += blocking(move || space::used_bytes(&data)).await?;
-            check_room(storage, copy, *bytes)?;
+            check_space(storage, copy, *bytes)?;
         }
     }
     Ok(())
 }
 
 /// A copy must not put its node under disk pressure. A node that is under pressure already still gets its backups.
-fn check_room(storage: &Storage, copy: &Path, bytes: u64) -> Result<()> {
+fn check_space(storage: &Storage, copy: &Path, bytes: u64) -> Result<()> {
     let disk = statvfs(copy).at("look at", copy)?;
     let free = disk.blocks_available() * disk.fragment_size();
     let is_watched = disk_of(copy)? == disk_of(&storage.data_dir)?;
@@ -213,7 +213,7 @@ fn check_room(storage: &Storage, copy: &Path, bytes: u64) -> Result<()> {
         .filter(|kept| is_watched && *kept <= free)
         .max();
     if bytes + kept.unwrap_or(0) > free {
-        return Err(StorageError::NoRoomForCopy(bytes.div_ceil(1 << 20)));
+        return Err(StorageError::NoSpaceForCopy(bytes.div_ceil(1 << 20)));
     }
     Ok(())
 }
@@ -239,7 +239,7 @@ impl Member {
         };
         match form {
             _ if data.is_file() => {
-                check_room(
+                check_space(
                     storage,
                     &copy,
                     fs::metadata(&data).at("look at", &data)?.blocks() * 512,
@@ -253,7 +253,7 @@ impl Member {
             Form::Whole(_) => directory::copy(&data, &copy).await?,
             Form::Changes(listing) => {
                 let unchanged = compare(listing, &data).await?;
-                check_room(storage, &copy, unchanged.other_bytes)?;
+                check_space(storage, &copy, unchanged.other_bytes)?;
                 let file = copy.join("changes.tar");
                 archive::pack_to(&data, Selection::Changed(&unchanged), &file).await?;
                 return Ok(Staged::Packed(unchanged, file));

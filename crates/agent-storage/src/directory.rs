@@ -51,23 +51,23 @@ impl Directory {
     }
 
     pub(super) fn exists(&self) -> Result<bool> {
-        let place = self.place()?;
-        place.path.try_exists().at("look at", &place.path)
+        let location = self.location()?;
+        location.path.try_exists().at("look at", &location.path)
     }
 
     /// The volume's files.
     pub(super) fn open(&self) -> Result<Opened> {
-        let place = self.existing()?;
+        let location = self.existing()?;
         if self.is_replicated() {
             let device = PathBuf::from(replication::device(&self.slot_owner())?);
             return Ok(Opened::ext4(&self.data_dir, &device, &self.mount_options)?.join(DATA));
         }
-        self.data_in(place)
+        self.data_in(location)
     }
 
     /// Begins an empty volume that every user can write to.
     pub(super) fn draft(&self, bytes: u64, layout: Layout) -> Result<Draft> {
-        let target = self.place()?;
+        let target = self.location()?;
         let scratch = Scratch::beside(&target.path, "new")?;
         if self.is_loop() {
             loop_file::create(&scratch.path.join(IMAGE), bytes, layout)?;
@@ -90,7 +90,7 @@ impl Directory {
     /// Creates the second copy of a replicated volume, in place of what is left of an earlier one.
     pub(super) fn create_blank(&self, bytes: u64) -> Result<()> {
         self.erase()?;
-        let target = self.place()?;
+        let target = self.location()?;
         let scratch = Scratch::beside(&target.path, "new")?;
         loop_file::reserve(&scratch.path.join(IMAGE), loop_file::image_bytes(bytes))?;
         replication::add_metadata(&scratch.path, bytes, Content::Blank)?;
@@ -99,11 +99,11 @@ impl Directory {
 
     /// Gives the volume this size; returns how it is enforced.
     pub(super) fn resize(&self, bytes: u64) -> Result<VolumeLimit> {
-        let place = self.existing()?;
+        let location = self.existing()?;
         if self.is_loop() {
-            return loop_file::grow(&place.path.join(IMAGE), bytes).map(|()| VolumeLimit::Loop);
+            return loop_file::grow(&location.path.join(IMAGE), bytes).map(|()| VolumeLimit::Loop);
         }
-        let is_limited = self.wants_quota() && quota::limit(&place.path, bytes).is_some();
+        let is_limited = self.wants_quota() && quota::limit(&location.path, bytes).is_some();
         Ok(if is_limited {
             VolumeLimit::Quota
         } else {
@@ -113,18 +113,18 @@ impl Directory {
 
     /// Erases the volume and the remains of interrupted work on it; idempotent.
     pub(super) fn erase(&self) -> Result<()> {
-        let place = self.place()?;
-        quota::limit(&place.path, 0);
+        let location = self.location()?;
+        quota::limit(&location.path, 0);
         let all = [
-            sibling(&place.path, "new"),
-            sibling(&place.path, "backup"),
-            place.path.clone(),
+            sibling(&location.path, "new"),
+            sibling(&location.path, "backup"),
+            location.path.clone(),
         ];
         all.iter()
             .try_for_each(|path| walk::remove(path).at("remove", path))
     }
 
-    pub(super) fn place(&self) -> Result<Opened> {
+    pub(super) fn location(&self) -> Result<Opened> {
         let server = self.source.attribute("server");
         let path = self.source.attribute("path");
         let root = if !server.is_empty() {
@@ -145,10 +145,10 @@ impl Directory {
     }
 
     fn existing(&self) -> Result<Opened> {
-        let place = self.place()?;
-        let content = place.path.join(if self.is_loop() { IMAGE } else { DATA });
+        let location = self.location()?;
+        let content = location.path.join(if self.is_loop() { IMAGE } else { DATA });
         match content.try_exists().at("look at", &content)? {
-            true => Ok(place),
+            true => Ok(location),
             false if self.is_local() => Err(StorageError::Missing(content.display().to_string())),
             false => Err(StorageError::Missing(format!(
                 "directory {} in the export",
@@ -158,13 +158,13 @@ impl Directory {
     }
 
     /// The files are one level down, where pods do not see `lost+found`: databases refuse a directory that is not empty.
-    fn data_in(&self, place: Opened) -> Result<Opened> {
+    fn data_in(&self, location: Opened) -> Result<Opened> {
         if self.is_loop() {
             return Ok(
-                Opened::image(&self.data_dir, &place.path.join(IMAGE), &self.mount_options)?.join(DATA),
+                Opened::image(&self.data_dir, &location.path.join(IMAGE), &self.mount_options)?.join(DATA),
             );
         }
-        Ok(place.join(DATA))
+        Ok(location.join(DATA))
     }
 
     /// Identifies the volume among the DRBD slots of this machine.
@@ -211,15 +211,15 @@ impl Scratch {
     }
 
     /// Replaces the previous one of this purpose. The name is new: a program of a killed agent may still write to the old one.
-    pub(super) fn beside(place: &Path, purpose: &str) -> Result<Self> {
-        let parent = sibling(place, purpose);
+    pub(super) fn beside(location: &Path, purpose: &str) -> Result<Self> {
+        let parent = sibling(location, purpose);
         walk::remove(&parent).at("remove", &parent)?;
         Self::within(&parent)
     }
 
     /// Beside those of other backups of the volume.
-    pub(super) fn for_backup(place: &Path) -> Result<Self> {
-        Self::within(&sibling(place, "backup"))
+    pub(super) fn for_backup(location: &Path) -> Result<Self> {
+        Self::within(&sibling(location, "backup"))
     }
 
     /// The parent is created, and goes with its last scratch directory.
@@ -241,10 +241,10 @@ impl Drop for Scratch {
 }
 
 /// Handles do not begin with a dot.
-pub(super) fn sibling(place: &Path, purpose: &str) -> PathBuf {
-    place.with_file_name(format!(
+pub(super) fn sibling(location: &Path, purpose: &str) -> PathBuf {
+    location.with_file_name(format!(
         ".{}.{purpose}",
-        place.file_name().unwrap_or_default().display()
+        location.file_name().unwrap_or_default().display()
     ))
 }
 

@@ -17,12 +17,12 @@ pub enum StorageError {
     #[error("pod {0} still uses the volume")]
     InUse(String),
     /// A program has ended with an error.
-    #[error("{program} failed: {said}")]
+    #[error("{program} failed: {detail}")]
     Program {
         /// Its name.
         program: String,
         /// Its message.
-        said: String,
+        detail: String,
     },
     /// With the operation.
     #[error("{0} is not possible with a Docker volume")]
@@ -43,7 +43,7 @@ pub enum StorageError {
     BrokenOff,
     /// With the size of the copy, in MiB.
     #[error("the node has no room for a copy of {0} MiB above its eviction threshold: free some space")]
-    NoRoomForCopy(u64),
+    NoSpaceForCopy(u64),
     /// The client has to send the files again.
     #[error(
         "the files do not fit into a new file system of this size; the next attempt lays it out for them"

@@ -23,7 +23,7 @@ pub(super) fn apply(root: &Path, pod: &Pod) -> io::Result<()> {
     };
     let root = File::open(root)?;
     if context.fs_group_change_policy == Some(FsGroupChangePolicy::OnRootMismatch)
-        && is_given(&root.metadata()?, group)
+        && has_group(&root.metadata()?, group)
     {
         return Ok(());
     }
@@ -35,26 +35,26 @@ pub(super) fn apply(root: &Path, pod: &Pod) -> io::Result<()> {
         for entry in fs::read_dir(by_descriptor(&directory))? {
             let name = entry?.file_name();
             if let Some(file) = open_below(&directory, Path::new(&name))?
-                && give(&file, group)?.is_dir()
+                && set_group(&file, group)?.is_dir()
             {
                 directories.push(path.join(name));
             }
         }
     }
     // The top comes last, so that `OnRootMismatch` continues an interrupted change.
-    give(&root, group).map(drop)
+    set_group(&root, group).map(drop)
 }
 
-fn give(file: &File, group: u32) -> io::Result<Metadata> {
+fn set_group(file: &File, group: u32) -> io::Result<Metadata> {
     let meta = file.metadata()?;
-    if !is_given(&meta, group) {
+    if !has_group(&meta, group) {
         chown(by_descriptor(file), None, Some(group))?;
         fs::set_permissions(by_descriptor(file), fs::Permissions::from_mode(mode(&meta)))?;
     }
     Ok(meta)
 }
 
-fn is_given(meta: &Metadata, group: u32) -> bool {
+fn has_group(meta: &Metadata, group: u32) -> bool {
     meta.gid() == group && meta.mode() == mode(meta)
 }
 

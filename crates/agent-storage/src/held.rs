@@ -89,7 +89,7 @@ pub async fn complete(
 
 /// Records that a pod has these Docker volumes without a claim. They get one later, and neither its next pod nor its deletion may
 /// touch them until this pod is gone.
-pub async fn note_use(storage: &Storage, pod: &Pod, volumes: Vec<String>) -> Result<()> {
+pub async fn record_use(storage: &Storage, pod: &Pod, volumes: Vec<String>) -> Result<()> {
     for volume_id in volumes {
         let record = Use {
             volume_id,

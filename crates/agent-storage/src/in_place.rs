@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_takes_the_place_of_the_directory_that_a_pod_has_created() {
+    fn a_file_replaces_the_directory_that_a_pod_has_created() {
         let dir = tempfile::tempdir().unwrap();
         let target = dir.path().join("app.db");
         fs::create_dir(&target).unwrap();

@@ -49,7 +49,7 @@ pub use self::{
     backup::{Form, back_up, read_base},
     changes::Listing,
     error::StorageError,
-    held::{Held, complete, hold, note_use},
+    held::{Held, complete, hold, record_use},
     mounts::clear as clear_mounts,
     pause::resume_paused,
     reconciler::reconcile,

@@ -118,7 +118,7 @@ pub(super) fn reserve(image: &Path, bytes: u64) -> Result<()> {
         .open(image)
         .at("open", image)?;
     let length = file.metadata().at("look at", image)?.len();
-    crate::space::check_room(image, bytes.saturating_sub(length))?;
+    crate::space::check_space(image, bytes.saturating_sub(length))?;
     posix_fallocate(&file, 0, i64::try_from(bytes).unwrap_or(i64::MAX)).at("reserve room for", image)
 }
 

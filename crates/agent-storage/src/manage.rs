@@ -109,21 +109,21 @@ fn is_growing(volume: &PersistentVolume) -> bool {
 /// Labels the volume's directory, and removes the copy of an interrupted backup. A full disk does not keep a volume from its pods.
 async fn tidy(storage: &Storage, volume: &PersistentVolume, directory: Directory) -> Result<()> {
     let label = Label::of(volume);
-    let place = blocking(move || {
-        let place = directory.place()?;
-        if let Some(Err(error)) = label.map(|label| label.write(&place.path)) {
+    let location = blocking(move || {
+        let location = directory.location()?;
+        if let Some(Err(error)) = label.map(|label| label.write(&location.path)) {
             tracing::warn!(%error, "cannot label a volume's directory");
         }
-        Ok::<_, StorageError>(place.path.clone())
+        Ok::<_, StorageError>(location.path.clone())
     });
-    strays::remove_backup(storage, id(volume), &place.await?).await;
+    strays::remove_backup(storage, id(volume), &location.await?).await;
     Ok(())
 }
 
 /// False while the volume waits for a backup.
 async fn provision(storage: &Arc<Storage>, volume: &PersistentVolume, directory: &Directory) -> Result<bool> {
-    let place = directory.clone();
-    let exists = blocking(move || place.exists()).await?;
+    let location = directory.clone();
+    let exists = blocking(move || location.exists()).await?;
     if exists || volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
         return Ok(exists);
     }

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use skep_agent_node::{Note, spec::label};
+use skep_agent_node::{PodEvent, spec::label};
 use skep_agent_runtime::{Container, RunState, RuntimeError, blocking::blocking};
 
 use super::{Result, Storage, StorageError, backend::engine, directory, error::At, space, users};
@@ -53,7 +53,7 @@ pub(super) async fn running(storage: &Storage, pods: BTreeSet<String>) -> Result
 pub(super) async fn copy(storage: &Storage, writers: Vec<Container>, from: &Path, to: &Path) -> Result<()> {
     let source = from.to_owned();
     let target = to.to_owned();
-    blocking(move || space::check_room(&target, space::used_bytes(&source)?)).await?;
+    blocking(move || space::check_space(&target, space::used_bytes(&source)?)).await?;
     during(
         storage,
         writers,
@@ -116,10 +116,10 @@ fn record_event(storage: &Storage, writers: &[Container], reason: &'static str, 
             let message = message.to_owned();
             storage.events.pod(
                 &pod,
-                Note {
+                PodEvent {
                     reason,
                     message,
-                    ..Note::default()
+                    ..PodEvent::default()
                 },
             );
         }

@@ -42,24 +42,24 @@ pub(super) fn outcome(program: &str, output: io::Result<Output>) -> Result<Strin
     }
     let complaints = String::from_utf8_lossy(&output.stderr);
     let lines: Vec<&str> = complaints.lines().map(str::trim).take(LINES_MAX).collect();
-    let said = if lines.is_empty() {
+    let detail = if lines.is_empty() {
         output.status.to_string()
     } else {
         lines.join("; ")
     };
     Err(StorageError::Program {
         program: program.to_owned(),
-        said,
+        detail,
     })
 }
 
 pub(super) fn not_started(program: &str, error: &io::Error) -> StorageError {
-    let said = match error.kind() {
+    let detail = match error.kind() {
         io::ErrorKind::NotFound => "install it on the node".to_owned(),
         _ => error.to_string(),
     };
     StorageError::Program {
         program: program.to_owned(),
-        said,
+        detail,
     }
 }

@@ -53,8 +53,8 @@ pub async fn restore(
     match Backend::of(&storage.data_dir, volume)? {
         _ if volume.status.data != VolumeData::Pending => return Err(has_data()),
         Backend::Directory(directory) => {
-            let place = directory.clone();
-            if blocking(move || place.exists()).await? {
+            let location = directory.clone();
+            if blocking(move || location.exists()).await? {
                 return Err(has_data());
             }
             let draft = draft(storage, volume, &directory).await?;

@@ -117,12 +117,12 @@ impl Source {
     }
 
     /// Temporary copies are made beside this path: on the volume's own disk, or else in the agent's data directory.
-    pub(super) fn scratch_place(&self, storage: &Storage) -> Result<PathBuf> {
+    pub(super) fn scratch_location(&self, storage: &Storage) -> Result<PathBuf> {
         if let Self::Volume(volume) = self
             && let Backend::Directory(directory) = Backend::of(&storage.data_dir, volume)?
             && directory.is_local()
         {
-            return Ok(directory.place()?.path.clone());
+            return Ok(directory.location()?.path.clone());
         }
         Ok(storage.data_dir.join(DIRECTORY).join(self.id()))
     }

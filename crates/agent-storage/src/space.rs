@@ -22,7 +22,7 @@ pub(super) fn free_bytes(path: &Path) -> Result<u64> {
         .at("look at", path)
 }
 
-pub(super) fn check_room(path: &Path, bytes: u64) -> Result<()> {
+pub(super) fn check_space(path: &Path, bytes: u64) -> Result<()> {
     if bytes <= free_bytes(path)? {
         return Ok(());
     }

@@ -40,17 +40,17 @@ impl Label {
     }
 
     /// Writes it into a volume's directory, unless it is there; blocks.
-    pub(super) fn write(&self, place: &Path) -> Result<()> {
+    pub(super) fn write(&self, location: &Path) -> Result<()> {
         let text = serde_json::to_string_pretty(self).expect("texts") + "\n";
-        let path = place.join(LABEL);
+        let path = location.join(LABEL);
         if fs::read_to_string(&path).is_ok_and(|found| found == text) {
             return Ok(());
         }
         replace(&path, text, Mode::Umask, Durability::Cached).at("write", &path)
     }
 
-    fn read(place: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(place.join(LABEL)).ok()?).ok()
+    fn read(location: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(location.join(LABEL)).ok()?).ok()
     }
 }
 
@@ -69,12 +69,12 @@ pub async fn report_strays(storage: &Storage) {
     }
 }
 
-fn describe(place: &Path) -> String {
+fn describe(location: &Path) -> String {
     let owner =
-        Label::read(place).map(|label| format!(" of {} {}/{}", label.kind, label.namespace, label.name));
+        Label::read(location).map(|label| format!(" of {} {}/{}", label.kind, label.namespace, label.name));
     format!(
         "{} has data{}, but no volume of this node refers to it: attach it to a new claim, or remove it",
-        place.display(),
+        location.display(),
         owner.unwrap_or_default()
     )
 }
@@ -94,8 +94,8 @@ pub(super) async fn remove_backups(storage: &Arc<Storage>) {
 }
 
 /// The same for the volume at this place, unless a backup of it is under way.
-pub(super) async fn remove_backup(storage: &Storage, id: &str, place: &Path) {
-    let copy = directory::sibling(place, "backup");
+pub(super) async fn remove_backup(storage: &Storage, id: &str, location: &Path) {
+    let copy = directory::sibling(location, "backup");
     let lock = storage.lock_of(&backup_lock(id));
     blocking(move || {
         if copy.exists()

@@ -71,7 +71,7 @@ struct Directory {
 
 impl Destination {
     fn read(&self, reader: impl Read) -> io::Result<()> {
-        let (parent, name) = self.place().map_err(at(&self.path))?;
+        let (parent, name) = self.locate().map_err(at(&self.path))?;
         let mut archive = Archive::new(reader);
         let mut entries = archive.entries()?;
         let mut top = entries.next().ok_or_else(truncated)??;
@@ -92,7 +92,7 @@ impl Destination {
     }
 
     /// The directory and name of the copy.
-    fn place(&self) -> io::Result<(File, OsString)> {
+    fn locate(&self) -> io::Result<(File, OsString)> {
         if self.name.contains('/') || self.name == ".." {
             return Err(io::Error::other(format!("{:?} is not a file name", self.name)));
         }

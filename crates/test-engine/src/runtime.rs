@@ -9,8 +9,8 @@ use futures::{
     stream::{self, BoxStream},
 };
 use skep_agent_runtime::{
-    Container, ContainerEvent, ContainerSpec, Credentials, EngineInfo, Exec, ExecInput, ExecSpec,
-    FoundNetwork, ImageInfo, LogOptions, Network, Output, Runtime, RuntimeError, Usage,
+    Container, ContainerEvent, ContainerSpec, Credentials, EngineInfo, Exec, ExecInput, ExecSpec, ImageInfo,
+    LogOptions, Network, NetworkInfo, Output, Runtime, RuntimeError, Usage,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -37,7 +37,7 @@ impl Runtime for FakeRuntime {
         self.quick(|state| state.ensure_network(network)).await?
     }
 
-    async fn networks_at(&self, cidr: &str) -> Result<Vec<FoundNetwork>, RuntimeError> {
+    async fn networks_at(&self, cidr: &str) -> Result<Vec<NetworkInfo>, RuntimeError> {
         self.quick(|state| state.networks_at(cidr)).await
     }
 

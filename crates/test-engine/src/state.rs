@@ -7,7 +7,7 @@ use std::{
 };
 
 use skep_agent_runtime::{
-    Container, ContainerEvent, ContainerEventKind, ContainerNetwork, ContainerSpec, FoundNetwork, Network,
+    Container, ContainerEvent, ContainerEventKind, ContainerNetwork, ContainerSpec, Network, NetworkInfo,
     NetworkMode, RunState, RuntimeError, Usage,
 };
 use skep_api::Time;
@@ -182,9 +182,9 @@ impl State {
         Ok(true)
     }
 
-    pub(crate) fn networks_at(&self, cidr: &str) -> Vec<FoundNetwork> {
+    pub(crate) fn networks_at(&self, cidr: &str) -> Vec<NetworkInfo> {
         let found = self.networks.values().filter(|network| network.cidr == cidr);
-        let found = found.map(|network| FoundNetwork {
+        let found = found.map(|network| NetworkInfo {
             name: network.name.clone(),
             cidrs: vec![network.cidr.clone()],
             labels: network

@@ -32,7 +32,7 @@ async fn a_name_that_another_container_has_is_refused() {
 }
 
 #[tokio::test]
-async fn a_missing_image_is_named_in_the_engines_words() {
+async fn a_missing_image_is_reported_with_the_engines_message() {
     let engine = Engine::new().await;
     let spec = ContainerSpec {
         image: "skep-agent-test/nowhere:1".to_owned(),

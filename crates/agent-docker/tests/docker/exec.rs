@@ -177,7 +177,7 @@ async fn a_container_that_has_ended_runs_no_command() {
 }
 
 #[tokio::test]
-async fn a_command_that_is_missing_says_so() {
+async fn a_command_that_is_missing_is_reported() {
     let engine = Engine::new().await;
     let id = engine.run(&engine.script("sleep 1000")).await;
     let (text, code) = engine.exec(&id, &["/bin/nope"]).await;

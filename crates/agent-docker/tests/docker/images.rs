@@ -103,7 +103,7 @@ async fn an_image_that_stays_keeps_all_its_names() {
 }
 
 #[tokio::test]
-async fn a_registry_that_does_not_answer_is_told_in_the_engines_words() {
+async fn a_registry_that_does_not_answer_is_reported_with_the_engines_message() {
     let engine = Engine::new().await;
     let credentials = Credentials {
         server: "localhost:1".to_owned(),
@@ -123,10 +123,10 @@ async fn a_registry_that_does_not_answer_is_told_in_the_engines_words() {
 }
 
 #[tokio::test]
-async fn the_holders_image_is_there_once_it_is_asked_for() {
+async fn the_holders_image_is_there_once_it_is_requested() {
     let engine = Engine::new().await;
-    let asked = (0..8).map(|_| engine.docker.ensure_holder_image());
-    for answer in futures::future::join_all(asked).await {
+    let calls = (0..8).map(|_| engine.docker.ensure_holder_image());
+    for answer in futures::future::join_all(calls).await {
         answer.expect("it is made or found");
     }
     let image = engine
@@ -142,7 +142,7 @@ async fn the_holders_image_is_there_once_it_is_asked_for() {
 async fn pulls_with(credentials: Credentials) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let host = format!("tcp://{}", listener.local_addr().expect("it is bound"));
-    let (told, mut heard) = mpsc::channel(1);
+    let (sender, mut received) = mpsc::channel(1);
     let engine = tokio::spawn(async move {
         loop {
             let (stream, _) = listener.accept().await.expect("a client");
@@ -154,7 +154,7 @@ async fn pulls_with(credentials: Credentials) -> String {
                     break;
                 }
                 if let Some(auth) = line.strip_prefix("x-registry-auth: ") {
-                    told.send(auth.trim().to_owned()).await.expect("somebody waits");
+                    sender.send(auth.trim().to_owned()).await.expect("somebody waits");
                 }
             }
             let body = r#"{"ApiVersion":"1.41"}"#;
@@ -166,7 +166,7 @@ async fn pulls_with(credentials: Credentials) -> String {
         }
     });
     let pulled = Docker::new(&host).pull("r.io/web:v1", Some(&credentials)).await;
-    let auth = heard.try_recv();
+    let auth = received.try_recv();
     engine.abort();
     auth.unwrap_or_else(|_| panic!("no credentials came: {pulled:?}"))
 }

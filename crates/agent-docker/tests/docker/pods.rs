@@ -269,7 +269,7 @@ async fn a_running_container_sees_a_config_map_change_but_not_by_sub_path() {
 }
 
 #[tokio::test]
-async fn variables_files_and_last_words_of_a_container() {
+async fn variables_files_and_termination_message_of_a_container() {
     let script = "echo \"$GREETING from $NODE\"; cat /secrets/token /pod/labels; echo; echo bye > /dev/termination-log";
     let spec = serde_json::json!({
         "securityContext": { "runAsUser": 1000, "fsGroup": 2000 },

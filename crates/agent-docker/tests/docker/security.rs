@@ -69,7 +69,7 @@ async fn a_seccomp_profile_is_taken_as_text() {
 }
 
 #[tokio::test]
-async fn user_and_groups_are_the_ones_asked_for() {
+async fn user_and_groups_are_the_ones_requested() {
     let engine = Engine::new().await;
     let spec = ContainerSpec {
         user: "1234:2345".to_owned(),

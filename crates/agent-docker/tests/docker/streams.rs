@@ -11,7 +11,7 @@ use skep_api::Time;
 use crate::engine::{Engine, bytes};
 
 #[tokio::test]
-async fn output_and_errors_are_told_apart() {
+async fn output_and_errors_are_separated() {
     let engine = Engine::new().await;
     let id = engine.run(&engine.script("echo out; echo err >&2")).await;
     engine.ended(&id).await;
@@ -50,7 +50,7 @@ async fn a_log_is_cut_to_its_last_lines_and_dated() {
 }
 
 #[tokio::test]
-async fn a_log_begins_where_it_is_asked_to() {
+async fn a_log_begins_where_requested() {
     let engine = Engine::new().await;
     let id = engine.run(&engine.script("echo one")).await;
     engine.ended(&id).await;
@@ -116,7 +116,7 @@ async fn a_container_that_is_gone_has_no_log() {
 }
 
 #[tokio::test]
-async fn events_tell_a_containers_life() {
+async fn events_cover_a_containers_lifecycle() {
     let engine = Engine::new().await;
     let events = engine.docker.events(&engine.labels()).await.expect("events");
     let spec = engine.script("exit 1");
@@ -127,16 +127,17 @@ async fn events_tell_a_containers_life() {
     let other = Engine::new().await;
     other.output_of(&other.script("true")).await;
 
-    let told: Vec<_> = tokio::time::timeout(Duration::from_secs(30), events.take(3).collect())
+    let received: Vec<_> = tokio::time::timeout(Duration::from_secs(30), events.take(3).collect())
         .await
         .expect("three events come");
-    let kinds: Vec<_> = told.iter().map(|event| event.kind).collect();
+    let kinds: Vec<_> = received.iter().map(|event| event.kind).collect();
     use ContainerEventKind::{Died, Removed, Started};
     assert_eq!(kinds, [Started, Died, Removed]);
     assert!(
-        told.iter()
+        received
+            .iter()
             .all(|event| event.id == id && event.labels == spec.labels),
-        "{told:?}"
+        "{received:?}"
     );
 }
 

@@ -1,23 +1,11 @@
 //! The checkpoint's files: the store, its key, and damaged stores that were set aside.
 
-use std::{
-    fs,
-    io::ErrorKind,
-    path::{Path, PathBuf},
-    thread,
-    time::Duration,
-};
+use std::{fs, io::ErrorKind, path::{Path, PathBuf}, thread, time::Duration};
 
 use skep_pki::{KeyFile, Sealer, TrustError};
 use skep_sys::file::{Durability, rename};
 
-use super::{
-    attempts::Attempts,
-    error::{CheckpointError, is_damage},
-    saved::Saved,
-    store::{Changes, Opened, Store, sync_directory},
-    trial,
-};
+use super::{attempts::Attempts, error::{CheckpointError, is_damage}, saved::Saved, store::{Changes, Opened, Store, sync_directory}, trial};
 
 /// Free disk space to keep: a store that fills the disk would fail for good.
 const FREE_BYTES_MIN: u64 = 16 << 20;
@@ -28,13 +16,13 @@ const BUSY_PAUSE: Duration = Duration::from_millis(20);
 
 /// The checkpoint on disk. Its methods block.
 pub struct Disk {
-    place: Place,
+    location: Location,
     store: Store,
 }
 
 /// Where a checkpoint is, and how it is checked before it is opened.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct Location {
     data_dir: PathBuf,
     check: Vec<String>,
 }
@@ -50,14 +38,14 @@ impl Disk {
     ///
     /// # Errors
     /// As there.
-    pub fn open_once_closed(place: &Place) -> Result<(Self, Saved), CheckpointError> {
+    pub fn open_once_closed(location: &Location) -> Result<(Self, Saved), CheckpointError> {
         for _ in 1..BUSY_ATTEMPTS {
-            match Self::open(place) {
+            match Self::open(location) {
                 Err(CheckpointError::Busy) => thread::park_timeout(BUSY_PAUSE),
                 opened => return opened,
             }
         }
-        Self::open(place)
+        Self::open(location)
     }
 
     /// Opens and reads the checkpoint of a data directory. A damaged one is set aside, and its intact records are copied to a
@@ -65,18 +53,18 @@ impl Disk {
     ///
     /// # Errors
     /// If the disk refuses; a later attempt may succeed.
-    pub fn open(place: &Place) -> Result<(Self, Saved), CheckpointError> {
-        let attempts = Attempts::new(place.data_dir.join("checkpoint.opening"));
+    pub fn open(location: &Location) -> Result<(Self, Saved), CheckpointError> {
+        let attempts = Attempts::new(location.data_dir.join("checkpoint.opening"));
         if !attempts.begin() {
-            place.set_aside("opening it has ended the agent before")?;
+            location.set_aside("opening it has ended the agent before")?;
         }
-        let opened = place.open();
+        let opened = location.open();
         attempts.end();
         let opened = opened?;
         let saved = Saved::read(&opened.documents);
         Ok((
             Self {
-                place: place.clone(),
+                location: location.clone(),
                 store: opened.store,
             },
             saved,
@@ -85,12 +73,12 @@ impl Disk {
 
     /// Writes changes; returns once they are durable.
     pub fn write(&mut self, changes: &Changes) -> Result<(), CheckpointError> {
-        self.place.check_room()?;
-        self.place.writes().during(|| self.store.write(changes))
+        self.location.check_space()?;
+        self.location.writes().during(|| self.store.write(changes))
     }
 }
 
-impl Place {
+impl Location {
     /// `check` is the command that reads the store first, in a child process.
     pub fn new(data_dir: &Path, check: &[String]) -> Self {
         Self {
@@ -110,7 +98,7 @@ impl Place {
                 self.salvage(opened, &sealer, &why)
             }
             // Power cuts count too, so the records are kept. On a full disk, the copy would lose them.
-            Ok(opened) if self.writes().are_exhausted() && self.check_room().is_ok() => {
+            Ok(opened) if self.writes().are_exhausted() && self.check_space().is_ok() => {
                 self.salvage(opened, &sealer, "the agent has ended twice while writing it")
             }
             Ok(opened) => Ok(opened),
@@ -184,7 +172,7 @@ impl Place {
         sync_directory(&self.data_dir)
     }
 
-    fn check_room(&self) -> Result<(), CheckpointError> {
+    fn check_space(&self) -> Result<(), CheckpointError> {
         match crate::gauges::disk(&self.data_dir).map(|disk| disk.available_bytes) {
             Some(free) if free < FREE_BYTES_MIN => Err(CheckpointError::DiskFull(free)),
             _ => Ok(()),

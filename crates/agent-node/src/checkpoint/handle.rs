@@ -34,7 +34,7 @@ struct State {
     /// Documents that are on disk or will be.
     names: BTreeSet<String>,
     /// True once a server has sent all objects; everything else is deleted then.
-    is_told: bool,
+    is_reported: bool,
     /// During a snapshot of the network facts: the keys received so far.
     facts: Option<BTreeSet<String>>,
     /// See [`Saved::mesh`].
@@ -88,7 +88,7 @@ impl Checkpoint {
             for name in gone.cloned().collect::<Vec<_>>() {
                 state.remove(&name);
             }
-            state.is_told = true;
+            state.is_reported = true;
         });
     }
 
@@ -168,7 +168,7 @@ impl Checkpoint {
     pub(super) fn found(&self, names: &BTreeSet<String>) {
         self.change(|state| {
             for name in names {
-                if !state.names.contains(name) && state.is_told {
+                if !state.names.contains(name) && state.is_reported {
                     state.pending.insert(name.clone(), None);
                 } else {
                     state.names.insert(name.clone());
@@ -188,7 +188,7 @@ impl Checkpoint {
     }
 
     /// Returns changes that could not be written, unless there are newer ones.
-    pub(super) fn give_back(&self, changes: &Changes) {
+    pub(super) fn requeue(&self, changes: &Changes) {
         self.change(|state| {
             for (name, document) in changes {
                 let pending = state.pending.entry(name.clone());

@@ -16,7 +16,7 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
-pub use disk::{Disk, Place};
+pub use disk::{Disk, Location};
 pub use error::CheckpointError;
 pub use handle::Checkpoint;
 pub use saved::{Owner, Saved};

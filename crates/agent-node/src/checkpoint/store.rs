@@ -26,12 +26,12 @@ pub(super) struct Store {
     /// sled's file, for fsync.
     file: File,
     sealer: Sealer,
-    known: BTreeMap<String, Known>,
+    known: BTreeMap<String, StoredDocument>,
 }
 
 /// A document on disk.
 #[derive(Clone, Copy)]
-struct Known {
+struct StoredDocument {
     digest: [u8; 32],
     parts: u16,
 }
@@ -66,7 +66,7 @@ impl Store {
         let known = joined
             .documents
             .iter()
-            .map(|(name, (bytes, parts))| (name.clone(), Known::of(bytes, *parts)))
+            .map(|(name, (bytes, parts))| (name.clone(), StoredDocument::of(bytes, *parts)))
             .collect();
         let documents = joined
             .documents
@@ -120,7 +120,8 @@ impl Store {
             batch.remove(parts::key(name, index));
         }
         self.db.apply_batch(batch)?;
-        self.known.insert(name.to_owned(), Known::of(bytes, count));
+        self.known
+            .insert(name.to_owned(), StoredDocument::of(bytes, count));
         Ok(true)
     }
 
@@ -138,7 +139,7 @@ impl Store {
     }
 }
 
-impl Known {
+impl StoredDocument {
     fn of(bytes: &[u8], parts: u16) -> Self {
         Self {
             digest: digest(bytes),

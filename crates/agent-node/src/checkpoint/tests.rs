@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 use skep_api::{ConfigMap, Object, PodPhase, PodStatus};
 use tempfile::TempDir;
 
-use super::{Checkpoint, Disk, Owner, Place, Saved, error::CheckpointError};
+use super::{Checkpoint, Disk, Location, Owner, Saved, error::CheckpointError};
 
 const WORD: &str = "the-secret-word-of-this-test";
 
@@ -43,7 +43,7 @@ fn open(dir: &Path) -> Result<(Disk, Saved), CheckpointError> {
 /// The same, after this command has checked it.
 fn open_after(dir: &Path, check: &[&str]) -> Result<(Disk, Saved), CheckpointError> {
     let check: Vec<String> = check.iter().map(|word| (*word).to_owned()).collect();
-    Disk::open_once_closed(&Place::new(dir, &check))
+    Disk::open_once_closed(&Location::new(dir, &check))
 }
 
 /// Writes the pending changes.
@@ -79,7 +79,7 @@ fn filled() -> TempDir {
 const FILLED: [&str; 3] = ["ConfigMap/large", "Pod/web", "Secret/word"];
 
 #[test]
-fn what_was_written_is_there_after_a_restart() {
+fn written_documents_are_there_after_a_restart() {
     let dir = filled();
     let (_, saved) = open(dir.path()).unwrap();
     assert_eq!(saved.owner.as_ref().unwrap().cluster_id, "c1");
@@ -89,7 +89,7 @@ fn what_was_written_is_there_after_a_restart() {
 }
 
 #[test]
-fn what_was_written_is_there_although_the_agent_was_killed() {
+fn written_documents_are_there_although_the_agent_was_killed() {
     let dir = tempfile::tempdir().unwrap();
     let (mut disk, _) = open(dir.path()).unwrap();
     let checkpoint = Checkpoint::default();
@@ -182,7 +182,7 @@ fn a_damaged_store_is_set_aside_and_a_new_one_works() {
     for damage in damages {
         let dir = tempfile::tempdir().unwrap();
         copy(original.path(), dir.path());
-        fs::write(dir.path().join("checkpoint/db"), damage.done_to(&db)).unwrap();
+        fs::write(dir.path().join("checkpoint/db"), damage.applied_to(&db)).unwrap();
         let (mut disk, saved) = open(dir.path()).unwrap_or_else(|error| panic!("{damage:?}: {error}"));
         salvaged += saved.objects.len();
         let known = names(&saved).iter().all(|name| FILLED.contains(&name.as_str()));
@@ -287,13 +287,13 @@ fn the_store_does_not_grow_without_bounds() {
 }
 
 #[test]
-fn what_cannot_be_written_now_is_written_later_unless_there_is_something_newer() {
+fn a_failed_write_is_retried_later_unless_there_is_something_newer() {
     let checkpoint = Checkpoint::default();
     checkpoint.put(&config_map("a", 1));
     checkpoint.put(&config_map("b", 1));
     let failed = checkpoint.take();
     checkpoint.put(&config_map("a", 2));
-    checkpoint.give_back(&failed);
+    checkpoint.requeue(&failed);
     let next = checkpoint.take();
     assert_eq!(next.len(), 2);
     assert_ne!(next["ConfigMap/default/a"], failed["ConfigMap/default/a"]);
@@ -308,7 +308,7 @@ enum Damage {
 }
 
 impl Damage {
-    fn done_to(&self, bytes: &[u8]) -> Vec<u8> {
+    fn applied_to(&self, bytes: &[u8]) -> Vec<u8> {
         let mut bytes = bytes.to_vec();
         match self {
             Self::Flip(at) => bytes[*at..].iter_mut().take(64).for_each(|byte| *byte ^= 0x55),

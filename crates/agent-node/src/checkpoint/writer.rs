@@ -6,7 +6,7 @@ use skep_agent_runtime::blocking::blocking;
 use skep_sys::Backoff;
 use tokio_util::sync::CancellationToken;
 
-use super::{Checkpoint, Disk, Place, error::CheckpointError};
+use super::{Checkpoint, Disk, Location, error::CheckpointError};
 
 /// Debounce: changes within this time are written together.
 const COALESCE: Duration = Duration::from_millis(100);
@@ -18,7 +18,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 pub async fn write(
     checkpoint: Arc<Checkpoint>,
     mut disk: Option<Disk>,
-    place: Place,
+    location: Location,
     stop: CancellationToken,
 ) {
     let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
@@ -29,7 +29,7 @@ pub async fn write(
         }
         pause(COALESCE, &stop).await;
         let is_last = stop.is_cancelled();
-        match write_once(&checkpoint, disk.take(), place.clone()).await {
+        match write_once(&checkpoint, disk.take(), location.clone()).await {
             Ok(written) => {
                 disk = Some(written);
                 backoff.reset();
@@ -58,12 +58,12 @@ async fn pause(duration: Duration, stop: &CancellationToken) {
 async fn write_once(
     checkpoint: &Checkpoint,
     disk: Option<Disk>,
-    place: Place,
+    location: Location,
 ) -> Result<Disk, CheckpointError> {
     let mut disk = match disk {
         Some(disk) => disk,
         None => {
-            let (disk, saved) = blocking(move || Disk::open_once_closed(&place)).await?;
+            let (disk, saved) = blocking(move || Disk::open_once_closed(&location)).await?;
             checkpoint.found(&saved.names);
             disk
         }
@@ -72,7 +72,7 @@ async fn write_once(
     let theirs = Arc::clone(&changes);
     let written = blocking(move || disk.write(&theirs).map(|()| disk)).await;
     if written.is_err() {
-        checkpoint.give_back(&changes);
+        checkpoint.requeue(&changes);
     }
     written
 }

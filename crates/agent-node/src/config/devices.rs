@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_says_what_would() {
+    fn invalid_input_is_refused_with_the_valid_form() {
         for (text, part) in [
             ("serial=/dev/ttyS0", "example.com/serial"),
             ("example.com/serial", "NAME=PATH"),

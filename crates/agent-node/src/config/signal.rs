@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_says_what_would_be_right() {
+    fn an_error_names_the_valid_values() {
         for (text, part) in [
             ("", "memory.available<100Mi"),
             ("memory<1", "one of memory.available"),

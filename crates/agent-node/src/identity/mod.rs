@@ -18,7 +18,7 @@ use tokio::sync::watch;
 
 use self::record::{EngineId, Record, VERSION, path, read, write};
 use crate::{
-    checkpoint::{Checkpoint, Disk, Owner, Place, Saved},
+    checkpoint::{Checkpoint, Disk, Location, Owner, Saved},
     config::TlsFiles,
     spec::node_labels,
 };
@@ -70,7 +70,7 @@ fn checkpointed_name(data_dir: &Path, check: &[String]) -> Option<String> {
     if !Disk::is_in(data_dir) {
         return None;
     }
-    match Disk::open(&Place::new(data_dir, check)) {
+    match Disk::open(&Location::new(data_dir, check)) {
         Ok((_, saved)) => saved.owner.map(|owner| owner.node_name),
         Err(error) => {
             let error = &error as &dyn std::error::Error;
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_later_version_has_added_stays_and_damage_is_no_end() {
+    fn fields_of_a_later_version_stay_and_damage_is_not_fatal() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.json");
         fs::write(&path, r#"{"version": 1, "nodeName": "a", "colour": "red"}"#).unwrap();

@@ -54,12 +54,12 @@ pub(crate) fn pod_field(pod: &Pod, facts: &Facts, path: &str) -> Result<String, 
 /// The resource in units of the divisor, rounded up. A limit that is not stated is the pod's, or what the node has to give.
 pub(crate) fn resource_field(
     pod: &Pod,
-    asking: Option<&Container>,
+    requester: Option<&Container>,
     facts: &Facts,
     selector: &ResourceFieldSelector,
 ) -> Result<String, FieldError> {
     let named = || pod.spec.container(&selector.container_name);
-    let container = match asking {
+    let container = match requester {
         Some(container) if selector.container_name.is_empty() => container,
         _ => named().ok_or_else(|| FieldError::Container(selector.container_name.clone()))?,
     };

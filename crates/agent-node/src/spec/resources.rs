@@ -66,8 +66,9 @@ pub fn oom_score_adj(pod: &Pod, container: &Container, node_memory_bytes: i64) -
         QosClass::Guaranteed => GUARANTEED_OOM_SCORE_ADJ,
         QosClass::BestEffort => BEST_EFFORT_OOM_SCORE_ADJ,
         QosClass::Burstable => {
-            let asked = request(&effective(pod, container), "memory").map_or(0, |quantity| quantity.units());
-            let share = i128::from(asked) * 1000 / i128::from(node_memory_bytes.max(1));
+            let requested =
+                request(&effective(pod, container), "memory").map_or(0, |quantity| quantity.units());
+            let share = i128::from(requested) * 1000 / i128::from(node_memory_bytes.max(1));
             let score = 1000 - i64::try_from(share).unwrap_or(1000);
             score.clamp(1000 + GUARANTEED_OOM_SCORE_ADJ, BEST_EFFORT_OOM_SCORE_ADJ - 1)
         }

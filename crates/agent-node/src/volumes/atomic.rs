@@ -31,7 +31,7 @@ pub(super) fn write(root: &Path, files: &Files, fs_group: Option<u32>) -> Result
     if !unchanged {
         let next = next_name(current.as_deref());
         write_directory(&root.join(&next), files, fs_group)?;
-        ownership::give(root, fs_group)?;
+        ownership::set_group(root, fs_group)?;
         point_data_to(root, &next)?;
     }
     let linked = link_names(root, files)?;
@@ -87,7 +87,7 @@ fn write_file(path: &Path, file: &File, fs_group: Option<u32>) -> Result<(), Vol
     let failed = |error: io::Error| VolumeError::io("write", path, &error);
     let mode = ownership::file_mode(file.mode, fs_group);
     fs::write(path, &file.bytes).map_err(failed)?;
-    ownership::give(path, fs_group)?;
+    ownership::set_group(path, fs_group)?;
     fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(failed)
 }
 
@@ -95,7 +95,7 @@ fn make_dir(path: &Path, fs_group: Option<u32>) -> Result<(), VolumeError> {
     fs::create_dir_all(path)
         .and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o755)))
         .map_err(|error| VolumeError::io("create", path, &error))?;
-    ownership::give(path, fs_group)
+    ownership::set_group(path, fs_group)
 }
 
 fn point_data_to(root: &Path, directory: &Path) -> Result<(), VolumeError> {

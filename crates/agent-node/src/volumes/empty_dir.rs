@@ -42,7 +42,7 @@ pub(super) fn set_up(
         // Containers have written to it already.
         return Ok(());
     }
-    ownership::give(path, fs_group)?;
+    ownership::set_group(path, fs_group)?;
     let sticky = if source.medium == StorageMedium::Memory {
         STICKY
     } else {

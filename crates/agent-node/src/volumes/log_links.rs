@@ -12,7 +12,7 @@ use std::{
 
 use skep_api::Pod;
 
-use super::{VolumeError, make_dir, place::name};
+use super::{VolumeError, make_dir, pod_paths::name};
 
 /// The most bytes in a file's name.
 const NAME_BYTES_MAX: usize = 255;

@@ -9,7 +9,7 @@ pub mod host_path;
 pub mod log_links;
 pub mod ownership;
 mod payload;
-mod place;
+mod pod_paths;
 pub mod service_account;
 mod sub_path;
 mod tear_down;
@@ -30,7 +30,7 @@ use skep_sys::file::{Durability, rename};
 
 use crate::spec::{Facts, Sources, absolute};
 pub use error::VolumeError;
-use place::Place;
+use pod_paths::PodPaths;
 use walk::Usage;
 
 /// The assumed size of volumes that cannot be measured.
@@ -39,14 +39,14 @@ pub const HIDDEN_BYTES: u64 = 1 << 60;
 /// The volumes of all pods on the node.
 #[derive(Clone, Debug)]
 pub struct Volumes {
-    place: Place,
+    pod_paths: PodPaths,
 }
 
 impl Volumes {
     /// Volumes below `data_dir`, which is created when the first pod needs it.
     pub fn new(data_dir: &Path) -> Self {
         Self {
-            place: Place::new(data_dir),
+            pod_paths: PodPaths::new(data_dir),
         }
     }
 
@@ -57,7 +57,7 @@ impl Volumes {
         sources: &dyn Sources,
         facts: &Facts,
     ) -> Result<BTreeMap<String, PathBuf>, VolumeError> {
-        self.place.prepare()?;
+        self.pod_paths.prepare()?;
         self.fill_service_account(pod, sources)?;
         let mut paths = BTreeMap::new();
         for volume in &pod.spec.volumes {
@@ -71,7 +71,7 @@ impl Volumes {
     pub fn refresh(&self, pod: &Pod, sources: &dyn Sources, facts: &Facts) -> Result<bool, VolumeError> {
         let mut results = vec![self.fill_service_account(pod, sources)];
         for volume in &pod.spec.volumes {
-            let path = self.place.volume(pod, volume)?;
+            let path = self.pod_paths.volume(pod, volume)?;
             if volume.is_generated() && path.exists() {
                 // A missing config map must not let the token in a later volume expire.
                 results.push(fill(&path, pod, volume, sources, facts));
@@ -90,13 +90,13 @@ impl Volumes {
             mounts.push(self.mount(pod, container, index, wanted)?);
         }
         mounts.extend(service_account::mount(
-            self.place.service_account(pod)?,
+            self.pod_paths.service_account(pod)?,
             pod,
             container,
         ));
         if !container.termination_message_path.is_empty() {
             mounts.push(Mount {
-                source: termination::prepare(&self.place, &pod.metadata.uid, &container.name, attempt)?,
+                source: termination::prepare(&self.pod_paths, &pod.metadata.uid, &container.name, attempt)?,
                 target: absolute(&container.termination_message_path),
                 read_only: false,
                 propagation: "rprivate",
@@ -107,13 +107,13 @@ impl Volumes {
 
     /// The termination message of a run: the last 4096 bytes as text, empty if there is none.
     pub fn termination_message(&self, pod_uid: &str, container: &str, attempt: u32) -> String {
-        termination::read(&self.place, pod_uid, container, attempt)
+        termination::read(&self.pod_paths, pod_uid, container, attempt)
     }
 
     /// The reason to evict a pod whose emptyDir volumes exceed their limits, in Kubernetes' words; `None` if they do not.
     pub fn exceeded(&self, pod: &Pod) -> Result<Option<String>, VolumeError> {
         for volume in &pod.spec.volumes {
-            let path = self.place.volume(pod, volume)?;
+            let path = self.pod_paths.volume(pod, volume)?;
             if let Some(message) = empty_dir::exceeded(&path, volume)? {
                 return Ok(Some(message));
             }
@@ -131,7 +131,7 @@ impl Volumes {
             .iter()
             .filter(|volume| empty_dir::is_on_disk(volume))
         {
-            let path = self.place.volume(pod, volume)?;
+            let path = self.pod_paths.volume(pod, volume)?;
             let usage = walk::usage(&path).map_err(|error| VolumeError::io("measure", &path, &error))?;
             bytes += match usage {
                 Usage::Bytes(bytes) => bytes,
@@ -143,13 +143,13 @@ impl Volumes {
 
     /// Deletes all volumes of a pod, but not the content of host paths and persistent volumes. Idempotent.
     pub fn tear_down(&self, pod_uid: &str) -> Result<(), VolumeError> {
-        log_links::unlink_all(&self.place.logs(pod_uid)?)?;
-        tear_down::tear_down(&self.place.pod(pod_uid)?)
+        log_links::unlink_all(&self.pod_paths.logs(pod_uid)?)?;
+        tear_down::tear_down(&self.pod_paths.pod(pod_uid)?)
     }
 
     /// Unmounts one volume of a pod whose containers have ended, and all subPaths.
     pub fn unmount(&self, pod_uid: &str, name: &str) -> Result<(), VolumeError> {
-        let pod = self.place.pod(pod_uid)?;
+        let pod = self.pod_paths.pod(pod_uid)?;
         if !pod.exists() {
             return Ok(());
         }
@@ -167,19 +167,19 @@ impl Volumes {
 
     /// Links the log of a run below `root`, until it is unlinked or the pod is torn down.
     pub fn link_log(&self, root: &Path, pod: &Pod, log: &log_links::Log) -> Result<(), VolumeError> {
-        self.place.prepare()?;
-        log_links::link(&self.place.logs(&pod.metadata.uid)?, root, pod, log)
+        self.pod_paths.prepare()?;
+        log_links::link(&self.pod_paths.logs(&pod.metadata.uid)?, root, pod, log)
     }
 
     /// Removes the links to the log of the run with this id.
     pub fn unlink_log(&self, pod_uid: &str, id: &str) -> Result<(), VolumeError> {
-        log_links::unlink(&self.place.logs(pod_uid)?, id)
+        log_links::unlink(&self.pod_paths.logs(pod_uid)?, id)
     }
 
     /// An empty directory for the files of an image volume; `None` if the volume has them already.
     pub fn begin_image(&self, pod: &Pod, volume: &Volume) -> Result<Option<PathBuf>, VolumeError> {
-        self.place.prepare()?;
-        let path = self.place.volume(pod, volume)?;
+        self.pod_paths.prepare()?;
+        let path = self.pod_paths.volume(pod, volume)?;
         if path.exists() {
             return Ok(None);
         }
@@ -200,26 +200,26 @@ impl Volumes {
 
     /// Creates the directory at which a persistent volume of the pod is mounted.
     pub fn mount_point(&self, pod: &Pod, volume: &Volume) -> Result<PathBuf, VolumeError> {
-        self.place.prepare()?;
-        let path = self.place.volume(pod, volume)?;
+        self.pod_paths.prepare()?;
+        let path = self.pod_paths.volume(pod, volume)?;
         make_dir(&path).map(|()| path)
     }
 
     /// The directory for the pod's `hosts`, `hostname` and `resolv.conf`; it may not exist.
     pub fn name_files(&self, pod_uid: &str) -> Result<PathBuf, VolumeError> {
-        Ok(self.place.pod(pod_uid)?.join("etc"))
+        Ok(self.pod_paths.pod(pod_uid)?.join("etc"))
     }
 
     /// Uids of the pods that have files here.
     pub fn known(&self) -> Result<Vec<String>, VolumeError> {
-        self.place.known()
+        self.pod_paths.known()
     }
 
     fn fill_service_account(&self, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
         if !service_account::is_added(pod) {
             return Ok(false);
         }
-        service_account::fill(&self.place.service_account(pod)?, pod, sources)
+        service_account::fill(&self.pod_paths.service_account(pod)?, pod, sources)
     }
 
     fn set_up_one(
@@ -233,7 +233,7 @@ impl Volumes {
             host_path::check(host_path)?;
             return Ok(absolute(&host_path.path).into());
         }
-        let path = self.place.volume(pod, volume)?;
+        let path = self.pod_paths.volume(pod, volume)?;
         if volume.needs_driver() || volume.image.is_some() {
             return Ok(path);
         }
@@ -266,13 +266,15 @@ impl Volumes {
         let volume = volume.ok_or_else(|| VolumeError::NoVolume(wanted.name.clone()))?;
         let root = match &volume.host_path {
             Some(host_path) => absolute(&host_path.path).into(),
-            None => self.place.volume(pod, volume)?,
+            None => self.pod_paths.volume(pod, volume)?,
         };
         let is_read_only = volume.is_generated() || volume.image.is_some();
         let source = if wanted.sub_path.is_empty() {
             root
         } else {
-            let target = self.place.sub_path(&pod.metadata.uid, &container.name, index)?;
+            let target = self
+                .pod_paths
+                .sub_path(&pod.metadata.uid, &container.name, index)?;
             sub_path::bind(&root, wanted, !is_read_only, &target)?
         };
         Ok(Mount {

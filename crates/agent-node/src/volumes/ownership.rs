@@ -18,7 +18,7 @@ pub(super) fn file_mode(mode: u32, fs_group: Option<u32>) -> u32 {
 }
 
 /// Changes the group of a file or directory.
-pub(super) fn give(path: &Path, fs_group: Option<u32>) -> Result<(), VolumeError> {
+pub(super) fn set_group(path: &Path, fs_group: Option<u32>) -> Result<(), VolumeError> {
     let Some(group) = fs_group else { return Ok(()) };
     chown(path, None, Some(group)).map_err(|error| VolumeError::io("give a group to", path, &error))
 }

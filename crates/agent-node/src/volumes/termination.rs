@@ -7,19 +7,19 @@ use std::{
     path::PathBuf,
 };
 
-use super::{VolumeError, place::Place};
+use super::{VolumeError, pod_paths::PodPaths};
 
 /// Kubernetes' limit on termination messages.
 const BYTES_MAX: u64 = 4096;
 
 /// Creates an empty file that every user can write.
 pub(super) fn prepare(
-    place: &Place,
+    pod_paths: &PodPaths,
     uid: &str,
     container: &str,
     attempt: u32,
 ) -> Result<PathBuf, VolumeError> {
-    let path = place.termination(uid, container, attempt)?;
+    let path = pod_paths.termination(uid, container, attempt)?;
     let failed = |error: std::io::Error| VolumeError::io("create", &path, &error);
     super::make_dir(path.parent().expect("the file lies below the pod's directory"))?;
     let file = fs::OpenOptions::new()
@@ -35,8 +35,8 @@ pub(super) fn prepare(
 }
 
 /// The end of the file as text; empty if it does not exist.
-pub(super) fn read(place: &Place, uid: &str, container: &str, attempt: u32) -> String {
-    let Ok(path) = place.termination(uid, container, attempt) else {
+pub(super) fn read(pod_paths: &PodPaths, uid: &str, container: &str, attempt: u32) -> String {
+    let Ok(path) = pod_paths.termination(uid, container, attempt) else {
         return String::new();
     };
     let tail = File::open(path).and_then(|mut file| {

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_too_deep_for_a_path_is_noticed_and_removed() {
+    fn a_tree_too_deep_for_a_path_is_noticed_and_removed() {
         let dir = tempfile::tempdir().unwrap();
         let volume = dir.path().join("volume");
         fs::create_dir(&volume).unwrap();

@@ -78,8 +78,8 @@ impl Unchanged {
     pub(super) fn set_aside(&self, data: &Path, aside: &Path) -> Result<()> {
         fs::create_dir(aside).at("create", aside)?;
         let root = File::open(data).at("open", data)?;
-        for (path, place) in self.paths(aside) {
-            in_parent(&root, path, |entry| rename(entry, &place, Durability::Cached))
+        for (path, location) in self.paths(aside) {
+            in_parent(&root, path, |entry| rename(entry, &location, Durability::Cached))
                 .at("take from the base", path)?;
         }
         walk::remove(data).at("remove", data)?;
@@ -88,8 +88,9 @@ impl Unchanged {
 
     pub(super) fn put_back(&self, data: &Path, aside: &Path) -> Result<()> {
         let root = File::open(data).at("open", data)?;
-        for (path, place) in self.paths(aside) {
-            in_parent(&root, path, |entry| rename(&place, entry, Durability::Cached)).at("restore", path)?;
+        for (path, location) in self.paths(aside) {
+            in_parent(&root, path, |entry| rename(&location, entry, Durability::Cached))
+                .at("restore", path)?;
         }
         fs::remove_dir(aside).at("remove", aside)
     }

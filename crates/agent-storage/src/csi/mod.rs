@@ -38,7 +38,7 @@ pub struct Csi {
     state: Mutex<State>,
     is_active: SetOnce<()>,
     /// Changes with everything that a volume can wait for.
-    news: watch::Sender<()>,
+    updates: watch::Sender<()>,
     health: Arc<NodeHealth>,
     link: Arc<Link>,
 }
@@ -85,7 +85,7 @@ impl Csi {
                 publications,
                 ..State::default()
             }),
-            news: watch::Sender::default(),
+            updates: watch::Sender::default(),
             health,
             link,
         }
@@ -114,7 +114,7 @@ impl Csi {
 
     /// Wakes the volumes that wait for an object.
     pub fn wake(&self) {
-        self.news.send_replace(());
+        self.updates.send_replace(());
     }
 
     fn socket(&self, driver: &str) -> Result<Socket> {

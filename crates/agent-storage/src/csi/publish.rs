@@ -112,14 +112,14 @@ fn check_lifecycle(wanted: &Wanted) -> Result<()> {
     )))
 }
 
-/// The first success of `look`, or its last error.
-async fn wait<T>(storage: &Storage, look: impl Fn() -> Result<T>) -> Result<T> {
-    let mut news = storage.csi.news.subscribe();
+/// The first success of `check`, or its last error.
+async fn wait<T>(storage: &Storage, check: impl Fn() -> Result<T>) -> Result<T> {
+    let mut updates = storage.csi.updates.subscribe();
     let _ = tokio::time::timeout(WAIT_TIMEOUT, async {
-        while look().is_err() && news.changed().await.is_ok() {}
+        while check().is_err() && updates.changed().await.is_ok() {}
     })
     .await;
-    look()
+    check()
 }
 
 impl<'a> Calls<'a> {

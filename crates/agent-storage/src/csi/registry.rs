@@ -25,7 +25,7 @@ const SCAN_EVERY: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
 /// A socket with its inode and the time of that: a registrar that restarts creates another at the same path.
-type Found = (PathBuf, [i128; 3]);
+type SocketId = (PathBuf, [i128; 3]);
 
 /// Removes a plugin when its task is aborted.
 struct Registered<'a>(&'a Storage, &'a Path);
@@ -38,7 +38,7 @@ pub(super) async fn watch(storage: &Arc<Storage>) {
         .as_ref()
         .map(|root| root.join(REGISTRY));
     // Dropping a set aborts its task.
-    let mut tasks = BTreeMap::<Found, JoinSet<()>>::new();
+    let mut tasks = BTreeMap::<SocketId, JoinSet<()>>::new();
     loop {
         let directory = directory.clone();
         let found = blocking(move || directory.as_deref().map(sockets).unwrap_or_default()).await;
@@ -55,7 +55,7 @@ pub(super) async fn watch(storage: &Arc<Storage>) {
 }
 
 /// As the kubelet, also in directories below, and without hidden files.
-fn sockets(directory: &Path) -> BTreeSet<Found> {
+fn sockets(directory: &Path) -> BTreeSet<SocketId> {
     let mut found = BTreeSet::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         match entry.metadata() {

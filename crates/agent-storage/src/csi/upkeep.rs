@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use skep_agent_node::{Note, spec::label};
+use skep_agent_node::{PodEvent, spec::label};
 use skep_agent_runtime::{RunState, blocking::joined};
 use skep_api::{PersistentVolume, Quantity, STORAGE, Volume};
 use skep_proto::VolumeUsage;
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{Result, Storage, StorageError, attachment::attached};
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_EVERY: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
 /// About as often as a kubelet.
@@ -44,7 +44,7 @@ enum Call {
 
 /// Runs for ever, with a task for each publication: a driver that hangs holds up no other volume.
 pub(super) async fn run(storage: &Arc<Storage>) {
-    let mut news = storage.csi.news.subscribe();
+    let mut updates = storage.csi.updates.subscribe();
     let mut running = BTreeSet::new();
     let mut tasks = JoinSet::new();
     loop {
@@ -59,7 +59,7 @@ pub(super) async fn run(storage: &Arc<Storage>) {
             tasks.spawn(upkeep.run());
         }
         tokio::select! {
-            _ = news.changed() => {}
+            _ = updates.changed() => {}
             Some(done) = tasks.join_next() => if let Some(slot) = joined(done) {
                 running.remove(&slot);
             },
@@ -149,9 +149,9 @@ async fn call(storage: &Arc<Storage>, wanted: &Wanted, volume: &Volume, call: Ca
 impl Upkeep {
     /// Ends with the publication.
     async fn run(mut self) -> Slot {
-        let mut backoff = Backoff::new(LOOK_EVERY, RETRY_MAX);
+        let mut backoff = Backoff::new(CHECK_EVERY, RETRY_MAX);
         while self.storage.csi.publication(&self.slot).is_some() {
-            match self.look().await {
+            match self.reconcile().await {
                 Ok(()) => backoff.reset(),
                 Err((reason, error)) => self.warn(reason, &error),
             }
@@ -161,7 +161,7 @@ impl Upkeep {
     }
 
     /// An error comes with the reason of its event.
-    async fn look(&mut self) -> std::result::Result<(), (&'static str, StorageError)> {
+    async fn reconcile(&mut self) -> std::result::Result<(), (&'static str, StorageError)> {
         let storage = Arc::clone(&self.storage);
         let (uid, name) = self.slot.clone();
         if storage.has_ended(&uid) {
@@ -209,7 +209,7 @@ impl Upkeep {
             let message = format!("volume {}: {error}", self.slot.1);
             self.storage.events.pod(
                 &pod,
-                Note {
+                PodEvent {
                     container: String::new(),
                     warning: true,
                     reason,

@@ -57,7 +57,7 @@ impl Target {
                 .map_or(Ok(()), |connection| drbd::connect(slot, &connection, discard)),
             (Action::Disconnect, Some((slot, _))) => drbd::disconnect(slot),
             (Action::Promote { alone }, Some((slot, status))) => {
-                files::flush(&local.place)?;
+                files::flush(&local.location)?;
                 drbd::promote(slot, alone, status.device.disk)
             }
             (Action::Resume, Some((slot, _))) => drbd::resume(slot),
@@ -76,7 +76,7 @@ impl Target {
     pub(super) async fn enlarge(&self) -> Result<()> {
         let directory = self.directory.clone();
         let bytes = size_bytes(&self.volume);
-        blocking(move || files::enlarge(&directory.place()?.path, bytes)).await
+        blocking(move || files::enlarge(&directory.location()?.path, bytes)).await
     }
 
     /// True if a pod that has not ended has the volume, or may have.
@@ -120,15 +120,15 @@ impl Target {
 
     fn create(&self) -> Result<()> {
         self.directory.create_blank(size_bytes(&self.volume))?;
-        let place = self.directory.place()?;
-        Label::of(&self.volume).map_or(Ok(()), |label| label.write(&place.path))
+        let location = self.directory.location()?;
+        Label::of(&self.volume).map_or(Ok(()), |label| label.write(&location.path))
     }
 
     fn up(&self) -> Result<()> {
         drbd::load(&self.storage.data_dir)?;
         drbd::up(
             Slot::take(&self.directory.slot_owner())?,
-            &self.directory.place()?.path,
+            &self.directory.location()?.path,
         )
     }
 

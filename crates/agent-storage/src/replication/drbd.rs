@@ -62,12 +62,12 @@ pub(super) fn load(data_dir: &Path) -> Result<()> {
     helper::install(data_dir)
 }
 
-/// Attaches the files in `place` to a new device.
-pub(super) fn up(slot: Slot, place: &Path) -> Result<()> {
+/// Attaches the files in `location` to a new device.
+pub(super) fn up(slot: Slot, location: &Path) -> Result<()> {
     if status::read()?.contains_key(&slot.0) {
         setup(&["down", &slot.resource()])?;
     }
-    let loops = files::Loops::attach(place)?;
+    let loops = files::Loops::attach(location)?;
     let resource = slot.resource();
     let minor = slot.to_string();
     setup(&["new-resource", &resource])?;

@@ -41,28 +41,28 @@ pub(super) struct Loops {
 pub(super) struct Loop(pub(super) String);
 
 /// Makes the image in a new directory a copy.
-pub(crate) fn add_metadata(place: &Path, bytes: u64, content: Content) -> Result<()> {
-    let metadata = place.join(METADATA);
-    let epoch = place.join(EPOCH);
+pub(crate) fn add_metadata(location: &Path, bytes: u64, content: Content) -> Result<()> {
+    let metadata = location.join(METADATA);
+    let epoch = location.join(EPOCH);
     loop_file::reserve(&metadata, metadata_bytes(bytes))?;
-    drbdmeta(place, &["create-md"])?;
+    drbdmeta(location, &["create-md"])?;
     if content == Content::Data {
         // A first generation, whose lowest bit is the role; no history; consistent and up to date.
         let generation = (rand::random::<u64>() | 1 << 63) & !1;
-        drbdmeta(place, &["set-gi", &format!("{generation:016X}:0:0:0:1:1")])?;
+        drbdmeta(location, &["set-gi", &format!("{generation:016X}:0:0:0:1:1")])?;
     }
     File::create(&epoch).at("create", &epoch)?;
     store(
-        place,
+        location,
         Stored {
             is_flushed: content == Content::Data,
             ..Stored::default()
         },
     )?;
-    flush(place)
+    flush(location)
 }
 
-pub(super) fn flush(place: &Path) -> Result<()> {
+pub(super) fn flush(location: &Path) -> Result<()> {
     let sync = |path: PathBuf| {
         File::open(&path)
             .and_then(|file| file.sync_all())
@@ -70,18 +70,18 @@ pub(super) fn flush(place: &Path) -> Result<()> {
     };
     [IMAGE, METADATA]
         .iter()
-        .try_for_each(|name| sync(place.join(name)))
+        .try_for_each(|name| sync(location.join(name)))
 }
 
 /// The stored epoch; `None` if a file of the copy is missing.
-pub(super) fn load(place: &Path) -> Option<Stored> {
-    let is_whole = [IMAGE, METADATA].iter().all(|name| place.join(name).exists());
-    let text = fs::read(place.join(EPOCH)).ok().filter(|_| is_whole)?;
+pub(super) fn load(location: &Path) -> Option<Stored> {
+    let is_whole = [IMAGE, METADATA].iter().all(|name| location.join(name).exists());
+    let text = fs::read(location.join(EPOCH)).ok().filter(|_| is_whole)?;
     serde_json::from_slice(&text).ok()
 }
 
-pub(super) fn store(place: &Path, stored: Stored) -> Result<()> {
-    let path = place.join(EPOCH);
+pub(super) fn store(location: &Path, stored: Stored) -> Result<()> {
+    let path = location.join(EPOCH);
     let text = serde_json::to_string(&stored).expect("a number and flags");
     let file = File::options().write(true).open(&path).at("open", &path)?;
     let written = file.write_all_at(format!("{text:EPOCH_BYTES$}").as_bytes(), 0);
@@ -89,18 +89,18 @@ pub(super) fn store(place: &Path, stored: Stored) -> Result<()> {
 }
 
 /// Makes room for a volume of this size; idempotent.
-pub(super) fn enlarge(place: &Path, bytes: u64) -> Result<()> {
-    loop_file::enlarge(&place.join(METADATA), metadata_bytes(bytes))?;
-    loop_file::enlarge(&place.join(IMAGE), loop_file::image_bytes(bytes)).map(drop)
+pub(super) fn enlarge(location: &Path, bytes: u64) -> Result<()> {
+    loop_file::enlarge(&location.join(METADATA), metadata_bytes(bytes))?;
+    loop_file::enlarge(&location.join(IMAGE), loop_file::image_bytes(bytes)).map(drop)
 }
 
 impl Loops {
     /// After a crash, DRBD's activity log first has to be moved into its bitmap.
-    pub(super) fn attach(place: &Path) -> Result<Self> {
-        drbdmeta(place, &["apply-al"])?;
+    pub(super) fn attach(location: &Path) -> Result<Self> {
+        drbdmeta(location, &["apply-al"])?;
         Ok(Self {
-            data: Loop::attach(&place.join(IMAGE))?,
-            metadata: Loop::attach(&place.join(METADATA))?,
+            data: Loop::attach(&location.join(IMAGE))?,
+            metadata: Loop::attach(&location.join(METADATA))?,
         })
     }
 }
@@ -130,8 +130,10 @@ fn metadata_bytes(bytes: u64) -> u64 {
     (bytes >> 15) + (1 << 20)
 }
 
-fn drbdmeta(place: &Path, args: &[&str]) -> Result<()> {
+fn drbdmeta(location: &Path, args: &[&str]) -> Result<()> {
     let mut drbdmeta = command("drbdmeta");
-    drbdmeta.args(["--force", "-", "v08"]).arg(place.join(METADATA));
+    drbdmeta
+        .args(["--force", "-", "v08"])
+        .arg(location.join(METADATA));
     run(drbdmeta.arg("flex-external").args(args)).map(drop)
 }

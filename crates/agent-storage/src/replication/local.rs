@@ -16,7 +16,7 @@ use crate::{Result, directory::Directory};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Local {
     /// Empty if the class's `path` is missing.
-    pub(super) place: PathBuf,
+    pub(super) location: PathBuf,
     /// `None` without the files.
     pub(super) stored: Option<Stored>,
     pub(super) slot: Option<Slot>,
@@ -31,8 +31,8 @@ impl Local {
     /// Blocks.
     pub(super) fn read(directory: &Directory) -> Result<Self> {
         let mut local = Self::default();
-        if let Ok(place) = directory.place() {
-            (local.stored, local.place) = (files::load(&place.path), place.path.clone());
+        if let Ok(location) = directory.location() {
+            (local.stored, local.location) = (files::load(&location.path), location.path.clone());
         }
         if let Some(slot) = Slot::find(&directory.slot_owner()) {
             (local.slot, local.status) = (Some(slot), slot.status()?);
@@ -42,9 +42,9 @@ impl Local {
     }
 
     pub(super) async fn store(&self, stored: Option<Stored>) -> Result<()> {
-        let (Some(stored), place) = (stored, self.place.clone()) else {
+        let (Some(stored), location) = (stored, self.location.clone()) else {
             return Ok(());
         };
-        blocking(move || files::store(&place, stored)).await
+        blocking(move || files::store(&location, stored)).await
     }
 }

@@ -84,13 +84,13 @@ pub async fn supervise(handles: Arc<Handles>) {
 
 /// Expands the device and its file system; false until both nodes have made room, and are in step. Blocks.
 pub(super) fn grow(directory: &Directory, volume: &PersistentVolume) -> Result<bool> {
-    let has_room = volume.replication().is_some_and(|record| {
+    let has_space = volume.replication().is_some_and(|record| {
         record.is_redundant()
             && record
                 .active()
                 .all(|copy| copy.observed.bytes >= volume.size().units())
     });
-    let Some(slot) = Slot::find(&directory.slot_owner()).filter(|_| has_room) else {
+    let Some(slot) = Slot::find(&directory.slot_owner()).filter(|_| has_space) else {
         return Ok(false);
     };
     let mounted = directory.open()?;

@@ -61,14 +61,14 @@ async fn follow_engine(monitor: &AlertMonitor) {
         // The node's condition already reports an engine that does not answer.
         if let Ok(mut stream) = monitor.runtime.activity(&labels).await {
             while let Some(activity) = stream.next().await {
-                judge(monitor, &activity);
+                evaluate(monitor, &activity);
             }
         }
         sleep(RECONNECT_AFTER).await;
     }
 }
 
-fn judge(monitor: &AlertMonitor, activity: &Activity) {
+fn evaluate(monitor: &AlertMonitor, activity: &Activity) {
     let Some((pod, name)) = identify(&monitor.roster, &activity.labels) else {
         return;
     };

@@ -67,7 +67,7 @@ impl Devices {
     }
 
     /// True if GPUs are to be detected.
-    pub(crate) fn looks_for_gpus(&self) -> bool {
+    pub(crate) fn detects_gpus(&self) -> bool {
         self.gpus.declared.is_none()
     }
 
@@ -213,16 +213,16 @@ impl Devices {
         };
         let gone = before.iter().map(|device| device.id.clone());
         devices.extend(gone.filter(|id| !there.contains(id)).map(device(true)));
-        let is_news = devices != before;
-        if is_news {
+        let has_changed = devices != before;
+        if has_changed {
             ledger.set_pool(GPU, Pool::Devices(devices));
         }
-        is_news
+        has_changed
     }
 
     /// Checks the declared device files; returns those that have disappeared or returned.
-    pub(crate) fn look(&self) -> Vec<(String, bool)> {
-        let mut news = Vec::new();
+    pub(crate) fn check_health(&self) -> Vec<(String, bool)> {
+        let mut transitions = Vec::new();
         let mut ledger = self.lock();
         let names: Vec<String> = ledger.pools().map(|(name, _)| name.to_owned()).collect();
         for name in names {
@@ -232,13 +232,13 @@ impl Devices {
             for device in devices {
                 let Some(path) = &device.path else { continue };
                 let missing = !paths_there(path);
-                if missing != device.missing && !news.contains(&(path.clone(), missing)) {
-                    news.push((path.clone(), missing));
+                if missing != device.missing && !transitions.contains(&(path.clone(), missing)) {
+                    transitions.push((path.clone(), missing));
                 }
                 device.missing = missing;
             }
         }
-        news
+        transitions
     }
 
     /// The declared device files that do not exist.

@@ -39,8 +39,8 @@ pub(super) fn grant(
                 .paths
                 .extend(once(ids.iter().filter_map(|id| path(resource, id)))),
         }
-        let told = once(ids.iter().map(|id| whole(id).to_owned()));
-        grant.env.push((variable(resource), told.join(",")));
+        let visible = once(ids.iter().map(|id| whole(id).to_owned()));
+        grant.env.push((variable(resource), visible.join(",")));
     }
     grant
 }

@@ -34,7 +34,7 @@ impl PodDevices {
 
     /// The container's devices for its status; CPUs are combined to a range.
     pub(crate) fn status(&self, container: &str) -> Vec<ResourceStatus> {
-        let told = |(name, ids): (&String, &Vec<String>)| {
+        let describe = |(name, ids): (&String, &Vec<String>)| {
             let ids = if name == super::pool::CPU {
                 vec![super::pool::cpu_list(ids)]
             } else {
@@ -45,7 +45,7 @@ impl PodDevices {
                 resources: ids.into_iter().map(one).collect(),
             }
         };
-        self.of(container).into_iter().flatten().map(told).collect()
+        self.of(container).into_iter().flatten().map(describe).collect()
     }
 
     /// All devices of a resource in the pod; init containers may share those of later containers.

@@ -70,7 +70,7 @@ impl Ledger {
         let mut given = PodDevices::default();
         for (resource, total) in wants.totals() {
             let ids = self.pick(uid, resource, total)?;
-            deal(&mut given, wants, resource, &ids);
+            distribute(&mut given, wants, resource, &ids);
         }
         self.held.insert(uid.to_owned(), given.clone());
         Ok(given)
@@ -131,7 +131,7 @@ impl Ledger {
 }
 
 /// Distributes devices over the containers; init containers share those of later containers.
-fn deal(given: &mut PodDevices, wants: &Wants, resource: &str, ids: &[String]) {
+fn distribute(given: &mut PodDevices, wants: &Wants, resource: &str, ids: &[String]) {
     let mut next = 0;
     for want in wants.containers() {
         let Some(count) = want

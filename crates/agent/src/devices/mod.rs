@@ -2,7 +2,7 @@
 
 mod allocator;
 mod cpus;
-mod found;
+mod discovery;
 mod grant;
 mod ids;
 mod ledger;
@@ -16,9 +16,9 @@ mod watch;
 pub(crate) use allocator::Devices;
 pub(crate) use cpus::CpuPolicy;
 pub use cpus::parse_cpu_list;
-pub use found::Gpu;
-pub(crate) use found::gpu_runtime;
-use found::paths_there;
+pub use discovery::Gpu;
+pub(crate) use discovery::gpu_runtime;
+use discovery::paths_there;
 pub(crate) use ids::PodDevices;
 pub(crate) use ledger::Shortage;
 pub(crate) use wants::Wants;

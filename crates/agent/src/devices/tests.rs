@@ -20,7 +20,7 @@ fn pod(containers: &serde_json::Value, inits: &serde_json::Value) -> Pod {
 }
 
 /// A pod with containers `c0`, `c1`, … that request this many of `x.io/d`.
-fn asks(counts: &[u64], inits: &[u64]) -> Wants {
+fn requesting(counts: &[u64], inits: &[u64]) -> Wants {
     let containers = |counts: &[u64], prefix: &str| {
         let all = counts.iter().enumerate();
         let one = all.map(|(n, count)| {
@@ -51,43 +51,43 @@ fn ids(ledger: &Ledger, uid: &str, container: &str) -> Vec<String> {
 #[test]
 fn the_engine_needs_no_runtime_for_gpus_where_it_finds_the_hook() {
     let root = tempfile::tempdir().unwrap();
-    assert!(!super::found::has_hook(root.path()));
+    assert!(!super::discovery::has_hook(root.path()));
     let programs = root.path().join("usr/bin");
     std::fs::create_dir_all(&programs).unwrap();
     std::fs::write(programs.join("nvidia-container-runtime-hook"), "").unwrap();
-    assert!(super::found::has_hook(root.path()));
+    assert!(super::discovery::has_hook(root.path()));
 }
 
 #[test]
 fn each_container_has_its_own_and_what_runs_before_has_some_of_the_same() {
     let mut ledger = ledger(&["a", "b", "c", "d"]);
-    ledger.take("p", &asks(&[1, 2], &[2])).unwrap();
+    ledger.take("p", &requesting(&[1, 2], &[2])).unwrap();
     assert_eq!(ids(&ledger, "p", "c0"), ["a"]);
     assert_eq!(ids(&ledger, "p", "c1"), ["b", "c"]);
     assert_eq!(ids(&ledger, "p", "i0"), ["a", "b"]);
-    ledger.take("q", &asks(&[1], &[])).unwrap();
+    ledger.take("q", &requesting(&[1], &[])).unwrap();
     assert_eq!(ids(&ledger, "q", "c0"), ["d"]);
 }
 
 #[test]
-fn a_pod_gets_all_or_nothing_and_hears_how_many_are_left() {
+fn a_pod_gets_all_or_nothing_and_the_error_has_how_many_are_left() {
     let mut ledger = ledger(&["a", "b"]);
-    ledger.take("p", &asks(&[1], &[])).unwrap();
-    let short = ledger.take("q", &asks(&[1, 1], &[])).unwrap_err();
+    ledger.take("p", &requesting(&[1], &[])).unwrap();
+    let short = ledger.take("q", &requesting(&[1, 1], &[])).unwrap_err();
     assert_eq!(
         short.to_string(),
         "requested number of devices unavailable for x.io/d. Requested: 2, Available: 1"
     );
     assert!(!short.lasting && ledger.held("q").is_none());
-    assert!(ledger.take("q", &asks(&[3], &[])).unwrap_err().lasting);
+    assert!(ledger.take("q", &requesting(&[3], &[])).unwrap_err().lasting);
     assert!(ledger.free("p") && !ledger.free("p"));
-    ledger.take("q", &asks(&[1, 1], &[])).unwrap();
+    ledger.take("q", &requesting(&[1, 1], &[])).unwrap();
 }
 
 #[test]
-fn an_agents_restart_gives_back_what_pods_had_and_nothing_to_two() {
+fn an_agents_restart_restores_allocations_without_duplicates() {
     let mut before = ledger(&["a", "b"]);
-    let wants = asks(&[1], &[]);
+    let wants = requesting(&[1], &[]);
     let first = before.take("p", &wants).unwrap();
     let label = first.to_label();
     assert_eq!(label, r#"{"c0":{"x.io/d":["a"]}}"#);
@@ -106,7 +106,7 @@ fn an_agents_restart_gives_back_what_pods_had_and_nothing_to_two() {
 #[test]
 fn shares_go_to_the_gpu_that_is_shared_the_least() {
     let mut ledger = ledger(&["g1::0", "g1::1", "g2::0", "g2::1"]);
-    let one = asks(&[1], &[]);
+    let one = requesting(&[1], &[]);
     for (uid, device) in [("p", "g1"), ("q", "g2"), ("r", "g1"), ("s", "g2")] {
         ledger.take(uid, &one).unwrap();
         assert_eq!(whole(&ids(&ledger, uid, "c0")[0]), device, "{uid}");
@@ -207,7 +207,7 @@ fn whole_cpus_of_guaranteed_pods_are_their_own_and_others_share_the_rest() {
 }
 
 #[test]
-fn a_container_hears_what_it_has_and_gets_each_device_once() {
+fn a_container_is_passed_its_allocation_and_gets_each_device_once() {
     let declared: DeviceDeclaration = "example.com/null=/dev/null*2,/dev/zero".parse().unwrap();
     let gpus = GpuConfig {
         declared: Some(vec!["GPU-a".to_owned(), "GPU-b".to_owned()]),
@@ -248,9 +248,9 @@ fn a_device_that_is_not_there_is_counted_but_nobodys() {
     };
     assert_eq!(sizes(), (2, 1));
     assert_eq!(devices.missing(), [path.display().to_string()]);
-    assert!(devices.look().is_empty(), "it is known");
+    assert!(devices.check_health().is_empty(), "it is known");
     std::os::unix::fs::symlink("/dev/zero", &path).unwrap();
-    assert_eq!(devices.look(), [(path.display().to_string(), false)]);
+    assert_eq!(devices.check_health(), [(path.display().to_string(), false)]);
     assert_eq!(sizes(), (2, 2));
 }
 
@@ -299,11 +299,11 @@ proptest! {
         let all: Vec<String> = (0..6).map(|n| if shares > 1 { format!("g{}::{}", n / shares, n % shares) } else { format!("g{n}") }).collect();
         let fresh = || ledger(&all.iter().map(String::as_str).collect::<Vec<_>>());
         let mut ledger = fresh();
-        let mut asked: BTreeMap<u8, Wants> = BTreeMap::new();
+        let mut requested: BTreeMap<u8, Wants> = BTreeMap::new();
         for step in steps {
             match step {
                 Step::Take(pod, apps, inits) => {
-                    let wants = asked.entry(pod).or_insert_with(|| asks(&apps, &inits)).clone();
+                    let wants = requested.entry(pod).or_insert_with(|| requesting(&apps, &inits)).clone();
                     let free = all.len() - ledger.used("x.io/d").len();
                     let before = ledger.held(&pod.to_string()).cloned();
                     let need = wants.totals().get("x.io/d").copied().unwrap_or(0);
@@ -315,13 +315,13 @@ proptest! {
                         Err(short) => {
                             prop_assert!(before.is_none() && need > free as u64);
                             prop_assert_eq!(short.available, free);
-                            asked.remove(&pod);
+                            requested.remove(&pod);
                         }
                     }
                 }
                 Step::Free(pod) => {
                     ledger.free(&pod.to_string());
-                    asked.remove(&pod);
+                    requested.remove(&pod);
                 }
                 Step::Restart(order) => {
                     let old = std::mem::replace(&mut ledger, fresh());

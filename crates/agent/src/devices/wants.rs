@@ -86,8 +86,8 @@ impl Wants {
 
 fn counts(container: &Container, own_cpus: bool) -> BTreeMap<String, u64> {
     let resources = &container.resources;
-    let asked = resources.limits.iter().chain(&resources.requests);
-    let by_piece = asked.filter(|(name, amount)| match name.as_str() {
+    let requested = resources.limits.iter().chain(&resources.requests);
+    let by_piece = requested.filter(|(name, amount)| match name.as_str() {
         CPU => own_cpus && amount.millis() % 1000 == 0,
         name => name.contains('/'),
     });

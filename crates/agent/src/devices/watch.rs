@@ -12,7 +12,7 @@ use skep_agent_node::{Events, NodeHealth, config::AgentConfig};
 use skep_agent_runtime::EngineInfo;
 use tokio::{sync::watch, time::MissedTickBehavior};
 
-use super::{Devices, cpus, found};
+use super::{Devices, cpus, discovery};
 use crate::engine::EngineState;
 
 const EVERY: Duration = Duration::from_secs(10);
@@ -33,9 +33,9 @@ pub(crate) struct DeviceWatch {
 pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<EngineState>) {
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut looks = 0u32;
+    let mut polls = 0u32;
     for path in watch.devices.missing() {
-        say_missing(&watch.events, &path);
+        report_missing(&watch.events, &path);
     }
     loop {
         let engine_changed = tokio::select! {
@@ -45,15 +45,15 @@ pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<E
                 Err(_) => return,
             },
         };
-        let is_due = looks.is_multiple_of(GPUS_EVERY);
-        looks = looks.wrapping_add(1);
-        let mut is_news = look_at_files(&watch.events, &watch.devices);
-        look_at_cpus(&watch);
+        let is_due = polls.is_multiple_of(GPUS_EVERY);
+        polls = polls.wrapping_add(1);
+        let mut has_changed = check_files(&watch.events, &watch.devices);
+        check_cpus(&watch);
         let info = engine.borrow().info.clone();
         if let Some(info) = info.filter(|_| is_due || engine_changed) {
-            is_news |= find_gpus(&watch, &info).await;
+            has_changed |= find_gpus(&watch, &info).await;
         }
-        if is_news {
+        if has_changed {
             watch.health.changed.notify_one();
         }
     }
@@ -61,12 +61,12 @@ pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<E
 
 /// Detects GPUs; true if they have changed. Without support by the engine, there are none.
 pub(crate) async fn find_gpus(watch: &DeviceWatch, engine: &EngineInfo) -> bool {
-    if !watch.devices.looks_for_gpus() {
+    if !watch.devices.detects_gpus() {
         return false;
     }
-    let gpus = found::find(&watch.config.system_root).await;
-    let has_runtime = engine.runtimes.iter().any(|name| name == found::GPU_RUNTIME);
-    if !has_runtime && !found::has_hook(&watch.config.system_root) {
+    let gpus = discovery::find(&watch.config.system_root).await;
+    let has_runtime = engine.runtimes.iter().any(|name| name == discovery::GPU_RUNTIME);
+    if !has_runtime && !discovery::has_hook(&watch.config.system_root) {
         if watch.useless_gpus.swap(gpus.len(), Ordering::Relaxed) != gpus.len() && !gpus.is_empty() {
             let message = format!(
                 "the machine has {} GPUs, but its engine cannot bring them into containers: install the NVIDIA container \
@@ -78,14 +78,14 @@ pub(crate) async fn find_gpus(watch: &DeviceWatch, engine: &EngineInfo) -> bool 
         }
         return false;
     }
-    let is_news = (!gpus.is_empty() || watch.devices.has_gpus()) && watch.devices.set_found(&gpus);
-    if is_news {
+    let has_changed = (!gpus.is_empty() || watch.devices.has_gpus()) && watch.devices.set_found(&gpus);
+    if has_changed {
         tracing::info!(gpus = gpus.len(), "found GPUs");
     }
-    is_news
+    has_changed
 }
 
-fn look_at_cpus(watch: &DeviceWatch) {
+fn check_cpus(watch: &DeviceWatch) {
     let online = cpus::online(&watch.config.system_root);
     let Some(change) = online.and_then(|online| watch.devices.set_online(&online)) else {
         return;
@@ -115,20 +115,20 @@ fn look_at_cpus(watch: &DeviceWatch) {
     }
 }
 
-fn look_at_files(events: &Events, devices: &Devices) -> bool {
-    let news = devices.look();
-    for (path, missing) in &news {
+fn check_files(events: &Events, devices: &Devices) -> bool {
+    let transitions = devices.check_health();
+    for (path, missing) in &transitions {
         if *missing {
-            say_missing(events, path);
+            report_missing(events, path);
         } else {
             let message = format!("the device {path} is there");
             events.node(false, "DeviceFound", message);
         }
     }
-    !news.is_empty()
+    !transitions.is_empty()
 }
 
-fn say_missing(events: &Events, path: &str) {
+fn report_missing(events: &Events, path: &str) {
     let message =
         format!("the device {path} is not there, or is no device: no container gets it until it is");
     tracing::warn!("{message}");

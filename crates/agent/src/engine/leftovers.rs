@@ -15,7 +15,7 @@ use skep_agent_node::{
     ipam,
     spec::{ContainerLabels, label, node_labels},
 };
-use skep_agent_runtime::{Container, FoundNetwork, Network, RunState, Runtime, RuntimeError};
+use skep_agent_runtime::{Container, Network, NetworkInfo, RunState, Runtime, RuntimeError};
 use tokio::net::UnixStream;
 
 /// Finds networks and containers that earlier clusters or node names left in the engine.
@@ -89,7 +89,7 @@ enum Remedy {
 
 async fn remedy(
     leftovers: &Leftovers,
-    network: &FoundNetwork,
+    network: &NetworkInfo,
     wanted: &Network,
 ) -> Result<Remedy, RuntimeError> {
     if !network.labels.contains_key(label::CLUSTER) {
@@ -129,7 +129,7 @@ async fn remedy(
 
 /// Other users of this node's pod addresses, if the agent connects pods itself.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Left {
+pub(crate) struct AddressUsers {
     /// Addresses of containers that are no pods of this node.
     pub(crate) taken: Vec<Ipv4Addr>,
     /// True where containers are on bridges that pods were put on before, which go once nobody is.
@@ -141,8 +141,11 @@ pub(crate) struct Left {
 ///
 /// # Errors
 /// If the addresses are in use; the message names the remedy.
-pub(crate) async fn make_way(leftovers: &Leftovers, block: &str) -> Result<Left, RuntimeError> {
-    let mut left = Left::default();
+pub(crate) async fn clear_conflicts(
+    leftovers: &Leftovers,
+    block: &str,
+) -> Result<AddressUsers, RuntimeError> {
+    let mut left = AddressUsers::default();
     for network in leftovers.runtime.networks_at(block).await? {
         if !network.labels.contains_key(label::CLUSTER) {
             return Err(RuntimeError::Engine(format!(

@@ -63,17 +63,17 @@ pub(crate) struct EngineState {
 /// Follows the engine for ever, once the cluster's id and so the node's labels are known.
 pub(crate) async fn follow(
     engine: Arc<EngineWatch>,
-    news: mpsc::Sender<EngineUpdate>,
+    updates: mpsc::Sender<EngineUpdate>,
     state: watch::Sender<EngineState>,
 ) {
     let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     // The shortest delay is reserved for a connection that has lasted.
     backoff.next_delay();
-    let mut told = None;
+    let mut reported = None;
     let mut has_reported_leftovers = false;
     loop {
         let begin = Instant::now();
-        let error = match follow_once(&engine, &news, &state, &mut has_reported_leftovers).await {
+        let error = match follow_once(&engine, &updates, &state, &mut has_reported_leftovers).await {
             Ok(()) => RuntimeError::Unavailable("its stream of events has ended".to_owned()),
             Err(error) => error,
         };
@@ -81,19 +81,19 @@ pub(crate) async fn follow(
             Some((OTHER_ENGINE, why)) => why,
             _ => format!("the engine is away: {error}"),
         };
-        if told.as_ref() != Some(&words) {
+        if reported.as_ref() != Some(&words) {
             tracing::warn!("{words}");
-            told = Some(words);
+            reported = Some(words);
         }
         state.send_modify(|state| {
             let since = state.away.as_ref().map_or_else(clock::now, |(since, _)| *since);
             state.away = Some((since, error.to_string()));
         });
-        if news.send(EngineUpdate::Away).await.is_err() {
+        if updates.send(EngineUpdate::Away).await.is_err() {
             return;
         }
         if begin.elapsed() > BACKOFF_MAX {
-            told = None;
+            reported = None;
             backoff.reset();
         }
         tokio::time::sleep(backoff.next_delay()).await;
@@ -144,7 +144,7 @@ async fn has_last_containers(engine: &EngineWatch) -> Result<bool, RuntimeError>
 
 async fn follow_once(
     engine: &EngineWatch,
-    news: &mpsc::Sender<EngineUpdate>,
+    updates: &mpsc::Sender<EngineUpdate>,
     state: &watch::Sender<EngineState>,
     has_reported_leftovers: &mut bool,
 ) -> Result<(), RuntimeError> {
@@ -153,26 +153,26 @@ async fn follow_once(
     let mut events = engine.runtime.events(&labels).await?;
     let mut resync = tokio::time::interval(engine.config.resync.max(Duration::from_secs(1)));
     resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut is_told = false;
+    let mut is_reported = false;
     loop {
         tokio::select! {
             event = events.next() => match event {
                 Some(event) => {
                     engine.inventory.invalidate(&event.id);
-                    drop(news.send(EngineUpdate::Event(event)).await);
+                    drop(updates.send(EngineUpdate::Event(event)).await);
                 }
                 None => return Ok(()),
             },
             _ = resync.tick() => {
-                let asked_at = clock::now();
+                let requested_at = clock::now();
                 let containers = containers(&engine.identity, &*engine.runtime).await?;
                 engine.inventory.replace(&containers);
-                if !is_told {
+                if !is_reported {
                     state.send_replace(EngineState { info: Some(info.clone()), away: None });
-                    let _ = news.send(EngineUpdate::Up).await;
-                    is_told = true;
+                    let _ = updates.send(EngineUpdate::Up).await;
+                    is_reported = true;
                 }
-                let _ = news.send(EngineUpdate::List(asked_at, containers)).await;
+                let _ = updates.send(EngineUpdate::List(requested_at, containers)).await;
                 if engine.config.connects_pods() {
                     leftovers::forget_former_names(&engine.leftovers).await?;
                 }
@@ -197,16 +197,16 @@ pub(crate) fn has_pods(volumes: &Volumes) -> bool {
 /// The last known containers of the node's pods, including those from before the agent's start.
 fn last_containers(identity: &NodeIdentity, outbox: &Outbox, roster: &Roster) -> Vec<String> {
     let pods = roster.all();
-    let told = pods.iter().map(|pod| {
+    let reported = pods.iter().map(|pod| {
         outbox
             .status(&pod.metadata.uid)
             .unwrap_or_else(|| pod.status.clone())
     });
-    let told: Vec<_> = told.collect();
-    let statuses = if told.is_empty() {
+    let reported: Vec<_> = reported.collect();
+    let statuses = if reported.is_empty() {
         identity.statuses_before()
     } else {
-        &told
+        &reported
     };
     let containers = statuses.iter().flat_map(|status| &status.container_statuses);
     let ids = containers.filter_map(|container| container.container_id.rsplit_once("://"));

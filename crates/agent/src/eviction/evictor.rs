@@ -75,14 +75,14 @@ impl Evictor {
     }
 
     /// Measures now; returns the threshold for which a pod has to be evicted, if any.
-    pub(crate) fn look(&mut self) -> Option<Shortage> {
+    pub(crate) fn observe(&mut self) -> Option<Shortage> {
         let engine = self.engine.borrow().clone();
         let root = engine.info.as_ref().map(EngineInfo::image_directory);
         let config = &self.handles.config;
         let levels = levels::measure(&config.data_dir, root);
-        let verdict = self.thresholds.look(&config.eviction, &levels, clock::now());
-        self.handles.health.set_pressures(verdict.pressures);
-        verdict.act
+        let evaluation = self.thresholds.observe(&config.eviction, &levels, clock::now());
+        self.handles.health.set_pressures(evaluation.pressures);
+        evaluation.act
     }
 
     /// Runs for ever. Evicts nothing before the assigned pods are known.
@@ -91,7 +91,7 @@ impl Evictor {
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tick.tick().await;
-            let short = self.look();
+            let short = self.observe();
             if !self.handles.devices.is_settled() {
                 continue;
             }
@@ -117,7 +117,7 @@ impl Evictor {
         short: Shortage,
         reclaim: &mpsc::Sender<gc::Reclaim>,
     ) -> Result<Option<Eviction>, RuntimeError> {
-        self.say(&short);
+        self.emit_event(&short);
         let root = self
             .engine
             .borrow()
@@ -129,7 +129,7 @@ impl Evictor {
         let mut short = short;
         // Images are on the same disk as containers; on another disk their removal would not help.
         if on_disk(&short).containers && gc::reclaim(reclaim).await > 0 {
-            match self.look() {
+            match self.observe() {
                 Some(still) => short = still,
                 None => return Ok(None),
             }
@@ -193,7 +193,7 @@ impl Evictor {
         running.contains_key(uid) || known.iter().any(|known| known == uid)
     }
 
-    fn say(&mut self, short: &Shortage) {
+    fn emit_event(&mut self, short: &Shortage) {
         if self.acted_on.replace(short.signal) == Some(short.signal) {
             return;
         }

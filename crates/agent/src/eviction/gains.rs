@@ -44,7 +44,7 @@ impl Gains {
     }
 
     /// Forgets signals above their threshold.
-    pub(super) fn look(&mut self, short: &[&Shortage]) {
+    pub(super) fn observe(&mut self, short: &[&Shortage]) {
         let is_short = |signal: Signal| short.iter().any(|short| short.signal == signal);
         self.futile.retain(|signal, _| is_short(*signal));
         self.last.take_if(|(signal, _)| !is_short(*signal));
@@ -83,12 +83,12 @@ mod tests {
         assert!(gains.end(&disk(560)));
         assert!(!gains.allow(&disk(560)) && !gains.allow(&disk(460)));
         assert!(gains.allow(&disk(459)), "somebody goes on writing");
-        gains.look(&[]);
+        gains.observe(&[]);
         assert!(gains.allow(&disk(560)), "there was enough meanwhile");
     }
 
     #[test]
-    fn memory_is_given_back_in_any_case() {
+    fn memory_is_released_in_any_case() {
         let memory = short(Signal::MemoryAvailable, 500);
         let mut gains = Gains::default();
         gains.begin(&memory);

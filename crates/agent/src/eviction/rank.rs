@@ -59,9 +59,9 @@ pub(super) fn victim(pods: &[PodUse], signal: Signal) -> Option<&PodUse> {
 
 /// The sort key; the smallest is evicted first. Process ids cannot be requested, so no pod exceeds its request.
 fn order(pod: &PodUse, signal: Signal) -> (bool, i32, std::cmp::Reverse<i128>, &str) {
-    let (used, asked) = pod.of(signal);
-    let within = signal != Signal::PidAvailable && used <= asked;
-    let beyond = i128::from(used) - i128::from(asked);
+    let (used, requested) = pod.of(signal);
+    let within = signal != Signal::PidAvailable && used <= requested;
+    let beyond = i128::from(used) - i128::from(requested);
     (within, pod.priority, std::cmp::Reverse(beyond), &pod.key)
 }
 
@@ -75,12 +75,12 @@ pub(super) fn message(pod: &PodUse, short: &Shortage) -> String {
         signal.shown(short.available)
     );
     for container in &pod.containers {
-        let (used, asked) = match signal {
+        let (used, requested) = match signal {
             Signal::MemoryAvailable => (container.memory_bytes, container.memory_request),
             Signal::PidAvailable => (container.pids, 0),
             _ => (container.disk_bytes, container.disk_request),
         };
-        if used > asked {
+        if used > requested {
             // Inodes are counted for the whole node; a container's usage is in bytes.
             let shown = |amount| match signal {
                 Signal::PidAvailable => signal.shown(amount),
@@ -90,7 +90,7 @@ pub(super) fn message(pod: &PodUse, short: &Shortage) -> String {
                 "Container {} was using {}, request is {}, has larger consumption of {}. ",
                 container.name,
                 shown(used),
-                shown(asked),
+                shown(requested),
                 signal.resource()
             );
         }
@@ -115,7 +115,7 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    fn pod(key: &str, priority: i32, used_mib: u64, asked_mib: u64) -> PodUse {
+    fn pod(key: &str, priority: i32, used_mib: u64, requested_mib: u64) -> PodUse {
         PodUse {
             uid: key.to_owned(),
             key: key.to_owned(),
@@ -123,9 +123,9 @@ mod tests {
             containers: vec![ContainerUse {
                 name: "main".to_owned(),
                 memory_bytes: used_mib * MIB,
-                memory_request: asked_mib * MIB,
+                memory_request: requested_mib * MIB,
                 disk_bytes: used_mib * MIB,
-                disk_request: asked_mib * MIB,
+                disk_request: requested_mib * MIB,
                 pids: used_mib,
             }],
             ..PodUse::default()
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn who_uses_more_than_asked_goes_before_priority_and_priority_before_use() {
+    fn usage_above_the_request_goes_before_priority_and_priority_before_use() {
         let pods = vec![
             pod("within-low", -10, 90, 100),
             pod("over-high", 100, 500, 100),
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn the_message_says_what_was_short_and_who_used_more_than_asked() {
+    fn the_message_names_the_resource_and_the_containers_that_used_more_than_requested() {
         let short = Shortage {
             signal: Signal::MemoryAvailable,
             threshold: 100 * MIB,
@@ -202,17 +202,17 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nobody_within_his_request_goes_before_one_beyond_it_and_the_order_of_the_list_does_not_matter(
+        fn no_pod_within_its_request_is_evicted_before_one_beyond_it_and_the_order_of_the_list_does_not_matter(
             uses in proptest::collection::vec((-3i32..3, 0u64..5, 0u64..5), 1..8),
-            turn in 0usize..8,
+            rotation in 0usize..8,
         ) {
             let pods: Vec<PodUse> = uses
                 .iter()
                 .enumerate()
-                .map(|(n, (priority, used, asked))| pod(&format!("p{n}"), *priority, *used, *asked))
+                .map(|(n, (priority, used, requested))| pod(&format!("p{n}"), *priority, *used, *requested))
                 .collect();
             let mut turned = pods.clone();
-            turned.rotate_left(turn % pods.len());
+            turned.rotate_left(rotation % pods.len());
             for signal in Signal::ALL {
                 let chosen = victim(&pods, signal);
                 prop_assert_eq!(chosen, victim(&turned, signal));
@@ -220,11 +220,11 @@ mod tests {
                     prop_assert!(pods.iter().all(|pod| pod.of(signal).0 == 0));
                     continue;
                 };
-                let (used, asked) = chosen.of(signal);
+                let (used, requested) = chosen.of(signal);
                 for other in &pods {
-                    let (others_use, others_ask) = other.of(signal);
-                    if others_use > others_ask && signal != Signal::PidAvailable {
-                        prop_assert!(used > asked, "{} is within its request", chosen.key);
+                    let (others_use, others_request) = other.of(signal);
+                    if others_use > others_request && signal != Signal::PidAvailable {
+                        prop_assert!(used > requested, "{} is within its request", chosen.key);
                         prop_assert!(chosen.priority <= other.priority);
                     }
                 }

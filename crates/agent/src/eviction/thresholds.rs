@@ -19,7 +19,7 @@ pub(super) struct Thresholds {
 
 /// The result of a measurement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct Evaluation {
     /// Current and recent pressures with their descriptions.
     pub(super) pressures: BTreeMap<Pressure, String>,
     /// The most urgent threshold for which a pod has to be evicted now.
@@ -31,7 +31,7 @@ const IMMEDIATE_GRACE: Duration = Duration::from_secs(1);
 
 impl Thresholds {
     /// Evaluates a measurement.
-    pub(super) fn look(&mut self, config: &EvictionConfig, levels: &Levels, now: Time) -> Verdict {
+    pub(super) fn observe(&mut self, config: &EvictionConfig, levels: &Levels, now: Time) -> Evaluation {
         let hard = crossed(
             levels,
             config.hard.iter().map(|(signal, amount)| (*signal, *amount)),
@@ -55,7 +55,7 @@ impl Thresholds {
         }
         self.short_at
             .retain(|_, (at, _)| *at == now || now.since(*at) < config.transition);
-        self.gains.look(&hard.iter().chain(&soft).collect::<Vec<_>>());
+        self.gains.observe(&hard.iter().chain(&soft).collect::<Vec<_>>());
         let due = soft.into_iter().filter(|short| {
             let grace = config.soft.get(&short.signal).map(|soft| soft.grace);
             let since = self.soft_since.get(&short.signal);
@@ -73,7 +73,7 @@ impl Thresholds {
             .chain(due)
             .filter(|short| self.gains.allow(short))
             .min_by_key(|short| short.signal);
-        Verdict {
+        Evaluation {
             pressures: self
                 .short_at
                 .iter()
@@ -143,18 +143,18 @@ mod tests {
     fn a_hard_threshold_acts_at_once_and_memory_comes_first() {
         let mut thresholds = Thresholds::default();
         assert_eq!(
-            thresholds.look(&config(), &levels(900, 100), at(0)),
-            Verdict::default()
+            thresholds.observe(&config(), &levels(900, 100), at(0)),
+            Evaluation::default()
         );
-        let verdict = thresholds.look(&config(), &levels(99, 99), at(10));
-        let short = verdict.act.unwrap();
+        let evaluation = thresholds.observe(&config(), &levels(99, 99), at(10));
+        let short = evaluation.act.unwrap();
         assert_eq!(
             (short.signal, short.grace),
             (Signal::MemoryAvailable, IMMEDIATE_GRACE)
         );
-        assert_eq!(verdict.pressures.len(), 2);
+        assert_eq!(evaluation.pressures.len(), 2);
         assert_eq!(
-            verdict.pressures[&Pressure::Memory],
+            evaluation.pressures[&Pressure::Memory],
             "memory.available fell to 0, below 0"
         );
     }
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn a_soft_threshold_acts_when_it_was_crossed_for_long_enough_without_a_break() {
         let mut thresholds = Thresholds::default();
-        let mut act = |memory, secs| thresholds.look(&config(), &levels(memory, 900), at(secs)).act;
+        let mut act = |memory, secs| thresholds.observe(&config(), &levels(memory, 900), at(secs)).act;
         assert_eq!(act(400, 0), None);
         assert_eq!(act(400, 59), None);
         assert_eq!(act(600, 60), None, "a break");
@@ -177,13 +177,13 @@ mod tests {
     }
 
     #[test]
-    fn the_node_says_for_a_while_that_it_was_short() {
+    fn the_node_reports_pressure_for_a_while() {
         let mut thresholds = Thresholds::default();
         let mut is_pressed = |memory, secs| {
-            let verdict = thresholds.look(&config(), &levels(memory, 900), at(secs));
+            let evaluation = thresholds.observe(&config(), &levels(memory, 900), at(secs));
             (
-                verdict.pressures.contains_key(&Pressure::Memory),
-                verdict.act.is_some(),
+                evaluation.pressures.contains_key(&Pressure::Memory),
+                evaluation.act.is_some(),
             )
         };
         assert_eq!(
@@ -197,14 +197,17 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_measured_is_not_short() {
+    fn an_unmeasured_signal_crosses_no_threshold() {
         let mut thresholds = Thresholds::default();
         assert_eq!(
-            thresholds.look(&config(), &Levels::new(), at(0)),
-            Verdict::default()
+            thresholds.observe(&config(), &Levels::new(), at(0)),
+            Evaluation::default()
         );
         let none = Level::default();
         let unknown = [(Signal::MemoryAvailable, none)].into();
-        assert_eq!(thresholds.look(&config(), &unknown, at(0)), Verdict::default());
+        assert_eq!(
+            thresholds.observe(&config(), &unknown, at(0)),
+            Evaluation::default()
+        );
     }
 }

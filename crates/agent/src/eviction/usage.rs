@@ -105,11 +105,11 @@ pub(super) async fn of_pod(
 }
 
 fn request(resources: &ResourceRequirements, name: &str) -> u64 {
-    let asked = resources
+    let requested = resources
         .requests
         .get(name)
         .or_else(|| resources.limits.get(name));
-    asked
+    requested
         .and_then(|amount| u64::try_from(amount.units()).ok())
         .unwrap_or(0)
 }

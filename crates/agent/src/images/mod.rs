@@ -173,7 +173,7 @@ async fn fetch(
         None => runtime.pull(&image, credentials).await?,
     }
     if let Some(info) = runtime.image(&image).await? {
-        blocking(move || pulled.note(&engine, &info.id, &image, &had)).await;
+        blocking(move || pulled.record_pull(&engine, &info.id, &image, &had)).await;
     }
     Ok(())
 }
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_image_that_was_just_seen_is_not_asked_for_again() {
+    async fn an_image_that_was_just_seen_is_not_inspected_again() {
         let runtime = Arc::new(FakeRuntime::new(&["web:v1"]));
         let dir = tempfile::tempdir().unwrap();
         let images = Images::new(Arc::clone(&runtime) as Arc<dyn Runtime>, dir.path());

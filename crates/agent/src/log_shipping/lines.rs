@@ -25,8 +25,9 @@ impl Splitter {
     pub(super) fn push(&mut self, chunk: &[u8]) -> Vec<LogLine> {
         let mut lines = Vec::new();
         for piece in chunk.split_inclusive(|byte| *byte == b'\n') {
-            let room = LINE_BYTES_MAX - self.pending.len();
-            self.pending.extend_from_slice(&piece[..piece.len().min(room)]);
+            let remaining = LINE_BYTES_MAX - self.pending.len();
+            self.pending
+                .extend_from_slice(&piece[..piece.len().min(remaining)]);
             if piece.ends_with(b"\n") {
                 lines.extend(self.finish());
             }

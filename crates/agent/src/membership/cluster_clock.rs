@@ -15,13 +15,13 @@ use tokio::{
 use super::Membership;
 
 /// Interval between requests for the time while the node has a session.
-const ASK_EVERY: Duration = Duration::from_secs(6 * 3600);
+const QUERY_EVERY: Duration = Duration::from_secs(6 * 3600);
 
 /// Seconds before a request. All nodes of a lost server fail at once, and their new sessions come first.
 const SPREAD: std::ops::Range<f64> = 3.0..15.0;
 
 /// Interval between checks of the machine's clock: it may be adjusted, and machines may suspend.
-const LOOK_EVERY: Duration = Duration::from_secs(600);
+const CHECK_EVERY: Duration = Duration::from_secs(600);
 
 /// A larger difference from the servers' time is reported.
 const SKEW_MAX: Duration = Duration::from_secs(300);
@@ -49,7 +49,7 @@ impl ClusterClock {
         let mut stated = self.stated.subscribe();
         while self.now() < at {
             let left = at.since(self.now());
-            _ = timeout(left.min(LOOK_EVERY), stated.changed()).await;
+            _ = timeout(left.min(CHECK_EVERY), stated.changed()).await;
         }
     }
 }
@@ -69,7 +69,7 @@ impl Membership {
                 self.clock.set(time);
                 self.report_skew(outbox, time);
             }
-            _ = timeout(ASK_EVERY, self.clock.session_failed.notified()).await;
+            _ = timeout(QUERY_EVERY, self.clock.session_failed.notified()).await;
         }
     }
 

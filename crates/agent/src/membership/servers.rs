@@ -33,9 +33,9 @@ struct List {
 impl Servers {
     /// The configured servers and those in the file.
     pub(crate) fn new(named: &[String], files: TlsFiles) -> Self {
-        let heard_of = fs::read_to_string(files.servers()).unwrap_or_default();
-        let heard_of: Vec<String> = heard_of.lines().map(|line| line.trim().to_owned()).collect();
-        let mut all = union(&heard_of, named);
+        let learned = fs::read_to_string(files.servers()).unwrap_or_default();
+        let learned: Vec<String> = learned.lines().map(|line| line.trim().to_owned()).collect();
+        let mut all = union(&learned, named);
         all.shuffle(&mut rand::rng());
         Self {
             named: named.to_vec(),
@@ -43,7 +43,7 @@ impl Servers {
             list: Mutex::new(List {
                 all,
                 next: 0,
-                kept: heard_of,
+                kept: learned,
             }),
         }
     }
@@ -152,22 +152,22 @@ mod tests {
     }
 
     #[test]
-    fn every_server_has_its_turn() {
+    fn every_server_is_tried() {
         let dir = tempfile::tempdir().unwrap();
         let servers = servers(&["a:1", "b:1", "c:1"], &dir);
-        let mut turns: Vec<String> = (0..3)
+        let mut dialled: Vec<String> = (0..3)
             .map(|_| {
-                let turn = servers.current().unwrap();
+                let server = servers.current().unwrap();
                 servers.advance();
-                turn
+                server
             })
             .collect();
-        turns.sort();
-        assert_eq!(turns, ["a:1", "b:1", "c:1"]);
+        dialled.sort();
+        assert_eq!(dialled, ["a:1", "b:1", "c:1"]);
     }
 
     #[test]
-    fn servers_heard_of_are_dialled_after_a_restart_and_those_named_stay() {
+    fn learned_servers_are_dialled_after_a_restart_and_those_named_stay() {
         let dir = tempfile::tempdir().unwrap();
         servers(&["a:1"], &dir).learn(&strings(&["b:1", "c:1"]));
         assert_eq!(sorted(&servers(&["a:1"], &dir)), ["a:1", "b:1", "c:1"]);
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn who_told_of_the_others_stays_the_one_to_dial() {
+    fn the_server_that_announced_the_others_stays_the_one_to_dial() {
         let dir = tempfile::tempdir().unwrap();
         let servers = servers(&["a:1"], &dir);
         servers.learn(&strings(&["b:1", "a:1", "c:1", "d:1"]));

@@ -115,7 +115,7 @@ async fn accept(
 
 /// True if the service has an address of a pool.
 fn is_announced(network: &Network) -> bool {
-    let exposure = network.look(|facts| facts.get::<Service>(&Service::api_key())?.exposure());
+    let exposure = network.with_facts(|facts| facts.get::<Service>(&Service::api_key())?.exposure());
     exposure == Some(Exposure::Pool)
 }
 

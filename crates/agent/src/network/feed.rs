@@ -27,19 +27,19 @@ const NOWHERE: Cidr = Cidr {
 
 /// The network's settings. Servers of earlier releases do not send any: then a node knows of no pods but its own, which have
 /// addresses of `block`.
-pub(super) fn settings(told: Option<&NetworkSettings>, block: &str) -> Settings {
+pub(super) fn settings(received: Option<&NetworkSettings>, block: &str) -> Settings {
     let nothing = NetworkSettings::default();
-    let told = told.unwrap_or(&nothing);
-    let mut domain = told.cluster_domain.as_str();
+    let received = received.unwrap_or(&nothing);
+    let mut domain = received.cluster_domain.as_str();
     if domain.is_empty() {
         domain = DOMAIN;
     }
-    let pods = told.pod_cidr.parse().or_else(|_| block.parse());
+    let pods = received.pod_cidr.parse().or_else(|_| block.parse());
     Settings {
         pods: pods.unwrap_or(NOWHERE),
-        services: told.service_cidr.parse().unwrap_or(SERVICES),
+        services: received.service_cidr.parse().unwrap_or(SERVICES),
         domain: domain.to_owned(),
-        direct_routes: told.direct_routes,
+        direct_routes: received.direct_routes,
     }
 }
 
@@ -119,9 +119,9 @@ impl NetworkManager {
     }
 
     /// Starts over if the settings have changed: all facts are sent after them.
-    fn set_settings(&mut self, told: NetworkSettings) {
-        if self.settings.as_ref() != Some(&told) {
-            self.settings = Some(told);
+    fn set_settings(&mut self, received: NetworkSettings) {
+        if self.settings.as_ref() != Some(&received) {
+            self.settings = Some(received);
             self.replan();
         }
     }

@@ -61,7 +61,7 @@ impl HostPorts {
         if ports.is_empty() || self.lock(|open| open.contains_key(uid)) {
             return Ok(());
         }
-        let mut doors = JoinSet::new();
+        let mut listeners = JoinSet::new();
         let mut of_services = self.of_services.lock().await;
         for port in ports {
             // A pod cannot start without its port; a Service has the node's other addresses.
@@ -71,13 +71,13 @@ impl HostPorts {
             })
             .await;
             let target = SocketAddr::from((address, port.port));
-            let opened = open(&port, target, &mut doors).await;
+            let opened = open(&port, target, &mut listeners).await;
             opened.map_err(|error| {
                 let number = port.at.port();
                 format!("cannot open port {number} of the node ({error}): end the program that has it, or use another hostPort")
             })?;
         }
-        self.lock(|open| open.insert(uid.clone(), doors));
+        self.lock(|open| open.insert(uid.clone(), listeners));
         Ok(())
     }
 
@@ -93,10 +93,10 @@ impl HostPorts {
                 continue;
             };
             let port = target.port();
-            let mut doors = JoinSet::new();
+            let mut listeners = JoinSet::new();
             let at = (Ipv4Addr::LOCALHOST, port).into();
-            match open(&HostPort { protocol, at, port }, *target, &mut doors).await {
-                Ok(()) => drop(served.insert(*key, doors)),
+            match open(&HostPort { protocol, at, port }, *target, &mut listeners).await {
+                Ok(()) => drop(served.insert(*key, listeners)),
                 Err(error) => tracing::debug!(%at, %error, "a Service does not get this port"),
             }
         }
@@ -118,8 +118,8 @@ async fn close_where<K: Ord>(open: &mut BTreeMap<K, JoinSet<()>>, is_over: impl 
         .into_iter()
         .partition(|(key, _)| is_over(key));
     *open = kept;
-    for mut doors in over.into_values() {
-        doors.shutdown().await;
+    for mut listeners in over.into_values() {
+        listeners.shutdown().await;
     }
 }
 
@@ -153,15 +153,15 @@ fn host_ports(pod: &Pod) -> Vec<HostPort> {
     all
 }
 
-async fn open(port: &HostPort, target: SocketAddr, doors: &mut JoinSet<()>) -> io::Result<()> {
+async fn open(port: &HostPort, target: SocketAddr, listeners: &mut JoinSet<()>) -> io::Result<()> {
     match port.protocol {
         Protocol::Tcp => {
             let listener = TcpListener::bind(port.at).await?;
-            doors.spawn(pass_connections(listener, target));
+            listeners.spawn(pass_connections(listener, target));
         }
         Protocol::Udp => {
             let socket = UdpSocket::bind(port.at).await?;
-            doors.spawn(pass_datagrams(Arc::new(socket), target));
+            listeners.spawn(pass_datagrams(Arc::new(socket), target));
         }
         // Rules alone lead there.
         Protocol::Sctp => {}
@@ -175,7 +175,7 @@ async fn pass_connections(listener: TcpListener, target: SocketAddr) {
         tokio::select! {
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
                 // A client from elsewhere has bypassed the rules that restrict access to the pod.
-                Ok((client, from)) if is_local(from, client.local_addr()) => drop(connections.spawn(carry(client, target))),
+                Ok((client, from)) if is_local(from, client.local_addr()) => drop(connections.spawn(proxy_tcp(client, target))),
                 Ok(_) => {}
                 Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
             },
@@ -190,7 +190,7 @@ fn is_local(from: SocketAddr, to: io::Result<SocketAddr>) -> bool {
 }
 
 /// An end that breaks off is for the other one to notice.
-async fn carry(mut client: TcpStream, target: SocketAddr) {
+async fn proxy_tcp(mut client: TcpStream, target: SocketAddr) {
     if let Ok(mut pod) = TcpStream::connect(target).await {
         drop(tokio::io::copy_bidirectional(&mut client, &mut pod).await);
     }
@@ -210,7 +210,7 @@ async fn pass_datagrams(socket: Arc<UdpSocket>, target: SocketAddr) {
         clients.retain(|_, client| !client.is_closed());
         let client = clients.entry(from).or_insert_with(|| {
             let (client, datagrams) = mpsc::channel(DATAGRAMS_QUEUED);
-            conversations.spawn(converse(Arc::clone(&socket), from, target, datagrams));
+            conversations.spawn(proxy_udp(Arc::clone(&socket), from, target, datagrams));
             client
         });
         // Where too many wait, they are lost, as on any network.
@@ -219,7 +219,7 @@ async fn pass_datagrams(socket: Arc<UdpSocket>, target: SocketAddr) {
 }
 
 /// Passes a client's datagrams on, and the answers back.
-async fn converse(
+async fn proxy_udp(
     socket: Arc<UdpSocket>,
     client: SocketAddr,
     target: SocketAddr,
@@ -274,11 +274,11 @@ mod tests {
         let mut client = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
         client.write_all(b"hello").await.unwrap();
         let (mut server, _) = service.accept().await.unwrap();
-        let mut heard = [0; 5];
-        server.read_exact(&mut heard).await.unwrap();
-        assert_eq!(&heard, b"hello");
+        let mut received = [0; 5];
+        server.read_exact(&mut received).await.unwrap();
+        assert_eq!(&received, b"hello");
         ports.close("web");
-        assert_eq!(client.read(&mut heard).await.unwrap_or(0), 0, "it was cut off");
+        assert_eq!(client.read(&mut received).await.unwrap_or(0), 0, "it was cut off");
     }
 
     #[tokio::test]
@@ -329,11 +329,11 @@ mod tests {
         ports.open(&pod, Ipv4Addr::LOCALHOST.into()).await.unwrap();
         let client = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         client.send_to(b"who", ("127.0.0.1", port)).await.unwrap();
-        let mut heard = [0; 8];
-        let (length, from) = service.recv_from(&mut heard).await.unwrap();
-        assert_eq!(&heard[..length], b"who");
+        let mut received = [0; 8];
+        let (length, from) = service.recv_from(&mut received).await.unwrap();
+        assert_eq!(&received[..length], b"who");
         service.send_to(b"me", from).await.unwrap();
-        let (length, from) = client.recv_from(&mut heard).await.unwrap();
-        assert_eq!((&heard[..length], from.port()), (&b"me"[..], port));
+        let (length, from) = client.recv_from(&mut received).await.unwrap();
+        assert_eq!((&received[..length], from.port()), (&b"me"[..], port));
     }
 }

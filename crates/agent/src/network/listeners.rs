@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::{Network, handles::Handles, ingress::Ingress, timer::Timer};
 
 /// How often the listeners are read while a Service wants a port of the node.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// How often a lasting conflict is reported again, so that its event does not expire.
 const REPORT_EVERY: Duration = Duration::from_secs(30 * 60);
@@ -25,7 +25,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(30 * 60);
 pub(super) struct Listeners {
     pub(super) timer: Timer,
     wanted: Ports,
-    looked: Option<Instant>,
+    polled_at: Option<Instant>,
     reported: BTreeSet<PortConflict>,
     repeated: Option<Instant>,
 }
@@ -34,17 +34,19 @@ impl Listeners {
     /// To be called before each plan, so that a new Service does not have a program's port even for a moment.
     pub(super) async fn follow(&mut self, handles: &Handles) {
         let wanted = handles.network.planner().wanted_ports();
-        let is_due = self.looked.is_none_or(|looked| looked.elapsed() >= LOOK_EVERY);
+        let is_due = self
+            .polled_at
+            .is_none_or(|polled_at| polled_at.elapsed() >= CHECK_EVERY);
         if !wanted.is_empty() && (is_due || wanted != self.wanted) {
-            self.looked = Some(Instant::now());
+            self.polled_at = Some(Instant::now());
             let own = handles.network.planner().own_address();
             match handles.network.dataplane.listeners(own).await {
                 Ok(listeners) => set(&handles.network, &handles.ingress, listeners),
                 Err(error) => tracing::warn!(%error, "cannot read the ports on which the machine listens"),
             }
         }
-        if let Some(looked) = self.looked.filter(|_| !wanted.is_empty()) {
-            self.timer.set(LOOK_EVERY.saturating_sub(looked.elapsed()));
+        if let Some(polled_at) = self.polled_at.filter(|_| !wanted.is_empty()) {
+            self.timer.set(CHECK_EVERY.saturating_sub(polled_at.elapsed()));
         }
         self.wanted = wanted;
         let at_localhost = handles.network.planner().at_localhost();

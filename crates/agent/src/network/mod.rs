@@ -348,8 +348,8 @@ impl Network {
     }
 
     /// Reads the facts, which do not change meanwhile.
-    pub(crate) fn look<T>(&self, look: impl FnOnce(&Facts) -> T) -> T {
-        look(self.planner().facts())
+    pub(crate) fn with_facts<T>(&self, read: impl FnOnce(&Facts) -> T) -> T {
+        read(self.planner().facts())
     }
 
     /// Variables with the addresses of the API and, unless the pod opts out, of the services of its namespace.

@@ -28,7 +28,7 @@ pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
     loop {
         let is_idle = liveness.source().is_none();
         if (is_idle || known.has_changed().unwrap_or(false)) && known.changed().await.is_ok() {
-            network.look(|facts| liveness.watch(facts, &handles.config.node_name));
+            network.with_facts(|facts| liveness.watch(facts, &handles.config.node_name));
         }
         socket.take_if(|(from, _)| liveness.source() != Some(*from));
         if let (None, Some(from)) = (&socket, liveness.source()) {
@@ -58,7 +58,7 @@ pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
 }
 
 fn addresses(network: &Network, nodes: &BTreeSet<String>) -> BTreeSet<IpAddr> {
-    network.look(|facts| {
+    network.with_facts(|facts| {
         let nodes = nodes
             .iter()
             .filter_map(|name| facts.get::<Node>(&ObjectKey::cluster(name)));

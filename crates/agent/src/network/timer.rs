@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn what_cannot_be_had_is_tried_ever_less_often() {
+    async fn retries_back_off() {
         let mut retry = Retry::default();
         let mut waits = Vec::new();
         for _ in 0..7 {

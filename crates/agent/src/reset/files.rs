@@ -10,7 +10,7 @@ use skep_agent_node::volumes::Volumes;
 use skep_agent_storage as storage;
 use skep_net_kernel::gate;
 
-use super::{Found, ResetError};
+use super::{Footprint, ResetError};
 
 /// Files in an agent's directory, in the order of removal.
 const AGENT: &[&str] = &[
@@ -77,7 +77,7 @@ pub struct Files {
 }
 
 /// A directory with files of skep.
-pub(super) struct Place {
+pub(super) struct Location {
     dir: PathBuf,
     names: &'static [&'static str],
 }
@@ -98,20 +98,20 @@ pub(super) fn real(path: &Path) -> PathBuf {
 }
 
 /// Finds mounts and files.
-pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
+pub(super) fn scan(data_dir: &Path) -> Result<Footprint, ResetError> {
     let (mounts, foreign) = mounts(data_dir)?;
-    let mut found = Found {
-        strangers: foreign.clone(),
+    let mut found = Footprint {
+        foreign_files: foreign.clone(),
         mounts,
-        ..Found::default()
+        ..Footprint::default()
     };
     let all: Vec<PathBuf> = found.mounts.iter().chain(&foreign).cloned().collect();
-    let places = places(data_dir);
-    let below: Vec<&Path> = places.iter().map(|place| place.dir.as_path()).collect();
-    for place in &places {
+    let locations = locations(data_dir);
+    let below: Vec<&Path> = locations.iter().map(|location| location.dir.as_path()).collect();
+    for location in &locations {
         let mut bytes = 0;
         let mut count = 0;
-        for path in entries(&place.dir)? {
+        for path in entries(&location.dir)? {
             let size = || size(&path, &all);
             match path
                 .file_name()
@@ -119,11 +119,11 @@ pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
                 .unwrap_or_default()
             {
                 _ if below.contains(&path.as_path()) || foreign.contains(&path) => {}
-                storage::DIRECTORY if place.names == AGENT => {
+                storage::DIRECTORY if location.names == AGENT => {
                     found.persistent = (!entries(&path)?.is_empty()).then_some(path);
                 }
-                "mounts" if place.names == AGENT => {}
-                name if !place.has(name) => found.strangers.push(path),
+                "mounts" if location.names == AGENT => {}
+                name if !location.has(name) => found.foreign_files.push(path),
                 "pods" => found.files.push(Files {
                     what: format!("volumes of {} pods", entries(&path)?.len()),
                     bytes: size(),
@@ -142,8 +142,8 @@ pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
         }
         if count > 0 {
             found.files.push(Files {
-                what: place.what().to_owned(),
-                path: place.dir.clone(),
+                what: location.what().to_owned(),
+                path: location.dir.clone(),
                 bytes,
             });
         }
@@ -152,14 +152,14 @@ pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
 }
 
 /// Removes the pods' volumes after unmounting what skep has mounted; foreign mounts are kept.
-pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
+pub(super) fn unmount(locations: &[Location]) -> Result<(), ResetError> {
     let mut left = Vec::new();
-    for place in places.iter().filter(|place| place.names == AGENT) {
-        storage::clear_mounts(&place.dir);
-        storage::csi::unmount_all(&place.dir);
+    for location in locations.iter().filter(|location| location.names == AGENT) {
+        storage::clear_mounts(&location.dir);
+        storage::csi::unmount_all(&location.dir);
         // Only if it is empty.
-        drop(fs::remove_dir(place.dir.join(storage::DIRECTORY)));
-        let volumes = Volumes::new(&place.dir);
+        drop(fs::remove_dir(location.dir.join(storage::DIRECTORY)));
+        let volumes = Volumes::new(&location.dir);
         match volumes.known() {
             Ok(pods) => {
                 let failed = pods.iter().filter_map(|pod| volumes.tear_down(pod).err());
@@ -167,11 +167,11 @@ pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
             }
             Err(error) => left.push(error.to_string()),
         }
-        left.extend(storage::replication::take_down(&place.dir));
-        if let Err(error) = gate::remove(&place.dir) {
+        left.extend(storage::replication::take_down(&location.dir));
+        if let Err(error) = gate::remove(&location.dir) {
             left.push(format!(
                 "cannot remove the gate from {}: {error}",
-                place.dir.display()
+                location.dir.display()
             ));
         }
     }
@@ -183,17 +183,17 @@ pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
 }
 
 /// Removes skep's files, and the directories if nothing else is in them, except for `kept`.
-pub(super) fn remove(data_dir: &Path, places: &[Place], kept: Option<&Path>) -> Result<(), ResetError> {
+pub(super) fn remove(data_dir: &Path, locations: &[Location], kept: Option<&Path>) -> Result<(), ResetError> {
     let (_, foreign) = mounts(data_dir)?;
     let mut left = Vec::new();
     let mut paths = Vec::new();
-    for place in places {
-        for path in entries(&place.dir)? {
+    for location in locations {
+        for path in entries(&location.dir)? {
             let name = path
                 .file_name()
                 .and_then(|name| name.to_str())
                 .unwrap_or_default();
-            if let Some(rank) = place.rank(name) {
+            if let Some(rank) = location.rank(name) {
                 paths.push((rank, path));
             }
         }
@@ -201,26 +201,26 @@ pub(super) fn remove(data_dir: &Path, places: &[Place], kept: Option<&Path>) -> 
     paths.sort();
     for (_, path) in paths {
         // The files that identify the directory are removed last.
-        let tells = MARKS.iter().any(|mark| path.ends_with(mark));
-        if !places.iter().any(|place| place.dir == path) && (left.is_empty() || !tells) {
+        let is_mark = MARKS.iter().any(|mark| path.ends_with(mark));
+        if !locations.iter().any(|location| location.dir == path) && (left.is_empty() || !is_mark) {
             remove_tree(&path, &foreign, &mut left);
         }
     }
     if !left.is_empty() {
         return Err(ResetError::Left(left));
     }
-    for place in places
+    for location in locations
         .iter()
         .rev()
-        .filter(|place| Some(place.dir.as_path()) != kept)
+        .filter(|location| Some(location.dir.as_path()) != kept)
     {
         // The directory stays if somebody else has files in it, or if it is a mount point.
-        drop(fs::remove_dir(&place.dir));
+        drop(fs::remove_dir(&location.dir));
     }
     Ok(())
 }
 
-impl Place {
+impl Location {
     /// The position in the order of removal, from the end; `None` if the file is not skep's.
     fn rank(&self, name: &str) -> Option<usize> {
         let known = |known: &&str| name == *known || known.ends_with('.') && name.starts_with(*known);
@@ -246,25 +246,25 @@ impl Place {
 }
 
 /// The directories to which skep's daemons have written, the outermost first.
-pub(super) fn places(data_dir: &Path) -> Vec<Place> {
-    let place = |dir: PathBuf, names| Place { dir, names };
+pub(super) fn locations(data_dir: &Path) -> Vec<Location> {
+    let location = |dir: PathBuf, names| Location { dir, names };
     let agent = data_dir.join("agent");
     let server = data_dir.join("server");
-    let mut places = Vec::new();
+    let mut locations = Vec::new();
     let has_agent = is_agents(&agent);
     let has_server = is_servers(&server);
     if has_agent || has_server || data_dir.join("member.json").exists() {
-        places.push(place(data_dir.to_owned(), HOME));
+        locations.push(location(data_dir.to_owned(), HOME));
     } else if is_agents(data_dir) {
-        places.push(place(data_dir.to_owned(), AGENT));
+        locations.push(location(data_dir.to_owned(), AGENT));
     }
     if has_agent {
-        places.push(place(agent, AGENT));
+        locations.push(location(agent, AGENT));
     }
     if has_server {
-        places.push(place(server, SERVER));
+        locations.push(location(server, SERVER));
     }
-    places
+    locations
 }
 
 /// True where an agent of this directory has connected pods itself.

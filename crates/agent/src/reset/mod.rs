@@ -62,7 +62,7 @@ pub enum ResetError {
 
 /// The resources of skep on a machine.
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct Footprint {
     /// Containers of the data directory.
     pub containers: Vec<Container>,
     /// Names of their networks.
@@ -76,14 +76,14 @@ pub struct Found {
     /// The directory with the data of persistent volumes, which is kept.
     pub persistent: Option<PathBuf>,
     /// Foreign files and mounts in the directory, which are kept.
-    pub strangers: Vec<PathBuf>,
+    pub foreign_files: Vec<PathBuf>,
     /// Processes that serve Ingresses, names and mutual TLS, also without an agent.
     pub proxies: Vec<i32>,
     /// Whose network in the kernel goes: `CLUSTER/NODE` of the directory.
     pub owners: BTreeSet<String>,
 }
 
-impl Found {
+impl Footprint {
     /// The number of running containers.
     pub fn running(&self) -> usize {
         let containers = self.containers.iter();
@@ -129,9 +129,9 @@ impl Reset {
     ///
     /// # Errors
     /// If the engine does not answer, or the directory cannot be read.
-    pub async fn look(&self) -> Result<Found, ResetError> {
-        let mut found = files::look(&self.data_dir)?;
-        self.look_at_engine(&mut found).await?;
+    pub async fn scan(&self) -> Result<Footprint, ResetError> {
+        let mut found = files::scan(&self.data_dir)?;
+        self.scan_engine(&mut found).await?;
         found.proxies = proxies::running(&self.data_dir);
         // The directory may have been deleted by hand, with the gate in it.
         let mut networks = found.containers.iter().map(|container| &container.network);
@@ -141,7 +141,7 @@ impl Reset {
         Ok(found)
     }
 
-    async fn look_at_engine(&self, found: &mut Found) -> Result<(), ResetError> {
+    async fn scan_engine(&self, found: &mut Footprint) -> Result<(), ResetError> {
         if let Some(engine) = &self.engine {
             let containers = engine
                 .labelled(label::CLUSTER)
@@ -154,11 +154,15 @@ impl Reset {
         Ok(())
     }
 
-    /// Removes the listed resources; `told` is called for each completed step.
+    /// Removes the listed resources; `progress` is called for each completed step.
     ///
     /// # Errors
     /// Names what is left and why. Files are kept while a container may use them.
-    pub async fn remove(&self, found: &Found, mut told: impl FnMut(String)) -> Result<(), ResetError> {
+    pub async fn remove(
+        &self,
+        found: &Footprint,
+        mut progress: impl FnMut(String),
+    ) -> Result<(), ResetError> {
         if let Some(engine) = &self.engine {
             self.end(&**engine, found).await?;
         }
@@ -167,12 +171,12 @@ impl Reset {
             (found.networks.len(), "networks removed"),
         ] {
             if count > 0 {
-                told(format!("{count} {what}"));
+                progress(format!("{count} {what}"));
             }
         }
         if !found.proxies.is_empty() {
             proxies::end(&self.data_dir).await.map_err(ResetError::Left)?;
-            told("the proxies ended".to_owned());
+            progress("the proxies ended".to_owned());
         }
         for owner in &found.owners {
             let gone = Kernel::new().tear_down(owner).await;
@@ -183,19 +187,19 @@ impl Reset {
                 )])
             })?;
         }
-        let places = files::places(&self.data_dir);
-        files::unmount(&places)?;
+        let locations = files::locations(&self.data_dir);
+        files::unmount(&locations)?;
         if !found.mounts.is_empty() {
-            told(format!("{} mounts taken away", found.mounts.len()));
+            progress(format!("{} mounts taken away", found.mounts.len()));
         }
-        files::remove(&self.data_dir, &places, self.kept.as_deref())?;
+        files::remove(&self.data_dir, &locations, self.kept.as_deref())?;
         if !found.files.is_empty() {
-            told(format!("files in {} removed", self.data_dir.display()));
+            progress(format!("files in {} removed", self.data_dir.display()));
         }
         Ok(())
     }
 
-    async fn end(&self, engine: &dyn Runtime, found: &Found) -> Result<(), ResetError> {
+    async fn end(&self, engine: &dyn Runtime, found: &Footprint) -> Result<(), ResetError> {
         // The holder provides the network, which the pod's containers may need to shut down cleanly.
         let (holders, others): (Vec<_>, Vec<_>) = found
             .containers
@@ -216,8 +220,8 @@ impl Reset {
                     left.push(format!("the network {network} is left: {error}"));
                 }
             }
-            let mut again = Found::default();
-            self.look_at_engine(&mut again).await?;
+            let mut again = Footprint::default();
+            self.scan_engine(&mut again).await?;
             if let Some(container) = again.containers.first() {
                 left.push(format!(
                     "{} was made meanwhile: end the skep that runs on this machine, and run this again",

@@ -8,9 +8,9 @@ use std::{
 
 use serde_json::Value;
 use skep_agent_node::spec::label;
-use skep_agent_runtime::{Container, FoundNetwork};
+use skep_agent_runtime::{Container, NetworkInfo};
 
-use super::Found;
+use super::Footprint;
 
 /// Containers and networks of another data directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,7 +64,12 @@ impl Claim {
     }
 
     /// Separates the engine's containers and networks into those of this directory and others.
-    pub(super) fn divide(&self, containers: Vec<Container>, networks: Vec<FoundNetwork>, found: &mut Found) {
+    pub(super) fn divide(
+        &self,
+        containers: Vec<Container>,
+        networks: Vec<NetworkInfo>,
+        found: &mut Footprint,
+    ) {
         let mut others: BTreeMap<Owner, Elsewhere> = BTreeMap::new();
         // Containers without volumes are recognized by others of the same node.
         let mut nodes: BTreeMap<(String, String), Owner> = BTreeMap::new();
@@ -219,17 +224,17 @@ mod tests {
         }
     }
 
-    fn network(name: &str, node: &str, users: &[&str]) -> FoundNetwork {
-        FoundNetwork {
+    fn network(name: &str, node: &str, users: &[&str]) -> NetworkInfo {
+        NetworkInfo {
             name: name.to_owned(),
             labels: labels(node, ""),
             users: users.iter().map(|user| ((*user).to_owned(), None)).collect(),
-            ..FoundNetwork::default()
+            ..NetworkInfo::default()
         }
     }
 
-    fn divided(claim: &Claim, containers: Vec<Container>, networks: Vec<FoundNetwork>) -> String {
-        let mut found = Found::default();
+    fn divided(claim: &Claim, containers: Vec<Container>, networks: Vec<NetworkInfo>) -> String {
+        let mut found = Footprint::default();
         claim.divide(containers, networks, &mut found);
         let ours: Vec<_> = found
             .containers
@@ -255,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_container_has_mounted_says_whose_it_is() {
+    fn a_containers_mounts_identify_its_owner() {
         let claim = Claim {
             data_dir: "/gone/skep".into(),
             ..Claim::default()

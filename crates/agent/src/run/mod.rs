@@ -46,8 +46,8 @@ pub(crate) async fn run(
             () = shutdown.cancelled() => return Ok(()),
         }
     }
-    let place = checkpoint::Place::new(&config.data_dir, &config.checkpoint_check);
-    let (disk, saved) = open_checkpoint(place.clone()).await;
+    let location = checkpoint::Location::new(&config.data_dir, &config.checkpoint_check);
+    let (disk, saved) = open_checkpoint(location.clone()).await;
     let identity = NodeIdentity::open(&config.data_dir, &config.node_name, &saved).map_err(|source| {
         AgentError::DataDir {
             path: config.data_dir.clone(),
@@ -61,7 +61,7 @@ pub(crate) async fn run(
     let writer = tokio::spawn(checkpoint::write(
         Arc::clone(&parts.checkpoint),
         disk,
-        place,
+        location,
         stop_writing.clone(),
     ));
     let ended = tokio::select! {
@@ -89,8 +89,8 @@ pub(crate) async fn run(
 }
 
 /// Opens the checkpoint and reads its content. If it cannot be opened now, the agent runs without it and retries.
-async fn open_checkpoint(place: checkpoint::Place) -> (Option<Disk>, Saved) {
-    match blocking(move || Disk::open_once_closed(&place)).await {
+async fn open_checkpoint(location: checkpoint::Location) -> (Option<Disk>, Saved) {
+    match blocking(move || Disk::open_once_closed(&location)).await {
         Ok((disk, saved)) => (Some(disk), saved),
         Err(error) => {
             let error = &error as &dyn std::error::Error;

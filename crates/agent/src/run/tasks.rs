@@ -65,13 +65,13 @@ pub(super) async fn start(
     let (engine_state, engine) = watch::channel(first.clone());
     let mut evictor = Evictor::new(parts.eviction(), engine.clone());
     // So that the first report of the node is correct.
-    evictor.look();
+    evictor.observe();
     let reporter = parts.reporter();
     let (hello, node) = watch::channel(status::hello(&reporter, &first));
     parts.checkpoint.begin(&saved);
     let (images_in_use, in_use) = watch::channel(BTreeSet::new());
     let (assign, assignments) = mpsc::channel(16);
-    let (news, engine_news) = mpsc::channel(256);
+    let (publish, updates) = mpsc::channel(256);
     let (evict, evictions) = mpsc::channel(1);
     let (reclaim, reclaims) = mpsc::channel(1);
     let session = Session::new(parts.session(), membership.clone(), assign, node)?;
@@ -91,8 +91,8 @@ pub(super) async fn start(
         parts.spawn_network(tasks, commands, membership.as_deref());
     }
     spawn(tasks, "session", session.run());
-    spawn(tasks, "manager", manager.run(assignments, engine_news, evictions));
-    spawn(tasks, "engine watch", follow(engine_watch, news, engine_state));
+    spawn(tasks, "manager", manager.run(assignments, updates, evictions));
+    spawn(tasks, "engine watch", follow(engine_watch, publish, engine_state));
     if let Some(host) = config.host.clone() {
         let handles = handles!(parts => upgrade::Handles { config, health, link, exchange });
         spawn(tasks, "upgrade", upgrade::run(handles, host, hello.subscribe()));
@@ -200,11 +200,11 @@ fn spawn(tasks: &mut Tasks, name: &'static str, task: impl Future<Output = ()> +
 /// Follows the engine once the cluster's id, and with it the labels of this node's containers, is known.
 async fn follow(
     engine: Arc<EngineWatch>,
-    news: mpsc::Sender<engine::EngineUpdate>,
+    updates: mpsc::Sender<engine::EngineUpdate>,
     state: watch::Sender<EngineState>,
 ) {
     engine.identity.cluster_known().await;
-    engine::follow(engine, news, state).await;
+    engine::follow(engine, updates, state).await;
 }
 
 /// Whether the engine answers, before anything else is known.

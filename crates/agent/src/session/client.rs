@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use rand::RngExt;
 use skep_agent_node::{
     Link, Machine, NodeHealth, NodeIdentity, Outbox, checkpoint::Checkpoint, clock, config::AgentConfig,
-    link::Answer,
+    link::ServerResponse,
 };
 use skep_api::Struct;
 use skep_proto::{
@@ -73,7 +73,7 @@ pub(crate) struct Session {
     /// Since when the present session stands.
     connected_since: Option<Instant>,
     /// The last logged error of each server.
-    told: BTreeMap<String, String>,
+    logged: BTreeMap<String, String>,
 }
 
 /// Why a session ended.
@@ -99,14 +99,16 @@ enum SessionError {
 }
 
 /// Classifies a server's response.
-fn answer(error: &SessionError) -> Answer {
+fn answer(error: &SessionError) -> ServerResponse {
     let SessionError::Status(status) = error else {
-        return Answer::None;
+        return ServerResponse::None;
     };
     match skep_grpc::status::detail(status) {
-        Some(detail) if matches!(detail.reason.as_str(), "BadRequest" | "Forbidden") => Answer::Refused,
-        Some(_) => Answer::Later,
-        None => Answer::None,
+        Some(detail) if matches!(detail.reason.as_str(), "BadRequest" | "Forbidden") => {
+            ServerResponse::Refused
+        }
+        Some(_) => ServerResponse::Later,
+        None => ServerResponse::None,
     }
 }
 
@@ -131,7 +133,7 @@ impl Session {
             assignments,
             node,
             connected_since: None,
-            told: BTreeMap::new(),
+            logged: BTreeMap::new(),
         })
     }
 
@@ -148,8 +150,8 @@ impl Session {
             let why = with_causes(&error);
             self.handles.link.down(clock::now(), &why, answer(&error));
             let pause = reconnect.failed(self.dialer.targets());
-            let is_news = self.told.insert(server.clone(), why.clone()) != Some(why);
-            if is_news || reconnect.should_log() {
+            let has_changed = self.logged.insert(server.clone(), why.clone()) != Some(why);
+            if has_changed || reconnect.should_log() {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
                     server,
@@ -303,7 +305,7 @@ impl Session {
                 }
                 Some(Down::Ack(ack)) => self.handles.outbox.confirm(ack.messages),
                 Some(Down::OpenTunnel(open)) => tunnels.open(open),
-                Some(Down::TellAgain(_)) => self.handles.outbox.tell_pods_again(),
+                Some(Down::TellAgain(_)) => self.handles.outbox.resend_pods(),
                 Some(Down::Welcome(welcome)) => {
                     self.apply_welcome(&welcome);
                     heartbeat.send_replace(heartbeat_of(&welcome));

@@ -37,12 +37,12 @@ pub(super) type Client = NodeClient<Connection>;
 /// How a server is reached.
 #[derive(Clone)]
 pub(super) struct Dialer {
-    way: Way,
+    transport: Transport,
     bearer: Bearer,
 }
 
 #[derive(Clone)]
-enum Way {
+enum Transport {
     Uri(Endpoint),
     Unix(Endpoint, PathBuf),
     Tls(Connector, Arc<Membership>),
@@ -50,9 +50,9 @@ enum Way {
 
 /// Records the local and the remote address of a channel's TCP connection.
 #[derive(Clone, Default)]
-struct Ends(Arc<OnceLock<(IpAddr, IpAddr)>>);
+struct ConnectionAddresses(Arc<OnceLock<(IpAddr, IpAddr)>>);
 
-impl Ends {
+impl ConnectionAddresses {
     fn record(&self, tcp: &TcpStream) -> io::Result<()> {
         let ends = (
             tcp.local_addr()?.ip().to_canonical(),
@@ -99,10 +99,12 @@ impl Dialer {
         address: &ServerAddress,
         membership: Option<&Arc<Membership>>,
     ) -> Result<Self, AgentError> {
-        let (way, token) = match (address, membership) {
-            (_, Some(membership)) => (Way::Tls(membership.connector(), Arc::clone(membership)), ""),
-            (ServerAddress::Unix(path), _) => (Way::Unix(endpoint("http://localhost")?, path.clone()), ""),
-            (ServerAddress::Uri { uri, token }, _) => (Way::Uri(endpoint(uri)?), token.as_str()),
+        let (transport, token) = match (address, membership) {
+            (_, Some(membership)) => (Transport::Tls(membership.connector(), Arc::clone(membership)), ""),
+            (ServerAddress::Unix(path), _) => {
+                (Transport::Unix(endpoint("http://localhost")?, path.clone()), "")
+            }
+            (ServerAddress::Uri { uri, token }, _) => (Transport::Uri(endpoint(uri)?), token.as_str()),
             (ServerAddress::Tls { .. }, None) => {
                 return Err(AgentError::Config(
                     "the node's certificate was not looked at".to_owned(),
@@ -110,54 +112,54 @@ impl Dialer {
             }
         };
         Ok(Self {
-            way,
+            transport,
             bearer: bearer(token)?,
         })
     }
 
     /// The server that is dialled next.
     pub(super) fn target(&self) -> String {
-        match &self.way {
-            Way::Uri(endpoint) => endpoint.uri().to_string(),
-            Way::Unix(_, path) => format!("unix://{}", path.display()),
-            Way::Tls(_, membership) => membership.servers().current().unwrap_or_default(),
+        match &self.transport {
+            Transport::Uri(endpoint) => endpoint.uri().to_string(),
+            Transport::Unix(_, path) => format!("unix://{}", path.display()),
+            Transport::Tls(_, membership) => membership.servers().current().unwrap_or_default(),
         }
     }
 
     /// How many servers there are to try.
     pub(super) fn targets(&self) -> usize {
-        match &self.way {
-            Way::Tls(_, membership) => membership.servers().len(),
+        match &self.transport {
+            Transport::Tls(_, membership) => membership.servers().len(),
             _ => 1,
         }
     }
 
     /// The `host:port` of all servers; none where there is no choice.
     pub(super) fn servers(&self) -> Vec<String> {
-        match &self.way {
-            Way::Tls(_, membership) => membership.servers().all(),
+        match &self.transport {
+            Transport::Tls(_, membership) => membership.servers().all(),
             _ => Vec::new(),
         }
     }
 
     /// Another server is dialled next time, where there is one.
     pub(super) fn advance(&self) {
-        if let Way::Tls(_, membership) = &self.way {
+        if let Transport::Tls(_, membership) = &self.transport {
             membership.servers().advance();
         }
     }
 
     /// A channel, once it stands; over TCP with its local and its remote address.
     pub(super) async fn dial(&self) -> Result<(Connection, Option<(IpAddr, IpAddr)>), DialError> {
-        let ends = Ends::default();
+        let ends = ConnectionAddresses::default();
         let recorder = ends.clone();
         let failed = |error| DialError::Connect(self.target(), error);
-        let channel = match &self.way {
-            Way::Uri(endpoint) => {
+        let channel = match &self.transport {
+            Transport::Uri(endpoint) => {
                 let connector = tower::service_fn(move |uri| recorder.clone().connect(uri));
                 endpoint.connect_with_connector(connector).await
             }
-            Way::Unix(endpoint, path) => {
+            Transport::Unix(endpoint, path) => {
                 let path = path.clone();
                 let connector = tower::service_fn(move |_: Uri| {
                     let path = path.clone();
@@ -165,7 +167,7 @@ impl Dialer {
                 });
                 endpoint.connect_with_connector(connector).await
             }
-            Way::Tls(connector, membership) => {
+            Transport::Tls(connector, membership) => {
                 let server = membership.servers().current().ok_or(DialError::NoServer)?;
                 let endpoint = skep_pki::endpoint(&server).map_err(failed)?;
                 let endpoint = endpoint

@@ -100,8 +100,8 @@ async fn send(tunnel: &Tunnel, root: Root, path: std::path::PathBuf) -> io::Resu
 
 async fn receive(tunnel: &mut Tunnel, destination: Destination) -> io::Result<()> {
     tunnel.send(Up::Opened(Opened::default())).await;
-    let chunks = (&mut tunnel.down).scan((), |(), heard| {
-        ready(match heard.map(|heard| heard.message) {
+    let chunks = (&mut tunnel.down).scan((), |(), received| {
+        ready(match received.map(|received| received.message) {
             Ok(Some(Down::Stdin(data))) => Some(data),
             _ => None,
         })

@@ -74,7 +74,7 @@ pub(super) async fn transfer(tunnel: &mut Tunnel, exec: Exec) -> Result<(), Refu
 }
 
 async fn feed(message: TunnelDown, input: &mut Option<tokio::sync::mpsc::Sender<ExecInput>>) {
-    let told = match message.message {
+    let event = match message.message {
         Some(Down::Stdin(bytes)) => ExecInput::Stdin(Bytes::from(bytes)),
         Some(Down::Resize(size)) => {
             let held = |cells: u32| u16::try_from(cells).unwrap_or(u16::MAX);
@@ -87,7 +87,7 @@ async fn feed(message: TunnelDown, input: &mut Option<tokio::sync::mpsc::Sender<
         None => return,
     };
     if let Some(sender) = input
-        && sender.send(told).await.is_err()
+        && sender.send(event).await.is_err()
     {
         *input = None;
     }

@@ -11,7 +11,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, request: &LogsRequest) -> Result<
     loop {
         let chunk = tokio::select! {
             chunk = log.next() => chunk,
-            heard = tunnel.down.message() => match heard {
+            received = tunnel.down.message() => match received {
                 Ok(Some(_)) => continue,
                 // The reader has gone.
                 Ok(None) | Err(_) => return Ok(()),

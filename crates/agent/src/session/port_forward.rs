@@ -108,8 +108,10 @@ async fn transfer(tunnel: &mut Tunnel, mut stream: TcpStream) -> io::Result<()> 
     let Tunnel { up, down, .. } = tunnel;
     let (mut reader, mut writer) = stream.split();
     let inward = async {
-        while let Ok(Some(Some(Down::Stdin(data)))) =
-            down.message().await.map(|heard| heard.map(|heard| heard.message))
+        while let Ok(Some(Some(Down::Stdin(data)))) = down
+            .message()
+            .await
+            .map(|received| received.map(|received| received.message))
         {
             // A pod that takes no more input may still have answered.
             if writer.write_all(&data).await.is_err() {

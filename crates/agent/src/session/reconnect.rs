@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn each_server_has_its_turn_before_the_wait_grows() {
+    fn each_server_is_tried_before_the_wait_grows() {
         let mut reconnect = Reconnect::default();
         assert_eq!(waits(&mut reconnect, 3, 7), [50, 50, 100, 100, 100, 200, 200]);
         assert_eq!(waits(&mut reconnect, 3, 60).last(), Some(&10_000));
@@ -107,12 +107,12 @@ mod tests {
     }
 
     #[test]
-    fn a_long_absence_is_told_once_a_server_and_then_rarely() {
+    fn a_long_absence_is_reported_once_a_server_and_then_rarely() {
         let mut reconnect = Reconnect::default();
-        let told = (0..1000).filter(|_| {
+        let logged = (0..1000).filter(|_| {
             reconnect.failed(3);
             reconnect.should_log()
         });
-        assert_eq!(told.count(), 3 + 1000 / LOG_EVERY);
+        assert_eq!(logged.count(), 3 + 1000 / LOG_EVERY);
     }
 }

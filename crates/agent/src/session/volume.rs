@@ -22,7 +22,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), R
     };
     done.map_err(|error| {
         let reason = match error {
-            StorageError::NoRoomForCopy(_) => "NoRoom",
+            StorageError::NoSpaceForCopy(_) => "NoRoom",
             StorageError::NextLayout => "TryAgain",
             _ => "BadRequest",
         };
@@ -97,7 +97,7 @@ async fn back_up(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), StorageErr
     loop {
         let chunk = tokio::select! {
             chunk = chunks.recv() => chunk,
-            heard = tunnel.down.message() => match heard {
+            incoming = tunnel.down.message() => match incoming {
                 Ok(Some(_)) => continue,
                 // The reader has gone; dropping the receiver ends the copy and the pause.
                 Ok(None) | Err(_) => return Err(StorageError::BrokenOff),
@@ -135,8 +135,8 @@ async fn listing(tunnel: &mut Tunnel) -> Result<Listing, StorageError> {
 /// Ends with an error.
 fn received(tunnel: &mut Tunnel) -> impl Stream<Item = Result<Piece, StorageError>> {
     stream::try_unfold(&mut tunnel.down, |down| async {
-        let heard = down.message().await.ok().flatten();
-        match heard.and_then(|heard| heard.message) {
+        let incoming = down.message().await.ok().flatten();
+        match incoming.and_then(|incoming| incoming.message) {
             Some(Down::Stdin(chunk)) => Ok(Some((Piece::Data(chunk), down))),
             Some(Down::StdinClosed(_)) => Ok(Some((Piece::End, down))),
             _ => Err(StorageError::BrokenOff),

@@ -15,11 +15,11 @@ pub(super) fn conditions(
     pressures: &Pressures,
     engine: &EngineState,
     bridge: &Bridge,
-    trouble: Option<&str>,
+    engine_error: Option<&str>,
     now: Time,
 ) -> Vec<NodeCondition> {
     use NodeConditionType::{DiskPressure, MemoryPressure, PIDPressure, Ready};
-    let (ready, reason, message) = readiness(engine, bridge, trouble, now);
+    let (ready, reason, message) = readiness(engine, bridge, engine_error, now);
     let short = |pressure| pressures.get(&pressure).map(String::as_str);
     let mut all = network(bridge).into_iter().collect::<Vec<_>>();
     all.extend([
@@ -65,7 +65,7 @@ fn network(bridge: &Bridge) -> Option<NodeCondition> {
 fn readiness(
     engine: &EngineState,
     bridge: &Bridge,
-    trouble: Option<&str>,
+    engine_error: Option<&str>,
     now: Time,
 ) -> (bool, &'static str, String) {
     match (&engine.away, &engine.info) {
@@ -90,7 +90,7 @@ fn readiness(
                 "NetworkNotReady",
                 format!("the pods' network cannot be set up: {why}"),
             ),
-            Bridge::Untried | Bridge::Ready | Bridge::Replaced => match trouble {
+            Bridge::Untried | Bridge::Ready | Bridge::Replaced => match engine_error {
                 Some(words) => (
                     true,
                     "EngineFailing",
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_with_room_is_ready() {
+    fn a_machine_with_free_resources_is_ready() {
         check(
             &Pressures::new(),
             &up(),
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_short_shows() {
+    fn resource_pressure_is_reported() {
         check(
             &[Pressure::Memory, Pressure::Disk, Pressure::Pid]
                 .map(|pressure| (pressure, "so".to_owned()))
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_that_fails_is_told_of_and_leaves_the_node_ready() {
+    fn an_engine_that_fails_is_reported_and_leaves_the_node_ready() {
         let words = "no space left on device";
         let (ready, reason, message) = readiness(&up(), &Bridge::Ready, Some(words), Time::from_secs(100));
         assert_eq!((ready, reason), (true, "EngineFailing"));

@@ -30,7 +30,7 @@ pub(super) struct NodeView<'a> {
     pub(super) engine: &'a EngineState,
     pub(super) bridge: &'a Bridge,
     pub(super) pressures: &'a Pressures,
-    pub(super) trouble: Option<&'a str>,
+    pub(super) engine_error: Option<&'a str>,
     pub(super) images: &'a [ImageInfo],
     pub(super) ingress: Option<NodeIngress>,
     /// Addresses of load balancers that the node announces.
@@ -53,7 +53,7 @@ pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
         engine,
         bridge: &Bridge::Untried,
         pressures: &pressures,
-        trouble: None,
+        engine_error: None,
         images: &[],
         ingress: handles.ingress.status(),
         announced: Vec::new(),
@@ -151,7 +151,7 @@ fn runtime_handlers(engine: &EngineInfo) -> Vec<NodeRuntimeHandler> {
 }
 
 fn dated(view: &NodeView<'_>, now: Time) -> Vec<NodeCondition> {
-    let mut found = conditions(view.pressures, view.engine, view.bridge, view.trouble, now);
+    let mut found = conditions(view.pressures, view.engine, view.bridge, view.engine_error, now);
     let no_address = view.facts.address_error.clone();
     let barred = view
         .barred

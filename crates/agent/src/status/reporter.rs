@@ -75,7 +75,7 @@ impl Reporter {
         let pressures = self.handles.health.pressures();
         let facts = self.handles.machine.facts();
         let bridge = self.handles.addresses.bridge();
-        let trouble = self.handles.health.trouble();
+        let engine_error = self.handles.health.engine_error();
         let before: &[NodeCondition] = self
             .reported
             .as_ref()
@@ -89,7 +89,7 @@ impl Reporter {
             engine: &engine,
             bridge: &bridge,
             pressures: &pressures,
-            trouble: trouble.as_deref(),
+            engine_error: engine_error.as_deref(),
             images: &self.images,
             ingress: self.handles.ingress.status(),
             announced: self.handles.addresses.announced(),

@@ -15,7 +15,7 @@ fn pod(name: &str, mut spec: Value, mut main: Value) -> Pod {
     }
 }
 
-fn asks(name: &str, cpu: &str) -> Pod {
+fn requesting(name: &str, cpu: &str) -> Pod {
     pod(
         name,
         json!({}),
@@ -24,7 +24,7 @@ fn asks(name: &str, cpu: &str) -> Pod {
 }
 
 #[tokio::test]
-async fn a_pod_that_cannot_be_run_as_stated_says_why_and_has_no_container() {
+async fn a_pod_that_cannot_be_run_as_stated_reports_why_and_has_no_container() {
     let strict = json!({ "securityContext": { "supplementalGroupsPolicy": "Strict" } });
     let cases = [
         (
@@ -55,8 +55,9 @@ async fn a_pod_that_cannot_be_run_as_stated_says_why_and_has_no_container() {
         assert_eq!(status.phase == PodPhase::Failed, name == "elsewhere");
         scene
             .server
-            .until(why, |told| {
-                told.events
+            .until(why, |reports| {
+                reports
+                    .events
                     .iter()
                     .any(|event| event.warning && event.message.contains(why))
             })
@@ -66,10 +67,10 @@ async fn a_pod_that_cannot_be_run_as_stated_says_why_and_has_no_container() {
 }
 
 #[tokio::test]
-async fn a_pod_ends_when_a_client_says_so_and_a_deferred_resize_gets_its_room() {
-    let scene = scene(&[asks("big", "3").into(), asks("small", "1").into()]).await;
+async fn a_pod_ends_on_request_and_a_deferred_resize_gets_its_resources() {
+    let scene = scene(&[requesting("big", "3").into(), requesting("small", "1").into()]).await;
     scene.server.status(&uid("small"), "it runs", is_ready).await;
-    scene.server.upsert(&[asks("small", "2").into()]).await;
+    scene.server.upsert(&[requesting("small", "2").into()]).await;
     let has = |name: &'static str| move |status: &PodStatus| Condition::is_true(&status.conditions, name);
     let status = scene
         .server
@@ -77,7 +78,7 @@ async fn a_pod_ends_when_a_client_says_so_and_a_deferred_resize_gets_its_room() 
         .await;
     assert_eq!(status.container_statuses[0].allocated_resources["cpu"].units(), 1);
 
-    let mut ended = asks("big", "3");
+    let mut ended = requesting("big", "3");
     (ended.status.phase, ended.status.reason) = (PodPhase::Failed, "Test".to_owned());
     scene.server.upsert(&[ended.into()]).await;
     scene

@@ -16,20 +16,20 @@ use super::{
 };
 
 #[tokio::test]
-async fn fifty_pods_run_with_few_words_and_no_inspection() {
+async fn fifty_pods_run_with_few_messages_and_no_inspection() {
     let pods: Vec<Object> = (0..50).map(|n| pod(&format!("web-{n}")).into()).collect();
     let scene = scene(&pods).await;
-    let told = scene
+    let reports = scene
         .server
-        .until("all are ready", |told| {
-            told.pods.len() == 50
-                && told
+        .until("all are ready", |reports| {
+            reports.pods.len() == 50
+                && reports
                     .pods
                     .values()
                     .all(|report| is_ready(&super::server::status(report)))
         })
         .await;
-    let mut addresses: Vec<String> = told
+    let mut addresses: Vec<String> = reports
         .pods
         .values()
         .map(|report| super::server::status(report).pod_ip)
@@ -39,31 +39,32 @@ async fn fifty_pods_run_with_few_words_and_no_inspection() {
     assert_eq!(addresses.len(), 50, "every pod has its own address");
     assert_eq!(scene.runtime.calls(), (50, 0));
     assert!(
-        told.pod_messages <= 100,
+        reports.pod_messages <= 100,
         "reports are coalesced: {}",
-        told.pod_messages
+        reports.pod_messages
     );
     assert!(
-        told.events
+        reports
+            .events
             .iter()
             .any(|event| event.reason == "Started" && event.field_path == "spec.containers{main}")
     );
 }
 
 #[tokio::test]
-async fn a_deleted_pod_is_told_gone_and_nothing_is_left() {
+async fn a_deleted_pod_is_reported_gone_and_nothing_is_left() {
     let scene = scene(&[pod("web").into()]).await;
     scene.server.status(&uid("web"), "it runs", is_ready).await;
     let mut deleted = pod("web");
     deleted.metadata.deletion_timestamp = Some(skep_agent_node::clock::now());
     deleted.metadata.deletion_grace_period_seconds = Some(1);
     scene.server.upsert(&[deleted.clone().into()]).await;
-    let told = scene
+    let reports = scene
         .server
-        .until("it is gone", |told| told.pods[&uid("web")].gone)
+        .until("it is gone", |reports| reports.pods[&uid("web")].gone)
         .await;
     assert_eq!(
-        super::server::status(&told.pods[&uid("web")]).phase,
+        super::server::status(&reports.pods[&uid("web")]).phase,
         PodPhase::Failed,
         "it ended with 143"
     );
@@ -83,7 +84,7 @@ async fn an_agents_restart_neither_restarts_nor_doubles_and_removes_orphans() {
     let agent = Agent::start(&scene.dir, &scene.runtime);
     scene
         .server
-        .until("a second session stands", |told| told.sessions == 2)
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
     assert_eq!(
         scene.runtime.running().len(),
@@ -125,8 +126,8 @@ async fn a_container_that_dies_is_restarted_with_its_last_state() {
     scene.server.status(&uid("web"), "it backs off", looping).await;
     scene
         .server
-        .until("it is told", |told| {
-            told.events.iter().any(|event| event.reason == "BackOff")
+        .until("it is told", |reports| {
+            reports.events.iter().any(|event| event.reason == "BackOff")
         })
         .await;
 }
@@ -138,8 +139,8 @@ async fn an_engine_that_stops_and_comes_back_finds_its_pods_as_they_were() {
     scene.server.status(&uid("worker"), "worker runs", is_ready).await;
     scene.runtime.set_away(true);
     let ready = |status: ConditionStatus, reason: &'static str| {
-        move |told: &super::server::Told| {
-            let conditions = told.node.iter().flat_map(|node| &node.status.conditions);
+        move |reports: &super::server::Reports| {
+            let conditions = reports.node.iter().flat_map(|node| &node.status.conditions);
             conditions
                 .into_iter()
                 .any(|c| c.r#type == NodeConditionType::Ready && c.status == status && c.reason == reason)
@@ -170,12 +171,12 @@ async fn an_engine_that_stops_and_comes_back_finds_its_pods_as_they_were() {
             is_ready(status) && status.container_statuses[0].restart_count == 1
         })
         .await;
-    let told = scene.server.until("web is as it was", |_| true).await;
-    assert_eq!(super::server::status(&told.pods[&uid("web")]), web);
+    let reports = scene.server.until("web is as it was", |_| true).await;
+    assert_eq!(super::server::status(&reports.pods[&uid("web")]), web);
 }
 
 #[tokio::test]
-async fn pods_go_on_without_a_server_and_all_is_told_when_it_is_back() {
+async fn pods_go_on_without_a_server_and_all_is_reported_when_it_is_back() {
     let scene = scene(&[pod("web").into()]).await;
     scene.server.status(&uid("web"), "it runs", is_ready).await;
     drop(scene.server);
@@ -188,8 +189,12 @@ async fn pods_go_on_without_a_server_and_all_is_told_when_it_is_back() {
     let server = FakeServer::listen(&socket(&scene.dir));
     let status = server.status(&uid("web"), "the restart is told", is_ready).await;
     assert_eq!(status.container_statuses[0].restart_count, 1);
-    server.until("a session stands", |told| told.sessions == 1).await;
-    server.until("heartbeats come", |told| told.heartbeats > 0).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
+    server
+        .until("heartbeats come", |reports| reports.heartbeats > 0)
+        .await;
 }
 
 #[tokio::test]
@@ -215,7 +220,7 @@ async fn a_missing_config_map_holds_the_pod_up_until_it_comes() {
 }
 
 #[tokio::test]
-async fn a_missing_image_is_told_in_the_engines_words() {
+async fn a_missing_image_is_reported_with_the_engines_message() {
     let mut pod = pod("web");
     pod.spec.containers[0].image = "nowhere:v1".to_owned();
     let scene = scene(&[pod.into()]).await;
@@ -231,7 +236,8 @@ async fn a_missing_image_is_told_in_the_engines_words() {
         .await;
     let waiting = status.container_statuses[0].state.waiting.clone().unwrap();
     assert_eq!(waiting.message, "pull access denied for nowhere:v1");
-    let failed = |told: &super::server::Told| told.events.iter().any(|event| event.reason == "Failed");
+    let failed =
+        |reports: &super::server::Reports| reports.events.iter().any(|event| event.reason == "Failed");
     scene.server.until("it is told", failed).await;
 }
 
@@ -259,9 +265,9 @@ async fn an_exec_probe_decides_what_is_ready() {
         .await;
     scene
         .server
-        .until("it is told", |told| {
-            let said = |reason: &str| told.events.iter().any(|event| event.reason == reason);
-            said("Unhealthy") && said("Killing")
+        .until("it is told", |reports| {
+            let has_event = |reason: &str| reports.events.iter().any(|event| event.reason == reason);
+            has_event("Unhealthy") && has_event("Killing")
         })
         .await;
 }
@@ -277,7 +283,7 @@ async fn logs_of_this_run_and_the_one_before_come_through_a_tunnel() {
             is_ready(s) && s.container_statuses[0].restart_count == 1
         })
         .await;
-    let ask = |previous| OpenTunnel {
+    let request = |previous| OpenTunnel {
         tunnel_id: "t1".to_owned(),
         pod_uid: uid("web"),
         purpose: Some(Purpose::Logs(LogsRequest {
@@ -286,14 +292,14 @@ async fn logs_of_this_run_and_the_one_before_come_through_a_tunnel() {
         })),
     };
     for (previous, attempt) in [(false, 1), (true, 0)] {
-        let (mut up, _down) = scene.server.tunnel(ask(previous)).await;
-        let mut said = Vec::new();
+        let (mut up, _down) = scene.server.tunnel(request(previous)).await;
+        let mut has_event = Vec::new();
         while let Some(message) = up.message().await.unwrap() {
-            said.push(message.message.unwrap());
+            has_event.push(message.message.unwrap());
         }
         let line = format!("this is skep_main_web_default_uidweb_{attempt}\n");
         assert_eq!(
-            said,
+            has_event,
             [
                 Up::Accept("t1".to_owned()),
                 Up::Stdout(line.into_bytes()),
@@ -325,9 +331,9 @@ async fn a_command_gets_its_input_and_gives_output_and_exit_code() {
         .await
         .unwrap();
     }
-    let mut said = Vec::new();
+    let mut has_event = Vec::new();
     while let Some(message) = up.message().await.unwrap() {
-        said.push(message.message.unwrap());
+        has_event.push(message.message.unwrap());
     }
     let expected = [
         Up::Accept("t2".to_owned()),
@@ -335,7 +341,7 @@ async fn a_command_gets_its_input_and_gives_output_and_exit_code() {
         Up::Stderr(b"hello".to_vec()),
         Up::ExitCode(0),
     ];
-    assert_eq!(said, expected);
+    assert_eq!(has_event, expected);
 }
 
 #[tokio::test]
@@ -364,7 +370,9 @@ async fn containers_of_other_clusters_and_nodes_are_not_touched() {
     });
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start(&dir, &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "ours runs", is_ready).await;
     assert_eq!(runtime.running(), ["skep_main_web_default_uidweb_0", "theirs"]);
@@ -378,15 +386,17 @@ async fn a_bridge_that_cannot_be_had_shows_on_the_node_with_what_to_do() {
     runtime.refuse_networks("the network other has 10.9.0.0/16");
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start(&dir, &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
-    let told = server
-        .until("the node is not ready", |told| {
-            condition(told.node.as_ref(), NodeConditionType::NetworkUnavailable)
+    let reports = server
+        .until("the node is not ready", |reports| {
+            condition(reports.node.as_ref(), NodeConditionType::NetworkUnavailable)
                 .is_some_and(|(status, _)| status == ConditionStatus::True)
         })
         .await;
-    let (ready, why) = condition(told.node.as_ref(), NodeConditionType::Ready).unwrap();
+    let (ready, why) = condition(reports.node.as_ref(), NodeConditionType::Ready).unwrap();
     assert_eq!(ready, ConditionStatus::False);
     assert!(why.contains("the network other has 10.9.0.0/16"), "{why}");
     assert!(runtime.all().is_empty());
@@ -394,11 +404,11 @@ async fn a_bridge_that_cannot_be_had_shows_on_the_node_with_what_to_do() {
 }
 
 #[tokio::test]
-async fn what_the_engine_fails_at_is_no_restart_and_is_over_soon_after_the_mend() {
+async fn an_engine_error_is_no_restart_and_is_over_soon_after_the_repair() {
     let scene = scene(&[]).await;
     scene.runtime.refuse_starts(Some("no space left on device"));
     scene.server.upsert(&[pod("web").into()]).await;
-    let is_told = |status: &PodStatus| {
+    let is_reported = |status: &PodStatus| {
         let waiting = status
             .container_statuses
             .first()
@@ -408,24 +418,24 @@ async fn what_the_engine_fails_at_is_no_restart_and_is_over_soon_after_the_mend(
     };
     scene
         .server
-        .status(&uid("web"), "the pod waits with the engine's words", is_told)
+        .status(&uid("web"), "the pod waits with the engine's words", is_reported)
         .await;
-    let node_says = |wanted: &'static str| {
-        move |told: &super::server::Told| {
-            condition(told.node.as_ref(), NodeConditionType::Ready)
+    let node_reports = |wanted: &'static str| {
+        move |reports: &super::server::Reports| {
+            condition(reports.node.as_ref(), NodeConditionType::Ready)
                 .is_some_and(|(ready, words)| ready == ConditionStatus::True && words.contains(wanted))
         }
     };
     scene
         .server
-        .until("the node says so", node_says("no space left on device"))
+        .until("the node says so", node_reports("no space left on device"))
         .await;
     scene.runtime.refuse_starts(None);
     let status = scene.server.status(&uid("web"), "it runs", is_ready).await;
     assert_eq!(status.container_statuses[0].restart_count, 0);
     scene
         .server
-        .until("the node is well", node_says("posting ready status"))
+        .until("the node is well", node_reports("posting ready status"))
         .await;
     scene.agent.stop().await;
 }
@@ -448,7 +458,7 @@ async fn an_end_leaves_the_bridge_to_pods_and_nothing_where_there_are_none() {
     let agent = Agent::start(&scene.dir, &scene.runtime);
     scene
         .server
-        .until("a second session stands", |told| told.sessions == 2)
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
     scene.server.snapshot(&[node()]).await;
     until("the orphan is gone", || scene.runtime.all().is_empty()).await;

@@ -15,14 +15,14 @@ use super::{
 const DEVICE: &str = "example.com/slot";
 
 /// A pod whose container has these limits.
-fn asks(name: &str, limits: &serde_json::Value) -> Pod {
+fn requesting(name: &str, limits: &serde_json::Value) -> Pod {
     let mut pod = pod(name);
     pod.spec.containers[0].resources = serde_json::from_value(json!({ "limits": limits })).unwrap();
     pod
 }
 
 fn slots(name: &str, count: u32) -> Pod {
-    asks(name, &json!({ DEVICE: count.to_string() }))
+    requesting(name, &json!({ DEVICE: count.to_string() }))
 }
 
 /// An agent with two device slots on a machine with four CPUs, the first one reserved for the system.
@@ -58,7 +58,9 @@ async fn a_pod_waits_for_the_devices_of_one_that_ends_and_an_agents_restart_give
     let runtime = std::sync::Arc::new(FakeRuntime::new(&["web:v1"]));
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start_with(with_slots(&dir), &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server
         .snapshot(&[node(), slots("a", 1).into(), slots("b", 1).into()])
         .await;
@@ -77,7 +79,7 @@ async fn a_pod_waits_for_the_devices_of_one_that_ends_and_an_agents_restart_give
     agent.stop().await;
     let agent = Agent::start_with(with_slots(&dir), &runtime);
     server
-        .until("a second session stands", |told| told.sessions == 2)
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
     let mut known = [slots("a", 1), slots("b", 1)];
     known[0].status = a.clone();
@@ -86,8 +88,9 @@ async fn a_pod_waits_for_the_devices_of_one_that_ends_and_an_agents_restart_give
     let all = [node(), first.into(), second.into(), slots("late", 1).into()];
     server.snapshot(&all).await;
     server
-        .until("the late one is told why it waits", |told| {
-            told.events
+        .until("the late one is told why it waits", |reports| {
+            reports
+                .events
                 .iter()
                 .any(|event| event.reason == "FailedAllocateDevices")
         })
@@ -108,19 +111,20 @@ async fn a_pod_waits_for_the_devices_of_one_that_ends_and_an_agents_restart_give
 }
 
 #[tokio::test]
-async fn a_pod_that_asks_for_more_than_the_node_has_fails_and_the_node_says_what_it_has() {
+async fn a_pod_that_requests_more_than_the_node_has_fails_and_the_node_reports_its_capacity() {
     let dir = tempfile::tempdir().unwrap();
     let runtime = std::sync::Arc::new(FakeRuntime::new(&["web:v1"]));
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start_with(with_slots(&dir), &runtime);
-    let told = server
-        .until("the node is told", |told| {
-            told.node
+    let reports = server
+        .until("the node is told", |reports| {
+            reports
+                .node
                 .as_ref()
                 .is_some_and(|node| node.status.capacity.contains_key(DEVICE))
         })
         .await;
-    assert_eq!(told.node.unwrap().status.allocatable[DEVICE].units(), 2);
+    assert_eq!(reports.node.unwrap().status.allocatable[DEVICE].units(), 2);
     server.snapshot(&[node(), slots("greedy", 3).into()]).await;
     let failed = |status: &PodStatus| status.phase == PodPhase::Failed;
     let status = server.status(&uid("greedy"), "it fails", failed).await;
@@ -140,7 +144,9 @@ async fn others_leave_the_cpus_that_a_container_has_to_itself_and_come_back_afte
     let runtime = std::sync::Arc::new(FakeRuntime::new(&["web:v1"]));
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start_with(with_slots(&dir), &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("shared").into()]).await;
     server.status(&uid("shared"), "it runs", is_ready).await;
     let cpus = |pod: &str| {
@@ -151,7 +157,7 @@ async fn others_leave_the_cpus_that_a_container_has_to_itself_and_come_back_afte
         runtime.cpus(&found.unwrap().name).unwrap()
     };
     assert_eq!(cpus("shared"), "0-3");
-    let own = asks("own", &json!({ "cpu": "2", "memory": "64Mi" }));
+    let own = requesting("own", &json!({ "cpu": "2", "memory": "64Mi" }));
     server.upsert(&[own.clone().into()]).await;
     let status = server.status(&uid("own"), "it runs", is_ready).await;
     assert_eq!(ids(&status), [("cpu".to_owned(), vec!["1-2".to_owned()])]);
@@ -161,7 +167,7 @@ async fn others_leave_the_cpus_that_a_container_has_to_itself_and_come_back_afte
     agent.stop().await;
     let agent = Agent::start_with(with_slots(&dir), &runtime);
     server
-        .until("a second session stands", |told| told.sessions == 2)
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
     let mut known = own.clone();
     known.status = status;
@@ -212,8 +218,10 @@ async fn a_container_sees_only_the_gpus_that_it_was_granted() {
     let mut greedy = pod("greedy");
     greedy.spec.containers[0].env =
         serde_json::from_value(json!([{ "name": "NVIDIA_VISIBLE_DEVICES", "value": "all" }])).unwrap();
-    let granted = asks("granted", &json!({ skep_agent_node::config::GPU: "1" }));
-    server.until("a session stands", |told| told.sessions == 1).await;
+    let granted = requesting("granted", &json!({ skep_agent_node::config::GPU: "1" }));
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server
         .snapshot(&[node(), pod("plain").into(), greedy.into(), granted.into()])
         .await;
@@ -237,8 +245,10 @@ async fn on_a_jetson_a_gpu_needs_the_runtime_of_nvidia() {
     std::fs::create_dir_all(config.system_root.join("etc")).unwrap();
     std::fs::write(config.system_root.join("etc/nv_tegra_release"), "# R36").unwrap();
     let agent = Agent::start_with(config, &runtime);
-    let granted = asks("granted", &json!({ skep_agent_node::config::GPU: "1" }));
-    server.until("a session stands", |told| told.sessions == 1).await;
+    let granted = requesting("granted", &json!({ skep_agent_node::config::GPU: "1" }));
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server
         .snapshot(&[node(), pod("plain").into(), granted.into()])
         .await;

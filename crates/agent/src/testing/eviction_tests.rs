@@ -12,7 +12,7 @@ use super::{
     scene::{Agent, config, is_ready, node, pod, socket, uid, until},
 };
 
-fn asks(name: &str, memory: &str, priority: i32) -> Pod {
+fn requesting(name: &str, memory: &str, priority: i32) -> Pod {
     let mut pod = pod(name);
     pod.spec.priority = Some(priority);
     pod.spec.containers[0].resources =
@@ -49,17 +49,19 @@ fn is_evicted(status: &PodStatus) -> bool {
 }
 
 #[tokio::test]
-async fn pods_go_one_at_a_time_those_first_that_use_more_than_they_asked_for() {
+async fn pods_go_one_at_a_time_those_first_that_use_more_than_they_requested() {
     let dir = tempfile::tempdir().unwrap();
     let runtime = Arc::new(FakeRuntime::new(&["web:v1"]));
     let server = FakeServer::listen(&socket(&dir));
     // The pods start before the machine is short of the resource.
     let agent = Agent::start_with(config(&dir), &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     let pods = [
-        asks("hog", "16Mi", 100),
-        asks("modest", "64Mi", 0),
-        asks("system", "1Mi", 2_000_000_000),
+        requesting("hog", "16Mi", 100),
+        requesting("modest", "64Mi", 0),
+        requesting("system", "1Mi", 2_000_000_000),
     ];
     let objects = |pods: &[Pod]| -> Vec<skep_api::Object> {
         std::iter::once(node())
@@ -77,10 +79,10 @@ async fn pods_go_one_at_a_time_those_first_that_use_more_than_they_asked_for() {
     }
 
     let agent = Agent::start_with(always_short(&dir, Signal::MemoryAvailable), &runtime);
-    let told = server
-        .until("a second session stands", |told| told.sessions == 2)
+    let reports = server
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
-    let pressure = condition(told.node.as_ref().unwrap(), NodeConditionType::MemoryPressure).unwrap();
+    let pressure = condition(reports.node.as_ref().unwrap(), NodeConditionType::MemoryPressure).unwrap();
     assert_eq!(
         pressure.status,
         ConditionStatus::True,
@@ -108,12 +110,13 @@ async fn pods_go_one_at_a_time_those_first_that_use_more_than_they_asked_for() {
     let volumes = |name: &str| dir.path().join("data/pods").join(uid(name));
     until("what they had on disk is gone", || !volumes("hog").exists()).await;
     assert!(volumes("system").exists());
-    let told = server
-        .until("it is told", |told| {
-            told.events
+    let reports = server
+        .until("it is told", |reports| {
+            reports
+                .events
                 .iter()
                 .any(|event| event.reason == "EvictionThresholdMet" && event.kind == "Node")
-                && told
+                && reports
                     .events
                     .iter()
                     .filter(|event| event.reason == "Evicted")
@@ -121,7 +124,7 @@ async fn pods_go_one_at_a_time_those_first_that_use_more_than_they_asked_for() {
                     == 2
         })
         .await;
-    let evicted = told.events.iter().filter(|event| event.reason == "Evicted");
+    let evicted = reports.events.iter().filter(|event| event.reason == "Evicted");
     let order: Vec<&str> = evicted.map(|event| event.name.as_str()).collect();
     assert_eq!(order, ["hog", "modest"]);
     assert!(
@@ -148,7 +151,9 @@ async fn a_disk_that_is_full_costs_unused_images_that_were_pulled_here_before_po
     });
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start_with(always_short(&dir, Signal::ImagefsAvailable), &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs", is_ready).await;
     let left = ["built:v1", "others:v1", "web:v1"];
@@ -172,7 +177,9 @@ async fn an_image_goes_after_the_pod_that_it_was_pulled_for() {
     let mut config = always_short(&dir, Signal::ImagefsAvailable);
     config.image_gc.age_min = Duration::ZERO;
     let agent = Agent::start_with(config, &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs", is_ready).await;
     assert_eq!(runtime.image_names(), ["built:v1", "web:v1"]);
@@ -191,7 +198,9 @@ async fn a_container_with_more_on_disk_than_its_limit_is_evicted() {
         ..config(&dir)
     };
     let agent = Agent::start_with(config, &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     let limited = |name: &str| {
         let mut pod = pod(name);
         pod.spec.containers[0].resources =

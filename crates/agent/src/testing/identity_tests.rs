@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::{
     FakeRuntime, FakeServer,
     scene::{self, Agent, is_ready, node, pod, scene, socket, uid, until},
-    server::Told,
+    server::Reports,
 };
 
 /// A machine that has run a pod `web`, and whose agent and server have ended.
@@ -52,8 +52,8 @@ fn node_called(name: &str) -> Object {
 }
 
 /// True if the node is not ready for this reason.
-fn is_not_ready(told: &Told, reason: &str) -> bool {
-    let conditions = told.node.iter().flat_map(|node| &node.status.conditions);
+fn is_not_ready(reports: &Reports, reason: &str) -> bool {
+    let conditions = reports.node.iter().flat_map(|node| &node.status.conditions);
     conditions.into_iter().any(|condition| {
         condition.r#type == NodeConditionType::Ready
             && condition.status == ConditionStatus::False
@@ -66,7 +66,9 @@ async fn under_another_name_the_old_containers_end_before_their_volumes_go() {
     let before = Before::new().await;
     let server = FakeServer::listen(&socket(&before.dir));
     let agent = Agent::start_with(before.named("n2"), &before.runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     assert_eq!(before.runtime.running().len(), 1, "no server has spoken yet");
     server.snapshot(&[node_called("n2")]).await;
     until("the directory is gone", || !before.directory().exists()).await;
@@ -87,20 +89,23 @@ async fn a_directory_stays_while_a_container_that_is_not_known_uses_it() {
     std::fs::remove_dir_all(data.join("checkpoint")).unwrap();
     let server = FakeServer::listen(&socket(&before.dir));
     let agent = Agent::start_with(before.named("n2"), &before.runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node_called("n2")]).await;
-    let told = |reason: &'static str| {
-        move |told: &Told| {
-            told.events
+    let reports = |reason: &'static str| {
+        move |reports: &Reports| {
+            reports
+                .events
                 .iter()
                 .any(|event| event.reason == reason && event.kind == "Node")
         }
     };
     server
-        .until("the directory is told of", told("PodFolderInUse"))
+        .until("the directory is told of", reports("PodFolderInUse"))
         .await;
     server
-        .until("the container is told of", told("LeftoverContainers"))
+        .until("the container is told of", reports("LeftoverContainers"))
         .await;
     assert!(before.directory().exists());
     assert_eq!(before.runtime.running(), ["skep_main_web_default_uidweb_0"]);
@@ -113,26 +118,30 @@ async fn a_directory_stays_while_a_container_that_is_not_known_uses_it() {
 }
 
 #[tokio::test]
-async fn a_server_of_another_cluster_changes_nothing_and_hears_why() {
+async fn a_server_of_another_cluster_changes_nothing_and_receives_the_reason() {
     let before = Before::new().await;
-    let stranger = FakeServer::listen_as(&socket(&before.dir), "another-cluster");
+    let foreign = FakeServer::listen_as(&socket(&before.dir), "another-cluster");
     let agent = Agent::start(&before.dir, &before.runtime);
-    stranger
-        .until("the node says why it takes no pods", |told| {
-            is_not_ready(told, "OtherCluster")
+    foreign
+        .until("the node says why it takes no pods", |reports| {
+            is_not_ready(reports, "OtherCluster")
         })
         .await;
     assert!(before.directory().exists());
     assert_eq!(before.runtime.running().len(), 1);
-    drop(stranger);
+    drop(foreign);
     std::fs::remove_file(socket(&before.dir)).unwrap();
 
     let server = FakeServer::listen(&socket(&before.dir));
-    server.until("a session stands", |told| told.sessions > 0).await;
+    server
+        .until("a session stands", |reports| reports.sessions > 0)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs on", is_ready).await;
     server
-        .until("the node is ready", |told| !is_not_ready(told, "OtherCluster"))
+        .until("the node is ready", |reports| {
+            !is_not_ready(reports, "OtherCluster")
+        })
         .await;
     assert_eq!(before.runtime.calls().0, 1, "nothing was made anew");
     agent.stop().await;
@@ -146,14 +155,16 @@ async fn a_machine_without_pods_takes_the_next_cluster() {
     std::fs::remove_file(socket(&scene.dir)).unwrap();
     let server = FakeServer::listen_as(&socket(&scene.dir), "another-cluster");
     let agent = Agent::start(&scene.dir, &scene.runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs", is_ready).await;
     agent.stop().await;
 }
 
 #[tokio::test]
-async fn on_another_engine_nothing_starts_until_that_is_said() {
+async fn on_another_engine_nothing_starts_until_that_is_confirmed() {
     let dir = tempfile::tempdir().unwrap();
     let engine = |id: &str| {
         let engine = Arc::new(FakeRuntime::new(&["web:v1"]));
@@ -164,24 +175,28 @@ async fn on_another_engine_nothing_starts_until_that_is_said() {
     let second = engine("second");
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start(&dir, &first);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs", is_ready).await;
     agent.stop().await;
 
     let agent = Agent::start(&dir, &second);
-    server.until("a session stands", |told| told.sessions == 2).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 2)
+        .await;
     server
         .snapshot(&[node(), pod("web").into(), pod("new").into()])
         .await;
-    let told = server
-        .until("the node says why it takes no pods", |told| {
-            is_not_ready(told, "OtherEngine")
+    let reports = server
+        .until("the node says why it takes no pods", |reports| {
+            is_not_ready(reports, "OtherEngine")
         })
         .await;
     assert!(second.all().is_empty() && second.networks() == 0);
     assert_eq!(first.running().len(), 1);
-    let conditions = &told.node.unwrap().status.conditions;
+    let conditions = &reports.node.unwrap().status.conditions;
     let message = conditions.last().unwrap().message.clone();
     let code = message
         .rsplit_once("--accept-engine ")
@@ -194,7 +209,9 @@ async fn on_another_engine_nothing_starts_until_that_is_said() {
         ..scene::config(&dir)
     };
     let agent = Agent::start_with(config, &second);
-    server.until("a session stands", |told| told.sessions == 3).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 3)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     until("it runs there", || second.running().len() == 1).await;
     agent.stop().await;
@@ -211,7 +228,9 @@ async fn an_engine_that_an_upgrade_has_given_another_id_is_known_by_its_containe
     before.runtime.set_id("new");
     let server = FakeServer::listen(&socket(&before.dir));
     let agent = Agent::start(&before.dir, &before.runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs on", is_ready).await;
     assert_eq!(before.runtime.calls().0, 1);
@@ -241,13 +260,15 @@ fn left_network() -> Network {
 }
 
 #[tokio::test]
-async fn an_earlier_clusters_network_without_containers_makes_way() {
+async fn an_earlier_clusters_network_without_containers_is_removed() {
     let dir = tempfile::tempdir().unwrap();
     let runtime = Arc::new(FakeRuntime::new(&["web:v1"]));
     runtime.ensure_network(&left_network()).await.unwrap();
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start(&dir, &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs", is_ready).await;
     assert_eq!(runtime.network_names(), ["skep-n1-testclus"]);
@@ -261,21 +282,24 @@ async fn a_network_with_an_earlier_clusters_containers_is_shared_with_them() {
     std::fs::remove_dir_all(before.dir.path().join("data")).unwrap();
     let server = FakeServer::listen_as(&socket(&before.dir), "next-cluster");
     let agent = Agent::start(&before.dir, &before.runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("next").into()]).await;
     server.status(&uid("next"), "it runs", is_ready).await;
     assert_eq!(before.runtime.running().len(), 2, "the old one runs on");
     let old = before.runtime.address("c1");
     let new = before.runtime.address("c2");
     assert!(old.is_some() && old != new, "{old:?} {new:?}");
-    let told = server
-        .until("the old one is told of", |told| {
-            told.events
+    let reports = server
+        .until("the old one is told of", |reports| {
+            reports
+                .events
                 .iter()
                 .any(|event| event.reason == "LeftoverContainers")
         })
         .await;
-    let mut events = told.events.iter();
+    let mut events = reports.events.iter();
     let event = events.find(|event| event.reason == "LeftoverContainers").unwrap();
     assert!(
         event.message.contains("skep_main_web_default_uidweb_0"),
@@ -293,15 +317,15 @@ async fn a_pod_that_the_agent_cannot_read_is_left_as_it_is() {
     let node = serde_json::to_value(node()).unwrap();
     let documents = vec![node, newer];
     scene.server.snapshot_of(documents.clone()).await;
-    let told = |told: &Told| told.events.iter().any(|event| event.reason == "FailedDecode");
-    scene.server.until("it is told of", told).await;
+    let reports = |reports: &Reports| reports.events.iter().any(|event| event.reason == "FailedDecode");
+    scene.server.until("it is told of", reports).await;
     assert_eq!(scene.runtime.running().len(), 1);
     scene.agent.stop().await;
 
     let agent = Agent::start(&scene.dir, &scene.runtime);
     scene
         .server
-        .until("a second session stands", |told| told.sessions == 2)
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
     scene.server.snapshot_of(documents).await;
     scene.server.upsert(&[pod("next").into()]).await;
@@ -312,7 +336,7 @@ async fn a_pod_that_the_agent_cannot_read_is_left_as_it_is() {
     assert_eq!(scene.runtime.running().len(), 2, "and the other one runs on");
     agent.stop().await;
     let (_, saved) = skep_agent_node::checkpoint::Disk::open_once_closed(
-        &skep_agent_node::checkpoint::Place::new(&scene.dir.path().join("data"), &[]),
+        &skep_agent_node::checkpoint::Location::new(&scene.dir.path().join("data"), &[]),
     )
     .unwrap();
     let kept = saved.objects.iter().any(|object| object.key().name == "web");
@@ -332,7 +356,9 @@ async fn containers_of_a_version_that_kept_no_record_are_adopted_without_a_resta
     );
     let server = FakeServer::listen(&socket(&before.dir));
     let agent = Agent::start(&before.dir, &before.runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node(), pod("web").into()]).await;
     server.status(&uid("web"), "it runs on", is_ready).await;
     assert_eq!(before.runtime.calls().0, 1);

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use super::{
     FakeRuntime, FakeServer,
     scene::{self, Agent, node, socket, until},
-    server::Told,
+    server::Reports,
 };
 
 /// Has one of its ports, follows revision 7, and ends when signalled through a file.
@@ -44,12 +44,14 @@ fn config(dir: &TempDir) -> AgentConfig {
 }
 
 #[tokio::test]
-async fn a_proxy_runs_while_there_is_an_ingress_and_servers_hear_what_it_says() {
+async fn a_proxy_runs_while_there_is_an_ingress_and_servers_receive_its_reports() {
     let dir = tempfile::tempdir().unwrap();
     let server = FakeServer::listen(&socket(&dir));
     let runtime = std::sync::Arc::new(FakeRuntime::new(&[]));
     let agent = Agent::start_with(config(&dir), &runtime);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[node()]).await;
     let ingress: Object = serde_json::from_value(json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
@@ -57,7 +59,7 @@ async fn a_proxy_runs_while_there_is_an_ingress_and_servers_hear_what_it_says() 
     }))
     .unwrap();
     server.network(&[ingress], 7).await;
-    let serves = |told: &Told| told.node.as_ref().and_then(|node| node.status.ingress.clone());
+    let serves = |reports: &Reports| reports.node.as_ref().and_then(|node| node.status.ingress.clone());
     let expected = NodeIngress {
         http_port: 80,
         https_port: 0,
@@ -65,19 +67,26 @@ async fn a_proxy_runs_while_there_is_an_ingress_and_servers_hear_what_it_says() 
         message: "port 443: it is taken".to_owned(),
     };
     server
-        .until("the node says how it serves", |told| {
-            serves(told) == Some(expected.clone())
+        .until("the node says how it serves", |reports| {
+            serves(reports) == Some(expected.clone())
         })
         .await;
-    let has_event = |told: &Told| told.events.iter().any(|event| event.reason == "IngressPortTaken");
-    let told = server.until("there is an event", has_event).await;
+    let has_event = |reports: &Reports| {
+        reports
+            .events
+            .iter()
+            .any(|event| event.reason == "IngressPortTaken")
+    };
+    let reports = server.until("there is an event", has_event).await;
     assert_eq!(
-        told.network_applied, 0,
+        reports.network_applied, 0,
         "the proxy does not follow the revision yet"
     );
     fs::write(dir.path().join("applied"), "").unwrap();
     server
-        .until("the node has the revision", |told| told.network_applied == 7)
+        .until("the node has the revision", |reports| {
+            reports.network_applied == 7
+        })
         .await;
 
     let starts = || {
@@ -92,10 +101,12 @@ async fn a_proxy_runs_while_there_is_an_ingress_and_servers_hear_what_it_says() 
 
     server.network(&[], 8).await;
     server
-        .until("the node serves nothing", |told| serves(told).is_none())
+        .until("the node serves nothing", |reports| serves(reports).is_none())
         .await;
     server
-        .until("the node has the next revision", |told| told.network_applied == 8)
+        .until("the node has the next revision", |reports| {
+            reports.network_applied == 8
+        })
         .await;
     agent.stop().await;
 }

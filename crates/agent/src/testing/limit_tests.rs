@@ -31,7 +31,8 @@ async fn a_pod_with_the_largest_durations_starts_and_can_be_killed() {
         .await;
     extreme.metadata.deletion_timestamp = Some(skep_agent_node::clock::now());
     scene.server.upsert(&[extreme.clone().into()]).await;
-    let is_killed = |told: &super::server::Told| told.events.iter().any(|event| event.reason == "Killing");
+    let is_killed =
+        |reports: &super::server::Reports| reports.events.iter().any(|event| event.reason == "Killing");
     scene.server.until("its hook runs", is_killed).await;
     extreme.metadata.deletion_grace_period_seconds = Some(0);
     scene.server.upsert(&[extreme.into()]).await;
@@ -49,7 +50,7 @@ async fn a_node_is_not_ready_with_an_address_that_its_machine_lacks() {
     };
     let agent = Agent::start_with(config, &Arc::new(FakeRuntime::new(&[])));
     let node = server
-        .until("it registers", |told| told.node.is_some())
+        .until("it registers", |reports| reports.node.is_some())
         .await
         .node
         .unwrap();

@@ -63,21 +63,23 @@ async fn a_machine_joins_with_its_token_and_needs_neither_token_nor_address_afte
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&server.address]);
     let agent = machine.agent(&[&server.address], Some(cluster.token.to_string()));
-    let told = server.until("a session stands", |told| told.sessions == 1).await;
-    assert_eq!(told.identity, n1());
+    let reports = server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
+    assert_eq!(reports.identity, n1());
     agent.stop().await;
 
     let agent = machine.agent(&[], None);
-    let told = server
-        .until("another session stands", |told| told.sessions == 2)
+    let reports = server
+        .until("another session stands", |reports| reports.sessions == 2)
         .await;
-    assert_eq!(told.identity, n1());
+    assert_eq!(reports.identity, n1());
     assert_eq!(cluster.calls(), ["join node n1"], "one certificate is enough");
     agent.stop().await;
 }
 
 #[tokio::test]
-async fn a_token_that_is_refused_ends_the_agent_in_the_servers_words() {
+async fn a_token_that_is_refused_ends_the_agent_with_the_servers_message() {
     let cluster = FakeCluster::new();
     let other = FakeCluster::new();
     let machine = Machine::new();
@@ -118,14 +120,16 @@ async fn a_server_that_goes_down_before_it_has_answered_is_no_refusal() {
     let address = server.address.clone();
     server.end().await;
     let server = FakeServer::listen_tls_at(&cluster, &address).await;
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     assert_eq!(cluster.calls(), ["join node n1", "join node n1"]);
     assert_eq!(cluster.keys(), 1, "it is the same machine");
     agent.stop().await;
 }
 
 #[tokio::test]
-async fn an_agent_that_ends_before_it_was_answered_asks_with_the_same_key_again() {
+async fn an_agent_that_ends_before_it_was_answered_retries_with_the_same_key_again() {
     let cluster = FakeCluster::new();
     let machine = Machine::new();
     let server = FakeServer::listen_tls(&cluster).await;
@@ -138,7 +142,9 @@ async fn an_agent_that_ends_before_it_was_answered_asks_with_the_same_key_again(
     .await;
     agent.stop().await;
     let agent = machine.agent(&[&server.address], token());
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     assert_eq!((cluster.calls().len(), cluster.keys()), (2, 1));
     agent.stop().await;
 }
@@ -169,12 +175,16 @@ async fn when_its_server_is_gone_a_node_goes_on_with_another_and_no_container_no
     let second = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&first.address, &second.address]);
     let agent = machine.agent(&[&first.address], Some(cluster.token.to_string()));
-    first.until("a session stands", |told| told.sessions == 1).await;
+    first
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     first.snapshot(&[node(), pod("web").into()]).await;
     let before = first.status(&uid("web"), "it runs", is_ready).await;
     drop(first);
     second
-        .until("the other server has the session", |told| told.sessions == 1)
+        .until("the other server has the session", |reports| {
+            reports.sessions == 1
+        })
         .await;
     second.snapshot(&[node(), pod("web").into()]).await;
     let after = second.status(&uid("web"), "it still runs", is_ready).await;
@@ -190,7 +200,9 @@ async fn a_new_ca_is_trusted_at_once_and_signs_a_new_certificate_soon() {
     let server = FakeServer::listen_tls(&cluster).await;
     cluster.set_servers(&[&server.address]);
     let agent = machine.agent(&[&server.address], Some(cluster.token.to_string()));
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     cluster.rotate_ca();
     assert!(!cluster.has_signed(&machine.certificate()));
     server.welcome_again().await;
@@ -211,7 +223,9 @@ async fn a_new_ca_is_trusted_at_once_and_signs_a_new_certificate_soon() {
     let server = FakeServer::listen_tls(&cluster).await;
     agent.stop().await;
     let agent = machine.agent(&[&server.address], None);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     agent.stop().await;
 }
 
@@ -249,8 +263,10 @@ async fn a_node_that_was_off_longer_than_its_certificate_proves_its_old_key() {
         .save(&machine.files().dir)
         .unwrap();
     let agent = machine.agent(&[&server.address], None);
-    let told = server.until("a session stands", |told| told.sessions == 1).await;
-    assert_eq!(told.identity, n1());
+    let reports = server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
+    assert_eq!(reports.identity, n1());
     assert_eq!(cluster.calls(), ["rejoin node n1"]);
     agent.stop().await;
 }

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use super::{
     agent_tests::condition,
     scene::{self, Agent, Scene, is_ready, node, pod, scene_on, socket, uid, until},
-    server::Told,
+    server::Reports,
 };
 
 /// Ready pods of the server's view, by name.
@@ -22,17 +22,17 @@ async fn a_network_that_cannot_be_had_shows_on_the_node_until_it_can() {
     scene.network.refuse(Some("no such device"));
     scene.network.interfere(Notice::NodeTouched);
     scene.server.upsert(&[pod("web").into()]).await;
-    let says = |wanted: ConditionStatus, words: &'static str| {
-        move |told: &Told| {
-            condition(told.node.as_ref(), NodeConditionType::NetworkUnavailable)
+    let has_condition = |wanted: ConditionStatus, words: &'static str| {
+        move |reports: &Reports| {
+            condition(reports.node.as_ref(), NodeConditionType::NetworkUnavailable)
                 .is_some_and(|(status, why)| status == wanted && why.contains(words))
         }
     };
-    let failed = says(ConditionStatus::True, "no such device");
+    let failed = has_condition(ConditionStatus::True, "no such device");
     scene.server.until("the node says why", failed).await;
     scene.network.refuse(None);
     ready(&scene, "web").await;
-    let well = says(ConditionStatus::False, "has set up");
+    let well = has_condition(ConditionStatus::False, "has set up");
     scene.server.until("the node is well", well).await;
     scene.agent.stop().await;
 }
@@ -62,7 +62,7 @@ async fn an_end_leaves_pods_their_network_and_nothing_where_there_are_none() {
     let agent = Agent::start_on(config(&scene.dir), &scene.runtime, &scene.network);
     scene
         .server
-        .until("a second session stands", |told| told.sessions == 2)
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
     scene.server.snapshot(&[node()]).await;
     until("the orphan is gone", || scene.runtime.all().is_empty()).await;
@@ -92,7 +92,7 @@ async fn a_pod_on_the_engines_bridge_leaves_it_and_keeps_its_address() {
     scene.agent = Agent::start_on(config(&scene.dir), &scene.runtime, &scene.network);
     scene
         .server
-        .until("a second session stands", |told| told.sessions == 2)
+        .until("a second session stands", |reports| reports.sessions == 2)
         .await;
     scene.server.snapshot(&[node(), pod.into()]).await;
     until("it is connected", || scene.network.connected().len() == 1).await;
@@ -108,7 +108,7 @@ async fn a_node_without_a_server_goes_on_with_what_it_knew() {
     scene.server.network(&[database()], 7).await;
     scene
         .server
-        .until("its rules are told", |told| told.network_applied == 7)
+        .until("its rules are told", |reports| reports.network_applied == 7)
         .await;
     scene.server.upsert(&[pod("web").into()]).await;
     ready(&scene, "web").await;
@@ -141,7 +141,9 @@ async fn rules_follow_the_cluster_while_connections_are_swept() {
         scene.server.network(objects, revision).await;
         scene
             .server
-            .until("the rules are changed", |told| told.network_applied == revision)
+            .until("the rules are changed", |reports| {
+                reports.network_applied == revision
+            })
             .await;
     };
     apply(&[], 7).await;

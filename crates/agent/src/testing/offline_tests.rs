@@ -50,7 +50,9 @@ impl CutOff {
 
     pub(super) async fn reconnect(&self, objects: &[Object]) -> FakeServer {
         let server = FakeServer::listen(&socket(&self.dir));
-        server.until("a session stands", |told| told.sessions == 1).await;
+        server
+            .until("a session stands", |reports| reports.sessions == 1)
+            .await;
         server.snapshot(&[&[node()], objects].concat()).await;
         server
     }
@@ -87,7 +89,7 @@ fn secret() -> Object {
 }
 
 /// A pod with a config map as a volume, and a secret in environment variables.
-fn furnished(name: &str) -> Pod {
+fn pod_with_config(name: &str) -> Pod {
     let mut pod = pod(name);
     let volumes = r#"[{"name": "settings", "configMap": {"name": "settings"}}]"#;
     pod.spec.volumes = serde_json::from_str(volumes).unwrap();
@@ -112,7 +114,7 @@ fn status_of(pods: &LocalPodsResponse, name: &str) -> PodStatus {
 
 #[tokio::test]
 async fn after_a_reboot_without_a_server_pods_start_with_their_config_and_secrets() {
-    let objects = [settings("hello"), secret(), furnished("web").into()];
+    let objects = [settings("hello"), secret(), pod_with_config("web").into()];
     let node = CutOff::after(&objects, &["web"]).await;
     node.runtime.reboot();
     std::fs::remove_dir_all(node.dir.path().join("data/pods")).unwrap();
@@ -130,7 +132,7 @@ async fn after_a_reboot_without_a_server_pods_start_with_their_config_and_secret
 
 #[tokio::test]
 async fn without_a_server_what_runs_is_kept_and_back_with_one_nothing_is_restarted() {
-    let objects = [settings("hello"), secret(), furnished("web").into()];
+    let objects = [settings("hello"), secret(), pod_with_config("web").into()];
     let node = CutOff::after(&objects, &["web"]).await;
     let agent = node.start();
     node.runtime.exit("c1", 3);
@@ -148,7 +150,7 @@ async fn without_a_server_what_runs_is_kept_and_back_with_one_nothing_is_restart
 }
 
 #[tokio::test]
-async fn what_has_moved_meanwhile_is_stopped_once_a_server_says_so() {
+async fn a_pod_that_has_moved_meanwhile_is_stopped_once_a_server_confirms_it() {
     let node = CutOff::after(&[pod("web").into(), pod("moved").into()], &["web", "moved"]).await;
     let agent = node.start();
     let mut local = node.local().await;
@@ -165,7 +167,7 @@ async fn what_has_moved_meanwhile_is_stopped_once_a_server_says_so() {
 }
 
 #[tokio::test]
-async fn what_the_checkpoint_does_not_name_is_left_alone_until_a_server_has_spoken() {
+async fn a_pod_not_in_the_checkpoint_is_left_alone_until_a_server_has_answered() {
     let node = CutOff::after(&[pod("web").into(), pod("unknown").into()], &["web", "unknown"]).await;
     forget(&node, "unknown").await;
     let agent = node.start();
@@ -189,7 +191,7 @@ async fn what_the_checkpoint_does_not_name_is_left_alone_until_a_server_has_spok
 /// Removes a pod from the checkpoint, as if it had been assigned just before a power cut.
 async fn forget(node: &CutOff, pod: &str) {
     use skep_agent_node::checkpoint::{Checkpoint, Disk};
-    let (mut disk, saved) = Disk::open_once_closed(&skep_agent_node::checkpoint::Place::new(
+    let (mut disk, saved) = Disk::open_once_closed(&skep_agent_node::checkpoint::Location::new(
         &node.dir.path().join("data"),
         &[],
     ))
@@ -235,7 +237,7 @@ async fn a_pod_that_has_done_its_work_is_not_run_again() {
 }
 
 #[tokio::test]
-async fn who_is_on_the_machine_sees_its_pods_and_their_logs_while_it_is_cut_off() {
+async fn a_local_client_sees_the_nodes_pods_and_their_logs_while_it_is_cut_off() {
     let node = CutOff::after(&[pod("web").into()], &["web"]).await;
     let agent = node.start();
     let mut local = node.local().await;
@@ -272,19 +274,21 @@ async fn who_is_on_the_machine_sees_its_pods_and_their_logs_while_it_is_cut_off(
 
 #[tokio::test]
 async fn what_has_changed_in_a_config_map_meanwhile_reaches_a_pod_that_has_not() {
-    let objects = [settings("hello"), secret(), furnished("web").into()];
+    let objects = [settings("hello"), secret(), pod_with_config("web").into()];
     let scene = scene(&objects).await;
     scene.server.status(&uid("web"), "it runs", is_ready).await;
     drop(scene.server);
     std::fs::remove_file(socket(&scene.dir)).unwrap();
     let server = FakeServer::listen(&socket(&scene.dir));
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server
         .snapshot(&[
             node(),
             settings("good morning"),
             secret(),
-            furnished("web").into(),
+            pod_with_config("web").into(),
         ])
         .await;
     until("the new text is there", || {
@@ -309,8 +313,8 @@ async fn a_copy_of_a_machine_that_lives_starts_nothing() {
     let agent = Agent::start_with(config, &node.runtime);
     // Delays double at most: six of them take more than three seconds.
     server
-        .until("it has asked for longer than it waits for a server", |told| {
-            told.refused > 6
+        .until("it has asked for longer than it waits for a server", |reports| {
+            reports.refused > 6
         })
         .await;
     assert!(node.runtime.running().is_empty());

@@ -118,7 +118,9 @@ pub(super) async fn scene_on(pod_network: PodNetwork, objects: &[Object]) -> Sce
         ..config(&dir)
     };
     let agent = Agent::start_on(config, &runtime, &network);
-    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
     server.snapshot(&[&[node()], objects].concat()).await;
     Scene {
         dir,

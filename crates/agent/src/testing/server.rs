@@ -39,7 +39,7 @@ const CLUSTER: &str = "test-cluster";
 
 /// The agent's reports so far.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct Reports {
     pub(crate) sessions: u32,
     /// Number of refused sessions.
     pub(crate) refused: u32,
@@ -59,7 +59,7 @@ pub(crate) struct Told {
 pub(crate) struct FakeServer {
     /// `host:port`; empty for a Unix socket.
     pub(crate) address: String,
-    door: Door,
+    service: FakeService,
     task: JoinHandle<()>,
 }
 
@@ -69,9 +69,9 @@ type Ends = (Streaming<TunnelUp>, mpsc::Sender<Result<TunnelDown, Status>>);
 type Replies = mpsc::Sender<Result<ServerMessage, Status>>;
 
 #[derive(Clone)]
-struct Door {
+struct FakeService {
     down: Arc<Mutex<Option<Replies>>>,
-    told: watch::Sender<Told>,
+    reports: watch::Sender<Reports>,
     tunnels: mpsc::Sender<Ends>,
     opened: Arc<tokio::sync::Mutex<mpsc::Receiver<Ends>>>,
     cluster_id: String,
@@ -90,16 +90,16 @@ impl FakeServer {
     /// A server on this socket, with this cluster id.
     pub(crate) fn listen_as(socket: &Path, cluster_id: &str) -> Self {
         let listener = UnixListener::bind(socket).unwrap();
-        let door = Door {
+        let service = FakeService {
             cluster_id: cluster_id.to_owned(),
-            ..Door::new(None)
+            ..FakeService::new(None)
         };
-        let service = NodeServer::new(door.clone());
-        let tokens = PodTokensServer::new(door.clone());
+        let nodes = NodeServer::new(service.clone());
+        let tokens = PodTokensServer::new(service.clone());
         let task = tokio::spawn(async move {
             let incoming = UnixListenerStream::new(listener);
             tonic::transport::Server::builder()
-                .add_service(service)
+                .add_service(nodes)
                 .add_service(tokens)
                 .serve_with_incoming(incoming)
                 .await
@@ -107,7 +107,7 @@ impl FakeServer {
         });
         Self {
             address: String::new(),
-            door,
+            service,
             task,
         }
     }
@@ -121,11 +121,15 @@ impl FakeServer {
     pub(crate) async fn listen_tls_at(cluster: &Arc<FakeCluster>, address: &str) -> Self {
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let door = Door::new(Some(Arc::clone(cluster)));
-        let routes =
-            Routes::new(NodeServer::new(door.clone())).add_service(JoinServer::from_arc(Arc::clone(cluster)));
+        let service = FakeService::new(Some(Arc::clone(cluster)));
+        let routes = Routes::new(NodeServer::new(service.clone()))
+            .add_service(JoinServer::from_arc(Arc::clone(cluster)));
         let task = tokio::spawn(super::cluster::serve(listener, cluster.server_tls(), routes));
-        Self { address, door, task }
+        Self {
+            address,
+            service,
+            task,
+        }
     }
 
     /// Refuses sessions with this error from now on.
@@ -135,7 +139,7 @@ impl FakeServer {
             message: message.to_owned(),
             ..ErrorDetail::default()
         };
-        *self.door.refusal.locked() = Some(skep_grpc::status::with_detail(code, detail));
+        *self.service.refusal.locked() = Some(skep_grpc::status::with_detail(code, detail));
     }
 
     /// Stops the server, which frees its port.
@@ -147,25 +151,25 @@ impl FakeServer {
 
     /// Sends another welcome: the servers or the CAs have changed.
     pub(crate) async fn welcome_again(&self) {
-        self.send(Down::Welcome(self.door.welcome())).await;
+        self.send(Down::Welcome(self.service.welcome())).await;
     }
 
     /// Sends a welcome with these CAs.
     pub(crate) async fn announce_cas(&self, pem: &str) {
         self.send(Down::Welcome(Welcome {
             ca_bundle_pem: pem.to_owned(),
-            ..self.door.welcome()
+            ..self.service.welcome()
         }))
         .await;
     }
 
     /// Waits until the reports satisfy a condition.
-    pub(crate) async fn until(&self, what: &str, wanted: impl Fn(&Told) -> bool) -> Told {
-        let mut told = self.door.told.subscribe();
-        let found = tokio::time::timeout(WAIT_TIMEOUT, told.wait_for(|told| wanted(told))).await;
+    pub(crate) async fn until(&self, what: &str, wanted: impl Fn(&Reports) -> bool) -> Reports {
+        let mut reports = self.service.reports.subscribe();
+        let found = tokio::time::timeout(WAIT_TIMEOUT, reports.wait_for(|reports| wanted(reports))).await;
         match found {
             Ok(found) => found.unwrap().clone(),
-            Err(_) => panic!("it never came that {what}: {:#?}", self.door.told.borrow()),
+            Err(_) => panic!("it never came that {what}: {:#?}", self.service.reports.borrow()),
         }
     }
 
@@ -176,12 +180,15 @@ impl FakeServer {
         what: &str,
         wanted: impl Fn(&PodStatus) -> bool,
     ) -> PodStatus {
-        let told = self
-            .until(what, |told| {
-                told.pods.get(uid).is_some_and(|report| wanted(&status(report)))
+        let reports = self
+            .until(what, |reports| {
+                reports
+                    .pods
+                    .get(uid)
+                    .is_some_and(|report| wanted(&status(report)))
             })
             .await;
-        status(&told.pods[uid])
+        status(&reports.pods[uid])
     }
 
     /// Sends a snapshot of all assignments.
@@ -221,7 +228,7 @@ impl FakeServer {
     /// Requests a tunnel, and returns its ends once the agent has opened it.
     pub(crate) async fn tunnel(&self, open: OpenTunnel) -> Ends {
         self.send(Down::OpenTunnel(open)).await;
-        let mut opened = self.door.opened.lock().await;
+        let mut opened = self.service.opened.lock().await;
         tokio::time::timeout(WAIT_TIMEOUT, opened.recv())
             .await
             .expect("a tunnel")
@@ -252,7 +259,7 @@ impl FakeServer {
     }
 
     async fn send(&self, message: Down) {
-        let down = self.door.down.locked().clone().expect("a session");
+        let down = self.service.down.locked().clone().expect("a session");
         down.send(Ok(ServerMessage {
             message: Some(message),
         }))
@@ -264,7 +271,7 @@ impl FakeServer {
 impl Drop for FakeServer {
     fn drop(&mut self) {
         self.task.abort();
-        self.door.down.locked().take();
+        self.service.down.locked().take();
     }
 }
 
@@ -274,12 +281,12 @@ pub(crate) fn status(report: &PodReport) -> PodStatus {
     serde_json::from_value(convert::value_from_struct(document)).unwrap()
 }
 
-impl Door {
+impl FakeService {
     fn new(cluster: Option<Arc<FakeCluster>>) -> Self {
         let (tunnels, opened) = mpsc::channel(8);
         Self {
             down: Arc::default(),
-            told: watch::channel(Told::default()).0,
+            reports: watch::channel(Reports::default()).0,
             tunnels,
             opened: Arc::new(tokio::sync::Mutex::new(opened)),
             cluster_id: CLUSTER.to_owned(),
@@ -299,25 +306,22 @@ impl Door {
         }
     }
 
-    fn take_in(&self, message: Up) {
-        self.told.send_modify(|told| match message {
+    fn record(&self, message: Up) {
+        self.reports.send_modify(|reports| match message {
             Up::Hello(hello) => {
-                told.sessions += 1;
-                told.node = hello.node.map(node);
+                reports.sessions += 1;
+                reports.node = hello.node.map(node);
             }
-            Up::Node(document) => told.node = Some(node(document)),
-            Up::Pods(reports) => {
-                told.pod_messages += 1;
-                told.pods.extend(
-                    reports
-                        .pods
-                        .into_iter()
-                        .map(|report| (report.uid.clone(), report)),
-                );
+            Up::Node(document) => reports.node = Some(node(document)),
+            Up::Pods(batch) => {
+                reports.pod_messages += 1;
+                reports
+                    .pods
+                    .extend(batch.pods.into_iter().map(|report| (report.uid.clone(), report)));
             }
-            Up::Events(reports) => told.events.extend(reports.events),
-            Up::Heartbeat(_) => told.heartbeats += 1,
-            Up::NetworkApplied(applied) => told.network_applied = applied.revision,
+            Up::Events(batch) => reports.events.extend(batch.events),
+            Up::Heartbeat(_) => reports.heartbeats += 1,
+            Up::NetworkApplied(applied) => reports.network_applied = applied.revision,
             Up::IngressTraffic(_) | Up::Volume(_) | Up::Usage(_) => {}
         });
     }
@@ -331,7 +335,7 @@ fn node(document: skep_api::Struct) -> skep_api::Node {
 }
 
 #[tonic::async_trait]
-impl Node for Door {
+impl Node for FakeService {
     type SessionStream = ReceiverStream<Result<ServerMessage, Status>>;
     type TunnelStream = BoxStream<'static, Result<TunnelDown, Status>>;
     type ApiConnectionStream = Streaming<ApiChunk>;
@@ -360,10 +364,10 @@ impl Node for Door {
             return Err(Status::unauthenticated("show a certificate"));
         }
         if let Some(refusal) = self.refusal.locked().clone() {
-            self.told.send_modify(|told| told.refused += 1);
+            self.reports.send_modify(|reports| reports.refused += 1);
             return Err(refusal);
         }
-        self.told.send_modify(|told| told.identity = identity);
+        self.reports.send_modify(|reports| reports.identity = identity);
         let mut up = request.into_inner();
         let (down, messages) = mpsc::channel(16);
         let welcome = ServerMessage {
@@ -371,13 +375,13 @@ impl Node for Door {
         };
         down.send(Ok(welcome)).await.unwrap();
         *self.down.locked() = Some(down);
-        let door = self.clone();
+        let service = self.clone();
         tokio::spawn(async move {
             while let Ok(Some(AgentMessage {
                 message: Some(message),
             })) = up.message().await
             {
-                door.take_in(message);
+                service.record(message);
             }
         });
         Ok(Response::new(ReceiverStream::new(messages)))
@@ -394,11 +398,11 @@ impl Node for Door {
 }
 
 #[tonic::async_trait]
-impl PodTokens for Door {
+impl PodTokens for FakeService {
     /// A token is the number of its request. The pod `unlucky` is refused at first, and its tokens last a second.
     async fn issue(&self, request: Request<PodTokenRequest>) -> Result<Response<IssuedToken>, Status> {
-        self.told.send_modify(|told| told.token_requests += 1);
-        let number = self.told.borrow().token_requests;
+        self.reports.send_modify(|reports| reports.token_requests += 1);
+        let number = self.reports.borrow().token_requests;
         let is_unlucky = request.get_ref().pod == "unlucky";
         if is_unlucky && number == 1 {
             return Err(Status::unavailable("no leader"));

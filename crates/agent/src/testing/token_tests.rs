@@ -45,8 +45,9 @@ async fn a_refusal_is_retried_and_tokens_rotate_without_a_restart() {
     let calls = scene.runtime.calls();
     scene
         .server
-        .until("an event says why", |told| {
-            told.events
+        .until("an event says why", |reports| {
+            reports
+                .events
                 .iter()
                 .any(|event| event.message.ends_with("no leader"))
         })
@@ -71,7 +72,7 @@ async fn cut_off_pods_start_with_their_old_token_or_none_and_get_one_later() {
 }
 
 #[tokio::test]
-async fn the_volume_from_admission_takes_the_place_of_the_agents_directory() {
+async fn the_volume_from_admission_replaces_the_agents_directory() {
     let mut pod = scene::pod("web");
     pod.spec.service_account_name = "default".to_owned();
     let sources = json!([

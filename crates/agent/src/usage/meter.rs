@@ -73,10 +73,10 @@ impl<'a> Meter<'a> {
             readings
         })
         .await;
-        timeout(ENGINE_TIMEOUT, self.ask_engine()).await.ok();
+        timeout(ENGINE_TIMEOUT, self.query_engine()).await.ok();
     }
 
-    async fn ask_engine(&mut self) {
+    async fn query_engine(&mut self) {
         for tracked in self.readings.containers.values_mut() {
             let Some(partial) = tracked.incomplete else {
                 continue;

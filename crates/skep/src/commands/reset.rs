@@ -11,7 +11,7 @@ use std::{
 use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
-use skep_agent::reset::{Elsewhere, Found, Reset};
+use skep_agent::reset::{Elsewhere, Footprint, Reset};
 use skep_agent_docker::Docker;
 use skep_agent_runtime::Runtime;
 use skep_cli::output;
@@ -59,7 +59,7 @@ pub(crate) async fn run(args: ResetArgs, ctx: &Context) -> anyhow::Result<ExitCo
     if !args.force {
         refuse_server(&args.data_dir)?;
     }
-    let found = reset.look().await?;
+    let found = reset.scan().await?;
     let contexts = context::without(&ctx.config(), &args.data_dir);
     let names = contexts.as_ref().map_or(&[][..], |(names, _)| names.as_slice());
     output::write(&listed(&found, &args.data_dir, names))?;
@@ -112,7 +112,7 @@ fn refuse_server(data_dir: &Path) -> anyhow::Result<()> {
 }
 
 /// The list of findings, for confirmation.
-fn listed(found: &Found, data_dir: &Path, contexts: &[String]) -> String {
+fn listed(found: &Footprint, data_dir: &Path, contexts: &[String]) -> String {
     let mut table = Table::new(["", "", ""]);
     table.show_headers = false;
     let mut row =
@@ -163,7 +163,7 @@ fn listed(found: &Found, data_dir: &Path, contexts: &[String]) -> String {
     for other in &found.elsewhere {
         text += &format!("Stays: {}\n", elsewhere(other));
     }
-    for path in &found.strangers {
+    for path in &found.foreign_files {
         text += &format!(
             "Stays, as it is not skep's or mounted by somebody else: {}\n",
             path.display()
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn what_goes_and_what_stays_is_told_apart() {
-        let found = Found {
+        let found = Footprint {
             containers: vec![Container::default(); 3],
             networks: vec!["skep-a-12345678".into()],
             elsewhere: vec![
@@ -243,8 +243,8 @@ mod tests {
                 path: "/data/agent/pods".into(),
                 bytes: 3 << 20,
             }],
-            strangers: vec!["/data/notes".into()],
-            ..Found::default()
+            foreign_files: vec!["/data/notes".into()],
+            ..Footprint::default()
         };
         expect![[r#"
             skep on this machine, in /data:
@@ -260,7 +260,7 @@ mod tests {
         expect![[r#"
             There is nothing of a skep in /data on this machine.
         "#]]
-        .assert_eq(&listed(&Found::default(), Path::new("/data"), &[]));
+        .assert_eq(&listed(&Footprint::default(), Path::new("/data"), &[]));
     }
 
     #[test]

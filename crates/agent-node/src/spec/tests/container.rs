@@ -176,7 +176,7 @@ fn only_pods_of_several_containers_have_a_holder() {
 }
 
 #[test]
-fn what_init_containers_do_to_the_network_is_there_for_the_container() {
+fn network_changes_of_init_containers_persist_for_the_container() {
     let with = |context: serde_json::Value, host_network| {
         let mut pod = pod_of(json!({}));
         pod.spec.init_containers = pod_of(json!({ "securityContext": context }))

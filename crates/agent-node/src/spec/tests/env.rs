@@ -179,7 +179,7 @@ fn resources_are_counted_in_units_of_the_divisor_and_rounded_up() {
 }
 
 #[test]
-fn what_is_missing_is_named_as_kubernetes_names_it() {
+fn a_missing_source_is_named_as_kubernetes_names_it() {
     let cases = [
         (
             json!({ "configMapKeyRef": { "name": "none", "key": "k" } }),
@@ -233,7 +233,7 @@ fn what_is_missing_is_named_as_kubernetes_names_it() {
 }
 
 #[test]
-fn what_is_optional_may_be_missing() {
+fn an_optional_source_may_be_missing() {
     for source in [
         json!({ "configMapKeyRef": { "name": "none", "key": "k", "optional": true } }),
         json!({ "configMapKeyRef": { "name": "settings", "key": "k", "optional": true } }),

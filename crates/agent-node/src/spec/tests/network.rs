@@ -87,7 +87,7 @@ fn containers_wait_for_their_holder() {
 }
 
 #[test]
-fn processes_are_shared_only_where_the_pod_says_so() {
+fn processes_are_shared_only_if_the_pod_requests_it() {
     let spec = build(&two(json!({})), |inputs| Inputs {
         holder: Some("4f3c"),
         ..inputs
@@ -202,7 +202,7 @@ fn kernel_settings_of_the_node_are_refused() {
 }
 
 #[test]
-fn behind_systemd_resolved_the_servers_are_those_that_it_asks() {
+fn behind_systemd_resolved_the_servers_are_its_upstreams() {
     let servers = |resolv_conf: &'static str, resolved: Option<&'static str>| {
         let read = |path: &str| match path {
             "/etc/resolv.conf" => Some(resolv_conf.to_owned()),
@@ -219,7 +219,7 @@ fn behind_systemd_resolved_the_servers_are_those_that_it_asks() {
 }
 
 #[test]
-fn names_are_looked_up_where_policy_and_configuration_say() {
+fn name_servers_follow_dns_policy_and_dns_config() {
     let node = Dns::parse(
         "# made\nnameserver 192.0.2.53\nnameserver 127.0.0.53\nsearch lan home\noptions ndots:1 rotate\n",
     );

@@ -71,7 +71,7 @@ fn holders_and_pods_on_the_nodes_network_need_no_gate() {
 }
 
 #[test]
-fn the_engine_writes_where_names_are_looked_up_and_the_pods_own() {
+fn the_engine_writes_the_dns_configuration_and_the_pods_name() {
     let of = |pod: &skep_api::Pod, conf: &str| {
         let spec = build(pod, &ImageInfo::default(), conf, false).expect("a spec");
         let (servers, searches, options) = spec.dns;

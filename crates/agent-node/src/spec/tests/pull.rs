@@ -20,7 +20,7 @@ fn user(name: &str) -> Value {
 }
 
 /// `user@server` of the first to try, or nothing.
-fn who(secrets: &[Arc<Secret>], image: &str) -> String {
+fn first_login(secrets: &[Arc<Secret>], image: &str) -> String {
     let found = pull_credentials(secrets, image);
     found
         .first()
@@ -33,13 +33,16 @@ fn the_registrys_own_user_pulls() {
     let secrets = [secret(
         json!({ "registry.internal": user("a"), "registry.internal:5000": user("b") }),
     )];
-    assert_eq!(who(&secrets, "registry.internal/web:v1"), "a@registry.internal");
     assert_eq!(
-        who(&secrets, "registry.internal:5000/team/web@sha256:00"),
+        first_login(&secrets, "registry.internal/web:v1"),
+        "a@registry.internal"
+    );
+    assert_eq!(
+        first_login(&secrets, "registry.internal:5000/team/web@sha256:00"),
         "b@registry.internal:5000"
     );
-    assert_eq!(who(&secrets, "other.internal/web:v1"), "");
-    assert_eq!(who(&secrets, "web:v1"), "");
+    assert_eq!(first_login(&secrets, "other.internal/web:v1"), "");
+    assert_eq!(first_login(&secrets, "web:v1"), "");
 }
 
 #[test]
@@ -53,9 +56,9 @@ fn images_without_a_host_come_from_the_default_registry() {
     ] {
         let secrets = [secret(json!({ key: user("hub") }))];
         for image in ["web", "web:v1", "team/web:v1", "docker.io/team/web"] {
-            assert_eq!(who(&secrets, image), hub, "{image} by {key}");
+            assert_eq!(first_login(&secrets, image), hub, "{image} by {key}");
         }
-        assert_eq!(who(&secrets, "localhost/web"), "");
+        assert_eq!(first_login(&secrets, "localhost/web"), "");
     }
 }
 
@@ -65,18 +68,24 @@ fn the_longer_path_wins_and_then_the_earlier_secret() {
         secret(json!({ "r.io": user("any"), "https://r.io/team": user("team") })),
         secret(json!({ "r.io/team": user("late") })),
     ];
-    assert_eq!(who(&secrets, "r.io/team/web"), "team@r.io");
-    assert_eq!(who(&secrets, "r.io/teammates/web"), "any@r.io");
+    assert_eq!(first_login(&secrets, "r.io/team/web"), "team@r.io");
+    assert_eq!(first_login(&secrets, "r.io/teammates/web"), "any@r.io");
 }
 
 #[test]
 fn a_star_stands_for_one_part_of_the_host() {
     let secrets = [secret(json!({ "*.internal": user("a") }))];
-    assert_eq!(who(&secrets, "registry.internal/web"), "a@registry.internal");
-    assert_eq!(who(&secrets, "deep.registry.internal/web"), "");
+    assert_eq!(
+        first_login(&secrets, "registry.internal/web"),
+        "a@registry.internal"
+    );
+    assert_eq!(first_login(&secrets, "deep.registry.internal/web"), "");
     let secrets = [secret(json!({ "app*.example.c?m": user("a") }))];
-    assert_eq!(who(&secrets, "app-3.example.com/web"), "a@app-3.example.com");
-    assert_eq!(who(&secrets, "web.example.com/web"), "");
+    assert_eq!(
+        first_login(&secrets, "app-3.example.com/web"),
+        "a@app-3.example.com"
+    );
+    assert_eq!(first_login(&secrets, "web.example.com/web"), "");
 }
 
 #[test]
@@ -117,5 +126,5 @@ fn secrets_of_other_types_and_broken_ones_are_passed_over() {
         Arc::new(broken),
         secret(json!({ "r.io": user("b") })),
     ];
-    assert_eq!(who(&secrets, "r.io/web"), "b@r.io");
+    assert_eq!(first_login(&secrets, "r.io/web"), "b@r.io");
 }

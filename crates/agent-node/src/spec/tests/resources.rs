@@ -49,7 +49,7 @@ fn memory_becomes_a_bound() {
 }
 
 #[test]
-fn what_is_stated_for_the_pod_holds_for_its_container() {
+fn a_pod_level_setting_holds_for_its_container() {
     let mut pod = pod_of(json!({ "resources": { "requests": { "cpu": "250m" } } }));
     pod.spec.resources = serde_json::from_value(json!({
         "requests": { "cpu": "1" }, "limits": { "cpu": "2", "memory": "1Gi" },
@@ -63,7 +63,7 @@ fn what_is_stated_for_the_pod_holds_for_its_container() {
 }
 
 #[test]
-fn service_is_as_good_as_what_is_asked_for() {
+fn the_qos_class_follows_requests_and_limits() {
     let class = |resources: Value| qos_class(&pod_of(json!({ "resources": resources })));
     assert_eq!(class(json!({})), BestEffort);
     assert_eq!(class(json!({ "requests": { "cpu": "0" } })), BestEffort);
@@ -88,7 +88,7 @@ fn service_is_as_good_as_what_is_asked_for() {
 }
 
 #[test]
-fn who_asks_for_more_memory_is_killed_later() {
+fn a_container_that_requests_more_memory_is_killed_later() {
     let score = |resources: Value| {
         let pod = pod_of(json!({ "resources": resources }));
         oom_score_adj(&pod, &pod.spec.containers[0], 8 * GIB)

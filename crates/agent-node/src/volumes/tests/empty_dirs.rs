@@ -18,7 +18,7 @@ fn a_directory_on_disk_is_for_everyone_and_keeps_what_is_in_it() {
 }
 
 #[test]
-fn what_containers_did_to_their_directory_stays() {
+fn changes_of_containers_to_their_directory_stay() {
     use std::os::unix::fs::PermissionsExt;
     let node = Node::with(json!({ "emptyDir": {} }));
     let path = node.path();

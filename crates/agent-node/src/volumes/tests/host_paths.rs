@@ -20,10 +20,10 @@ fn check(path: &Path, r#type: &str) -> Result<(), String> {
 
 #[test]
 fn each_type_takes_what_it_is_and_refuses_all_else() {
-    let place = tempfile::tempdir().expect("a directory");
-    let dir = place.path().join("dir");
-    let file = place.path().join("file");
-    let socket = place.path().join("socket");
+    let parent = tempfile::tempdir().expect("a directory");
+    let dir = parent.path().join("dir");
+    let file = parent.path().join("file");
+    let socket = parent.path().join("socket");
     fs::create_dir(&dir).expect("a directory");
     fs::write(&file, "").expect("a file");
     let _listener = UnixListener::bind(&socket).expect("a socket");
@@ -60,9 +60,9 @@ fn each_type_takes_what_it_is_and_refuses_all_else() {
 }
 
 #[test]
-fn what_may_be_made_is_made_and_the_rest_is_missed() {
-    let place = tempfile::tempdir().expect("a directory");
-    let at = |name: &str| place.path().join(name);
+fn only_or_create_types_create_a_missing_path() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let at = |name: &str| parent.path().join(name);
     check(&at("a/b"), "DirectoryOrCreate").expect("it is made");
     check(&at("c"), "FileOrCreate").expect("it is made");
     check(&at("d/e"), "").expect("it is made");

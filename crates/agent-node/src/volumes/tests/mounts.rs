@@ -27,7 +27,7 @@ fn empty_dir(mount: Value) -> Node {
 }
 
 #[test]
-fn a_mount_says_where_and_how() {
+fn a_mount_has_its_path_and_options() {
     let node = empty_dir(json!({ "readOnly": true, "mountPropagation": "HostToContainer" }));
     let path = node.path();
     let mounts = node.mounts().expect("mounts");
@@ -50,7 +50,7 @@ fn a_mount_says_where_and_how() {
 }
 
 #[test]
-fn files_from_documents_are_read_only_whatever_the_mount_says() {
+fn files_from_documents_are_read_only_whatever_the_mount_requests() {
     let node = mounting(
         json!({ "configMap": { "name": "settings" } }),
         json!({ "readOnly": false }),
@@ -138,7 +138,7 @@ fn a_symlink_does_not_lead_out_of_its_volume() {
 }
 
 #[test]
-fn a_symlink_within_a_volume_leads_where_it_says() {
+fn a_symlink_within_a_volume_is_followed() {
     let node = empty_dir(json!({ "subPath": "current/note" }));
     let path = node.path();
     fs::create_dir(path.join("v1")).expect("a directory");
@@ -195,7 +195,7 @@ fn mount_memory(path: &Path) {
 }
 
 #[test]
-fn what_the_node_mounts_below_a_part_that_goes_both_ways_stays_mounted() {
+fn a_host_mount_below_a_bidirectional_sub_path_stays_mounted() {
     let disk = Disk::new();
     let node = mounting(
         json!({ "hostPath": { "path": disk.0.path() } }),
@@ -216,7 +216,7 @@ fn what_the_node_mounts_below_a_part_that_goes_both_ways_stays_mounted() {
 }
 
 #[test]
-fn each_run_has_a_file_for_its_last_words() {
+fn each_run_has_a_file_for_its_termination_message() {
     let node = empty_dir(json!({}));
     let container = &node.pod.spec.containers[0];
     let file = |attempt| {

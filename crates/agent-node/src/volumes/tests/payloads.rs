@@ -178,7 +178,7 @@ fn several_sources_share_a_directory() {
 }
 
 #[test]
-fn what_is_missing_is_named_as_kubernetes_names_it() {
+fn a_missing_source_is_named_as_kubernetes_names_it() {
     let refusal = |source| {
         let mut node = Node::with(source);
         node.config_map("settings", json!({}));
@@ -205,7 +205,7 @@ fn what_is_missing_is_named_as_kubernetes_names_it() {
 }
 
 #[test]
-fn what_is_optional_may_be_missing_and_come_later() {
+fn an_optional_source_may_be_missing_and_come_later() {
     let mut node = Node::with(json!({ "configMap": { "name": "settings", "optional": true } }));
     let path = node.path();
     assert!(names(&path).is_empty());

@@ -69,8 +69,8 @@ impl Sweeper {
 async fn sweep(handles: &Handles, bytes_to_free: u64) -> Result<Swept> {
     let node = &handles.exchange;
     let store = handles.exchange.store();
-    let ask = async { Ok::<_, Error>((node.cluster()?.list().await?, node.kept().await?)) };
-    let (entries, kept) = timeout(SERVER_TIMEOUT, ask)
+    let query = async { Ok::<_, Error>((node.cluster()?.list().await?, node.kept().await?)) };
+    let (entries, kept) = timeout(SERVER_TIMEOUT, query)
         .await
         .map_err(|late| Error::Unavailable(late.to_string()))??;
     let catalog: BTreeSet<Reference> = entries

@@ -53,29 +53,29 @@ pub(crate) async fn collect(
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        let asked = tokio::select! {
+        let requested = tokio::select! {
             _ = tick.tick() => None,
-            Some(asked) = reclaims.recv() => Some(asked),
+            Some(requested) = reclaims.recv() => Some(requested),
             () = exchange.collection_requested() => {
                 sweeper.invalidate();
                 None
             }
         };
-        let swept = sweeper.run(&collector.handles, asked.is_some()).await;
+        let swept = sweeper.run(&collector.handles, requested.is_some()).await;
         let EngineState { info, away } = engine.borrow().clone();
         let Some(info) = info.filter(|_| away.is_none()) else {
             continue;
         };
-        let to_free = match (&asked, disk(info.image_directory())) {
+        let to_free = match (&requested, disk(info.image_directory())) {
             (Some(_), _) => u64::MAX,
             (None, Some(disk)) => bytes_to_free(&disk, &collector.handles.config.image_gc),
             (None, None) => continue,
         };
         let won = collector.collect(&key_of(&info), to_free).await;
         let won = won.inspect_err(|error| tracing::warn!(%error, "cannot make room on the engine's disk"));
-        if let Some(asked) = asked {
+        if let Some(requested) = requested {
             // The requester may have given up.
-            let _ = asked.send(swept + won.unwrap_or(0));
+            let _ = requested.send(swept + won.unwrap_or(0));
         }
     }
 }
@@ -93,7 +93,7 @@ impl Collector {
         let images = handles.runtime.images().await?;
         let mut used = self.in_use.borrow().clone();
         let now = clock::now();
-        self.uses.see(&images, &used, now);
+        self.uses.observe(&images, &used, now);
         let pulled = Arc::clone(&handles.images.pulled);
         let engine = engine.to_owned();
         let mut ours = blocking(move || {

@@ -58,7 +58,7 @@ pub(super) struct Uses {
 
 impl Uses {
     /// Updates the records from the current images and uses.
-    pub(super) fn see(&mut self, images: &[ImageInfo], used: &BTreeSet<String>, now: Time) {
+    pub(super) fn observe(&mut self, images: &[ImageInfo], used: &BTreeSet<String>, now: Time) {
         let ids: BTreeSet<&str> = images.iter().map(|image| image.id.as_str()).collect();
         self.known.retain(|id, _| ids.contains(id.as_str()));
         // Images from before the agent's start may be of any age.
@@ -161,8 +161,8 @@ mod tests {
         ];
         let used = BTreeSet::from(["web:v1".to_owned(), "db".to_owned()]);
         let mut uses = Uses::default();
-        uses.see(&[], &used, at(0));
-        uses.see(&images, &used, at(0));
+        uses.observe(&[], &used, at(0));
+        uses.observe(&images, &used, at(0));
         let free = uses.candidates(&images, &used, &ImageGcThresholds::default(), at(120));
         assert_eq!(
             free.iter().map(|c| c.id.as_str()).collect::<Vec<_>>(),
@@ -176,11 +176,11 @@ mod tests {
     }
 
     #[test]
-    fn what_was_there_before_the_agent_may_go_at_once() {
+    fn an_image_older_than_the_agent_may_go_at_once() {
         let images = [image("sha256:1", "old:v1", 1)];
         let used = BTreeSet::new();
         let mut uses = Uses::default();
-        uses.see(&images, &used, at(1000));
+        uses.observe(&images, &used, at(1000));
         let free = uses.candidates(&images, &used, &ImageGcThresholds::default(), at(1000));
         assert_eq!(free.len(), 1);
     }

@@ -45,7 +45,7 @@ impl Pulled {
     }
 
     /// Records that an image was pulled under this name. An image that the engine had before belongs to somebody else.
-    pub(crate) fn note(&self, engine: &str, id: &str, name: &str, had: &BTreeSet<String>) {
+    pub(crate) fn record_pull(&self, engine: &str, id: &str, name: &str, had: &BTreeSet<String>) {
         self.change(|record| {
             let images = record.entry(engine.to_owned()).or_default();
             if had.contains(id) && !images.contains_key(id) {
@@ -152,7 +152,7 @@ mod tests {
             ("old", "web:v3"),
             ("moved", "web"),
         ] {
-            pulled.note("e1", id, name, &had);
+            pulled.record_pull("e1", id, name, &had);
         }
         let images = [
             image("new", &["web:latest", "web@sha256:1"]),
@@ -176,7 +176,7 @@ mod tests {
         fs::write(dir.path().join("pulled-images.json"), "{").unwrap();
         let pulled = Pulled::new(dir.path());
         assert_eq!(ours(&pulled, "e1", &[image("new", &["web:v1"])]), "");
-        pulled.note("e1", "new", "web:v1", &BTreeSet::new());
+        pulled.record_pull("e1", "new", "web:v1", &BTreeSet::new());
         assert_eq!(ours(&pulled, "e1", &[image("new", &["web:v1"])]), "new");
     }
 }

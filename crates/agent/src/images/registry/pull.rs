@@ -6,7 +6,7 @@ use skep_image_registry::{Auth, Error, Manifest, Platform, Reference, Sink, Sour
 
 use super::{
     Registry, auth,
-    resolver::{Found, Lookup, Origin, Resolver},
+    resolver::{Lookup, Origin, ResolvedImage, Resolver},
 };
 
 const PARALLEL_BLOBS: usize = 3;
@@ -163,7 +163,7 @@ impl Pull<'_> {
         }
     }
 
-    async fn install(&self, found: &Found) -> Result<(), RuntimeError> {
+    async fn install(&self, found: &ResolvedImage) -> Result<(), RuntimeError> {
         let node = &self.registry.node;
         let origin = self
             .resolver
@@ -196,7 +196,7 @@ impl Pull<'_> {
         Ok(())
     }
 
-    async fn select(&self, source: &dyn Source, found: &Found) -> Result<Manifest, Error> {
+    async fn select(&self, source: &dyn Source, found: &ResolvedImage) -> Result<Manifest, Error> {
         platform_manifest(source, &self.image, &found.root, &Platform::host()).await
     }
 

@@ -26,7 +26,7 @@ pub(super) struct Resolver {
 }
 
 /// A resolved name.
-pub(super) struct Found {
+pub(super) struct ResolvedImage {
     pub(super) root: Manifest,
     pub(super) origin: Origin,
 }
@@ -42,7 +42,7 @@ pub(super) enum Origin {
 
 /// The answer of the cluster.
 pub(super) enum Lookup {
-    Found(Box<Found>),
+    Found(Box<ResolvedImage>),
     Absent,
     /// No server answers, and the name is not cached.
     Unknown(Error),
@@ -78,18 +78,18 @@ impl Resolver {
             return Ok(Lookup::Absent);
         };
         let root = fetch_manifest(&self.node, &image.at(digest)).await?;
-        Ok(Lookup::Found(Box::new(Found { root, origin })))
+        Ok(Lookup::Found(Box::new(ResolvedImage { root, origin })))
     }
 
     /// Queries the image's registry; the cache stands in if that is unreachable, or the cluster is offline.
-    pub(super) async fn outside(&self, image: &Reference) -> Result<Found> {
+    pub(super) async fn outside(&self, image: &Reference) -> Result<ResolvedImage> {
         let Some(remote) = self.upstream() else {
             return self.cached(image).await.ok_or_else(|| not_in_cluster(image));
         };
         match fetch_manifest(remote, image).await {
             Ok(root) => {
                 self.node.store().put_manifest(image, &root).await?;
-                Ok(Found {
+                Ok(ResolvedImage {
                     root,
                     origin: Origin::Registry,
                 })
@@ -103,7 +103,7 @@ impl Resolver {
     }
 
     /// Reports an image from outside to the catalog.
-    pub(super) async fn record(&self, image: &Reference, found: &Found) {
+    pub(super) async fn record(&self, image: &Reference, found: &ResolvedImage) {
         if found.origin == Origin::Registry
             && attached_to(image).is_none()
             && let Err(error) = self.node.record(&image.key(), found.root.digest).await
@@ -113,7 +113,7 @@ impl Resolver {
     }
 
     /// Caches the name of a public image.
-    pub(super) async fn remember(&self, image: &Reference, found: &Found) -> Result<()> {
+    pub(super) async fn remember(&self, image: &Reference, found: &ResolvedImage) -> Result<()> {
         if found.origin == Origin::Registry && self.remote.has_sent_credentials() {
             return self.forget(image).await;
         }
@@ -130,7 +130,7 @@ impl Resolver {
     }
 
     /// A digest counts if it belongs to a cached name of the same repository.
-    async fn cached(&self, image: &Reference) -> Option<Found> {
+    async fn cached(&self, image: &Reference) -> Option<ResolvedImage> {
         let store = self.node.store();
         if let Some(digest) = image.digest() {
             let mut names = store.names().ok()?;
@@ -141,7 +141,7 @@ impl Resolver {
                 .ok()?
                 .get(&digest)?;
         }
-        Some(Found {
+        Some(ResolvedImage {
             root: store.manifest(image).await.ok()?,
             origin: Origin::Cache,
         })
@@ -191,7 +191,7 @@ impl Source for Resolver {
             referrers => Manifest::index(&referrers?)?,
         };
         self.node.store().put_manifest(&name, &root).await?;
-        let found = Found {
+        let found = ResolvedImage {
             root,
             origin: Origin::Registry,
         };

@@ -34,16 +34,16 @@ pub(super) struct Changes {
 #[derive(Debug, PartialEq)]
 pub(super) enum Wanted {
     /// Nothing is new.
-    AsBefore,
+    Unchanged,
     /// There is nothing to serve.
     NoProxy,
     /// Send this update to the proxy.
-    Told(News),
+    Update(ProxyUpdate),
 }
 
 /// The updates to send to the proxy.
 #[derive(Debug, PartialEq)]
-pub(super) struct News {
+pub(super) struct ProxyUpdate {
     /// True where this is all there is.
     is_snapshot: bool,
     revision: u64,
@@ -59,11 +59,11 @@ impl Changes {
     }
 
     /// True while the proxy has a pending update.
-    pub(super) fn has_news(&self) -> bool {
+    pub(super) fn has_update(&self) -> bool {
         self.needs_resync || !self.objects.is_empty()
     }
 
-    pub(super) fn note(&mut self, kind: Kind, key: impl FnOnce() -> ObjectKey, object: Option<&Object>) {
+    pub(super) fn record(&mut self, kind: Kind, key: impl FnOnce() -> ObjectKey, object: Option<&Object>) {
         if !is_for_proxy(kind) {
             return;
         }
@@ -87,7 +87,7 @@ impl Ingress {
     pub(super) fn wanted(&self, facts: &Facts) -> Wanted {
         let mut changes = self.changes();
         if !facts.is_complete() {
-            return Wanted::AsBefore;
+            return Wanted::Unchanged;
         }
         let is_doubtful = std::mem::take(&mut changes.is_doubtful);
         let is_to_decide = changes.needs_resync || is_doubtful;
@@ -104,7 +104,7 @@ impl Ingress {
             let all = facts.objects().filter(|object| {
                 is_for_proxy(object.kind()) && !changes.is_other_node(object.kind(), &object.key())
             });
-            return Wanted::Told(News {
+            return Wanted::Update(ProxyUpdate {
                 is_snapshot: true,
                 revision: changes.revision,
                 objects: all
@@ -113,12 +113,12 @@ impl Ingress {
             });
         }
         if objects.is_empty() {
-            return Wanted::AsBefore;
+            return Wanted::Unchanged;
         }
         let objects = objects
             .into_iter()
             .map(|((kind, key), object)| (kind, key, object));
-        Wanted::Told(News {
+        Wanted::Update(ProxyUpdate {
             is_snapshot: false,
             revision: changes.revision,
             objects: objects.collect(),
@@ -157,7 +157,7 @@ fn has_work(facts: &Facts) -> bool {
             .any(|name| name.kind == GatewayKind::Gateway)
 }
 
-impl News {
+impl ProxyUpdate {
     /// Large ones come in parts.
     pub(super) fn messages(self) -> impl Iterator<Item = NetworkFacts> {
         let parts = self.objects.len().div_ceil(OBJECTS_MAX).max(1);
@@ -198,12 +198,12 @@ mod tests {
     }
 
     /// An agent's facts, and the pending updates of its proxy.
-    struct Site {
+    struct Fixture {
         facts: Facts,
         ingress: Ingress,
     }
 
-    impl Site {
+    impl Fixture {
         fn put(&mut self, object: &Object) {
             self.facts.set(object);
             self.ingress.put(object);
@@ -216,12 +216,12 @@ mod tests {
 
         /// Describes the next action in one line.
         fn wanted(&self) -> String {
-            let news = match self.ingress.wanted(&self.facts) {
-                Wanted::Told(news) => news,
+            let update = match self.ingress.wanted(&self.facts) {
+                Wanted::Update(update) => update,
                 other => return format!("{other:?}"),
             };
-            let first = if news.is_snapshot { "all" } else { "news" };
-            let names = news.objects.into_iter().map(|(_, key, object)| match object {
+            let first = if update.is_snapshot { "all" } else { "news" };
+            let names = update.objects.into_iter().map(|(_, key, object)| match object {
                 Some(_) => key.name,
                 None => format!("-{}", key.name),
             });
@@ -232,55 +232,55 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_is_wanted_and_told_while_there_is_something_to_serve() {
+    fn a_proxy_is_wanted_and_updated_while_there_is_something_to_serve() {
         let service = object("Service", "v1", "web");
         let other = object("Service", "v1", "db");
         let ingress = object("Ingress", "networking.k8s.io/v1", "front");
-        let mut site = Site {
+        let mut fixture = Fixture {
             facts: Facts::default(),
             ingress: Ingress::new(&AgentConfig::default()),
         };
-        site.put(&service);
-        site.put(&ingress);
-        assert_eq!(site.wanted(), "AsBefore", "the facts are not complete");
-        site.facts.begin_snapshot();
-        site.put(&service);
-        site.facts.end_snapshot();
-        site.ingress.know(3, true);
-        assert_eq!(site.wanted(), "NoProxy");
-        site.put(&other);
-        assert_eq!(site.wanted(), "AsBefore");
-        site.put(&ingress);
-        assert_eq!(site.wanted(), "all db front web");
-        site.put(&object("Namespace", "v1", "shop"));
-        assert_eq!(site.wanted(), "AsBefore");
-        site.remove(&other);
-        site.put(&service);
-        assert_eq!(site.wanted(), "news -db web");
-        site.ingress.resync();
-        assert_eq!(site.wanted(), "all front web");
-        site.remove(&ingress);
-        assert_eq!(site.wanted(), "NoProxy");
-        assert_eq!(site.wanted(), "AsBefore");
+        fixture.put(&service);
+        fixture.put(&ingress);
+        assert_eq!(fixture.wanted(), "Unchanged", "the facts are not complete");
+        fixture.facts.begin_snapshot();
+        fixture.put(&service);
+        fixture.facts.end_snapshot();
+        fixture.ingress.know(3, true);
+        assert_eq!(fixture.wanted(), "NoProxy");
+        fixture.put(&other);
+        assert_eq!(fixture.wanted(), "Unchanged");
+        fixture.put(&ingress);
+        assert_eq!(fixture.wanted(), "all db front web");
+        fixture.put(&object("Namespace", "v1", "shop"));
+        assert_eq!(fixture.wanted(), "Unchanged");
+        fixture.remove(&other);
+        fixture.put(&service);
+        assert_eq!(fixture.wanted(), "news -db web");
+        fixture.ingress.resync();
+        assert_eq!(fixture.wanted(), "all front web");
+        fixture.remove(&ingress);
+        assert_eq!(fixture.wanted(), "NoProxy");
+        assert_eq!(fixture.wanted(), "Unchanged");
     }
 
     #[test]
-    fn much_is_told_in_parts() {
-        let news = |count| News {
+    fn many_reports_are_sent_in_batches() {
+        let update = |count| ProxyUpdate {
             is_snapshot: true,
             revision: 7,
             objects: vec![(Kind::Service, ObjectKey::default(), None); count],
         };
-        let told = |count| -> Vec<_> {
-            let parts = news(count).messages();
+        let sent = |count| -> Vec<_> {
+            let parts = update(count).messages();
             parts
                 .map(|part| (part.snapshot, part.removals.len(), part.more))
                 .collect()
         };
         assert_eq!(
-            told(2500),
+            sent(2500),
             [(true, 1000, true), (false, 1000, true), (false, 500, false)]
         );
-        assert_eq!(told(0), [(true, 0, false)]);
+        assert_eq!(sent(0), [(true, 0, false)]);
     }
 }

@@ -51,12 +51,13 @@ impl Ingress {
 
     /// An object is there or has changed. To be called while the network's facts are locked, as [`Self::remove`].
     pub(crate) fn put(&self, object: &Object) {
-        self.changes().note(object.kind(), || object.key(), Some(object));
+        self.changes()
+            .record(object.kind(), || object.key(), Some(object));
     }
 
     /// An object is gone.
     pub(crate) fn remove(&self, kind: Kind, key: &ObjectKey) {
-        self.changes().note(kind, || key.clone(), None);
+        self.changes().record(kind, || key.clone(), None);
     }
 
     /// The facts are complete up to this revision. After a snapshot, everything may be different.
@@ -82,9 +83,9 @@ impl Ingress {
     /// Returns true if the status has changed.
     fn set_status(&self, status: Option<NodeIngress>) -> bool {
         let mut known = self.status.locked();
-        let is_news = *known != status;
+        let has_changed = *known != status;
         *known = status;
-        is_news
+        has_changed
     }
 
     fn changes(&self) -> MutexGuard<'_, Changes> {

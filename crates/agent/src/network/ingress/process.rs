@@ -66,7 +66,7 @@ impl Proxy {
     ///
     /// # Errors
     /// Where it has ended or does not read: it is killed then.
-    pub(super) async fn tell(&mut self, facts: &NetworkFacts) -> io::Result<()> {
+    pub(super) async fn send(&mut self, facts: &NetworkFacts) -> io::Result<()> {
         let bytes = facts.encode_to_vec();
         let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
         let writing = async {

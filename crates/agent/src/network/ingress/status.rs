@@ -9,32 +9,31 @@ use skep_api::NodeIngress;
 pub(super) struct ProxyStatus {
     http: Option<SocketAddr>,
     https: Option<SocketAddr>,
-    troubles: BTreeMap<SocketAddr, String>,
+    errors: BTreeMap<SocketAddr, String>,
 }
 
 impl ProxyStatus {
     pub(super) fn listens(&mut self, http: Option<SocketAddr>, https: Option<SocketAddr>) {
         (self.http, self.https) = (http, https);
         let served = [http, https];
-        self.troubles
-            .retain(|address, _| !served.contains(&Some(*address)));
+        self.errors.retain(|address, _| !served.contains(&Some(*address)));
     }
 
     /// Records an address that cannot be bound, and describes the error.
     pub(super) fn lacks(&mut self, address: SocketAddr, why: &str) -> String {
         let words = format!("port {}: {why}", address.port());
-        self.troubles.insert(address, words.clone());
+        self.errors.insert(address, words.clone());
         words
     }
 
     pub(super) fn node(&self) -> NodeIngress {
         let port = |address: Option<SocketAddr>| address.map_or(0, |address| address.port().into());
-        let troubles: Vec<&str> = self.troubles.values().map(String::as_str).collect();
+        let errors: Vec<&str> = self.errors.values().map(String::as_str).collect();
         NodeIngress {
             http_port: port(self.http),
             https_port: port(self.https),
             gateways: true,
-            message: troubles.join("; "),
+            message: errors.join("; "),
         }
     }
 }

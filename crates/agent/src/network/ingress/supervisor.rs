@@ -96,18 +96,18 @@ impl Supervisor {
             // The dropped proxy keeps serving until the new one takes over its sockets.
             handles.ingress.resync();
         }
-        match handles.network.look(|facts| handles.ingress.wanted(facts)) {
-            Wanted::AsBefore => {}
+        match handles.network.with_facts(|facts| handles.ingress.wanted(facts)) {
+            Wanted::Unchanged => {}
             Wanted::NoProxy => self.end(),
-            Wanted::Told(news) => {
-                for facts in news.messages() {
-                    self.tell(&facts).await;
+            Wanted::Update(update) => {
+                for facts in update.messages() {
+                    self.send(&facts).await;
                 }
             }
         }
     }
 
-    async fn tell(&mut self, facts: &NetworkFacts) {
+    async fn send(&mut self, facts: &NetworkFacts) {
         if self.proxy.is_none() && facts.snapshot {
             match Proxy::start(&self.config, self.has_ipv6, &self.handles.config.data_dir) {
                 Ok(proxy) => {
@@ -120,7 +120,7 @@ impl Supervisor {
         }
         if let Some(proxy) = &mut self.proxy {
             self.sent = facts.revision;
-            if let Err(error) = proxy.tell(facts).await {
+            if let Err(error) = proxy.send(facts).await {
                 tracing::debug!(%error, "cannot write to the ingress proxy");
             }
         }
@@ -196,8 +196,8 @@ impl Supervisor {
     fn report_applied(&self) {
         let mut changes = self.handles.ingress.changes();
         let is_behind = match self.proxy {
-            Some(_) => self.applied != self.sent || changes.has_news(),
-            None => self.pause.is_none() && changes.has_news(),
+            Some(_) => self.applied != self.sent || changes.has_update(),
+            None => self.pause.is_none() && changes.has_update(),
         };
         if !is_behind && let Some(revision) = changes.unreported.take() {
             self.handles.outbox.network_applied(revision);

@@ -99,8 +99,8 @@ impl NetworkManager {
             }
         }
         let obstacle = self.ipv6.obstacle.as_deref().unwrap_or_default();
-        let is_news = self.handles.health.set_ipv6(wanted, is_only, obstacle);
-        if is_news && wanted.is_some() && !obstacle.is_empty() {
+        let health_changed = self.handles.health.set_ipv6(wanted, is_only, obstacle);
+        if health_changed && wanted.is_some() && !obstacle.is_empty() {
             let message = format!("the node's pods have no IPv6: {obstacle}");
             tracing::warn!("{message}");
             self.handles.events.node(true, "IPv6Unavailable", message);
@@ -110,7 +110,7 @@ impl NetworkManager {
             .machine
             .address()
             .is_some_and(|address| address.is_ipv6());
-        if (is_news || is_fresh) && wanted.is_none() && lacks_ipv4 {
+        if (health_changed || is_fresh) && wanted.is_none() && lacks_ipv4 {
             let message = "the node's address is of IPv6, but its pods and Services have IPv4 only, and may not reach the outside or be \
                            reached from there: run `skep ipv6 on` or `skep ipv6 only`";
             self.handles.events.node(true, "IPv6Needed", message.to_owned());

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use skep_agent_node::{Bridge, Note};
+use skep_agent_node::{Bridge, PodEvent};
 use skep_agent_runtime::RuntimeError;
 use skep_api::IpFamily;
 use skep_net_kernel::{Error, Notice};
@@ -32,7 +32,7 @@ use super::{
     refusals::Refusals,
     timer::{Retry, Timer},
 };
-use crate::engine::leftovers::Left;
+use crate::engine::leftovers::AddressUsers;
 
 /// How often a pod that cannot be connected is tried again.
 const REPAIR_EVERY: Duration = Duration::from_secs(5);
@@ -67,8 +67,8 @@ pub(crate) struct NetworkManager {
     /// True once the other users of the block's addresses are known.
     has_checked_leftovers: bool,
     /// At most one task, so that rules and routes never wait for the engine.
-    leftovers_check: JoinSet<Result<Left, RuntimeError>>,
-    leftovers_result: Option<Result<Left, RuntimeError>>,
+    leftovers_check: JoinSet<Result<AddressUsers, RuntimeError>>,
+    leftovers_result: Option<Result<AddressUsers, RuntimeError>>,
     /// The revision of the facts, until it is reported as applied.
     unreported: Option<u64>,
     refusals: Refusals,
@@ -222,20 +222,20 @@ impl NetworkManager {
 
     /// Reports a connection that a pod's policies have refused, as an event of that pod.
     fn report_refusal(&mut self, refusal: Option<String>, interface: &str) {
-        let Some(words) = refusal.filter(|words| self.refusals.is_news(words)) else {
+        let Some(words) = refusal.filter(|words| self.refusals.should_report(words)) else {
             return;
         };
         let mut members = self.members.values();
         let Some(member) = members.find(|member| member.interface.name == interface) else {
             return;
         };
-        let note = Note {
+        let event = PodEvent {
             warning: true,
             reason: "ConnectionRefused",
             message: words,
-            ..Note::default()
+            ..PodEvent::default()
         };
-        self.handles.events.pod(&member.pod, note);
+        self.handles.events.pod(&member.pod, event);
     }
 
     fn forget_gone(&mut self) {
@@ -300,8 +300,8 @@ impl NetworkManager {
 
     /// Nothing is planned from a part of the facts.
     fn is_complete(&self) -> bool {
-        let is_being_told = self.is_in_snapshot && self.handles.link.is_up();
-        !is_being_told && self.handles.network.planner().facts().is_complete()
+        let is_receiving = self.is_in_snapshot && self.handles.link.is_up();
+        !is_receiving && self.handles.network.planner().facts().is_complete()
     }
 
     /// True while pods that the agent before connected are to be admitted again, before the first rules are set.

@@ -106,7 +106,7 @@ impl NetworkManager {
                 let handle = Arc::clone(&self.handles.leftovers);
                 let block = block.to_owned();
                 self.leftovers_check
-                    .spawn(async move { leftovers::make_way(&handle, &block).await });
+                    .spawn(async move { leftovers::clear_conflicts(&handle, &block).await });
             }
             return None;
         };

@@ -112,8 +112,11 @@ impl Wireguard {
     }
 
     fn tunnels(&self, encryption: &Encryption, has_moved_all: bool, problem: String) -> Tunnels {
-        let has =
-            |way: &Option<Generation>| way.iter().all(|generation| self.devices.contains_key(generation));
+        let has = |direction: &Option<Generation>| {
+            direction
+                .iter()
+                .all(|generation| self.devices.contains_key(generation))
+        };
         let sends = if has_moved_all && has(&encryption.wanted) {
             encryption.wanted.clone()
         } else {

@@ -115,7 +115,7 @@ impl Supervisor<'_> {
     /// Returns how the process has failed.
     async fn follow(&mut self, mut running: Running) -> String {
         let mut renewed = self.tls.changes();
-        let mut told = None;
+        let mut sent = None;
         let mut tick = interval(STANDING_EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let how = loop {
@@ -128,7 +128,7 @@ impl Supervisor<'_> {
                 () = renewed.changed() => self.credentials().iter().for_each(|order| self.netd.send(order)),
                 _ = tick.tick() => {
                     let standing = self.standing();
-                    if told.replace(standing) != Some(standing) {
+                    if sent.replace(standing) != Some(standing) {
                         self.netd.send(&Order::Standing(standing));
                     }
                 }
@@ -233,7 +233,7 @@ impl Supervisor<'_> {
                 None => return,
             },
         };
-        if kind == "Service" || self.warnings.is_news(&format!("{uid} {message}")) {
+        if kind == "Service" || self.warnings.should_report(&format!("{uid} {message}")) {
             self.handles.outbox.event(EventReport {
                 kind: kind.to_owned(),
                 namespace,

@@ -53,7 +53,7 @@ async fn start(target: &Target, command: &[String]) -> Result<Exec, CheckError> 
     let started = target.runtime.exec(&target.id, &spec).await;
     started.map_err(|error| match error {
         RuntimeError::Invalid(words) => CheckError::Failed(words),
-        other => unasked(&other),
+        other => not_run(&other),
     })
 }
 
@@ -66,14 +66,14 @@ async fn end(exec: Exec) -> Result<(), CheckError> {
     drop(input);
     let mut output = Vec::new();
     while let Some(chunk) = chunks.next().await {
-        let (Output::Stdout(bytes) | Output::Stderr(bytes)) = chunk.map_err(|error| unasked(&error))?;
-        let room = OUTPUT_MAX.saturating_sub(output.len());
-        output.extend_from_slice(&bytes[..bytes.len().min(room)]);
+        let (Output::Stdout(bytes) | Output::Stderr(bytes)) = chunk.map_err(|error| not_run(&error))?;
+        let remaining = OUTPUT_MAX.saturating_sub(output.len());
+        output.extend_from_slice(&bytes[..bytes.len().min(remaining)]);
     }
     let code = exit_code
         .await
         .map_err(|_| CheckError::NotRun("the engine did not say how the command ended".to_owned()))?;
-    match code.map_err(|error| unasked(&error))? {
+    match code.map_err(|error| not_run(&error))? {
         0 => Ok(()),
         code => {
             let text = String::from_utf8_lossy(&output);
@@ -86,6 +86,6 @@ async fn end(exec: Exec) -> Result<(), CheckError> {
     }
 }
 
-fn unasked(error: &RuntimeError) -> CheckError {
+fn not_run(error: &RuntimeError) -> CheckError {
     CheckError::NotRun(error.to_string())
 }

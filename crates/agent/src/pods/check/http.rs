@@ -12,7 +12,7 @@ const REDIRECTS_MAX: usize = 10;
 
 /// A URL to request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Place {
+struct Endpoint {
     tls: bool,
     host: String,
     port: u16,
@@ -33,7 +33,7 @@ pub(super) async fn call(target: &Target, action: &HttpGetAction) -> Result<(), 
 }
 
 async fn get(target: &Target, action: &HttpGetAction) -> Result<StatusCode, String> {
-    let mut place = Place {
+    let mut endpoint = Endpoint {
         tls: action.scheme == UriScheme::Https,
         host: target.host(&action.host),
         port: target.port(&action.port)?,
@@ -44,39 +44,41 @@ async fn get(target: &Target, action: &HttpGetAction) -> Result<StatusCode, Stri
         },
     };
     for _ in 0..=REDIRECTS_MAX {
-        let (status, location) = ask(target, &place, action).await?;
+        let (status, location) = send_request(target, &endpoint, action).await?;
         let next = location
             .filter(|_| status.is_redirection())
-            .and_then(|location| place.redirected(&location));
+            .and_then(|location| endpoint.redirected(&location));
         match next {
-            Some(next) if next.host == place.host => place = next,
+            Some(next) if next.host == endpoint.host => endpoint = next,
             _ => return Ok(status),
         }
     }
     Err(format!(
         "Get \"{}\": stopped after {REDIRECTS_MAX} redirects",
-        place.url()
+        endpoint.url()
     ))
 }
 
-async fn ask(
+async fn send_request(
     target: &Target,
-    place: &Place,
+    endpoint: &Endpoint,
     action: &HttpGetAction,
 ) -> Result<(StatusCode, Option<String>), String> {
-    let told = |error: String| format!("Get \"{}\": {error}", place.url());
-    let stream = tcp::open(target, &place.host, place.port).await.map_err(told)?;
-    let request = request(place, action).map_err(told)?;
+    let describe = |error: String| format!("Get \"{}\": {error}", endpoint.url());
+    let stream = tcp::open(target, &endpoint.host, endpoint.port)
+        .await
+        .map_err(describe)?;
+    let request = request(endpoint, action).map_err(describe)?;
     let mut connection: Connection = Box::new(stream);
-    if place.tls {
+    if endpoint.tls {
         // A probe checks whether a server answers, not its identity.
         let secured = Trust::Any
-            .handshake(connection, place.host.trim_matches(['[', ']']))
+            .handshake(connection, endpoint.host.trim_matches(['[', ']']))
             .await;
-        connection = secured.map_err(|error| told(format!("tls: {error}")))?;
+        connection = secured.map_err(|error| describe(format!("tls: {error}")))?;
     }
     let answer = exchange(connection, request, 0).await;
-    let answer = answer.map_err(|error| told(error.to_string()))?;
+    let answer = answer.map_err(|error| describe(error.to_string()))?;
     let location = answer
         .headers()
         .get(header::LOCATION)
@@ -84,11 +86,11 @@ async fn ask(
     Ok((answer.status(), location.map(str::to_owned)))
 }
 
-fn request(place: &Place, action: &HttpGetAction) -> Result<Request<Bytes>, String> {
-    let mut request = Request::get(&place.path)
+fn request(endpoint: &Endpoint, action: &HttpGetAction) -> Result<Request<Bytes>, String> {
+    let mut request = Request::get(&endpoint.path)
         .body(Bytes::new())
         .map_err(|error| error.to_string())?;
-    let host = HeaderValue::from_str(&place.authority()).map_err(|error| error.to_string())?;
+    let host = HeaderValue::from_str(&endpoint.authority()).map_err(|error| error.to_string())?;
     let headers = request.headers_mut();
     headers.insert(header::HOST, host);
     headers.insert(
@@ -112,7 +114,7 @@ fn request(place: &Place, action: &HttpGetAction) -> Result<Request<Bytes>, Stri
     Ok(request)
 }
 
-impl Place {
+impl Endpoint {
     fn authority(&self) -> String {
         let usual = if self.tls { 443 } else { 80 };
         if self.port == usual {

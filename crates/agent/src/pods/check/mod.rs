@@ -38,7 +38,7 @@ pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), CheckErr
             .is_some_and(|engine| engine.is_paused(&target.id))
     };
     let was_paused = is_paused();
-    match ask(target, probe).await {
+    match run_probe(target, probe).await {
         Err(_) if was_paused || is_paused() => Err(CheckError::NotRun(
             "the container is paused while its volume is copied".to_owned(),
         )),
@@ -46,7 +46,7 @@ pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), CheckErr
     }
 }
 
-async fn ask(target: &Target, probe: &Probe) -> Result<(), CheckError> {
+async fn run_probe(target: &Target, probe: &Probe) -> Result<(), CheckError> {
     let limit = Duration::from_secs(u64::try_from(probe.timeout_seconds).unwrap_or(1).max(1));
     if let Some(action) = &probe.exec {
         return exec::run_within(target, &action.command, limit).await;
@@ -58,7 +58,7 @@ async fn ask(target: &Target, probe: &Probe) -> Result<(), CheckError> {
     if let Some(port) = ports.into_iter().flatten().next() {
         target.port(port).map_err(CheckError::NotRun)?;
     }
-    let asked = async {
+    let attempt = async {
         if let Some(action) = &probe.http_get {
             http::probe(target, action).await
         } else if let Some(action) = &probe.tcp_socket {
@@ -69,7 +69,7 @@ async fn ask(target: &Target, probe: &Probe) -> Result<(), CheckError> {
             Ok(())
         }
     };
-    let answer = tokio::time::timeout(limit, asked).await;
+    let answer = tokio::time::timeout(limit, attempt).await;
     answer
         .unwrap_or_else(|_| Err(late(limit)))
         .map_err(CheckError::Failed)

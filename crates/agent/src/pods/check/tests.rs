@@ -35,7 +35,7 @@ fn target(port: u16) -> Target {
 }
 
 /// The result of a probe, with the port replaced.
-async fn ask(port: u16, wanted: &str) -> String {
+async fn run_probe(port: u16, wanted: &str) -> String {
     let wanted: Probe = serde_json::from_str(&wanted.replace("PORT", &port.to_string())).unwrap();
     match probe(&target(port), &wanted).await {
         Ok(()) => "yes".to_owned(),
@@ -104,35 +104,38 @@ async fn https_server() -> u16 {
     port
 }
 
-fn check(told: &str, expected: &Expect) {
-    expected.assert_eq(told);
+fn check(actual: &str, expected: &Expect) {
+    expected.assert_eq(actual);
 }
 
 #[tokio::test]
 async fn an_http_answer_below_400_is_a_yes_and_redirects_are_followed_on_the_same_host() {
     let port = http_server().await;
     for path in ["/ok", "ok", "/moved", "/elsewhere"] {
-        let told = ask(
+        let actual = run_probe(
             port,
             &format!(r#"{{"httpGet": {{"path": "{path}", "port": PORT}}}}"#),
         )
         .await;
-        assert_eq!(told, "yes", "{path}");
+        assert_eq!(actual, "yes", "{path}");
     }
     let no = |path: &str| format!(r#"{{"httpGet": {{"path": "{path}", "port": "http"}}}}"#);
     check(
-        &ask(port, &no("/bad")).await,
+        &run_probe(port, &no("/bad")).await,
         &expect!["HTTP probe failed with statuscode: 503"],
     );
     check(
-        &ask(port, &no("/moved-to-bad")).await,
+        &run_probe(port, &no("/moved-to-bad")).await,
         &expect!["HTTP probe failed with statuscode: 503"],
     );
     check(
-        &ask(port, &no("/loop")).await,
+        &run_probe(port, &no("/loop")).await,
         &expect![[r#"Get "http://127.0.0.1:PORT/loop": stopped after 10 redirects"#]],
     );
-    check(&ask(port, &no("/silent")).await, &expect!["no answer within 1 s"]);
+    check(
+        &run_probe(port, &no("/silent")).await,
+        &expect!["no answer within 1 s"],
+    );
 }
 
 #[tokio::test]
@@ -157,58 +160,58 @@ async fn headers_are_sent_and_host_may_be_another() {
     let port = http_server().await;
     let headers = r#"[{"name": "X-A", "value": "b"}, {"name": "Host", "value": "web.test"}]"#;
     let wanted = format!(r#"{{"httpGet": {{"path": "/headers", "port": PORT, "httpHeaders": {headers}}}}}"#);
-    assert_eq!(ask(port, &wanted).await, "yes");
+    assert_eq!(run_probe(port, &wanted).await, "yes");
 }
 
 #[tokio::test]
-async fn https_is_asked_without_a_look_at_the_certificate() {
+async fn https_is_probed_without_verifying_the_certificate() {
     let port = https_server().await;
     let wanted =
         |path: &str| format!(r#"{{"httpGet": {{"path": "{path}", "port": PORT, "scheme": "HTTPS"}}}}"#);
-    assert_eq!(ask(port, &wanted("/ok")).await, "yes");
+    assert_eq!(run_probe(port, &wanted("/ok")).await, "yes");
     check(
-        &ask(port, &wanted("/bad")).await,
+        &run_probe(port, &wanted("/bad")).await,
         &expect!["HTTP probe failed with statuscode: 503"],
     );
     let plain = http_server().await;
     assert_eq!(
-        ask(plain, &wanted("/ok")).await,
+        run_probe(plain, &wanted("/ok")).await,
         "no answer within 1 s",
         "a server that speaks no TLS"
     );
 }
 
 #[tokio::test]
-async fn a_port_that_nobody_listens_on_is_a_no() {
+async fn a_port_that_nobody_listens_on_fails_the_probe() {
     let closed = {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         listener.local_addr().unwrap().port()
     };
     check(
-        &ask(closed, r#"{"tcpSocket": {"port": PORT}}"#).await,
+        &run_probe(closed, r#"{"tcpSocket": {"port": PORT}}"#).await,
         &expect!["dial tcp 127.0.0.1:PORT: connect: connection refused"],
     );
     check(
-        &ask(closed, r#"{"httpGet": {"path": "/ok", "port": PORT}}"#).await,
+        &run_probe(closed, r#"{"httpGet": {"path": "/ok", "port": PORT}}"#).await,
         &expect![[r#"Get "http://127.0.0.1:PORT/ok": dial tcp 127.0.0.1:PORT: connect: connection refused"#]],
     );
     check(
-        &ask(closed, r#"{"tcpSocket": {"port": "nope"}}"#).await,
+        &run_probe(closed, r#"{"tcpSocket": {"port": "nope"}}"#).await,
         &expect!["the container has no port named nope"],
     );
     assert!(
-        ask(closed, r#"{"grpc": {"port": PORT}}"#)
+        run_probe(closed, r#"{"grpc": {"port": PORT}}"#)
             .await
             .starts_with("failed to connect service")
     );
     assert_eq!(
-        ask(http_server().await, r#"{"tcpSocket": {"port": PORT}}"#).await,
+        run_probe(http_server().await, r#"{"tcpSocket": {"port": PORT}}"#).await,
         "yes"
     );
 }
 
 #[tokio::test]
-async fn the_grpc_health_service_is_asked_by_name() {
+async fn the_grpc_health_service_is_queried_by_name() {
     let (reporter, service) = tonic_health::server::health_reporter();
     reporter
         .set_service_status("up", tonic_health::ServingStatus::Serving)
@@ -225,13 +228,13 @@ async fn the_grpc_health_service_is_asked_by_name() {
             .serve_with_incoming(incoming),
     );
     let wanted = |service: &str| format!(r#"{{"grpc": {{"port": PORT, "service": "{service}"}}}}"#);
-    assert_eq!(ask(port, &wanted("up")).await, "yes");
+    assert_eq!(run_probe(port, &wanted("up")).await, "yes");
     check(
-        &ask(port, &wanted("down")).await,
+        &run_probe(port, &wanted("down")).await,
         &expect![[r#"service unhealthy (responded with "NOT_SERVING")"#]],
     );
     check(
-        &ask(port, &wanted("unknown")).await,
+        &run_probe(port, &wanted("unknown")).await,
         &expect!["health check failed: service not registered"],
     );
 }

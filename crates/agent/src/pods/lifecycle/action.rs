@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_agent_node::Note;
+use skep_agent_node::PodEvent;
 use skep_agent_runtime::ContainerId;
 
 /// An action for a pod. The executor has no choices left.
@@ -76,7 +76,7 @@ pub(crate) enum Action {
     /// Release devices and CPUs.
     FreeDevices,
     /// Record an event.
-    Say(Note),
+    EmitEvent(PodEvent),
 }
 
 /// The target of an action. At most one action runs for each, and failures are counted for it.
@@ -118,7 +118,7 @@ impl Action {
             Self::Stop { id, .. } => Work::Stop(id.clone()),
             Self::Resize { id, .. } => Work::Resize(id.clone()),
             Self::Remove { id } => Work::Remove(id.clone()),
-            Self::Say(_) => return None,
+            Self::EmitEvent(_) => return None,
         })
     }
 }

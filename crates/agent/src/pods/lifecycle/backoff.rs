@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_engine_fails_at_is_tried_every_few_seconds() {
+    fn an_engine_error_is_tried_every_few_seconds() {
         assert_eq!(waits(&Work::Start(String::new()), true), [1, 1, 2, 4, 5]);
         assert_eq!(waits(&Work::Holder, true), [1, 1, 2, 4, 5]);
     }

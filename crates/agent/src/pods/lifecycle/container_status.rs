@@ -14,7 +14,7 @@ use super::{
     plan::Plan,
     resize,
     run::container_id,
-    startup::{self, is_up},
+    startup::{self, probe_state},
 };
 
 /// Computes the status; requeues `plan` for when it will change with time.
@@ -58,7 +58,7 @@ fn of_runs(
         previous(observed, container)
     };
     let last_state = before.map_or_else(|| lasting(known, run), |run| terminated(run, now));
-    let up = is_up(observed, container, run, known, state.running.is_some());
+    let up = probe_state(observed, container, run, known, state.running.is_some());
     ContainerStatus {
         name: container.name.clone(),
         ready: if role.lasts() {
@@ -113,7 +113,7 @@ fn state(
             ..
         } => match next(desired, observed, container, role, now) {
             Next::Wait { .. } if started.is_none() && now.since(*finished) < backoff::FRESH => {
-                plan.look_at(finished.plus(backoff::FRESH));
+                plan.requeue_at(finished.plus(backoff::FRESH));
                 waiting(reason("RunContainerError", message))
             }
             Next::Wait { crashes, .. } => waiting(crash_loop(desired, container, crashes)),
@@ -259,9 +259,9 @@ fn image_failure(
     now: Time,
     plan: &mut Plan<'_>,
 ) -> ContainerStateWaiting {
-    let told_until = failure.at.plus(backoff::FRESH);
-    if failure.reason != "ErrImagePull" || now < told_until {
-        plan.look_at(told_until);
+    let shown_until = failure.at.plus(backoff::FRESH);
+    if failure.reason != "ErrImagePull" || now < shown_until {
+        plan.requeue_at(shown_until);
         return reason(failure.reason, &failure.message);
     }
     reason(

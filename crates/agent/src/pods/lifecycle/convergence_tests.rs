@@ -24,7 +24,7 @@ struct World {
 
 /// The result of an action.
 #[derive(Clone, Copy, Debug)]
-enum Fate {
+enum ActionResult {
     /// The action succeeds.
     Done,
     /// The action fails.
@@ -35,13 +35,13 @@ enum Fate {
     Dies,
 }
 
-fn fate() -> impl Strategy<Value = Fate> {
-    prop_oneof![4 => Just(Fate::Done), 2 => Just(Fate::Fails), 1 => Just(Fate::Lost), 1 => Just(Fate::Dies)]
+fn action_result() -> impl Strategy<Value = ActionResult> {
+    prop_oneof![4 => Just(ActionResult::Done), 2 => Just(ActionResult::Fails), 1 => Just(ActionResult::Lost), 1 => Just(ActionResult::Dies)]
 }
 
 /// A disturbance between two steps.
 #[derive(Clone, Copy, Debug)]
-enum Trouble {
+enum Fault {
     None,
     AgentRestarts,
     Relist,
@@ -49,13 +49,13 @@ enum Trouble {
     EngineAway(bool),
 }
 
-fn trouble() -> impl Strategy<Value = Trouble> {
+fn fault() -> impl Strategy<Value = Fault> {
     prop_oneof![
-        6 => Just(Trouble::None),
-        1 => Just(Trouble::AgentRestarts),
-        1 => Just(Trouble::Relist),
-        1 => Just(Trouble::SomebodyRemovesAContainer),
-        1 => any::<bool>().prop_map(Trouble::EngineAway),
+        6 => Just(Fault::None),
+        1 => Just(Fault::AgentRestarts),
+        1 => Just(Fault::Relist),
+        1 => Just(Fault::SomebodyRemovesAContainer),
+        1 => any::<bool>().prop_map(Fault::EngineAway),
     ]
 }
 
@@ -79,20 +79,20 @@ impl World {
         }
     }
 
-    fn step(&mut self, fates: &mut impl Iterator<Item = Fate>) -> Step {
+    fn step(&mut self, action_results: &mut impl Iterator<Item = ActionResult>) -> Step {
         let planned = step(&self.desired, &self.observed, self.now);
         self.observed.status = planned.status.clone();
         for action in planned.actions.clone() {
-            let fate = fates.next().unwrap_or(Fate::Done);
-            self.perform(action, fate);
+            let action_result = action_results.next().unwrap_or(ActionResult::Done);
+            self.perform(action, action_result);
             self.check();
         }
         planned
     }
 
-    fn perform(&mut self, action: Action, fate: Fate) {
+    fn perform(&mut self, action: Action, action_result: ActionResult) {
         let Some(work) = action.work() else { return };
-        if matches!(fate, Fate::Fails) && !matches!(action, Action::FreeAddress) {
+        if matches!(action_result, ActionResult::Fails) && !matches!(action, Action::FreeAddress) {
             let at = self.now;
             let failure = Failure {
                 reason: "CreateContainerError",
@@ -104,8 +104,8 @@ impl World {
             self.observed.failed.insert(work, failure);
             return;
         }
-        let answered = !matches!(fate, Fate::Lost);
-        self.execute(action, matches!(fate, Fate::Dies));
+        let answered = !matches!(action_result, ActionResult::Lost);
+        self.execute(action, matches!(action_result, ActionResult::Dies));
         if answered {
             self.observed.failed.remove(&work);
             self.relist();
@@ -150,7 +150,7 @@ impl World {
             }
             Action::Stop { id, .. } => self.end(&id, 143),
             Action::Remove { id } => drop(self.engine.remove(&id)),
-            Action::PostStart { .. } | Action::Resize { .. } | Action::Say(_) => {}
+            Action::PostStart { .. } | Action::Resize { .. } | Action::EmitEvent(_) => {}
         }
     }
 
@@ -202,28 +202,28 @@ impl World {
             self.observed.forget(&id);
         }
         for (name, run) in self.engine.values() {
-            self.observed.see(name, run.clone());
+            self.observed.observe_run(name, run.clone());
         }
     }
 
-    fn suffer(&mut self, trouble: Trouble, pick: usize) {
-        match trouble {
-            Trouble::None => {}
-            Trouble::AgentRestarts => {
+    fn inject(&mut self, fault: Fault, pick: usize) {
+        match fault {
+            Fault::None => {}
+            Fault::AgentRestarts => {
                 let old = std::mem::take(&mut self.observed);
                 self.observed.status = old.status;
                 self.observed.volumes = VolumeState::Unknown;
                 self.observed.engine_away = old.engine_away;
                 self.relist();
             }
-            Trouble::Relist => self.relist(),
-            Trouble::SomebodyRemovesAContainer => {
+            Fault::Relist => self.relist(),
+            Fault::SomebodyRemovesAContainer => {
                 if let Some(id) = self.engine.keys().nth(pick % self.engine.len().max(1)).cloned() {
                     self.engine.remove(&id);
                     self.relist();
                 }
             }
-            Trouble::EngineAway(away) => self.observed.engine_away = away,
+            Fault::EngineAway(away) => self.observed.engine_away = away,
         }
         self.check();
     }
@@ -243,7 +243,7 @@ impl World {
     }
 
     /// Advances time without disturbances until nothing changes any more.
-    fn calm_down(&mut self) -> Step {
+    fn quiesce(&mut self) -> Step {
         self.observed.engine_away = false;
         self.relist();
         for _ in 0..400 {
@@ -265,17 +265,17 @@ proptest! {
 
     #[test]
     fn a_pod_converges_to_running_whatever_went_wrong(
-        fates in vec(fate(), 0..40),
-        troubles in vec((trouble(), 0usize..8, 0u64..20), 0..30),
+        action_results in vec(action_result(), 0..40),
+        faults in vec((fault(), 0usize..8, 0u64..20), 0..30),
     ) {
         let mut world = World::new();
-        let mut fates = fates.into_iter();
-        for (trouble, pick, secs) in troubles {
-            world.step(&mut fates);
-            world.suffer(trouble, pick);
+        let mut action_results = action_results.into_iter();
+        for (fault, pick, secs) in faults {
+            world.step(&mut action_results);
+            world.inject(fault, pick);
             world.now = world.now.plus(Duration::from_secs(secs));
         }
-        let end = world.calm_down();
+        let end = world.quiesce();
         prop_assert_eq!(end.status.phase, PodPhase::Running);
         prop_assert!(end.status.container_statuses.iter().all(|status| status.ready));
         let again = step(&world.desired, &world.observed, world.now);
@@ -284,22 +284,22 @@ proptest! {
 
     #[test]
     fn a_deleted_pod_converges_to_nothing_whatever_went_wrong(
-        fates in vec(fate(), 0..40),
-        troubles in vec((trouble(), 0usize..8, 0u64..20), 0..30),
+        action_results in vec(action_result(), 0..40),
+        faults in vec((fault(), 0usize..8, 0u64..20), 0..30),
         deleted_at in 0usize..30,
     ) {
         let mut world = World::new();
-        let mut fates = fates.into_iter();
-        for (index, (trouble, pick, secs)) in troubles.into_iter().enumerate() {
+        let mut action_results = action_results.into_iter();
+        for (index, (fault, pick, secs)) in faults.into_iter().enumerate() {
             if index == deleted_at {
                 world.desired.ending = Some(Duration::from_secs(5));
             }
-            world.step(&mut fates);
-            world.suffer(trouble, pick);
+            world.step(&mut action_results);
+            world.inject(fault, pick);
             world.now = world.now.plus(Duration::from_secs(secs));
         }
         world.desired.ending = Some(Duration::from_secs(5));
-        let end = world.calm_down();
+        let end = world.quiesce();
         prop_assert!(end.gone);
         prop_assert!(world.engine.is_empty());
     }

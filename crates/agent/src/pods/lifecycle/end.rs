@@ -116,7 +116,7 @@ fn stop_all(desired: &Desired, observed: &Observed, now: Time, plan: &mut Plan<'
 
 fn end_one(observed: &Observed, now: Time, name: &str, run: &Run, ending: Ending, plan: &mut Plan<'_>) {
     if stop(observed, now, name, run, ending, plan) {
-        plan.say(name, false, "Killing", format!("Stopping container {name}"));
+        plan.emit_event(name, false, "Killing", format!("Stopping container {name}"));
     }
 }
 

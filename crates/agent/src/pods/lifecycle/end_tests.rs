@@ -8,7 +8,7 @@ use skep_api::{Condition, ConditionStatus};
 use super::fixture::{Story, one, story};
 
 fn check(story: &mut Story, expected: &Expect) {
-    expected.assert_eq(&story.told());
+    expected.assert_eq(&story.transcript());
 }
 
 fn delete(story: &mut Story, secs: u64) -> &mut Story {
@@ -21,12 +21,12 @@ fn delete(story: &mut Story, secs: u64) -> &mut Story {
 fn a_deleted_pod_stops_then_leaves_nothing() {
     let mut story = one("");
     story.settle();
-    story.told();
+    story.transcript();
     check(
         delete(&mut story, 30).settle(),
         &expect![[r#"
         -- it is deleted
-        Stop web in 30s + Say Killing: Stopping container web
+        Stop web in 30s + EmitEvent Killing: Stopping container web
         Remove web-1
         TearDownVolumes + FreeAddress
         = Failed; web (Error 143); gone
@@ -38,12 +38,12 @@ fn a_deleted_pod_stops_then_leaves_nothing() {
 fn a_pod_of_several_containers_takes_its_holder_with_it() {
     let mut story = story(r#""containers": [{"name": "a", "image": "i"}, {"name": "b", "image": "i"}]"#);
     story.settle();
-    story.told();
+    story.transcript();
     check(
         delete(&mut story, 5).settle(),
         &expect![[r#"
         -- it is deleted
-        Stop a in 5s + Say Killing: Stopping container a + Stop b in 5s + Say Killing: Stopping container b
+        Stop a in 5s + EmitEvent Killing: Stopping container a + Stop b in 5s + EmitEvent Killing: Stopping container b
         Remove a-2 + Remove b-3 + Remove holder-1
         TearDownVolumes + FreeAddress
         = Failed; a (Error 143); b (Error 143); gone
@@ -69,7 +69,7 @@ fn a_shorter_grace_makes_an_end_that_is_going_on_sooner_and_never_later() {
     story.settle();
     story.hangs = true;
     delete(&mut story, 30).settle();
-    story.told();
+    story.transcript();
     check(
         delete(&mut story, 60).settle(),
         &expect![[r#"
@@ -124,7 +124,7 @@ fn the_deadline_fails_the_pod_and_keeps_it_failed() {
         = Running; web running ready; again in 1s
         -- 1 s later
         ! DeadlineExceeded: Pod was active on the node longer than the specified deadline
-        Stop web in 30s + Say Killing: Stopping container web
+        Stop web in 30s + EmitEvent Killing: Stopping container web
         FreeAddress
         = Failed DeadlineExceeded; web (Error 143)
     "#]],
@@ -143,7 +143,7 @@ fn the_deadline_fails_the_pod_and_keeps_it_failed() {
 fn an_evicted_pod_fails_with_the_reason() {
     let mut story = one("");
     story.settle();
-    story.told();
+    story.transcript();
     story.then("its emptyDir is too large", |story| {
         story.observed.evicted = Some(crate::eviction::Evicted {
             message: "too large".to_owned(),
@@ -155,7 +155,7 @@ fn an_evicted_pod_fails_with_the_reason() {
         &expect![[r#"
             -- its emptyDir is too large
             ! Evicted: too large
-            Stop web in 30s + Say Killing: Stopping container web
+            Stop web in 30s + EmitEvent Killing: Stopping container web
             Remove web-1
             TearDownVolumes + FreeAddress
             = Failed Evicted; web (Error 143)
@@ -167,7 +167,7 @@ const WITH_DEVICE: &str =
     r#""containers": [{"name": "web", "image": "web:v1", "resources": {"limits": {"x.io/d": "1"}}}]"#;
 
 #[test]
-fn devices_are_taken_before_the_first_start_and_given_back_after_the_end() {
+fn devices_are_taken_before_the_first_start_and_released_after_the_end() {
     let mut story = story(WITH_DEVICE);
     story.settle();
     check(
@@ -182,7 +182,7 @@ fn devices_are_taken_before_the_first_start_and_given_back_after_the_end() {
         delete(&mut story, 30).settle(),
         &expect![[r#"
         -- it is deleted
-        Stop web in 30s + Say Killing: Stopping container web
+        Stop web in 30s + EmitEvent Killing: Stopping container web
         Remove web-1
         TearDownVolumes + FreeAddress + FreeDevices
         = Failed; web (Error 143); gone
@@ -207,10 +207,10 @@ fn a_pod_that_its_node_can_never_serve_fails_with_the_reason() {
 }
 
 #[test]
-fn a_pod_that_is_over_gives_its_address_back_and_tells_it_still() {
+fn a_pod_that_is_over_releases_its_address_and_still_reports_it() {
     let mut story = one(r#""restartPolicy": "Never","#);
     story.settle().exits("web", 0).settle();
-    story.told();
+    story.transcript();
     check(
         story.settle(),
         &expect![[r#"
@@ -224,7 +224,7 @@ fn a_pod_that_is_over_gives_its_address_back_and_tells_it_still() {
 #[test]
 fn times_of_transition_move_only_with_their_condition() {
     let mut story = one("");
-    let told = |story: &Story| {
+    let transcript = |story: &Story| {
         let line =
             |c: &Condition| format!("{}={:?}@{} ", c.r#type, c.status, c.last_transition_time.unwrap());
         story
@@ -245,10 +245,10 @@ fn times_of_transition_move_only_with_their_condition() {
     pod.status.conditions.push(scheduled);
     story.desired.pod = Arc::new(pod);
     story.settle();
-    let first = told(&story);
+    let first = transcript(&story);
     story.pass(100).settle();
-    assert_eq!(told(&story), first);
+    assert_eq!(transcript(&story), first);
     expect!["PodScheduled=True@1970-01-01T00:00:07Z Initialized=True@1970-01-01T00:16:40Z Ready=True@1970-01-01T00:16:40Z ContainersReady=True@1970-01-01T00:16:40Z "].assert_eq(&first);
     story.exits("web", 1).settle().exits("web", 1).settle();
-    expect!["PodScheduled=True@1970-01-01T00:00:07Z Initialized=True@1970-01-01T00:16:40Z Ready=False@1970-01-01T00:18:20Z ContainersReady=False@1970-01-01T00:18:20Z "].assert_eq(&told(&story));
+    expect!["PodScheduled=True@1970-01-01T00:00:07Z Initialized=True@1970-01-01T00:16:40Z Ready=False@1970-01-01T00:18:20Z ContainersReady=False@1970-01-01T00:18:20Z "].assert_eq(&transcript(&story));
 }

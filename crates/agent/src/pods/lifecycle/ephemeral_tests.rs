@@ -9,13 +9,18 @@ use super::fixture::{Story, one};
 
 fn up() -> Story {
     let mut story = one("");
-    story.settle().told();
+    story.settle().transcript();
     story
 }
 
 fn backing_off() -> Story {
     let mut story = up();
-    story.exits("web", 1).settle().exits("web", 1).settle().told();
+    story
+        .exits("web", 1)
+        .settle()
+        .exits("web", 1)
+        .settle()
+        .transcript();
     story
 }
 
@@ -37,12 +42,12 @@ fn debug<'a>(story: &'a mut Story, target: &str) -> &'a mut Story {
 
 #[test]
 fn it_joins_a_running_container_and_is_not_restarted() {
-    let told = debug(&mut up(), "web")
+    let transcript = debug(&mut up(), "web")
         .exits("debug", 1)
         .settle()
         .restart_agent()
         .settle()
-        .told();
+        .transcript();
     expect![[r#"
         -- debug is added
         EnsureImage debug#0
@@ -54,16 +59,16 @@ fn it_joins_a_running_container_and_is_not_restarted() {
         SetUpVolumes
         = Running; web running ready; debug (Error 1)
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&transcript);
 }
 
 #[test]
 fn it_is_not_started_again_after_its_removal_from_the_engine() {
     let remove = |story: &mut Story| story.observed.forget(&story.id("debug"));
-    let told = debug(&mut up(), "")
+    let transcript = debug(&mut up(), "")
         .then("debug is removed", remove)
         .settle()
-        .told();
+        .transcript();
     expect![[r#"
         -- debug is added
         EnsureImage debug#0
@@ -72,17 +77,17 @@ fn it_is_not_started_again_after_its_removal_from_the_engine() {
         -- debug is removed
         = Running; web running ready; debug (ContainerStatusUnknown 137)
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&transcript);
 }
 
 #[test]
 fn a_crashing_pod_gets_a_holder_so_that_it_outlasts_the_crashes() {
-    let told = debug(&mut backing_off(), "")
+    let transcript = debug(&mut backing_off(), "")
         .pass(10)
         .settle()
         .exits("web", 1)
         .settle()
-        .told();
+        .transcript();
     expect![[r#"
         -- debug is added
         StartHolder + EnsureImage debug#0
@@ -96,35 +101,35 @@ fn a_crashing_pod_gets_a_holder_so_that_it_outlasts_the_crashes() {
         -- web exits with 1
         ! BackOff: Back-off restarting failed container web
         = Running; web [CrashLoopBackOff: back-off 20s restarting failed container=web pod=web_default(u1)] restarts=2 last=(Error 1); debug running; again in 20s
-    "#]].assert_eq(&told);
+    "#]].assert_eq(&transcript);
 }
 
 #[test]
 fn it_ends_with_the_container_whose_network_it_joined() {
-    let told = debug(&mut up(), "")
+    let transcript = debug(&mut up(), "")
         .exits("web", 1)
         .settle()
         .pass(10)
         .settle()
-        .told();
+        .transcript();
     expect![[r#"
         -- debug is added
         EnsureImage debug#0
         Start debug#0
         = Running; web running ready; debug running
         -- web exits with 1
-        Stop debug in 2s + Say SandboxChanged: Pod sandbox changed, it will be killed and re-created. + EnsureImage web#1
+        Stop debug in 2s + EmitEvent SandboxChanged: Pod sandbox changed, it will be killed and re-created. + EnsureImage web#1
         StartHolder
         Start web#1 (crash 1)
         = Running; web running ready restarts=1 last=(Error 1); debug (Error 143)
         -- 10 s later
         = Running; web running ready restarts=1 last=(Error 1); debug (Error 143)
-    "#]].assert_eq(&told);
+    "#]].assert_eq(&transcript);
 }
 
 #[test]
 fn it_waits_for_its_target() {
-    let told = debug(&mut backing_off(), "web").pass(10).settle().told();
+    let transcript = debug(&mut backing_off(), "web").pass(10).settle().transcript();
     expect![[r#"
         -- debug is added
         StartHolder + EnsureImage debug#0
@@ -134,5 +139,5 @@ fn it_waits_for_its_target() {
         Start web#2 (crash 2)
         Start debug#0 + Remove web-1
         = Running; web running ready restarts=2 last=(Error 1); debug running
-    "#]].assert_eq(&told);
+    "#]].assert_eq(&transcript);
 }

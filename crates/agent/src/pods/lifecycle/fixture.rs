@@ -6,7 +6,7 @@ use skep_agent_runtime::{ImageInfo, RunState};
 use skep_api::{ContainerState, ContainerStatus, Pod, Time};
 
 use super::{
-    Action, Address, Desired, Failure, Hook, Image, Observed, Run, VolumeState, notes, sandbox,
+    Action, Address, Desired, Failure, Hook, Image, Observed, Run, VolumeState, sandbox, status_events,
     step::{Step, step},
 };
 use crate::devices::Wants;
@@ -76,14 +76,14 @@ impl Story {
             let planned = step(&self.desired, &self.observed, self.now);
             let again = step(&self.desired, &self.observed, self.now);
             assert_eq!(planned, again, "the same input gives the same step");
-            self.note(&planned);
+            self.record_events(&planned);
             if planned.actions.is_empty() {
                 let settled = self.observed.status == planned.status;
                 self.observed.status = planned.status.clone();
                 if !settled {
                     continue;
                 }
-                self.tell(&planned);
+                self.record_step(&planned);
                 return self;
             }
             let line: Vec<String> = planned.actions.iter().map(show).collect();
@@ -122,7 +122,7 @@ impl Story {
     }
 
     /// The transcript since the last call.
-    pub(super) fn told(&mut self) -> String {
+    pub(super) fn transcript(&mut self) -> String {
         std::mem::take(&mut self.text)
     }
 
@@ -244,7 +244,7 @@ impl Story {
                 self.observed.resize(&id, container.resources.clone());
             }
             Action::Remove { id } => self.observed.forget(&id),
-            Action::Say(_) => {}
+            Action::EmitEvent(_) => {}
         }
         Ok(())
     }
@@ -278,7 +278,7 @@ impl Story {
                 finished: self.now,
             };
         }
-        self.observed.see(container, run);
+        self.observed.observe_run(container, run);
     }
 
     fn fresh_id(&mut self, of: &str) -> String {
@@ -286,13 +286,13 @@ impl Story {
         format!("{of}-{}", self.next_id)
     }
 
-    fn note(&mut self, planned: &Step) {
-        for note in notes(&self.observed.status, &planned.status) {
-            writeln!(self.text, "! {}: {}", note.reason, note.message).unwrap();
+    fn record_events(&mut self, planned: &Step) {
+        for event in status_events(&self.observed.status, &planned.status) {
+            writeln!(self.text, "! {}: {}", event.reason, event.message).unwrap();
         }
     }
 
-    fn tell(&mut self, planned: &Step) {
+    fn record_step(&mut self, planned: &Step) {
         let status = &planned.status;
         write!(self.text, "= {:?}", status.phase).unwrap();
         if !status.reason.is_empty() {
@@ -360,7 +360,7 @@ fn show(action: &Action) -> String {
         }
         Action::Resize { container, .. } => format!("Resize {container}"),
         Action::Remove { id } => format!("Remove {id}"),
-        Action::Say(note) => format!("Say {}: {}", note.reason, note.message),
+        Action::EmitEvent(event) => format!("EmitEvent {}: {}", event.reason, event.message),
         other => format!("{other:?}"),
     }
 }

@@ -9,7 +9,6 @@ mod end;
 mod ephemeral;
 mod goal;
 mod next;
-mod notes;
 mod observed;
 mod plan;
 mod resize;
@@ -18,6 +17,7 @@ mod sandbox;
 mod start;
 mod startup;
 mod status;
+mod status_events;
 mod step;
 
 #[cfg(test)]
@@ -40,9 +40,9 @@ mod step_tests;
 pub(crate) use action::{Action, Work};
 pub(crate) use desired::{Desired, Obstacle, Role};
 pub(crate) use ephemeral::{Namespaces, namespaces};
-pub(crate) use notes::notes;
 pub(crate) use observed::{Address, Failure, Hook, Image, Observed, Probed, VolumeState};
 pub(crate) use resize::adopted_resources;
 pub(crate) use run::{CRASHES_LABEL, HOLDER, IMAGE_LABEL, RESOURCES_LABEL, Run, SANDBOX_LABEL};
 pub(crate) use sandbox::sandbox;
+pub(crate) use status_events::status_events;
 pub(crate) use step::step;

@@ -77,7 +77,7 @@ impl Observed {
     }
 
     /// Updates a run from the engine's report.
-    pub(crate) fn see(&mut self, container: &str, mut run: Run) {
+    pub(crate) fn observe_run(&mut self, container: &str, mut run: Run) {
         if container == super::HOLDER {
             if self
                 .holder

@@ -14,7 +14,7 @@ fn running(restart: &Value) -> Story {
         CONTAINER_OPTIONS.to_owned(),
         json!({"web": {"restart": restart}}).to_string(),
     );
-    story.settle().told();
+    story.settle().transcript();
     story
 }
 
@@ -34,13 +34,13 @@ fn outcome(story: &mut Story) -> (i32, bool) {
 fn reboot(story: &mut Story) -> &mut Story {
     story.observed.boot = "another".to_owned();
     for run in story.observed.runs.remove("web").unwrap() {
-        story.observed.see("web", run);
+        story.observed.observe_run("web", run);
     }
     story
 }
 
 #[test]
-fn a_container_is_restarted_as_its_own_policy_says() {
+fn a_container_is_restarted_by_its_own_policy() {
     assert_eq!(outcome(running(&json!("never")).exits("web", 1)), (0, false));
     let mut story = running(&json!({"onFailure": null}));
     assert_eq!(outcome(story.exits("web", 1)), (1, true));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_agent_node::Note;
+use skep_agent_node::PodEvent;
 use skep_api::Time;
 
 use super::{Action, Observed, Work, backoff};
@@ -42,8 +42,14 @@ impl<'a> Plan<'a> {
     }
 
     /// Plans an event.
-    pub(super) fn say(&mut self, container: &str, warning: bool, reason: &'static str, message: String) {
-        self.actions.push(Action::Say(Note {
+    pub(super) fn emit_event(
+        &mut self,
+        container: &str,
+        warning: bool,
+        reason: &'static str,
+        message: String,
+    ) {
+        self.actions.push(Action::EmitEvent(PodEvent {
             container: container.to_owned(),
             warning,
             reason,
@@ -52,7 +58,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Requests another step at that time.
-    pub(super) fn look_at(&mut self, at: Time) {
+    pub(super) fn requeue_at(&mut self, at: Time) {
         if at > self.now {
             self.again_at = Some(self.again_at.map_or(at, |known| known.min(at)));
         }
@@ -71,7 +77,7 @@ impl<'a> Plan<'a> {
             return true;
         };
         let again = backoff::until(failure.at, backoff::retry(work, failure), self.now);
-        self.look_at(again);
+        self.requeue_at(again);
         again <= self.now
     }
 }

@@ -13,7 +13,7 @@ fn running() -> Story {
         r#""containers": [{"name": "web", "image": "web:v1", "resources": {"limits": {"cpu": "1", "memory": "1Gi"}},
            "resizePolicy": [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]}]"#,
     );
-    story.settle().told();
+    story.settle().transcript();
     story
 }
 
@@ -37,18 +37,18 @@ fn a_container_is_resized_in_place_unless_its_policy_restarts_it() {
         Resize web
         = Running; web running ready
         -- more memory
-        Stop web in 30s + Say Killing: Container web definition changed, will be restarted
+        Stop web in 30s + EmitEvent Killing: Container web definition changed, will be restarted
         EnsureImage web#1
         Start web#1
         = Running; web running ready restarts=1 last=(Error 143)
     "]]
-    .assert_eq(&story.told());
+    .assert_eq(&story.transcript());
 }
 
 #[test]
 fn the_status_has_the_former_resources_until_the_engine_takes_the_new_ones() {
     let mut story = running();
-    let told = |story: &Story| {
+    let transcript = |story: &Story| {
         let status = &story.observed.status;
         let condition = Condition::find(&status.conditions, Pod::RESIZE_IN_PROGRESS);
         json!([
@@ -58,7 +58,7 @@ fn the_status_has_the_former_resources_until_the_engine_takes_the_new_ones() {
     };
     story.engine_fails = Some("no");
     limit(&mut story, "cpu", "2");
-    assert_eq!(told(story.settle()), json!(["1", "no"]));
+    assert_eq!(transcript(story.settle()), json!(["1", "no"]));
     story.engine_fails = None;
-    assert_eq!(told(story.pass(1).settle()), json!(["2", null]));
+    assert_eq!(transcript(story.pass(1).settle()), json!(["2", null]));
 }

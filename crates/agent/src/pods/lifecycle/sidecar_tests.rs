@@ -10,7 +10,7 @@ use super::{
 };
 
 fn check(story: &mut Story, expected: &Expect) {
-    expected.assert_eq(&story.told());
+    expected.assert_eq(&story.transcript());
 }
 
 /// A proxy, a container that runs to completion, a log shipper, then `web`.
@@ -27,12 +27,12 @@ fn proxied(more: &str) -> Story {
 fn up(more: &str) -> Story {
     let mut story = proxied(more);
     story.settle().exits("setup", 0).settle();
-    story.told();
+    story.transcript();
     story
 }
 
 #[test]
-fn sidecars_start_in_their_turn_and_go_on_while_the_others_start() {
+fn sidecars_start_in_order_and_go_on_while_the_others_start() {
     let mut story = proxied("");
     check(
         story.settle().exits("setup", 0).settle(),
@@ -70,12 +70,15 @@ fn those_after_a_sidecar_wait_until_it_has_started_and_the_pod_is_ready_with_it(
     "#]],
     );
     let id = story.id("proxy");
-    let said = |started, ready| Probed {
+    let probe_result = |started, ready| Probed {
         started: Some(started),
         ready: Some(ready),
         failed: None,
     };
-    story.observed.probes.insert(id.clone(), said(true, false));
+    story
+        .observed
+        .probes
+        .insert(id.clone(), probe_result(true, false));
     check(
         story.settle(),
         &expect![[r#"
@@ -92,7 +95,7 @@ fn those_after_a_sidecar_wait_until_it_has_started_and_the_pod_is_ready_with_it(
             .unwrap_or_default()
     };
     assert_eq!(unready(&story), "containers with unready status: [proxy]");
-    story.observed.probes.insert(id, said(true, true));
+    story.observed.probes.insert(id, probe_result(true, true));
     check(
         story.settle(),
         &expect![[r#"
@@ -103,7 +106,7 @@ fn those_after_a_sidecar_wait_until_it_has_started_and_the_pod_is_ready_with_it(
 }
 
 #[test]
-fn a_sidecar_that_ends_is_started_again_whatever_the_pod_says_and_nobody_else_is() {
+fn a_sidecar_that_ends_is_started_again_whatever_the_restart_policy_and_no_other_container_is() {
     let mut story = up(r#""restartPolicy": "Never","#);
     check(
         story.exits("logs", 0).settle().pass(10).settle(),
@@ -136,8 +139,8 @@ fn a_pod_whose_own_containers_are_done_ends_its_sidecars_and_has_succeeded() {
         story.exits("web", 0).settle(),
         &expect![[r#"
         -- web exits with 0
-        Stop logs in 30s + Say Killing: Stopping container logs
-        Stop proxy in 30s + Say Killing: Stopping container proxy
+        Stop logs in 30s + EmitEvent Killing: Stopping container logs
+        Stop proxy in 30s + EmitEvent Killing: Stopping container proxy
         Remove holder-1
         FreeAddress
         = Succeeded; proxy (Error 143); setup (Completed 0) ready; logs (Error 143); web (Completed 0)
@@ -159,8 +162,8 @@ fn a_pod_whose_own_container_fails_has_failed_though_its_sidecars_ended_well() {
         story.exits("web", 3).settle(),
         &expect![[r#"
         -- web exits with 3
-        Stop logs in 30s + Say Killing: Stopping container logs
-        Stop proxy in 30s + Say Killing: Stopping container proxy
+        Stop logs in 30s + EmitEvent Killing: Stopping container logs
+        Stop proxy in 30s + EmitEvent Killing: Stopping container proxy
         Remove holder-1
         FreeAddress
         = Failed; proxy (Error 143); setup (Completed 0) ready; logs (Error 143); web (Error 3)
@@ -175,9 +178,9 @@ fn sidecars_end_after_the_others_and_the_last_one_first() {
     check(
         story.settle(),
         &expect![[r#"
-        Stop web in 30s + Say Killing: Stopping container web
-        Stop logs in 30s + Say Killing: Stopping container logs
-        Stop proxy in 30s + Say Killing: Stopping container proxy
+        Stop web in 30s + EmitEvent Killing: Stopping container web
+        Stop logs in 30s + EmitEvent Killing: Stopping container logs
+        Stop proxy in 30s + EmitEvent Killing: Stopping container proxy
         Remove logs-4 + Remove proxy-2 + Remove setup-3 + Remove web-5 + Remove holder-1
         TearDownVolumes + FreeAddress
         = Failed; proxy (Error 143); setup (Completed 0) ready; logs (Error 143); web (Error 143); gone
@@ -186,7 +189,7 @@ fn sidecars_end_after_the_others_and_the_last_one_first() {
 }
 
 #[test]
-fn what_the_others_took_is_missing_from_the_sidecars_time_to_end() {
+fn time_used_by_other_containers_is_missing_from_the_sidecars_time_to_end() {
     let mut story = up("");
     story.desired.ending = Some(Duration::from_secs(30));
     let mut pod = (*story.desired.pod).clone();
@@ -198,8 +201,8 @@ fn what_the_others_took_is_missing_from_the_sidecars_time_to_end() {
         &expect![[r#"
         -- web exits with 0
         -- 25 s later
-        Stop logs in 5s + Say Killing: Stopping container logs
-        Stop proxy in 5s + Say Killing: Stopping container proxy
+        Stop logs in 5s + EmitEvent Killing: Stopping container logs
+        Stop proxy in 5s + EmitEvent Killing: Stopping container proxy
         Remove logs-4 + Remove proxy-2 + Remove setup-3 + Remove web-5 + Remove holder-1
         TearDownVolumes + FreeAddress
         = Succeeded; proxy (Error 143); setup (Completed 0) ready; logs (Error 143); web (Completed 0); gone

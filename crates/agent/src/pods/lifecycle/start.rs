@@ -23,7 +23,7 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
     let holder = plan_holder(desired, observed, now, address, plan);
     for (container, _) in desired.containers() {
         if let Some(run) = observed.latest(&container.name).filter(|run| run.is_running()) {
-            look_after(desired, observed, now, container, run, plan);
+            plan_running(desired, observed, now, container, run, plan);
         }
     }
     if end::plan_sidecars_of_done(desired, observed, now, plan) {
@@ -130,7 +130,7 @@ fn plan_holder(
         }
         if any {
             let message = "Pod sandbox changed, it will be killed and re-created.".to_owned();
-            plan.say("", false, "SandboxChanged", message);
+            plan.emit_event("", false, "SandboxChanged", message);
         }
         return false;
     }
@@ -152,7 +152,7 @@ fn owns_its_namespaces(desired: &Desired, observed: &Observed) -> bool {
 }
 
 /// Stops a running container that has to be replaced, and runs its postStart hook.
-fn look_after(
+fn plan_running(
     desired: &Desired,
     observed: &Observed,
     now: Time,
@@ -189,7 +189,7 @@ fn look_after(
         return;
     };
     if end::stop(observed, now, name, run, ending, plan) {
-        plan.say(name, false, "Killing", why);
+        plan.emit_event(name, false, "Killing", why);
     }
 }
 
@@ -224,7 +224,7 @@ fn advance(observed: &Observed, container: &Container, next: &Next<'_>, placed: 
                 });
             }
         }
-        Next::Wait { until, .. } => plan.look_at(until),
+        Next::Wait { until, .. } => plan.requeue_at(until),
         Next::Discard(run) => drop(plan.act(Action::Remove { id: run.id.clone() })),
         Next::Resume(run) if placed => {
             plan.act(Action::Resume {

@@ -59,7 +59,7 @@ pub(super) fn unfinished_init<'a>(
     inits.find(|one| !is_done(one)).map(|(container, _)| container)
 }
 
-pub(super) struct Up {
+pub(super) struct ProbeState {
     pub(super) started: bool,
     pub(super) ready: bool,
 }
@@ -70,17 +70,17 @@ pub(super) fn has_started(observed: &Observed, container: &Container) -> bool {
         return false;
     };
     let known = observed.status.container(&container.name);
-    !hook_is_pending(observed, container, run) && is_up(observed, container, run, known, true).started
+    !hook_is_pending(observed, container, run) && probe_state(observed, container, run, known, true).started
 }
 
 /// The probes' results; until there are any, the last reported ones for this run.
-pub(super) fn is_up(
+pub(super) fn probe_state(
     observed: &Observed,
     container: &Container,
     run: &Run,
     known: Option<&ContainerStatus>,
     running: bool,
-) -> Up {
+) -> ProbeState {
     let container = run.with_probes(container);
     let probed = observed.probes.get(&run.id);
     let known = known.filter(|status| status.container_id == container_id(&run.id));
@@ -94,5 +94,5 @@ pub(super) fn is_up(
             || probed
                 .and_then(|probed| probed.ready)
                 .unwrap_or_else(|| known.is_some_and(|status| status.ready)));
-    Up { started, ready }
+    ProbeState { started, ready }
 }

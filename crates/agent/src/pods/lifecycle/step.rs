@@ -29,7 +29,7 @@ pub(crate) fn step(desired: &Desired, observed: &Observed, now: Time) -> Step {
     let mut plan = Plan::new(observed, now);
     let (goal, changes_at) = goal(desired, observed, now);
     if let Some(at) = changes_at {
-        plan.look_at(at);
+        plan.requeue_at(at);
     }
     if !observed.engine_away {
         match goal {

@@ -11,7 +11,7 @@ use super::{
 };
 
 fn check(story: &mut Story, expected: &Expect) {
-    expected.assert_eq(&story.told());
+    expected.assert_eq(&story.transcript());
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn containers_that_share_an_address_get_a_holder_first() {
         story.settle(),
         &expect![[r#"
         -- the holder dies
-        Stop log in 30s + Stop web in 30s + Say SandboxChanged: Pod sandbox changed, it will be killed and re-created.
+        Stop log in 30s + Stop web in 30s + EmitEvent SandboxChanged: Pod sandbox changed, it will be killed and re-created.
         Remove holder-1 + EnsureImage web#1 + EnsureImage log#1
         StartHolder
         Start web#1 (crash 1) + Start log#1 (crash 1)
@@ -132,7 +132,7 @@ fn containers_that_share_an_address_get_a_holder_first() {
 }
 
 #[test]
-fn a_missing_image_backs_off_with_the_engines_words() {
+fn a_missing_image_backs_off_with_the_engines_message() {
     let mut story = one("");
     story.no_image.insert("web".to_owned());
     check(
@@ -169,7 +169,7 @@ fn a_missing_image_backs_off_with_the_engines_words() {
 fn a_container_that_ends_at_once_crash_loops_from_ten_seconds_up() {
     let mut story = one("");
     story.settle();
-    story.told();
+    story.transcript();
     check(
         story
             .exits("web", 1)
@@ -214,7 +214,7 @@ fn ten_minutes_of_running_forgive_the_crashes() {
         .settle()
         .pass(10)
         .settle();
-    story.told();
+    story.transcript();
     check(
         story.pass(600).exits("web", 1).settle(),
         &expect![[r#"
@@ -233,8 +233,8 @@ fn a_restart_policy_decides_what_is_over() {
     let run = |policy: &str, code| {
         let mut story = one(&format!(r#""restartPolicy": "{policy}","#));
         story.settle();
-        story.told();
-        story.exits("web", code).settle().told()
+        story.transcript();
+        story.exits("web", code).settle().transcript()
     };
     expect![[r#"
         -- web exits with 0
@@ -264,7 +264,7 @@ fn a_restart_policy_decides_what_is_over() {
 }
 
 #[test]
-fn a_program_that_is_not_there_is_told_and_tried_again() {
+fn a_program_that_is_not_there_is_reported_and_tried_again() {
     let mut story = one("");
     story.cannot_start.insert("web".to_owned());
     check(
@@ -288,13 +288,13 @@ fn a_changed_image_replaces_the_container_without_back_off() {
     let hashes = |hash: &str| Arc::new(BTreeMap::from([("web".to_owned(), hash.to_owned())]));
     story.desired.hashes = hashes("1");
     story.settle();
-    story.told();
+    story.transcript();
     story.then("another image", |story| story.desired.hashes = hashes("2"));
     check(
         story.settle(),
         &expect![[r#"
         -- another image
-        Stop web in 30s + Say Killing: Container web definition changed, will be restarted
+        Stop web in 30s + EmitEvent Killing: Container web definition changed, will be restarted
         EnsureImage web#1
         Start web#1
         = Running; web running ready restarts=1 last=(Error 143)
@@ -308,7 +308,7 @@ fn a_failed_liveness_probe_restarts_the_container_in_the_probes_own_grace() {
     let spec = format!(r#""containers": [{{"name": "web", "image": "web:v1", "livenessProbe": {probe}}}]"#);
     let mut story = story(&spec);
     story.settle();
-    story.told();
+    story.transcript();
     story.then("the probe fails for good", |story| {
         let failed = Probed {
             failed: Some("liveness"),
@@ -321,7 +321,7 @@ fn a_failed_liveness_probe_restarts_the_container_in_the_probes_own_grace() {
         story.settle(),
         &expect![[r#"
         -- the probe fails for good
-        Stop web in 7s + Say Killing: Container web failed liveness probe, will be restarted
+        Stop web in 7s + EmitEvent Killing: Container web failed liveness probe, will be restarted
         EnsureImage web#1
         Start web#1 (crash 1)
         = Running; web running ready restarts=1 last=(Error 143)
@@ -330,13 +330,13 @@ fn a_failed_liveness_probe_restarts_the_container_in_the_probes_own_grace() {
 }
 
 #[test]
-fn a_container_is_ready_when_its_probes_say_so() {
+fn a_container_is_ready_when_its_probes_pass() {
     let probe = r#"{"tcpSocket": {"port": 80}}"#;
     let spec = format!(
         r#""containers": [{{"name": "web", "image": "web:v1", "readinessProbe": {probe}, "startupProbe": {probe}}}]"#
     );
     let mut story = story(&spec);
-    let say = |started, ready| {
+    let probe_result = |started, ready| {
         move |story: &mut Story| {
             let id = story.id("web");
             story.observed.probes.insert(
@@ -350,14 +350,16 @@ fn a_container_is_ready_when_its_probes_say_so() {
         }
     };
     story.settle();
-    story.told();
+    story.transcript();
     story
         .settle()
-        .then("it has started", say(Some(true), None))
+        .then("it has started", probe_result(Some(true), None))
         .settle();
-    story.then("it is ready", say(Some(true), Some(true))).settle();
     story
-        .then("it is not ready", say(Some(true), Some(false)))
+        .then("it is ready", probe_result(Some(true), Some(true)))
+        .settle();
+    story
+        .then("it is not ready", probe_result(Some(true), Some(false)))
         .settle();
     check(
         &mut story,
@@ -389,15 +391,18 @@ fn a_container_does_not_run_before_its_post_start_hook_is_over() {
     let mut bad = story(&spec);
     bad.bad_hook.insert("web".to_owned());
     bad.settle();
-    let told = bad.told();
-    assert!(told.contains("Say Killing: FailedPostStartHook"), "{told}");
+    let transcript = bad.transcript();
+    assert!(
+        transcript.contains("EmitEvent Killing: FailedPostStartHook"),
+        "{transcript}"
+    );
 }
 
 #[test]
 fn an_agents_restart_touches_nothing() {
     let mut story = one("");
     story.settle();
-    story.told();
+    story.transcript();
     let before = story.observed.status.clone();
     check(
         story.restart_agent().pass(100).settle(),
@@ -418,7 +423,7 @@ fn restart_count_and_last_state_come_back_from_the_engine() {
     let before = story.observed.status.clone();
     story.restart_agent().settle();
     assert_eq!(story.observed.status, before);
-    story.told();
+    story.transcript();
     check(
         story.pass(9).settle().pass(1).settle(),
         &expect![[r#"
@@ -437,7 +442,7 @@ fn restart_count_and_last_state_come_back_from_the_engine() {
 fn a_container_that_was_made_and_not_started_is_started() {
     let mut story = one("");
     story.settle();
-    story.told();
+    story.transcript();
     story.then("the agent died between create and start", |story| {
         let run = Run {
             state: RunState::Created,
@@ -459,7 +464,7 @@ fn a_container_that_was_made_and_not_started_is_started() {
 fn a_container_that_somebody_removed_counts_on() {
     let mut story = one("");
     story.settle();
-    story.told();
+    story.transcript();
     let id = story.id("web");
     story.then("docker rm -f", |story| story.observed.forget(&id));
     check(
@@ -477,7 +482,7 @@ fn a_container_that_somebody_removed_counts_on() {
 fn a_removed_container_counts_on_where_the_run_before_is_still_there() {
     let mut story = one("");
     story.settle().exits("web", 1).settle();
-    story.told();
+    story.transcript();
     let id = story.id("web");
     story.then("docker rm -f", |story| story.observed.forget(&id));
     check(
@@ -499,10 +504,10 @@ fn a_failure_of_the_engine_is_no_crash_and_is_tried_again_within_seconds() {
     for _ in 0..9 {
         story.pass(5).settle();
     }
-    let told = story.told();
-    let last = told.lines().last().unwrap();
+    let transcript = story.transcript();
+    let last = transcript.lines().last().unwrap();
     expect!["= Pending; web [RunContainerError: network skep-n1 not found]; again in 5s"].assert_eq(last);
-    assert!(!told.contains("BackOff"), "{told}");
+    assert!(!transcript.contains("BackOff"), "{transcript}");
     story.engine_fails = None;
     check(
         story.pass(5).settle(),
@@ -520,7 +525,7 @@ fn a_failure_of_the_engine_at_a_restart_adds_nothing_to_the_crashes() {
     story.settle().exits("web", 1);
     story.engine_fails = Some("no space left on device");
     story.settle().pass(60).settle();
-    story.told();
+    story.transcript();
     story.engine_fails = None;
     check(
         story.pass(5).settle(),
@@ -549,8 +554,11 @@ fn init_containers_run_again_after_a_reboot() {
         .settle()
         .exits("web", 1)
         .settle();
-    let told = lasting.told();
-    assert!(!told.contains("fetch#1"), "not after a mere crash: {told}");
+    let transcript = lasting.transcript();
+    assert!(
+        !transcript.contains("fetch#1"),
+        "not after a mere crash: {transcript}"
+    );
     reboot(&mut lasting);
     check(
         lasting.settle().exits("fetch", 0).settle(),
@@ -569,7 +577,7 @@ fn init_containers_run_again_after_a_reboot() {
     let mut once = story(&format!(r#""restartPolicy": "Never", {spec}"#));
     once.observed.boot = "1".to_owned();
     once.settle().exits("fetch", 0).settle();
-    once.told();
+    once.transcript();
     reboot(&mut once);
     check(
         once.settle(),
@@ -589,13 +597,13 @@ fn init_containers_run_again_for_a_new_holder() {
            "containers": [{"name": "web", "image": "web:v1"}, {"name": "log", "image": "log:v1"}]"#,
     );
     story.settle().exits("route", 0).settle();
-    story.told();
+    story.transcript();
     story.then("the holder is removed", |story| story.observed.holder = None);
     check(
         story.settle().exits("route", 0).settle(),
         &expect![[r#"
         -- the holder is removed
-        Stop log in 30s + Stop web in 30s + Say SandboxChanged: Pod sandbox changed, it will be killed and re-created. + EnsureImage route#1
+        Stop log in 30s + Stop web in 30s + EmitEvent SandboxChanged: Pod sandbox changed, it will be killed and re-created. + EnsureImage route#1
         StartHolder
         Start route#1
         = Running; route running restarts=1 last=(Completed 0); web (Error 143); log (Error 143)
@@ -613,7 +621,7 @@ fn a_container_that_was_made_of_another_definition_is_made_anew() {
     let hashes = |hash: &str| Arc::new(BTreeMap::from([("web".to_owned(), hash.to_owned())]));
     story.desired.hashes = hashes("1");
     story.settle();
-    story.told();
+    story.transcript();
     story.then("it was made, and then its definition changed", |story| {
         story.observed.runs.get_mut("web").unwrap()[0].state = RunState::Created;
         story.desired.hashes = hashes("2");
@@ -636,7 +644,7 @@ fn nothing_is_done_or_declared_dead_while_the_engine_is_away() {
     story.settle();
     let before = story.observed.status.clone();
     story.then("the engine goes away", |story| story.observed.engine_away = true);
-    story.told();
+    story.transcript();
     check(
         story.pass(300).settle(),
         &expect![[r#"
@@ -651,7 +659,7 @@ fn nothing_is_done_or_declared_dead_while_the_engine_is_away() {
 fn changed_config_maps_refresh_the_volumes_of_a_running_pod() {
     let mut story = one("");
     story.settle();
-    story.told();
+    story.transcript();
     story.then("a config map changes", |story| story.desired.sources = 7);
     check(
         story.settle(),

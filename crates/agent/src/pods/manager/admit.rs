@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use skep_agent_node::Note;
+use skep_agent_node::PodEvent;
 use skep_api::{Pod, PodPhase};
 
-use super::{Assigned, Manager, fit::Room};
+use super::{Assigned, Manager, fit::NodeFit};
 use crate::pods::lifecycle::Obstacle;
 
 impl Assigned {
@@ -30,7 +30,7 @@ impl Manager {
     pub(super) fn admit(&self, pod: &Arc<Pod>) -> Assigned {
         let is_new = pod.status.start_time.is_none() && !pod.is_terminal() && !pod.metadata.is_deleting();
         let rejection = is_new
-            .then(|| self.check(pod, |room| room.rejection(pod)))
+            .then(|| self.check(pod, |fit| fit.rejection(pod)))
             .flatten();
         if let Some(why) = &rejection {
             self.warn(pod, "Rejected", why);
@@ -56,7 +56,7 @@ impl Manager {
         for (granted, pod) in resized {
             let devices = &self.handles.devices;
             let obstacle = if devices.wants(&granted) == devices.wants(&pod) {
-                self.check(&pod, |room| room.resize_obstacle(&granted, &pod))
+                self.check(&pod, |fit| fit.resize_obstacle(&granted, &pod))
             } else {
                 Some(Obstacle {
                     reason: Pod::RESIZE_INFEASIBLE.to_owned(),
@@ -79,32 +79,32 @@ impl Manager {
     }
 
     /// Runs a check against the pods that stay. Which of them have ended is looked up only if that matters.
-    fn check(&self, pod: &Pod, check: impl Fn(&Room<'_>) -> Option<Obstacle>) -> Option<Obstacle> {
+    fn check(&self, pod: &Pod, check: impl Fn(&NodeFit<'_>) -> Option<Obstacle>) -> Option<Obstacle> {
         let others = self.pods.values().filter(|one| one.rejection.is_none());
         let others = others.map(|one| &**one.granted());
         let stays = |other: &&Pod| {
             other.metadata.uid != pod.metadata.uid && !other.metadata.is_deleting() && !other.is_terminal()
         };
-        let mut room = Room {
+        let mut fit = NodeFit {
             node: self.node.as_deref()?,
             others: others.filter(stays).collect(),
             is_device: &|name| self.handles.devices.is_device(name),
         };
-        check(&room)?;
-        room.others.retain(|other| {
+        check(&fit)?;
+        fit.others.retain(|other| {
             let status = self.handles.outbox.status(&other.metadata.uid);
             !status.is_some_and(|status| matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed))
         });
-        check(&room)
+        check(&fit)
     }
 
     fn warn(&self, pod: &Pod, reason: &'static str, why: &Obstacle) {
-        let note = Note {
+        let event = PodEvent {
             warning: true,
             reason,
             message: format!("{}: {}", why.reason, why.message),
-            ..Note::default()
+            ..PodEvent::default()
         };
-        self.handles.events.pod(pod, note);
+        self.handles.events.pod(pod, event);
     }
 }

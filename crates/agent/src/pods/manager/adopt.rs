@@ -19,8 +19,8 @@ use crate::{
 };
 
 impl Manager {
-    pub(super) fn engine(&mut self, news: EngineUpdate) {
-        match news {
+    pub(super) fn engine(&mut self, update: EngineUpdate) {
+        match update {
             EngineUpdate::Up => self.set_engine_away(false),
             EngineUpdate::Away => self.set_engine_away(true),
             // The worker that starts a container learns of the start from the engine's reply.
@@ -31,8 +31,8 @@ impl Manager {
                     inbox.touch(event.id);
                 }
             }
-            EngineUpdate::List(asked_at, containers) if self.listed.is_some() => {
-                self.list(asked_at, containers);
+            EngineUpdate::List(requested_at, containers) if self.listed.is_some() => {
+                self.list(requested_at, containers);
             }
             EngineUpdate::List(_, containers) => {
                 self.listed = Some(containers);
@@ -55,12 +55,12 @@ impl Manager {
         }
     }
 
-    pub(super) fn list(&mut self, asked_at: Time, containers: Vec<Container>) {
+    pub(super) fn list(&mut self, requested_at: Time, containers: Vec<Container>) {
         // Pods that have completed make room without an assignment.
         self.grant_resizes();
         let mut by_pod = by_pod(containers);
         for (uid, inbox) in &self.workers {
-            inbox.list(asked_at, by_pod.remove(uid).unwrap_or_default());
+            inbox.list(requested_at, by_pod.remove(uid).unwrap_or_default());
         }
         if self.source != Source::Server {
             self.listed = Some(by_pod.into_values().flatten().collect());
@@ -128,7 +128,7 @@ impl Manager {
                 listed.into_iter().for_each(|id| inbox.touch(id));
             }
         }
-        self.note_pods();
+        self.record_pods();
         self.handles.devices.settle();
         if self.source != Source::Server {
             self.listed = Some(by_pod.into_values().flatten().collect());

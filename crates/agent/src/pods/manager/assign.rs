@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use skep_agent_node::{
-    Note,
+    PodEvent,
     clock::seconds,
     documents::{Documents, Unread, read},
     spec::container_hash,
@@ -15,8 +15,8 @@ use super::{Assigned, Manager, Source};
 use crate::pods::lifecycle::Desired;
 
 impl Manager {
-    pub(super) async fn assign(&mut self, news: Assignments) {
-        let Documents { objects, unread } = read(news.upserts);
+    pub(super) async fn assign(&mut self, update: Assignments) {
+        let Documents { objects, unread } = read(update.upserts);
         for object in &objects {
             if let Object::Node(node) = object {
                 self.power
@@ -27,7 +27,7 @@ impl Manager {
         }
         let mut changed_namespaces = BTreeSet::new();
         let policy_inputs = self.handles.objects.policy_inputs();
-        if news.snapshot {
+        if update.snapshot {
             self.saved = None;
             self.unread.clear();
             self.handles.objects.keep_only(&objects, &unread);
@@ -42,7 +42,7 @@ impl Manager {
                 .iter()
                 .for_each(|object| self.handles.checkpoint.put(object));
         }
-        self.note_unread(unread);
+        self.report_unread(unread);
         // An object that was deleted and created again is in both lists.
         let stored: BTreeSet<_> = objects
             .iter()
@@ -52,7 +52,7 @@ impl Manager {
         let mut pods = self.take_objects(objects, &mut changed_namespaces).await;
         // A new pod has to fit beside those that were admitted, or are older.
         pods.sort_by_key(|pod| (pod.status.start_time.is_none(), pod.metadata.creation_timestamp));
-        for removal in news.removals {
+        for removal in update.removals {
             let key = ObjectKey::new(&removal.namespace, &removal.name);
             if stored.contains(&(removal.kind.as_str(), key.clone())) {
                 continue;
@@ -75,7 +75,7 @@ impl Manager {
         }
         self.set_up_network_for(&pods).await;
         let before = self.source;
-        if news.snapshot {
+        if update.snapshot {
             self.keep_only(&pods);
             self.source = Source::Server;
         }
@@ -90,8 +90,8 @@ impl Manager {
         if adopts {
             self.adopt(before);
         }
-        self.note_pods();
-        if news.snapshot {
+        self.record_pods();
+        if update.snapshot {
             skep_agent_storage::report_strays(&self.handles.storage).await;
         }
     }
@@ -131,7 +131,7 @@ impl Manager {
     }
 
     /// Pods that cannot be decoded are reported, and their containers and files stay.
-    fn note_unread(&mut self, unread: Vec<Unread>) {
+    fn report_unread(&mut self, unread: Vec<Unread>) {
         for Unread { kind, key, uid, why } in unread {
             if kind != "Pod" || !self.unread.insert(uid.clone()) {
                 continue;
@@ -141,13 +141,13 @@ impl Manager {
             let message = format!(
                 "this node's agent cannot read the pod: {why}; its version may be older than the server's"
             );
-            let note = Note {
+            let event = PodEvent {
                 warning: true,
                 reason: "FailedDecode",
                 message,
-                ..Note::default()
+                ..PodEvent::default()
             };
-            self.handles.events.pod(&pod, note);
+            self.handles.events.pod(&pod, event);
         }
     }
 
@@ -231,7 +231,7 @@ impl Manager {
         let assigned = self.pods.get(&pod.metadata.uid);
         let pod = assigned.map_or(pod, Assigned::granted);
         let meta = &pod.metadata;
-        let asked = meta.is_deleting().then(|| {
+        let requested = meta.is_deleting().then(|| {
             seconds(
                 meta.deletion_grace_period_seconds
                     .unwrap_or(pod.spec.termination_grace_period_seconds),
@@ -242,7 +242,7 @@ impl Manager {
             pod: Arc::clone(pod),
             rejection: assigned.and_then(|assigned| assigned.rejection.clone()),
             resize_pending: assigned.and_then(|assigned| assigned.resize_pending.clone()),
-            ending: ending.or(asked),
+            ending: ending.or(requested),
             sources: self.handles.objects.sources_of(pod),
             host_ip: self.handles.addresses.host_ip(),
             ipv6: self.handles.network.ipv6_of(pod, &self.handles.machine.facts()),

@@ -6,7 +6,7 @@ use skep_api::{Condition, ContainerPort, Node, Pod, Quantity};
 use crate::pods::lifecycle::Obstacle;
 
 /// The node, as a pod finds it.
-pub(super) struct Room<'a> {
+pub(super) struct NodeFit<'a> {
     pub(super) node: &'a Node,
     /// The other pods that hold resources and ports.
     pub(super) others: Vec<&'a Pod>,
@@ -14,7 +14,7 @@ pub(super) struct Room<'a> {
     pub(super) is_device: &'a dyn Fn(&str) -> bool,
 }
 
-impl Room<'_> {
+impl NodeFit<'_> {
     /// Why a new pod is rejected. The scheduler knows more about the pods that come and go, so its word counts for the others.
     pub(super) fn rejection(&self, pod: &Pod) -> Option<Obstacle> {
         let (reason, why) = if let Some(name) = forbidden_sysctl(pod) {
@@ -141,7 +141,7 @@ mod tests {
         serde_json::from_value(json!({ "metadata": { "name": "first" }, "spec": spec })).unwrap()
     }
 
-    fn asks(resource: &str, amount: &str) -> Pod {
+    fn requesting(resource: &str, amount: &str) -> Pod {
         pod(
             &json!({ "resources": { "requests": { resource: amount } } }),
             json!({}),
@@ -155,12 +155,12 @@ mod tests {
         )
     }
 
-    fn told(check: impl Fn(&Room<'_>) -> Vec<Option<Obstacle>>) -> String {
+    fn describe(check: impl Fn(&NodeFit<'_>) -> Vec<Option<Obstacle>>) -> String {
         let node = skep_test_kit::node("n1")
             .resource("example.com/seat", "2")
             .build();
-        let others = [asks("cpu", "3"), listens("127.0.0.1", "TCP")];
-        let room = Room {
+        let others = [requesting("cpu", "3"), listens("127.0.0.1", "TCP")];
+        let fit = NodeFit {
             node: &node,
             others: others.iter().collect(),
             is_device: &|name| name == "nvidia.com/gpu",
@@ -170,7 +170,7 @@ mod tests {
                 format!("{}: {}\n", why.reason, why.message)
             })
         };
-        check(&room).into_iter().map(line).collect()
+        check(&fit).into_iter().map(line).collect()
     }
 
     #[test]
@@ -182,12 +182,12 @@ mod tests {
             pod
         };
         let pods = [
-            asks("cpu", "1"),
-            asks("cpu", "2"),
-            scheduled(asks("cpu", "2")),
-            asks("example.com/seat", "2"),
-            scheduled(asks("example.com/gone", "1")),
-            asks("nvidia.com/gpu", "1"),
+            requesting("cpu", "1"),
+            requesting("cpu", "2"),
+            scheduled(requesting("cpu", "2")),
+            requesting("example.com/seat", "2"),
+            scheduled(requesting("example.com/gone", "1")),
+            requesting("nvidia.com/gpu", "1"),
             listens("", "TCP"),
             listens("", "UDP"),
             listens("192.0.2.1", "TCP"),
@@ -210,15 +210,15 @@ mod tests {
             NodeAffinity: Pod was rejected: its nodeSelector or node affinity does not select this node
             SysctlForbidden: Pod was rejected: the sysctl vm.max_map_count would be set for the whole node
         "]]
-        .assert_eq(&told(|room| pods.iter().map(|pod| room.rejection(pod)).collect()));
+        .assert_eq(&describe(|fit| pods.iter().map(|pod| fit.rejection(pod)).collect()));
     }
 
     #[test]
-    fn a_resize_waits_for_room_unless_it_shrinks() {
+    fn a_resize_waits_for_resources_unless_it_shrinks() {
         let resizes = [("500m", "1"), ("1", "2"), ("1", "5"), ("3", "2")];
-        let check = |room: &Room<'_>| {
+        let check = |fit: &NodeFit<'_>| {
             resizes
-                .map(|(from, to)| room.resize_obstacle(&asks("cpu", from), &asks("cpu", to)))
+                .map(|(from, to)| fit.resize_obstacle(&requesting("cpu", from), &requesting("cpu", to)))
                 .into()
         };
         expect![[r"
@@ -227,6 +227,6 @@ mod tests {
             Infeasible: the node has not enough cpu: requested: 5, used: 0, capacity: 4
             fits
         "]]
-        .assert_eq(&told(check));
+        .assert_eq(&describe(check));
     }
 }

@@ -17,7 +17,7 @@ use skep_agent_node::{
     Events, Link, Machine, NodeHealth, NodeIdentity, Objects, Outbox, PodAddresses, Power, Roster,
     checkpoint::{Checkpoint, Saved},
     config::AgentConfig,
-    link::Answer,
+    link::ServerResponse,
     volumes::Volumes,
 };
 use skep_agent_runtime::{Container, blocking::joined};
@@ -161,12 +161,12 @@ impl Manager {
             let wants_network = self.wants_network();
             let network_again = self.network_retry.at;
             tokio::select! {
-                news = assignments.recv() => match news {
-                    Some(news) => self.assign(news).await,
+                update = assignments.recv() => match update {
+                    Some(update) => self.assign(update).await,
                     None => return,
                 },
-                news = engine.recv() => match news {
-                    Some(news) => self.engine(news),
+                update = engine.recv() => match update {
+                    Some(update) => self.engine(update),
                     None => return,
                 },
                 Some(eviction) = evictions.recv() => self.evict(eviction),
@@ -177,7 +177,7 @@ impl Manager {
                 Ok(()) = ipv6.changed() => self.follow_machine(),
                 () = self.handles.devices.freed() => self.retry(),
                 () = &mut offline_timer, if self.saved.is_some() => {
-                    if self.handles.link.answer() == Answer::Later && begin.elapsed() < ASSIGNMENTS_TIMEOUT {
+                    if self.handles.link.answer() == ServerResponse::Later && begin.elapsed() < ASSIGNMENTS_TIMEOUT {
                         offline_timer.as_mut().reset(Instant::now() + self.handles.config.offline_after);
                     } else {
                         self.restore().await;
@@ -214,17 +214,17 @@ impl Manager {
             Some(assigned) => assigned.gone = true,
             None => self.handles.outbox.forget(&uid),
         }
-        self.note_pods();
+        self.record_pods();
     }
 
     /// Publishes the node's pods to the image collector and the local API.
-    fn note_pods(&self) {
+    fn record_pods(&self) {
         let pods = self.pods.values().map(|assigned| Arc::clone(&assigned.pod));
         self.handles.roster.set(pods, self.source == Source::Checkpoint);
-        self.note_images();
+        self.record_images();
     }
 
-    fn note_images(&self) {
+    fn record_images(&self) {
         let containers = |pod: &Pod| {
             pod.spec
                 .containers_with_ephemeral()

@@ -16,7 +16,7 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// How often an existing bridge is checked: `docker network prune` takes it away while no container is on it.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// A bridge that was seen this long ago is checked before a new pod starts.
 const SEEN_WITHIN: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ impl Retry {
     /// The bridge exists.
     fn seen() -> Self {
         Self {
-            at: Instant::now() + LOOK_EVERY,
+            at: Instant::now() + CHECK_EVERY,
             backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
         }
     }
@@ -52,7 +52,7 @@ impl Retry {
 
     /// True where the bridge was seen a moment ago.
     fn is_fresh(&self) -> bool {
-        self.at + SEEN_WITHIN > Instant::now() + LOOK_EVERY
+        self.at + SEEN_WITHIN > Instant::now() + CHECK_EVERY
     }
 
     fn back_off(&mut self) {
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_bridge_that_is_there_is_looked_at_again_after_some_seconds() {
+    async fn a_bridge_that_is_there_is_checked_again_after_some_seconds() {
         let retry = Retry::seen();
         assert!(retry.is_fresh() && !retry.is_due());
         tokio::time::sleep(SEEN_WITHIN).await;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep_agent_node::link::Answer;
+use skep_agent_node::link::ServerResponse;
 
 use super::{Manager, Source};
 
@@ -10,7 +10,7 @@ impl Manager {
     /// Falls back to the checkpoint if no server has sent the assignments in time.
     pub(super) async fn restore(&mut self) {
         let Some(saved) = self.saved.take() else { return };
-        if self.handles.link.answer() == Answer::Refused {
+        if self.handles.link.answer() == ServerResponse::Refused {
             tracing::warn!("a server has refused this node: the pods that it ran before are not started");
             return;
         }
@@ -43,6 +43,6 @@ impl Manager {
             self.upsert(pod, true);
         }
         self.adopt(before);
-        self.note_pods();
+        self.record_pods();
     }
 }

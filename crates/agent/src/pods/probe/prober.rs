@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use skep_agent_node::{Note, clock};
+use skep_agent_node::{PodEvent, clock};
 use skep_agent_runtime::ContainerId;
 use skep_api::{Probe, Time};
 use skep_proto::pod_messages;
@@ -19,10 +19,10 @@ use crate::pods::{
 };
 
 /// The most concurrent checks.
-const ASKED_MAX: usize = 64;
+const IN_FLIGHT_MAX: usize = 64;
 
 /// How long a repeated failure is not reported again.
-const TOLD_EVERY_SECS: u64 = 60;
+const REPORT_EVERY_SECS: u64 = 60;
 
 /// Receives the probe results of a pod's container.
 pub(crate) trait Listener: Send + Sync {
@@ -30,7 +30,7 @@ pub(crate) trait Listener: Send + Sync {
     fn probed(&self, id: &str, probed: &Probed);
 
     /// An event to record.
-    fn note(&self, note: Note);
+    fn emit_event(&self, event: PodEvent);
 }
 
 /// A container to probe.
@@ -77,34 +77,34 @@ impl Prober {
 struct Watched {
     watch: Watch,
     schedule: Schedule,
-    told: HashMap<&'static str, (String, Time)>,
+    reported: HashMap<&'static str, (String, Time)>,
     stop: CancellationToken,
 }
 
-struct Answer {
+struct ProbeResult {
     id: ContainerId,
     kind: ProbeKind,
-    asked_at: Time,
+    requested_at: Time,
     result: Result<(), CheckError>,
 }
 
 #[derive(Default)]
 struct Loop {
     watched: HashMap<ContainerId, Watched>,
-    asked: JoinSet<Option<Answer>>,
+    in_flight: JoinSet<Option<ProbeResult>>,
 }
 
 impl Loop {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
-        let permits = Arc::new(Semaphore::new(ASKED_MAX));
+        let permits = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
         loop {
-            let due = self.ask_due(&permits);
+            let due = self.run_due(&permits);
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(command) => self.command(command),
                     None => return,
                 },
-                Some(answer) = self.asked.join_next() => {
+                Some(answer) = self.in_flight.join_next() => {
                     if let Ok(Some(answer)) = answer {
                         self.answer(&answer);
                     }
@@ -128,7 +128,7 @@ impl Loop {
                 let watched = Watched {
                     watch: *watch,
                     schedule,
-                    told: HashMap::new(),
+                    reported: HashMap::new(),
                     stop: CancellationToken::new(),
                 };
                 self.watched.insert(watched.watch.target.id.clone(), watched);
@@ -142,15 +142,15 @@ impl Loop {
     }
 
     /// Starts the due checks; returns when the next is due.
-    fn ask_due(&mut self, permits: &Arc<Semaphore>) -> Option<Time> {
+    fn run_due(&mut self, permits: &Arc<Semaphore>) -> Option<Time> {
         let now = clock::steady();
         for watched in self.watched.values_mut() {
             for (kind, probe) in watched.schedule.take_due(now) {
                 let target = watched.watch.target.clone();
                 let permits = Arc::clone(permits);
                 let stop = watched.stop.clone();
-                self.asked.spawn(async move {
-                    stop.run_until_cancelled_owned(ask(target, kind, probe, permits))
+                self.in_flight.spawn(async move {
+                    stop.run_until_cancelled_owned(run_probe(target, kind, probe, permits))
                         .await
                 });
             }
@@ -161,21 +161,21 @@ impl Loop {
             .min()
     }
 
-    fn answer(&mut self, answer: &Answer) {
+    fn answer(&mut self, answer: &ProbeResult) {
         let Some(watched) = self.watched.get_mut(&answer.id) else {
             return;
         };
         if let Err(no) = &answer.result {
-            watched.tell(answer.kind, no);
+            watched.report_failure(answer.kind, no);
         }
-        let said = match &answer.result {
+        let passed = match &answer.result {
             Ok(()) => Some(true),
             Err(CheckError::Failed(_)) => Some(false),
             Err(CheckError::NotRun(_)) => None,
         };
         if watched
             .schedule
-            .answer(answer.kind, said, answer.asked_at, clock::steady())
+            .answer(answer.kind, passed, answer.requested_at, clock::steady())
         {
             watched
                 .watch
@@ -186,22 +186,22 @@ impl Loop {
 }
 
 impl Watched {
-    fn tell(&mut self, kind: ProbeKind, no: &CheckError) {
+    fn report_failure(&mut self, kind: ProbeKind, no: &CheckError) {
         let how = match no {
             CheckError::Failed(_) => "failed",
             CheckError::NotRun(_) => "errored",
         };
         let message = pod_messages::unhealthy(kind.title(), how, no);
         let now = clock::steady();
-        let is_told = self
-            .told
+        let is_reported = self
+            .reported
             .get(kind.as_str())
-            .is_some_and(|(text, at)| *text == message && now.since(*at).as_secs() < TOLD_EVERY_SECS);
-        if is_told {
+            .is_some_and(|(text, at)| *text == message && now.since(*at).as_secs() < REPORT_EVERY_SECS);
+        if is_reported {
             return;
         }
-        self.told.insert(kind.as_str(), (message.clone(), now));
-        self.watch.listener.note(Note {
+        self.reported.insert(kind.as_str(), (message.clone(), now));
+        self.watch.listener.emit_event(PodEvent {
             container: self.watch.target.container.name.clone(),
             warning: true,
             reason: "Unhealthy",
@@ -210,14 +210,14 @@ impl Watched {
     }
 }
 
-async fn ask(target: Target, kind: ProbeKind, probe: Probe, permits: Arc<Semaphore>) -> Answer {
+async fn run_probe(target: Target, kind: ProbeKind, probe: Probe, permits: Arc<Semaphore>) -> ProbeResult {
     let _permit = permits.acquire_owned().await;
-    let asked_at = clock::steady();
+    let requested_at = clock::steady();
     let result = check::probe(&target, &probe).await;
-    Answer {
+    ProbeResult {
         id: target.id,
         kind,
-        asked_at,
+        requested_at,
         result,
     }
 }

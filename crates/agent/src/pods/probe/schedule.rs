@@ -119,14 +119,24 @@ impl Schedule {
 
     /// Processes a result; true if the container's state has changed. `None` means that the check could not be carried out,
     /// which says nothing about the container: it is repeated after the usual period.
-    pub(super) fn answer(&mut self, kind: ProbeKind, said: Option<bool>, asked_at: Time, now: Time) -> bool {
+    pub(super) fn answer(
+        &mut self,
+        kind: ProbeKind,
+        passed: Option<bool>,
+        requested_at: Time,
+        now: Time,
+    ) -> bool {
         let before = self.probed.clone();
         let Some(timer) = self.probes.iter_mut().find(|timer| timer.kind == kind) else {
             return false;
         };
-        let verdict = said.and_then(|success| timer.streak.push(success, &timer.probe));
-        timer.due = Some(asked_at.plus(seconds(timer.probe.period_seconds.max(1))).max(now));
-        match (kind, verdict) {
+        let decision = passed.and_then(|success| timer.streak.push(success, &timer.probe));
+        timer.due = Some(
+            requested_at
+                .plus(seconds(timer.probe.period_seconds.max(1)))
+                .max(now),
+        );
+        match (kind, decision) {
             (_, None) => {}
             (ProbeKind::Readiness, Some(ready)) => self.probed.ready = Some(ready),
             (ProbeKind::Startup, Some(true)) => self.start_others(now),
@@ -232,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_that_failed_for_good_is_asked_nothing_more() {
+    fn a_container_that_failed_for_good_is_not_probed_again() {
         let container = Container {
             startup_probe: None,
             readiness_probe: None,
@@ -248,28 +258,28 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_that_could_not_ask_neither_counts_nor_clears() {
+    fn an_engine_that_could_not_probe_neither_counts_nor_clears() {
         let container = Container {
             startup_probe: None,
             readiness_probe: None,
             ..container()
         };
         let mut schedule = Schedule::new(&container, at(0), Probed::default(), at(0));
-        let mut ask = |secs, said| {
+        let mut run_probe = |secs, passed| {
             assert_eq!(due(&mut schedule, secs), [ProbeKind::Liveness]);
-            schedule.answer(ProbeKind::Liveness, said, at(secs), at(secs));
+            schedule.answer(ProbeKind::Liveness, passed, at(secs), at(secs));
             schedule.probed().failed
         };
         for secs in [0, 10, 20, 30] {
-            assert_eq!(ask(secs, None), None, "as often as it may be");
+            assert_eq!(run_probe(secs, None), None, "as often as it may be");
         }
-        assert_eq!(ask(40, Some(false)), None);
-        assert_eq!(ask(50, None), None);
-        assert_eq!(ask(60, Some(false)), Some("liveness"));
+        assert_eq!(run_probe(40, Some(false)), None);
+        assert_eq!(run_probe(50, None), None);
+        assert_eq!(run_probe(60, Some(false)), Some("liveness"));
     }
 
     #[test]
-    fn what_was_known_of_a_run_lasts_over_a_restart_of_the_agent() {
+    fn the_state_of_a_run_lasts_over_a_restart_of_the_agent() {
         let known = Probed {
             started: Some(true),
             ready: Some(true),

@@ -17,7 +17,7 @@ use crate::pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBO
 
 pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {
     let image = ImageInfo::default();
-    let place = Place::of(job);
+    let network_inputs = NetworkInputs::of(job);
     let inputs = inputs(
         job,
         ContainerKind::Holder,
@@ -25,11 +25,11 @@ pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {
         &image,
         &[],
         Vec::new(),
-        &place,
+        &network_inputs,
         None,
     );
     let spec = spec::holder(&job.desired.pod, &inputs).map_err(|error| error.to_string())?;
-    with_name_files(job, spec, place, ContainerKind::Holder).await
+    with_name_files(job, spec, network_inputs, ContainerKind::Holder).await
 }
 
 /// The container in the engine's terms; the error is a configuration error's message.
@@ -73,7 +73,7 @@ pub(super) async fn container(
         ContainerKind::App
     };
     let image = job.images.get(name).cloned().unwrap_or_default();
-    let place = Place::of(job);
+    let network_inputs = NetworkInputs::of(job);
     let inputs = inputs(
         job,
         kind,
@@ -81,7 +81,7 @@ pub(super) async fn container(
         &image,
         &vars,
         mounts,
-        &place,
+        &network_inputs,
         seccomp.as_deref(),
     );
     let inputs = Inputs { grant, ..inputs };
@@ -95,7 +95,7 @@ pub(super) async fn container(
         .await
         .map_err(|error| error.to_string())?;
     let of_image = spec::apply_options(&mut spec, (pod, container), options.unwrap_or_default(), &image);
-    storage::note_use(&job.executor.storage, pod, of_image)
+    storage::record_use(&job.executor.storage, pod, of_image)
         .await
         .map_err(|error| error.to_string())?;
     spec.recursive_read_only = recursive_read_only(container, &spec.mounts).await?;
@@ -111,9 +111,9 @@ pub(super) async fn container(
             "Linux has no capabilities [{:.200}]: they have no effect",
             unknown.join(", ")
         );
-        job.note(name, true, "UnknownCapability", message);
+        job.emit_event(name, true, "UnknownCapability", message);
     }
-    with_name_files(job, spec, place, kind).await
+    with_name_files(job, spec, network_inputs, kind).await
 }
 
 /// The container that the pod's namespaces are made for has the files written. With a holder the engine keeps its network
@@ -121,7 +121,7 @@ pub(super) async fn container(
 async fn with_name_files(
     job: &Job,
     mut spec: ContainerSpec,
-    place: Place,
+    network_inputs: NetworkInputs,
     kind: ContainerKind,
 ) -> Result<ContainerSpec, String> {
     let pod = Arc::clone(&job.desired.pod);
@@ -134,7 +134,7 @@ async fn with_name_files(
     let ipv6 = job.facts().ipv6;
     let node_aliases = spec::node_aliases(&pod, &ipv6.host_ip(&job.desired.host_ip));
     let complete = move || {
-        let (dns, domain) = place.own.unzip();
+        let (dns, domain) = network_inputs.own.unzip();
         if is_owner {
             let hosts = match address.filter(|_| !pod.spec.host_network) {
                 Some(address) => spec::hosts_file(
@@ -251,7 +251,7 @@ async fn seccomp_profile(job: &Job, container: &skep_api::Container) -> Result<O
 }
 
 /// The pod's network settings, which its [`Inputs`] borrow.
-struct Place {
+struct NetworkInputs {
     /// The engine's bridge for pods.
     bridge: String,
     /// If the agent connects pods itself: the resolver configuration and the cluster's domain.
@@ -259,7 +259,7 @@ struct Place {
     machine: Arc<MachineFacts>,
 }
 
-impl Place {
+impl NetworkInputs {
     fn of(job: &Job) -> Self {
         let executor = &job.executor;
         let pod = &job.desired.pod;
@@ -284,7 +284,7 @@ fn inputs<'a>(
     image: &'a ImageInfo,
     env: &'a [(String, String)],
     mounts: Vec<Mount>,
-    place: &'a Place,
+    network_inputs: &'a NetworkInputs,
     seccomp_profile: Option<&'a str>,
 ) -> Inputs<'a> {
     Inputs {
@@ -295,7 +295,7 @@ fn inputs<'a>(
         env,
         image,
         mounts,
-        network: &place.bridge,
+        network: &network_inputs.bridge,
         address: job.address,
         holder: job
             .joins
@@ -303,14 +303,14 @@ fn inputs<'a>(
             .map_or(&job.holder, |joins| &joins.network)
             .as_deref(),
         seccomp_profile,
-        dns: &place.machine.dns,
-        own: place.own.as_ref().map(|(dns, domain)| OwnNetwork {
+        dns: &network_inputs.machine.dns,
+        own: network_inputs.own.as_ref().map(|(dns, domain)| OwnNetwork {
             gate: &job.executor.connector.gate,
             dns,
             domain,
         }),
         grant: Grant::default(),
-        node_memory_bytes: i64::try_from(place.machine.memory_bytes).unwrap_or(i64::MAX),
+        node_memory_bytes: i64::try_from(network_inputs.machine.memory_bytes).unwrap_or(i64::MAX),
         log_bytes_max: job.executor.config.log_bytes_max,
     }
 }

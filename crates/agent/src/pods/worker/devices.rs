@@ -1,6 +1,6 @@
 //! A pod's devices and CPUs: taken before its first container starts.
 
-use skep_agent_node::{Note, clock};
+use skep_agent_node::{PodEvent, clock};
 
 use super::task::Worker;
 use crate::{
@@ -23,9 +23,9 @@ impl Worker {
             }
             Err(shortage) if shortage.lasting => {
                 let message = format!("Allocate failed due to {shortage}, which is unexpected");
-                let is_news = self.observed.refused.replace(message).is_none();
+                let has_changed = self.observed.refused.replace(message).is_none();
                 // The next step reports it.
-                is_news
+                has_changed
             }
             Err(shortage) => {
                 self.wait_for_devices(&shortage);
@@ -40,13 +40,13 @@ impl Worker {
         let count = known.map_or(0, |failure| failure.count) + 1;
         let message = format!("waiting for devices: {shortage}");
         if count == 1 {
-            let note = Note {
+            let event = PodEvent {
                 warning: true,
                 reason: WAITS,
                 message: message.clone(),
-                ..Note::default()
+                ..PodEvent::default()
             };
-            self.handles.events.pod(&self.desired.pod, note);
+            self.handles.events.pod(&self.desired.pod, event);
         }
         let failure = Failure {
             reason: WAITS,

@@ -12,7 +12,7 @@ use skep_agent_runtime::{
 };
 use skep_api::{Container as PodContainer, TerminationMessagePolicy, Time};
 
-use super::{connect, connector::Connector, outcome::Seen};
+use super::{connect, connector::Connector, outcome::Observation};
 use crate::pods::lifecycle::{Desired, HOLDER, Run};
 
 /// Kubernetes' bounds on last words from a log.
@@ -20,13 +20,13 @@ const LOG_LINES_MAX: u64 = 80;
 const LOG_BYTES_MAX: usize = 2048;
 
 /// Inspects a container by its id.
-pub(super) async fn look(
+pub(super) async fn inspect(
     connector: &Arc<Connector>,
     desired: &Desired,
     id: &str,
-) -> Result<Seen, RuntimeError> {
+) -> Result<Observation, RuntimeError> {
     let Some(container) = connector.runtime.container(id).await? else {
-        return Ok(Seen::Gone(id.to_owned()));
+        return Ok(Observation::Gone(id.to_owned()));
     };
     // Somebody may have restarted it, and with it its network.
     if connector.config.connects_pods()
@@ -36,7 +36,10 @@ pub(super) async fn look(
         tracing::warn!(pod = %desired.pod.metadata.key(), %error, "cannot connect the pod to the network");
     }
     let seen = examine(&*connector.runtime, &connector.volumes, desired, &container).await;
-    Ok(seen.map_or_else(|| Seen::Gone(id.to_owned()), |(name, run)| Seen::Run(name, run)))
+    Ok(seen.map_or_else(
+        || Observation::Gone(id.to_owned()),
+        |(name, run)| Observation::Run(name, run),
+    ))
 }
 
 /// The run that a container is; `None` where its labels are not those of a pod's.

@@ -10,7 +10,7 @@ use super::{
     image, image_volumes, in_use,
     job::Job,
     logs,
-    outcome::{Done, Outcome, Problem, Seen},
+    outcome::{ActionResult, Observation, Outcome, Problem},
     start, stop,
     tokens::PodSources,
 };
@@ -47,7 +47,7 @@ impl Job {
             | Action::FreeAddress
             | Action::TakeDevices
             | Action::FreeDevices
-            | Action::Say(_) => Ok(Vec::new()),
+            | Action::EmitEvent(_) => Ok(Vec::new()),
         };
         Outcome::of(work, done)
     }
@@ -58,11 +58,11 @@ impl Job {
                 "No token for the service account, trying again: {}",
                 status.message()
             );
-            self.note("", true, "FailedToken", message);
+            self.emit_event("", true, "FailedToken", message);
         }
     }
 
-    async fn set_up_volumes(&self) -> Done {
+    async fn set_up_volumes(&self) -> ActionResult {
         // No container starts before its volumes are there.
         if let Some(obstacle) = self.desired.pod.spec.obstacle().filter(|_| !self.volumes_ready) {
             let lacks_driver = self
@@ -77,9 +77,9 @@ impl Job {
             } else {
                 "FailedCreatePodSandBox"
             };
-            self.note("", true, reason, obstacle.clone());
+            self.emit_event("", true, reason, obstacle.clone());
             return Err((
-                vec![Seen::Volumes(VolumeState::Unknown)],
+                vec![Observation::Volumes(VolumeState::Unknown)],
                 Problem::new(reason, obstacle),
             ));
         }
@@ -108,23 +108,23 @@ impl Job {
             result.await.map_err(StorageError::from)
         };
         match result.await {
-            Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Ready {
+            Ok(()) => Ok(vec![Observation::Volumes(VolumeState::Ready {
                 sources: self.desired.sources,
             })]),
             Err(error) => {
                 let message = format!("MountVolume.SetUp failed: {error}");
-                self.note("", true, "FailedMount", message.clone());
+                self.emit_event("", true, "FailedMount", message.clone());
                 let state = if self.volumes_ready {
                     Vec::new()
                 } else {
-                    vec![Seen::Volumes(VolumeState::Unknown)]
+                    vec![Observation::Volumes(VolumeState::Unknown)]
                 };
                 Err((state, Problem::new("FailedMount", message)))
             }
         }
     }
 
-    async fn tear_down_volumes(&self) -> Done {
+    async fn tear_down_volumes(&self) -> ActionResult {
         in_use::check(self)
             .await
             .map_err(|problem| (Vec::new(), problem))?;
@@ -142,14 +142,14 @@ impl Job {
         };
         removed
             .await
-            .map(|()| vec![Seen::Volumes(VolumeState::Absent)])
+            .map(|()| vec![Observation::Volumes(VolumeState::Absent)])
             .map_err(|error| {
-                self.note("", true, "FailedUnMount", error.to_string());
+                self.emit_event("", true, "FailedUnMount", error.to_string());
                 (Vec::new(), Problem::new("FailedUnMount", error.to_string()))
             })
     }
 
-    async fn post_start(&self, name: &str, id: &str) -> Done {
+    async fn post_start(&self, name: &str, id: &str) -> ActionResult {
         let container = self.container(name);
         let handler = container.and_then(|container| container.lifecycle.as_ref()?.post_start.as_ref());
         let hook = match (container, handler) {
@@ -163,7 +163,7 @@ impl Job {
                 return Err((Vec::new(), Problem::engine("FailedPostStartHook", &error)));
             }
             Err(CheckError::Failed(error)) => {
-                self.note(
+                self.emit_event(
                     name,
                     true,
                     "FailedPostStartHook",
@@ -172,10 +172,10 @@ impl Job {
                 Hook::Failed(error)
             }
         };
-        Ok(vec![Seen::Hook(id.to_owned(), hook)])
+        Ok(vec![Observation::Hook(id.to_owned(), hook)])
     }
 
-    async fn resize(&self, name: &str, id: String) -> Done {
+    async fn resize(&self, name: &str, id: String) -> ActionResult {
         let Some(container) = self.container(name) else {
             return Ok(Vec::new());
         };
@@ -188,15 +188,15 @@ impl Job {
         resized
             .await
             .map_err(|error| (Vec::new(), Problem::engine("ResizeError", &error)))?;
-        self.note(name, false, "Resized", format!("Resized container {name}"));
-        Ok(vec![Seen::Resized(id, container.resources.clone())])
+        self.emit_event(name, false, "Resized", format!("Resized container {name}"));
+        Ok(vec![Observation::Resized(id, container.resources.clone())])
     }
 
-    async fn remove(&self, id: String) -> Done {
+    async fn remove(&self, id: String) -> ActionResult {
         match self.executor.runtime.remove(&id).await {
             Ok(()) => {
                 logs::unlink(&self.executor, &self.desired.pod, &id).await;
-                Ok(vec![Seen::Gone(id)])
+                Ok(vec![Observation::Gone(id)])
             }
             Err(error) => Err((Vec::new(), Problem::engine("FailedRemove", &error))),
         }

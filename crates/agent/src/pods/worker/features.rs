@@ -17,7 +17,7 @@ pub(super) const NO_RUNTIME: &str = "FailedCreatePodSandBox";
 pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Result<(), Problem> {
     let no_runtime = |why: String| {
         let message = format!("Failed to create pod sandbox: {why}");
-        job.note("", true, NO_RUNTIME, message.clone());
+        job.emit_event("", true, NO_RUNTIME, message.clone());
         Problem::new(NO_RUNTIME, message)
     };
     spec.runtime = handler(job).map_err(no_runtime)?;
@@ -29,7 +29,7 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
     for (kind, limits) in &mut spec.ulimits {
         if let Some(most) = ceiling(kind, limits[1].cast_unsigned()) {
             *limits = limits.map(|limit| limit.cast_unsigned().min(most).cast_signed());
-            job.note(
+            job.emit_event(
                 name,
                 true,
                 "UlimitLowered",
@@ -59,13 +59,13 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
         let message = format!(
             "recursiveReadOnly: the volume at {target} has mounts within it, which takes Docker 25 or later"
         );
-        job.note(name, true, "Failed", format!("Error: {message}"));
+        job.emit_event(name, true, "Failed", format!("Error: {message}"));
         return Err(Problem::new("CreateContainerConfigError", message));
     }
     if has_label && !engine.has_selinux {
         spec.security_opt.retain(|option| !is_label(option));
         let message = "seLinuxOptions have no effect: this node's engine has no SELinux";
-        job.note(name, true, "SELinuxNotEnabled", message.to_owned());
+        job.emit_event(name, true, "SELinuxNotEnabled", message.to_owned());
     }
     Ok(())
 }

@@ -11,18 +11,18 @@ use skep_proto::pod_messages;
 use super::{
     image_policy,
     job::{Job, secrets},
-    outcome::{Done, Problem, Seen},
+    outcome::{ActionResult, Observation, Problem},
 };
 use crate::pods::lifecycle::Image;
 
-pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> Done {
+pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> ActionResult {
     let Some(container) = job.container(name) else {
         return Ok(Vec::new());
     };
     let info = obtain(job, container)
         .await
         .map_err(|problem| (Vec::new(), problem))?;
-    Ok(vec![Seen::Image(name.to_owned(), Image { attempt, info })])
+    Ok(vec![Observation::Image(name.to_owned(), Image { attempt, info })])
 }
 
 /// Checks the container's image against the policies, and pulls it if necessary.
@@ -37,10 +37,10 @@ pub(super) async fn obtain(job: &Job, container: &Container) -> Result<ImageInfo
         Ok(info) => Ok(info),
         Err(mut problem) => {
             if !problem.passing {
-                job.note(name, true, "Failed", format!("Error: {}", problem.reason));
+                job.emit_event(name, true, "Failed", format!("Error: {}", problem.reason));
                 if let Some(remedy) = remedy(job, container).await {
                     problem.message = format!("{}; {remedy}", problem.message);
-                    job.note(name, true, "Failed", remedy);
+                    job.emit_event(name, true, "Failed", remedy);
                 }
             }
             Err(problem)
@@ -51,8 +51,8 @@ pub(super) async fn obtain(job: &Job, container: &Container) -> Result<ImageInfo
 /// The remedy if a registry lacks an image that the machine has: it was built or loaded here.
 async fn remedy(job: &Job, container: &Container) -> Option<String> {
     let image = &container.image;
-    let is_asked = policy(container) == ImagePullPolicy::Always;
-    let is_here = is_asked && matches!(job.executor.images.get(image).await, Ok(Some(_)));
+    let always_pulls = policy(container) == ImagePullPolicy::Always;
+    let is_here = always_pulls && matches!(job.executor.images.get(image).await, Ok(Some(_)));
     is_here.then(|| format!("the image {image} is on this machine: `imagePullPolicy: IfNotPresent` uses it"))
 }
 
@@ -86,7 +86,7 @@ async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
     // Manifests for air gaps set `Never`, and expect the images that were loaded beforehand.
     if policy == ImagePullPolicy::Never && !job.executor.images.is_in_cluster(image).await {
         let message = format!("Container image \"{image}\" is not present with pull policy of Never");
-        job.note(&container.name, true, "ErrImageNeverPull", message.clone());
+        job.emit_event(&container.name, true, "ErrImageNeverPull", message.clone());
         return Err(Problem::new("ErrImageNeverPull", message));
     }
     pull(job, container).await
@@ -97,7 +97,7 @@ fn present(job: &Job, container: &Container, info: ImageInfo) -> ImageInfo {
         "Container image \"{}\" already present on machine",
         container.image
     );
-    job.note(&container.name, false, "Pulled", message);
+    job.emit_event(&container.name, false, "Pulled", message);
     info
 }
 
@@ -111,13 +111,13 @@ pub(super) fn lacks_tag(info: &ImageInfo, image: &str) -> bool {
 async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
     let name = &container.name;
     let image = &container.image;
-    job.note(name, false, "Pulling", format!("Pulling image \"{image}\""));
+    job.emit_event(name, false, "Pulling", format!("Pulling image \"{image}\""));
     let begin = Instant::now();
     match pull_as_any(job, image).await {
         Ok(info) => {
             job.executor.images.changes.fetch_add(1, Ordering::Relaxed);
             let took = begin.elapsed();
-            job.note(
+            job.emit_event(
                 name,
                 false,
                 "Pulled",
@@ -128,7 +128,7 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
         Err(error) => {
             let problem = Problem::image(&error);
             if !problem.passing {
-                job.note(name, true, "Failed", pod_messages::pull_failed(image, &error));
+                job.emit_event(name, true, "Failed", pod_messages::pull_failed(image, &error));
             }
             Err(problem)
         }

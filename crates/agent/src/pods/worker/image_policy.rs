@@ -56,7 +56,7 @@ pub(super) async fn check(job: &Job, container: &Container) -> Result<Verdict, P
     if is_pinned_here(job, container) {
         message.push_str("; the pod is older than the policy: replace it, as with `skep rollout restart`");
     }
-    job.note(&container.name, true, REASON, message.clone());
+    job.emit_event(&container.name, true, REASON, message.clone());
     Err(Problem::new(REASON, message))
 }
 

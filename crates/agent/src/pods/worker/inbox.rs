@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use skep_agent_node::{Events, Note};
+use skep_agent_node::{Events, PodEvent};
 use skep_agent_runtime::{Container, ContainerId};
 use skep_api::Time;
 use skep_sys::Locked;
@@ -21,7 +21,7 @@ use crate::{
 
 /// Updates for a pod's task.
 pub(crate) struct Inbox {
-    news: Mutex<News>,
+    updates: Mutex<Updates>,
     arrived: Notify,
     events: Arc<Events>,
     pod: Mutex<Arc<skep_api::Pod>>,
@@ -29,7 +29,7 @@ pub(crate) struct Inbox {
 
 /// The updates since the inbox was last emptied.
 #[derive(Default)]
-pub(crate) struct News {
+pub(crate) struct Updates {
     /// The new desired state.
     pub(crate) desired: Option<Desired>,
     /// All the pod's containers, and when the list was requested.
@@ -49,7 +49,7 @@ pub(crate) struct News {
 impl Inbox {
     pub(crate) fn new(events: Arc<Events>, pod: Arc<skep_api::Pod>) -> Self {
         Self {
-            news: Mutex::default(),
+            updates: Mutex::default(),
             arrived: Notify::new(),
             events,
             pod: Mutex::new(pod),
@@ -59,37 +59,37 @@ impl Inbox {
     /// Something else is wanted.
     pub(crate) fn desire(&self, desired: Desired) {
         *self.pod.locked() = Arc::clone(&desired.pod);
-        self.tell(|news| {
-            news.desired = Some(desired);
-            news.retry = true;
+        self.update(|updates| {
+            updates.desired = Some(desired);
+            updates.retry = true;
         });
     }
 
-    /// The engine's list of the pod's containers as of `asked_at`.
-    pub(crate) fn list(&self, asked_at: Time, containers: Vec<Container>) {
-        self.tell(|news| news.listed = Some((asked_at, containers)));
+    /// The engine's list of the pod's containers as of `requested_at`.
+    pub(crate) fn list(&self, requested_at: Time, containers: Vec<Container>) {
+        self.update(|updates| updates.listed = Some((requested_at, containers)));
     }
 
     /// Something happened to a container.
     pub(crate) fn touch(&self, id: ContainerId) {
-        self.tell(|news| {
-            news.touched.insert(id);
+        self.update(|updates| {
+            updates.touched.insert(id);
         });
     }
 
     /// The engine went away or came back.
     pub(crate) fn engine(&self, away: bool) {
-        self.tell(|news| news.engine_away = Some(away));
+        self.update(|updates| updates.engine_away = Some(away));
     }
 
     /// Work that failed for a missing dependency may succeed now.
     pub(crate) fn retry(&self) {
-        self.tell(|news| news.retry = true);
+        self.update(|updates| updates.retry = true);
     }
 
     /// The pod is to go for what the node is short of.
     pub(crate) fn evict(&self, why: Evicted) {
-        self.tell(|news| news.evicted = Some(why));
+        self.update(|updates| updates.evicted = Some(why));
     }
 
     /// Waits for an update.
@@ -98,29 +98,29 @@ impl Inbox {
     }
 
     /// Takes the pending updates.
-    pub(super) fn take(&self) -> News {
+    pub(super) fn take(&self) -> Updates {
         std::mem::take(&mut self.lock())
     }
 
-    fn tell(&self, change: impl FnOnce(&mut News)) {
+    fn update(&self, change: impl FnOnce(&mut Updates)) {
         change(&mut self.lock());
         self.arrived.notify_one();
     }
 
-    fn lock(&self) -> MutexGuard<'_, News> {
-        self.news.locked()
+    fn lock(&self) -> MutexGuard<'_, Updates> {
+        self.updates.locked()
     }
 }
 
 impl Listener for Inbox {
     fn probed(&self, id: &str, probed: &Probed) {
-        self.tell(|news| {
-            news.probed.insert(id.to_owned(), probed.clone());
+        self.update(|updates| {
+            updates.probed.insert(id.to_owned(), probed.clone());
         });
     }
 
-    fn note(&self, note: Note) {
+    fn emit_event(&self, event: PodEvent) {
         let pod = Arc::clone(&self.pod.locked());
-        self.events.pod(&pod, note);
+        self.events.pod(&pod, event);
     }
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use skep_agent_node::{
-    Events, Link, Machine, NodeIdentity, Note, Objects, PodAddresses,
+    Events, Link, Machine, NodeIdentity, Objects, PodAddresses, PodEvent,
     config::AgentConfig,
     spec::{Facts, Sources},
     volumes::Volumes,
@@ -80,15 +80,15 @@ impl Job {
     }
 
     /// Emits an event about the pod.
-    pub(super) fn note(&self, container: &str, warning: bool, reason: &'static str, message: String) {
+    pub(super) fn emit_event(&self, container: &str, warning: bool, reason: &'static str, message: String) {
         let container = if container == HOLDER { "" } else { container };
-        let note = Note {
+        let event = PodEvent {
             container: container.to_owned(),
             warning,
             reason,
             message,
         };
-        self.executor.events.pod(&self.desired.pod, note);
+        self.executor.events.pod(&self.desired.pod, event);
     }
 
     /// Facts about the node that pods can refer to.

@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// An action's observations; on failure, those made so far and the error.
-pub(super) type Done = Result<Vec<Seen>, (Vec<Seen>, Problem)>;
+pub(super) type ActionResult = Result<Vec<Observation>, (Vec<Observation>, Problem)>;
 
 /// Digits of the engine's ids.
 const ID_LENGTH: usize = 64;
@@ -20,14 +20,14 @@ pub(super) struct Outcome {
     /// The action's target; `None` for an unplanned inspection of a container.
     pub(super) work: Option<Work>,
     /// The new observations.
-    pub(super) seen: Vec<Seen>,
+    pub(super) seen: Vec<Observation>,
     /// Why it failed, if it did.
     pub(super) failure: Option<Problem>,
 }
 
 /// Something that is seen because of an action.
 #[derive(Debug)]
-pub(super) enum Seen {
+pub(super) enum Observation {
     Volumes(VolumeState),
     Image(String, Image),
     /// The image of a container is not there any more.
@@ -83,7 +83,10 @@ impl Problem {
 }
 
 impl Outcome {
-    pub(super) fn of(work: Option<Work>, result: Result<Vec<Seen>, (Vec<Seen>, Problem)>) -> Self {
+    pub(super) fn of(
+        work: Option<Work>,
+        result: Result<Vec<Observation>, (Vec<Observation>, Problem)>,
+    ) -> Self {
         match result {
             Ok(seen) => Self {
                 work,
@@ -143,13 +146,13 @@ pub(super) fn is_same(one: &str, other: &str) -> bool {
     one == other || words(one) == words(other)
 }
 
-impl Seen {
+impl Observation {
     fn apply(self, observed: &mut Observed) {
         match self {
             Self::Volumes(state) => observed.volumes = state,
             Self::Image(container, image) => drop(observed.images.insert(container, image)),
             Self::NoImage(container) => drop(observed.images.remove(&container)),
-            Self::Run(container, run) => observed.see(&container, run),
+            Self::Run(container, run) => observed.observe_run(&container, run),
             Self::Gone(id) => observed.forget(&id),
             Self::Hook(id, hook) => drop(observed.hooks.insert(id, hook)),
             Self::Resized(id, resources) => observed.resize(&id, resources),
@@ -163,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failure_in_the_same_words_but_for_an_id_stays_as_it_was_told() {
+    fn a_failure_that_differs_only_in_an_id_stays_as_it_was_reported() {
         let words = |id: &str| format!("endpoint web ({}): port is already allocated", id.repeat(64));
         let mut observed = Observed::default();
         let mut fail = |message: String| {

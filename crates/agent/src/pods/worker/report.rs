@@ -19,8 +19,8 @@ impl Worker {
         if !is_new && !gone && self.reported {
             return false;
         }
-        for note in lifecycle::notes(&self.observed.status, &status) {
-            self.handles.events.pod(&self.desired.pod, note);
+        for event in lifecycle::status_events(&self.observed.status, &status) {
+            self.handles.events.pod(&self.desired.pod, event);
         }
         let meta = &self.desired.pod.metadata;
         let document = serde_json::to_value(&status)

@@ -15,7 +15,7 @@ use super::{
     features,
     job::Job,
     logs,
-    outcome::{Done, Problem, Seen},
+    outcome::{ActionResult, Observation, Problem},
 };
 use crate::pods::lifecycle::{HOLDER, Run, VolumeState};
 
@@ -24,12 +24,12 @@ const ADDRESS_TRIES: u32 = 50;
 const ADDRESS_WAIT: Duration = Duration::from_millis(100);
 
 /// Makes and starts a run of a container.
-pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32) -> Done {
+pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32) -> ActionResult {
     let volumes = hold_volumes(job).await?;
     let mut spec = match build::container(job, &volumes, name, attempt, crashes).await {
         Ok(spec) => spec,
         Err(message) => {
-            job.note(name, true, "Failed", format!("Error: {message}"));
+            job.emit_event(name, true, "Failed", format!("Error: {message}"));
             return Err((Vec::new(), Problem::new("CreateContainerConfigError", message)));
         }
     };
@@ -51,7 +51,7 @@ pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32)
 }
 
 /// Makes and starts the holder.
-pub(super) async fn holder(job: &Job) -> Done {
+pub(super) async fn holder(job: &Job) -> ActionResult {
     let mut spec = match build::holder(job).await {
         Ok(spec) => spec,
         Err(message) => return Err((Vec::new(), Problem::new("FailedCreatePodSandBox", message))),
@@ -72,16 +72,16 @@ pub(super) async fn holder(job: &Job) -> Done {
         && !problem.engine
     {
         let message = format!("Failed to create pod sandbox: {}", problem.message);
-        job.note("", true, "FailedCreatePodSandBox", message);
+        job.emit_event("", true, "FailedCreatePodSandBox", message);
     }
     done
 }
 
 /// Starts a container that was made before and never started.
-pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
+pub(super) async fn resume(job: &Job, name: &str, id: &str) -> ActionResult {
     let found = job.executor.runtime.container(id).await;
     match found.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))? {
-        None => Ok(vec![Seen::Gone(id.to_owned())]),
+        None => Ok(vec![Observation::Gone(id.to_owned())]),
         Some(container) => {
             let Some((_, run)) = examine(
                 &*job.executor.runtime,
@@ -91,10 +91,10 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
             )
             .await
             else {
-                return Ok(vec![Seen::Gone(id.to_owned())]);
+                return Ok(vec![Observation::Gone(id.to_owned())]);
             };
             if run.state != RunState::Created {
-                return Ok(vec![Seen::Run(name.to_owned(), run)]);
+                return Ok(vec![Observation::Run(name.to_owned(), run)]);
             }
             let _volumes = hold_volumes(job).await?;
             let _permit = job.executor.starts.acquire().await;
@@ -105,18 +105,18 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
 }
 
 /// A container never starts on the empty directory below a mount that has gone.
-async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Seen>, Problem)> {
+async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Observation>, Problem)> {
     storage::hold(&job.executor.storage, &job.desired.pod)
         .await
         .map_err(|error| {
             (
-                vec![Seen::Volumes(VolumeState::Unknown)],
+                vec![Observation::Volumes(VolumeState::Unknown)],
                 Problem::new("FailedMount", error.to_string()),
             )
         })
 }
 
-async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> Done {
+async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> ActionResult {
     let _permit = job.executor.starts.acquire().await;
     if job.executor.oom_score_refused.load(Ordering::Relaxed) {
         spec.oom_score_adj = spec.oom_score_adj.max(0);
@@ -146,25 +146,25 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
     }
 }
 
-async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (Vec<Seen>, Problem)> {
+async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (Vec<Observation>, Problem)> {
     match job.executor.runtime.create(spec).await {
         Ok(id) => {
             if name != HOLDER {
-                job.note(name, false, "Created", format!("Created container: {name}"));
+                job.emit_event(name, false, "Created", format!("Created container: {name}"));
             }
             Ok(id)
         }
         Err(error) => {
             let problem = Problem::engine("CreateContainerError", &error);
             if !problem.passing && !problem.engine {
-                job.note(name, true, "Failed", format!("Error: {error}"));
+                job.emit_event(name, true, "Failed", format!("Error: {error}"));
             }
             let mut seen = unsure_of_volumes(&problem);
             if matches!(error, RuntimeError::NotFound(_))
                 && let Some(container) = job.container(name)
             {
                 job.executor.images.forget(&container.image).await;
-                seen.push(Seen::NoImage(name.to_owned()));
+                seen.push(Observation::NoImage(name.to_owned()));
             }
             Err((seen, problem))
         }
@@ -198,7 +198,7 @@ async fn start_with_retries(job: &Job, id: &str) -> Result<(), RuntimeError> {
 
 /// The result of a start. A failure that the container is to blame for counts as a run that ended at once; after another failure
 /// the container is made anew, since what it was made for (a network, a holder) may be another one by then.
-async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), RuntimeError>) -> Done {
+async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), RuntimeError>) -> ActionResult {
     let now = clock::now();
     run.image_id = job
         .images
@@ -208,11 +208,11 @@ async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), Runtime
     match result {
         Ok(()) => {
             if name != HOLDER {
-                job.note(name, false, "Started", format!("Started container {name}"));
+                job.emit_event(name, false, "Started", format!("Started container {name}"));
                 logs::link(&job.executor, &job.desired.pod, name, &run).await;
             }
             run.state = RunState::Running { started: now };
-            Ok(vec![Seen::Run(name.to_owned(), run)])
+            Ok(vec![Observation::Run(name.to_owned(), run)])
         }
         Err(RuntimeError::Unavailable(words)) => {
             // Whether it runs shows when the engine is back.
@@ -220,9 +220,9 @@ async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), Runtime
             Err((Vec::new(), Problem::engine("RunContainerError", &error)))
         }
         Err(error @ RuntimeError::Invalid(_)) if name != HOLDER => {
-            job.note(name, true, "Failed", format!("Error: {error}"));
+            job.emit_event(name, true, "Failed", format!("Error: {error}"));
             run.state = not_started(&error.to_string(), now);
-            Ok(vec![Seen::Run(name.to_owned(), run)])
+            Ok(vec![Observation::Run(name.to_owned(), run)])
         }
         Err(error) => {
             let reason = if name == HOLDER {
@@ -234,8 +234,8 @@ async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), Runtime
             let mut seen = unsure_of_volumes(&problem);
             let removed = job.executor.runtime.remove(&run.id).await;
             seen.push(match removed {
-                Ok(()) => Seen::Gone(run.id),
-                Err(_) => Seen::Run(name.to_owned(), run),
+                Ok(()) => Observation::Gone(run.id),
+                Err(_) => Observation::Run(name.to_owned(), run),
             });
             Err((seen, problem))
         }
@@ -243,8 +243,10 @@ async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), Runtime
 }
 
 /// The engine's error may be due to a mount whose source is gone: the volumes are set up again before the next try.
-fn unsure_of_volumes(problem: &Problem) -> Vec<Seen> {
-    let unknown = problem.engine.then_some(Seen::Volumes(VolumeState::Unknown));
+fn unsure_of_volumes(problem: &Problem) -> Vec<Observation> {
+    let unknown = problem
+        .engine
+        .then_some(Observation::Volumes(VolumeState::Unknown));
     unknown.into_iter().collect()
 }
 
@@ -252,7 +254,7 @@ fn refuse_oom_score(job: &Job) {
     if !job.executor.oom_score_refused.swap(true, Ordering::Relaxed) {
         let message =
             "The engine may not lower OOM scores on this node (no CAP_SYS_RESOURCE); containers run with 0";
-        job.note("", true, "OOMScoreRefused", message.to_owned());
+        job.emit_event("", true, "OOMScoreRefused", message.to_owned());
     }
 }
 

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 use super::{
     examine,
     job::Job,
-    outcome::{Done, Problem, Seen},
+    outcome::{ActionResult, Observation, Problem},
 };
 use crate::pods::check;
 
 /// The grace period after a hook that took all the time, as in Kubernetes.
 const AFTER_HOOK_MIN: Duration = Duration::from_secs(2);
 
-pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_stop: bool) -> Done {
+pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_stop: bool) -> ActionResult {
     let begin = Instant::now();
     let mut left = grace;
     let hook = async { pre_stop && !grace.is_zero() && run_hook(job, name, id, grace).await };
@@ -24,7 +24,7 @@ pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_s
     if let Err(error) = runtime.stop(id, left).await {
         let problem = Problem::engine("FailedKill", &error);
         if !problem.passing {
-            job.note(
+            job.emit_event(
                 name,
                 true,
                 "FailedKillPod",
@@ -33,7 +33,7 @@ pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_s
         }
         return Err((Vec::new(), problem));
     }
-    let seen: Result<Seen, _> = examine::look(&job.executor.connector, &job.desired, id).await;
+    let seen: Result<Observation, _> = examine::inspect(&job.executor.connector, &job.desired, id).await;
     seen.map(|seen| vec![seen])
         .map_err(|error| (Vec::new(), Problem::engine("FailedKill", &error)))
 }
@@ -66,7 +66,7 @@ async fn run_hook(job: &Job, name: &str, id: &str, grace: Duration) -> bool {
         Ok(Err(error)) => error.to_string(),
         Err(_) => format!("not over within the grace period of {} s", grace.as_secs()),
     };
-    job.note(
+    job.emit_event(
         name,
         true,
         "FailedPreStopHook",

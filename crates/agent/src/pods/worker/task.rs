@@ -7,7 +7,7 @@ use std::{
 };
 
 use skep_agent_node::{
-    Bridge, Events, Link, NodeHealth, Note, Outbox, PodAddresses,
+    Bridge, Events, Link, NodeHealth, Outbox, PodAddresses, PodEvent,
     checkpoint::Checkpoint,
     clock,
     config::AgentConfig,
@@ -61,7 +61,7 @@ pub(crate) struct Worker {
     pub(super) first_seen: BTreeMap<ContainerId, Time>,
     pub(super) probed: BTreeSet<ContainerId>,
     /// The inspections in flight, and whether each is due again afterwards.
-    pub(super) looking: BTreeMap<ContainerId, bool>,
+    pub(super) inspecting: BTreeMap<ContainerId, bool>,
     pub(super) tasks: JoinSet<(Option<ContainerId>, Outcome)>,
     pub(super) reported: bool,
     /// Locked while the pod's disk usage is measured.
@@ -97,7 +97,7 @@ impl Worker {
                 if name != HOLDER && run.started().is_some() {
                     logs::link(&handles.executor, &desired.pod, &name, &run).await;
                 }
-                observed.see(&name, run);
+                observed.observe_run(&name, run);
             }
         }
         let labelled = containers
@@ -125,7 +125,7 @@ impl Worker {
             observed,
             first_seen,
             probed: BTreeSet::new(),
-            looking: BTreeMap::new(),
+            inspecting: BTreeMap::new(),
             tasks,
             reported: false,
             measuring: Arc::default(),
@@ -138,8 +138,8 @@ impl Worker {
         let mut measure_at = Instant::now() + storage::MEASURE_EVERY;
         let is_limited = storage::is_limited(&self.desired.pod);
         loop {
-            let news = self.inbox.take();
-            self.take_in(news);
+            let updates = self.inbox.take();
+            self.apply_updates(updates);
             let again_in = match self.advance().await {
                 Advance::Gone => return self.leave().await,
                 Advance::Wait(again_in) => again_in,
@@ -190,7 +190,7 @@ impl Worker {
     /// Begins an action; false where it is over already, and so another step can be planned.
     fn begin(&mut self, action: Action) -> bool {
         match action {
-            Action::Say(note) => self.handles.events.pod(&self.desired.pod, note),
+            Action::EmitEvent(event) => self.handles.events.pod(&self.desired.pod, event),
             Action::TakeAddress => return !self.take_address(),
             Action::TakeDevices => return !self.take_devices(),
             Action::FreeDevices => {
@@ -279,13 +279,13 @@ impl Worker {
                     .map_or(0, |failure| failure.count)
                     + 1;
                 if count == 1 && matches!(self.handles.addresses.bridge(), Bridge::Ready | Bridge::Replaced) {
-                    let note = Note {
+                    let event = PodEvent {
                         warning: true,
                         reason: "FailedCreatePodSandBox",
                         message: message.clone(),
-                        ..Note::default()
+                        ..PodEvent::default()
                     };
-                    self.handles.events.pod(&self.desired.pod, note);
+                    self.handles.events.pod(&self.desired.pod, event);
                 }
                 let failure = Failure {
                     reason: "FailedCreatePodSandBox",
@@ -301,18 +301,18 @@ impl Worker {
     }
 
     fn finish(&mut self, done: Result<(Option<ContainerId>, Outcome), tokio::task::JoinError>) {
-        let Some((looked_at, outcome)) = skep_agent_runtime::blocking::joined(done) else {
+        let Some((inspected, outcome)) = skep_agent_runtime::blocking::joined(done) else {
             return;
         };
         let was_away = outcome.failure.as_ref().is_some_and(|problem| problem.passing);
         self.report_engine_error(&outcome);
         outcome.apply(&mut self.observed, clock::now());
-        self.note_trouble();
-        self.note_first_seen();
-        if let Some(id) = looked_at
-            && (self.looking.remove(&id) == Some(true) && !was_away)
+        self.publish_engine_error();
+        self.record_first_seen();
+        if let Some(id) = inspected
+            && (self.inspecting.remove(&id) == Some(true) && !was_away)
         {
-            self.look(id);
+            self.inspect(id);
         }
     }
 
@@ -322,7 +322,7 @@ impl Worker {
         }
         self.handles
             .health
-            .set_trouble(&self.desired.pod.metadata.uid, None);
+            .set_engine_error(&self.desired.pod.metadata.uid, None);
         tracing::debug!(pod = %self.desired.pod.metadata.key(), "nothing of the pod is left");
     }
 }

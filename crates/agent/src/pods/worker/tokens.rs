@@ -90,7 +90,7 @@ impl Cache {
                 // A token may hold longer than requested, to spare programs that never read it again.
                 let lifetimes = issued
                     .iter()
-                    .map(|((_, asked), token)| token.expiration_seconds.min(*asked));
+                    .map(|((_, requested), token)| token.expiration_seconds.min(*requested));
                 let seconds = lifetimes.map(i64::unsigned_abs).min();
                 let age = Duration::from_secs(seconds.unwrap_or(0)).mul_f64(RENEW_AT);
                 self.renew_at = Some(Instant::now() + age.clamp(RETRY_MIN, AGE_MAX));

@@ -7,13 +7,13 @@ use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use tokio::runtime::Handle;
 
 /// The most attempts to find the process of a command that was just started.
-const LOOKS: u32 = 100;
-const LOOK_PAUSE: Duration = Duration::from_millis(100);
+const POLLS: u32 = 100;
+const POLL_PAUSE: Duration = Duration::from_millis(100);
 
 /// Kills a command if dropped before its end.
-pub(super) struct Leash(Option<(Client, String)>);
+pub(super) struct KillGuard(Option<(Client, String)>);
 
-impl Leash {
+impl KillGuard {
     pub(super) fn new(client: &Client, exec_id: &str) -> Self {
         Self(Some((client.clone(), exec_id.to_owned())))
     }
@@ -24,7 +24,7 @@ impl Leash {
     }
 }
 
-impl Drop for Leash {
+impl Drop for KillGuard {
     fn drop(&mut self) {
         if let (Some((client, exec_id)), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
             runtime.spawn(async move { end(&client, &exec_id).await });
@@ -33,7 +33,7 @@ impl Drop for Leash {
 }
 
 async fn end(client: &Client, exec_id: &str) {
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS {
         let Ok(found) = client.inspect_exec(exec_id).await else {
             return;
         };
@@ -45,7 +45,7 @@ async fn end(client: &Client, exec_id: &str) {
             kill(pid, &container);
             return;
         }
-        tokio::time::sleep(LOOK_PAUSE).await;
+        tokio::time::sleep(POLL_PAUSE).await;
     }
 }
 

@@ -29,8 +29,8 @@ pub(crate) async fn find(root: &Path) -> Vec<Gpu> {
         return gpus;
     }
     // The driver does not know the id of a GPU that it has not initialized yet.
-    let told = ask_tool(TOOL).await.map(|answer| parse_tool(&answer));
-    told.filter(|told| !told.is_empty()).unwrap_or(gpus)
+    let reported = query_tool(TOOL).await.map(|answer| parse_tool(&answer));
+    reported.filter(|reported| !reported.is_empty()).unwrap_or(gpus)
 }
 
 /// The engine's runtime for GPUs.
@@ -62,13 +62,13 @@ pub(crate) fn has_hook(root: &Path) -> bool {
 /// Reads the driver's files; false if they, or an id in them, are missing.
 fn of_driver(dir: &Path) -> (Vec<Gpu>, bool) {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut places: Vec<_> = entries.map(|entry| entry.path()).collect();
-    places.sort();
+    let mut paths: Vec<_> = entries.map(|entry| entry.path()).collect();
+    paths.sort();
     // The directory is missing in WSL and in system containers.
-    let mut all_known = !places.is_empty();
+    let mut all_known = !paths.is_empty();
     let mut gpus = Vec::new();
-    for place in places {
-        let text = fs::read_to_string(place.join("information")).unwrap_or_default();
+    for path in paths {
+        let text = fs::read_to_string(path.join("information")).unwrap_or_default();
         if field(&text, "GPU Excluded").as_deref() == Some("Yes") {
             continue;
         }
@@ -91,11 +91,11 @@ fn field(text: &str, name: &str) -> Option<String> {
 }
 
 /// The tool's output; `None` if it failed.
-async fn ask_tool(tool: &str) -> Option<String> {
+async fn query_tool(tool: &str) -> Option<String> {
     let mut command = Command::new(tool);
     command.arg("-L").stdin(Stdio::null()).kill_on_drop(true);
-    let asked = tokio::time::timeout(TOOL_TIMEOUT, command.output());
-    let answer = asked.await.ok()?.ok()?;
+    let query = tokio::time::timeout(TOOL_TIMEOUT, command.output());
+    let answer = query.await.ok()?.ok()?;
     answer
         .status
         .success()
@@ -128,8 +128,8 @@ mod tests {
 
     fn machine(gpus: &[(&str, &str)]) -> tempfile::TempDir {
         let root = tempfile::tempdir().unwrap();
-        for (place, text) in gpus {
-            let dir = root.path().join(DRIVER_GPUS).join(place);
+        for (path, text) in gpus {
+            let dir = root.path().join(DRIVER_GPUS).join(path);
             fs::create_dir_all(&dir).unwrap();
             fs::write(dir.join("information"), text).unwrap();
         }
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn gpus_are_found_in_the_order_of_their_places() {
+    async fn gpus_are_found_in_the_order_of_their_paths() {
         let information = |uuid: &str| {
             format!(
                 "Model: \t\t NVIDIA GeForce RTX 3090\nIRQ:   \t\t 61\nGPU UUID: \t {uuid}\nBus Type: \t PCIe\n\
@@ -157,10 +157,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_tool_that_is_not_there_says_nothing() {
-        assert_eq!(ask_tool("/no/such/tool").await, None);
-        assert_eq!(ask_tool("true").await.as_deref(), Some(""));
-        assert_eq!(ask_tool("false").await, None);
+    async fn a_tool_that_is_not_there_reports_nothing() {
+        assert_eq!(query_tool("/no/such/tool").await, None);
+        assert_eq!(query_tool("true").await.as_deref(), Some(""));
+        assert_eq!(query_tool("false").await, None);
     }
 
     #[test]

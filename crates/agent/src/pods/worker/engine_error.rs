@@ -1,6 +1,6 @@
 //! Reports the engine's errors for a pod: an event at the first one, and a message in the node's condition while they last.
 
-use skep_agent_node::Note;
+use skep_agent_node::PodEvent;
 
 use super::{
     outcome::{Outcome, is_same},
@@ -29,23 +29,23 @@ impl Worker {
             }
             _ => return,
         };
-        let note = Note {
+        let event = PodEvent {
             container,
             warning: true,
             reason,
             message,
         };
-        self.handles.events.pod(&self.desired.pod, note);
+        self.handles.events.pod(&self.desired.pod, event);
     }
 
     /// Publishes the engine's current error for this pod in the node's condition.
-    pub(super) fn note_trouble(&self) {
+    pub(super) fn publish_engine_error(&self) {
         let starts = self.observed.failed.iter().filter(|(work, failure)| {
             failure.engine && matches!(work, Work::Start(_) | Work::Image(_) | Work::Holder)
         });
         let words = starts.map(|(_, failure)| failure.message.clone()).next();
         self.handles
             .health
-            .set_trouble(&self.desired.pod.metadata.uid, words);
+            .set_engine_error(&self.desired.pod.metadata.uid, words);
     }
 }

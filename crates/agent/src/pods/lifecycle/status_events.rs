@@ -1,12 +1,12 @@
 //! Events derived from changes of a pod's status.
 
-use skep_agent_node::Note;
+use skep_agent_node::PodEvent;
 use skep_api::{ContainerStatus, PodStatus};
 
 use super::goal::{DEADLINE_EXCEEDED, EVICTED, REFUSED};
 
 /// The events for a change from `before` to `after`.
-pub(crate) fn notes(before: &PodStatus, after: &PodStatus) -> Vec<Note> {
+pub(crate) fn status_events(before: &PodStatus, after: &PodStatus) -> Vec<PodEvent> {
     let all = |status: &PodStatus| -> Vec<ContainerStatus> {
         status
             .init_container_statuses
@@ -17,7 +17,7 @@ pub(crate) fn notes(before: &PodStatus, after: &PodStatus) -> Vec<Note> {
             .collect()
     };
     let before_all = all(before);
-    let mut notes = Vec::new();
+    let mut events = Vec::new();
     for status in all(after) {
         let Some(waiting) = &status.state.waiting else {
             continue;
@@ -34,7 +34,7 @@ pub(crate) fn notes(before: &PodStatus, after: &PodStatus) -> Vec<Note> {
             "ImagePullBackOff" => format!("Back-off pulling image \"{}\"", status.image),
             _ => continue,
         };
-        notes.push(Note {
+        events.push(PodEvent {
             container: status.name.clone(),
             warning: true,
             reason: "BackOff",
@@ -45,12 +45,12 @@ pub(crate) fn notes(before: &PodStatus, after: &PodStatus) -> Vec<Note> {
         .into_iter()
         .find(|reason| *reason == after.reason);
     if let Some(reason) = ended.filter(|reason| *reason != before.reason) {
-        notes.push(Note {
+        events.push(PodEvent {
             warning: true,
             reason,
             message: after.message.clone(),
-            ..Note::default()
+            ..PodEvent::default()
         });
     }
-    notes
+    events
 }

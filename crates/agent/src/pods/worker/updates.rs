@@ -8,8 +8,8 @@ use skep_api::{PodPhase, Time};
 
 use super::{
     examine,
-    inbox::News,
-    outcome::{Outcome, Problem, Seen},
+    inbox::Updates,
+    outcome::{Observation, Outcome, Problem},
     storage,
     task::Worker,
 };
@@ -19,51 +19,51 @@ use crate::{
 };
 
 impl Worker {
-    pub(super) fn take_in(&mut self, news: News) {
-        if let Some(desired) = news.desired {
+    pub(super) fn apply_updates(&mut self, updates: Updates) {
+        if let Some(desired) = updates.desired {
             // A changed image has to be checked and pulled, also if the old one never started.
             let before = &self.desired.hashes;
             self.observed
                 .images
                 .retain(|name, _| before.get(name) == desired.hashes.get(name));
-            let told = &desired.pod.status;
+            let reported = &desired.pod.status;
             let own = &mut self.observed.status;
             if desired.pod.is_terminal() && !matches!(own.phase, PodPhase::Succeeded | PodPhase::Failed) {
                 // A client has ended the pod.
                 (own.phase, own.reason, own.message) =
-                    (told.phase, told.reason.clone(), told.message.clone());
+                    (reported.phase, reported.reason.clone(), reported.message.clone());
             }
             self.desired = desired;
         }
-        if let Some(evicted) = news.evicted {
+        if let Some(evicted) = updates.evicted {
             self.observed.evicted.get_or_insert(evicted);
         }
-        if let Some(away) = news.engine_away {
+        if let Some(away) = updates.engine_away {
             self.observed.engine_away = away;
         }
-        if news.retry || news.engine_away == Some(false) {
+        if updates.retry || updates.engine_away == Some(false) {
             self.observed
                 .failed
                 .retain(|work, failure| is_own_fault(work, failure));
         }
-        for (id, probed) in news.probed {
+        for (id, probed) in updates.probed {
             if self.probed.contains(&id) {
                 self.observed.probes.insert(id, probed);
             }
         }
-        if let Some((asked_at, containers)) = news.listed {
-            self.compare(asked_at, &containers);
+        if let Some((requested_at, containers)) = updates.listed {
+            self.compare(requested_at, &containers);
             self.measure_storage();
         }
-        for id in news.touched {
-            self.look(id);
+        for id in updates.touched {
+            self.inspect(id);
         }
     }
 
     /// Compares what is known with the engine's list.
-    pub(super) fn compare(&mut self, asked_at: Time, containers: &[Container]) {
+    pub(super) fn compare(&mut self, requested_at: Time, containers: &[Container]) {
         let missing = |id: &str| {
-            let is_old = self.first_seen.get(id).is_some_and(|seen| *seen < asked_at);
+            let is_old = self.first_seen.get(id).is_some_and(|seen| *seen < requested_at);
             is_old && !containers.iter().any(|container| container.id == id)
         };
         let gone: Vec<String> = self
@@ -81,12 +81,12 @@ impl Worker {
                 .all_runs()
                 .find(|(_, run)| run.id == container.id)
                 .map(|(_, run)| run);
-            let is_news = match known {
+            let has_changed = match known {
                 None => true,
                 Some(run) => matches!(container.state, RunState::Exited { .. }) != run.is_over(),
             };
-            if is_news {
-                self.look(container.id.clone());
+            if has_changed {
+                self.inspect(container.id.clone());
             }
         }
     }
@@ -127,23 +127,23 @@ impl Worker {
     }
 
     /// Inspects a container; if an inspection is in flight, once more after it.
-    pub(super) fn look(&mut self, id: ContainerId) {
-        if let Some(again) = self.looking.get_mut(&id) {
+    pub(super) fn inspect(&mut self, id: ContainerId) {
+        if let Some(again) = self.inspecting.get_mut(&id) {
             *again = true;
             return;
         }
-        self.looking.insert(id.clone(), false);
+        self.inspecting.insert(id.clone(), false);
         let handles = Arc::clone(&self.handles);
         let desired = self.desired.clone();
         self.tasks.spawn(async move {
-            let seen = examine::look(&handles.connector, &desired, &id).await;
+            let seen = examine::inspect(&handles.connector, &desired, &id).await;
             let seen = seen.map(|seen| vec![seen]);
             let done = seen.map_err(|error| (Vec::new(), Problem::engine("InspectError", &error)));
             (Some(id), Outcome::of(None, done))
         });
     }
 
-    pub(super) fn note_first_seen(&mut self) {
+    pub(super) fn record_first_seen(&mut self) {
         let now = clock::now();
         let ids: BTreeSet<&str> = self.observed.all_runs().map(|(_, run)| run.id.as_str()).collect();
         self.first_seen.retain(|id, _| ids.contains(id.as_str()));
@@ -155,8 +155,8 @@ impl Worker {
     }
 }
 
-fn over_limit(message: String) -> Seen {
-    Seen::Evicted(Evicted { message, grace: None })
+fn over_limit(message: String) -> Observation {
+    Observation::Evicted(Evicted { message, grace: None })
 }
 
 /// False for what may succeed now that something else has changed.

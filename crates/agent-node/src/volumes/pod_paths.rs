@@ -15,11 +15,11 @@ use super::VolumeError;
 const MODE: u32 = 0o700;
 
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct PodPaths {
     pods: PathBuf,
 }
 
-impl Place {
+impl PodPaths {
     pub(super) fn new(data_dir: &Path) -> Self {
         Self {
             pods: data_dir.join("pods"),
