@@ -44,12 +44,12 @@ impl Ipam {
     }
 
     /// The gateway: the node's own address on the pod network.
-    pub fn gateway(&self) -> Ipv4Addr {
+    pub(crate) fn gateway(&self) -> Ipv4Addr {
         Ipv4Addr::from(self.first - 1)
     }
 
     /// Allocates an address: the pod's current one, else `wanted` if it is free, else the next free one.
-    pub fn take(&mut self, uid: &str, wanted: Option<Ipv4Addr>) -> Result<Ipv4Addr, IpamError> {
+    pub(crate) fn take(&mut self, uid: &str, wanted: Option<Ipv4Addr>) -> Result<Ipv4Addr, IpamError> {
         if let Some((address, _)) = self.owners.iter().find(|(_, owner)| *owner == uid) {
             return Ok(Ipv4Addr::from(*address));
         }
@@ -69,7 +69,7 @@ impl Ipam {
     }
 
     /// Releases the pod's address.
-    pub fn free(&mut self, uid: &str) {
+    pub(crate) fn free(&mut self, uid: &str) {
         self.owners.retain(|_, owner| owner != uid);
     }
 

@@ -33,7 +33,7 @@ impl Disk {
         data_dir.join("checkpoint").exists()
     }
 
-    /// As [`Disk::open`], after waiting for the store of a previous agent in this process to be closed by sled's threads.
+    /// Opens the checkpoint, after waiting for the store of a previous agent in this process to be closed by sled's threads.
     /// Blocks instead of yielding, so that simulated time does not depend on the machine.
     ///
     /// # Errors
@@ -53,7 +53,7 @@ impl Disk {
     ///
     /// # Errors
     /// If the disk refuses; a later attempt may succeed.
-    pub fn open(location: &Location) -> Result<(Self, Saved), CheckpointError> {
+    pub(crate) fn open(location: &Location) -> Result<(Self, Saved), CheckpointError> {
         let attempts = Attempts::new(location.data_dir.join("checkpoint.opening"));
         if !attempts.begin() {
             location.set_aside("opening it has ended the agent before")?;

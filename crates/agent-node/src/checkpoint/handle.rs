@@ -59,7 +59,7 @@ impl Checkpoint {
     }
 
     /// Sets the owner.
-    pub fn own(&self, owner: &Owner) {
+    pub(crate) fn own(&self, owner: &Owner) {
         self.change(|state| state.put(OWNER.to_owned(), encode(owner)));
     }
 

@@ -44,7 +44,7 @@ impl Saved {
     }
 
     /// The statuses of the pods.
-    pub fn statuses(&self) -> Vec<PodStatus> {
+    pub(crate) fn statuses(&self) -> Vec<PodStatus> {
         let pods = self.objects.iter().filter_map(|object| match object {
             Object::Pod(pod) => Some(pod.status.clone()),
             _ => None,

@@ -52,7 +52,7 @@ impl Default for EvictionConfig {
 
 impl EvictionConfig {
     /// The amounts that pods cannot use without causing an eviction.
-    pub fn kept_back(&self, capacity: &ResourceList) -> ResourceList {
+    pub(crate) fn kept_back(&self, capacity: &ResourceList) -> ResourceList {
         let pairs = [
             ("memory", Signal::MemoryAvailable),
             ("ephemeral-storage", Signal::NodefsAvailable),

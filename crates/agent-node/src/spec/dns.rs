@@ -24,7 +24,7 @@ const RESOLVED_STUB: &str = "127.0.0.53";
 
 impl Dns {
     /// As the machine has it, by the texts of its files; `read` gives none for a file that is not there.
-    pub fn of_machine(read: impl Fn(&str) -> Option<String>) -> Self {
+    pub(crate) fn of_machine(read: impl Fn(&str) -> Option<String>) -> Self {
         let dns = read("/etc/resolv.conf")
             .map(|text| Self::parse(&text))
             .unwrap_or_default();
@@ -35,7 +35,7 @@ impl Dns {
     }
 
     /// From the text of a `resolv.conf`. What is not understood is left out, as resolvers do.
-    pub fn parse(resolv_conf: &str) -> Self {
+    pub(crate) fn parse(resolv_conf: &str) -> Self {
         let mut dns = Self::default();
         for line in resolv_conf.lines() {
             let line = line.split(['#', ';']).next().unwrap_or_default();

@@ -98,7 +98,7 @@ impl ContainerKind {
     }
 
     /// From a label.
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         [Self::Init, Self::App, Self::Holder, Self::Ephemeral]
             .into_iter()
             .find(|kind| kind.as_str() == text)

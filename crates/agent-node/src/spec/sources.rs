@@ -38,7 +38,7 @@ pub struct Facts {
 
 impl Facts {
     /// The pod's addresses as documents write them; the node's for a pod on the node's network, none where unknown.
-    pub fn pod_ips(&self, host_network: bool) -> Vec<String> {
+    pub(crate) fn pod_ips(&self, host_network: bool) -> Vec<String> {
         let own = self
             .pod_address
             .map(|address| address.to_string())

@@ -19,7 +19,7 @@ pub struct Listing(Vec<u64>);
 
 impl Listing {
     /// The first step of a base, while its pods are paused: a write sets the file's times when it begins, not when it ends.
-    pub fn of(data: &Path) -> Result<Self> {
+    pub(crate) fn of(data: &Path) -> Result<Self> {
         // tmpfs sets no times for writes to mapped files.
         if statfs(data).at("look at", data)?.filesystem_type() == TMPFS_MAGIC {
             return Ok(Self::default());
@@ -31,12 +31,12 @@ impl Listing {
     }
 
     /// The second step, before the archive is read. A write to a mapped page sets the file's times only if the page is clean.
-    pub fn flush(data: &Path) -> Result<()> {
+    pub(crate) fn flush(data: &Path) -> Result<()> {
         syncfs(File::open(data).at("open", data)?).at("flush", data)
     }
 
     /// The last step, after the archive is read: the entries that have stayed as and where they were meanwhile.
-    pub fn confirm(&self, data: &Path) -> Result<Self> {
+    pub(crate) fn confirm(&self, data: &Path) -> Result<Self> {
         let mut stayed = Self::default();
         let walked = Entry::root(data).and_then(|root| stayed.add_stayed(self, &root));
         stayed.0.sort_unstable();
