@@ -63,7 +63,7 @@ fn kill(pid: Pid, container: &str) {
     }
     let children = fs::read_to_string(format!("/proc/{number}/task/{number}/children")).unwrap_or_default();
     if let Err(error) = pidfd_send_signal(&process, Signal::KILL) {
-        tracing::debug!(%number, %error, "a command runs on");
+        tracing::debug!(%number, %error, "cannot kill a process of an exec command");
     }
     let children = children.split_whitespace().filter_map(|child| child.parse().ok());
     children

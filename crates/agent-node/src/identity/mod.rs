@@ -278,7 +278,7 @@ impl NodeIdentity {
 
     fn save(&self, record: &Record) {
         if let Err(error) = write(&self.path, record) {
-            tracing::warn!(%error, "cannot keep who this node is in {}", self.path.display());
+            tracing::warn!(%error, "cannot save the node's identity in {}", self.path.display());
         }
     }
 

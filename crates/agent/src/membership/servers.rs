@@ -81,7 +81,7 @@ impl Servers {
         match self.files.remember_servers(servers) {
             Ok(()) => list.kept = servers.to_vec(),
             Err(error) => {
-                tracing::warn!(%error, "cannot keep the list of servers in {}", self.files.dir.display());
+                tracing::warn!(%error, "cannot save the list of servers in {}", self.files.dir.display());
             }
         }
     }

@@ -72,7 +72,7 @@ pub(crate) async fn collect(
             (None, None) => continue,
         };
         let won = collector.collect(&key_of(&info), to_free).await;
-        let won = won.inspect_err(|error| tracing::warn!(%error, "cannot make room on the engine's disk"));
+        let won = won.inspect_err(|error| tracing::warn!(%error, "cannot free space on the engine's disk"));
         if let Some(requested) = requested {
             // The requester may have given up.
             let _ = requested.send(swept + won.unwrap_or(0));

@@ -323,7 +323,7 @@ impl Worker {
         self.handles
             .health
             .set_engine_error(&self.desired.pod.metadata.uid, None);
-        tracing::debug!(pod = %self.desired.pod.metadata.key(), "nothing of the pod is left");
+        tracing::debug!(pod = %self.desired.pod.metadata.key(), "the pod is cleaned up");
     }
 }
 

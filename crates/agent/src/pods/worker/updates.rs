@@ -119,7 +119,7 @@ impl Worker {
                 exceeded = found.map_err(|error| error.to_string());
             }
             if let Err(error) = &exceeded {
-                tracing::warn!(pod = %pod.metadata.key(), error, "cannot measure what the pod has on disk");
+                tracing::warn!(pod = %pod.metadata.key(), error, "cannot measure the pod's disk usage");
             }
             let seen = exceeded.ok().flatten().map(over_limit).into_iter().collect();
             (None, Outcome::of(None, Ok(seen)))
