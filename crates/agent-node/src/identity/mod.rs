@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_of_a_later_version_stay_and_damage_is_not_fatal() {
+    fn fields_of_a_later_version_stay() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.json");
         fs::write(&path, r#"{"version": 1, "nodeName": "a", "colour": "red"}"#).unwrap();
@@ -377,6 +377,13 @@ mod tests {
             (&kept["colour"], &kept["clusterId"]),
             (&"red".into(), &"c".into())
         );
+    }
+
+    #[test]
+    fn a_damaged_record_is_not_fatal() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("node.json");
+        identity(&dir, "a").join("c");
         fs::write(&path, "{").unwrap();
         assert_eq!(identity(&dir, "a").recorded_cluster(), "");
     }

@@ -126,7 +126,7 @@ async fn a_container_that_dies_is_restarted_with_its_last_state() {
     scene.server.status(&uid("web"), "it backs off", looping).await;
     scene
         .server
-        .until("it is told", |reports| {
+        .until("it is reported", |reports| {
             reports.events.iter().any(|event| event.reason == "BackOff")
         })
         .await;
@@ -187,7 +187,9 @@ async fn pods_go_on_without_a_server_and_all_is_reported_when_it_is_back() {
     })
     .await;
     let server = FakeServer::listen(&socket(&scene.dir));
-    let status = server.status(&uid("web"), "the restart is told", is_ready).await;
+    let status = server
+        .status(&uid("web"), "the restart is reported", is_ready)
+        .await;
     assert_eq!(status.container_statuses[0].restart_count, 1);
     server
         .until("a session stands", |reports| reports.sessions == 1)
@@ -238,7 +240,7 @@ async fn a_missing_image_is_reported_with_the_engines_message() {
     assert_eq!(waiting.message, "pull access denied for nowhere:v1");
     let failed =
         |reports: &super::server::Reports| reports.events.iter().any(|event| event.reason == "Failed");
-    scene.server.until("it is told", failed).await;
+    scene.server.until("it is reported", failed).await;
 }
 
 #[tokio::test]
@@ -265,7 +267,7 @@ async fn an_exec_probe_decides_what_is_ready() {
         .await;
     scene
         .server
-        .until("it is told", |reports| {
+        .until("it is reported", |reports| {
             let has_event = |reason: &str| reports.events.iter().any(|event| event.reason == reason);
             has_event("Unhealthy") && has_event("Killing")
         })

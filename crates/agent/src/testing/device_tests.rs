@@ -88,7 +88,7 @@ async fn a_pod_waits_for_the_devices_of_one_that_ends_and_an_agents_restart_give
     let all = [node(), first.into(), second.into(), slots("late", 1).into()];
     server.snapshot(&all).await;
     server
-        .until("the late one is told why it waits", |reports| {
+        .until("the late one reports why it waits", |reports| {
             reports
                 .events
                 .iter()
@@ -117,7 +117,7 @@ async fn a_pod_that_requests_more_than_the_node_has_fails_and_the_node_reports_i
     let server = FakeServer::listen(&socket(&dir));
     let agent = Agent::start_with(with_slots(&dir), &runtime);
     let reports = server
-        .until("the node is told", |reports| {
+        .until("the node is reported", |reports| {
             reports
                 .node
                 .as_ref()

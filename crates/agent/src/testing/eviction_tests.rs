@@ -111,7 +111,7 @@ async fn pods_go_one_at_a_time_those_first_that_use_more_than_they_requested() {
     until("what they had on disk is gone", || !volumes("hog").exists()).await;
     assert!(volumes("system").exists());
     let reports = server
-        .until("it is told", |reports| {
+        .until("it is reported", |reports| {
             reports
                 .events
                 .iter()

@@ -102,10 +102,10 @@ async fn a_directory_stays_while_a_container_that_is_not_known_uses_it() {
         }
     };
     server
-        .until("the directory is told of", reports("PodFolderInUse"))
+        .until("the directory is reported", reports("PodFolderInUse"))
         .await;
     server
-        .until("the container is told of", reports("LeftoverContainers"))
+        .until("the container is reported", reports("LeftoverContainers"))
         .await;
     assert!(before.directory().exists());
     assert_eq!(before.runtime.running(), ["skep_main_web_default_uidweb_0"]);
@@ -292,7 +292,7 @@ async fn a_network_with_an_earlier_clusters_containers_is_shared_with_them() {
     let new = before.runtime.address("c2");
     assert!(old.is_some() && old != new, "{old:?} {new:?}");
     let reports = server
-        .until("the old one is told of", |reports| {
+        .until("the old one is reported", |reports| {
             reports
                 .events
                 .iter()
@@ -318,7 +318,7 @@ async fn a_pod_that_the_agent_cannot_read_is_left_as_it_is() {
     let documents = vec![node, newer];
     scene.server.snapshot_of(documents.clone()).await;
     let reports = |reports: &Reports| reports.events.iter().any(|event| event.reason == "FailedDecode");
-    scene.server.until("it is told of", reports).await;
+    scene.server.until("it is reported", reports).await;
     assert_eq!(scene.runtime.running().len(), 1);
     scene.agent.stop().await;
 

@@ -108,7 +108,7 @@ async fn a_node_without_a_server_goes_on_with_what_it_knew() {
     scene.server.network(&[database()], 7).await;
     scene
         .server
-        .until("its rules are told", |reports| reports.network_applied == 7)
+        .until("its rules are reported", |reports| reports.network_applied == 7)
         .await;
     scene.server.upsert(&[pod("web").into()]).await;
     ready(&scene, "web").await;

@@ -141,7 +141,9 @@ async fn without_a_server_what_runs_is_kept_and_back_with_one_nothing_is_restart
     let server = node
         .reconnect(&[&objects[..], &[pod("later").into()]].concat())
         .await;
-    let status = server.status(&uid("web"), "the restart is told", is_ready).await;
+    let status = server
+        .status(&uid("web"), "the restart is reported", is_ready)
+        .await;
     assert_eq!(status.container_statuses[0].restart_count, 1);
     server.status(&uid("later"), "what is new runs", is_ready).await;
     assert_eq!(node.runtime.calls().0, 3, "web, its restart, and later");
@@ -255,7 +257,7 @@ async fn a_local_client_sees_the_nodes_pods_and_their_logs_while_it_is_cut_off()
         ("n1", "test-cluster")
     );
     assert!(pods.server.is_empty() && pods.cut_off_since_millis > 0 && pods.from_checkpoint);
-    assert!(is_ready(&status_of(&pods, "web")), "as it was told last");
+    assert!(is_ready(&status_of(&pods, "web")), "as it was reported last");
     let request = |pod: &str| LogsRequest {
         pod: pod.to_owned(),
         ..LogsRequest::default()

@@ -220,7 +220,7 @@ mod tests {
                 Wanted::Update(update) => update,
                 other => return format!("{other:?}"),
             };
-            let first = if update.is_snapshot { "all" } else { "news" };
+            let first = if update.is_snapshot { "all" } else { "delta" };
             let names = update.objects.into_iter().map(|(_, key, object)| match object {
                 Some(_) => key.name,
                 None => format!("-{}", key.name),
@@ -256,7 +256,7 @@ mod tests {
         assert_eq!(fixture.wanted(), "Unchanged");
         fixture.remove(&other);
         fixture.put(&service);
-        assert_eq!(fixture.wanted(), "news -db web");
+        assert_eq!(fixture.wanted(), "delta -db web");
         fixture.ingress.resync();
         assert_eq!(fixture.wanted(), "all front web");
         fixture.remove(&ingress);
