@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use skep_api::Time;
 
-use crate::token::Binding;
+use crate::token_binding::Binding;
 
 /// A verified proof of identity, without its secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

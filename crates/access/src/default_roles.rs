@@ -1,17 +1,14 @@
 //! The cluster roles that every cluster has.
 
-use skep_api::{AggregationRule, ClusterRole, Kind, LabelSelector, ObjectMeta, PolicyRule, RBAC_GROUP};
+use skep_api::{AggregationRule, ClusterRole, Kind, LabelSelector, PolicyRule, RBAC_GROUP};
 use skep_state::{Change, State};
 
 use crate::{
+    bootstrap_role::{AUTOUPDATE, READ, role},
     rule::{self, on_paths, on_resources},
     standard_roles,
 };
 
-/// Annotation: with `false`, rules that were removed from a default role are not restored.
-const AUTOUPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
-
-pub(crate) const READ: &str = "get list watch";
 const WRITE: &str = "create update patch delete deletecollection";
 
 /// Resources by API group. A row is a rule, which existing clusters get if they lack it: new resources go into new rows.
@@ -194,28 +191,6 @@ fn rules(verbs: &str, resources: Resources) -> Vec<PolicyRule> {
         .iter()
         .map(|(group, resources)| on_resources(verbs, group, resources))
         .collect()
-}
-
-pub(crate) fn role(name: &str, rules: Vec<PolicyRule>) -> ClusterRole {
-    ClusterRole {
-        metadata: metadata("", name),
-        rules,
-        ..ClusterRole::default()
-    }
-}
-
-pub(crate) fn metadata(namespace: &str, name: &str) -> ObjectMeta {
-    ObjectMeta {
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-        labels: [(
-            "kubernetes.io/bootstrapping".to_owned(),
-            "rbac-defaults".to_owned(),
-        )]
-        .into(),
-        annotations: [(AUTOUPDATE.to_owned(), "true".to_owned())].into(),
-        ..ObjectMeta::default()
-    }
 }
 
 fn aggregate(name: &str) -> ClusterRole {

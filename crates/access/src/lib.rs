@@ -6,6 +6,7 @@
 mod admission;
 mod attributes;
 pub mod audit;
+mod bootstrap_role;
 mod caller;
 mod credential;
 mod default_roles;
@@ -18,6 +19,7 @@ mod rule;
 mod signing_request;
 mod standard_roles;
 pub mod token;
+mod token_binding;
 mod token_file;
 mod user;
 

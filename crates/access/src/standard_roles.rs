@@ -6,7 +6,7 @@ use skep_api::{
 use skep_state::{Change, State};
 
 use crate::{
-    default_roles::{READ, metadata, role},
+    bootstrap_role::{READ, metadata, role},
     rbac::{OF_ANYBODY, OF_AUTHENTICATED},
     rule::{on_paths, on_resources},
 };

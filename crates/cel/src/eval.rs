@@ -8,7 +8,9 @@ use cel::common::ast::{
 use serde_json::Value;
 
 use crate::{
-    Program, Result, library,
+    Program, Result,
+    authorizer::{Access, Authorizer},
+    library,
     program::TYPES,
     value::{self, Val},
 };
@@ -19,30 +21,6 @@ const TOTAL_COST_MAX: usize = 10_000_000;
 
 /// The accumulator of the parser's macros.
 const ACCUMULATOR: &str = "@result";
-
-/// A question to the authorizer. Empty fields are not stated.
-#[derive(Clone, Debug, Default)]
-pub struct Access {
-    /// Namespace and name of the service account that would ask, instead of the request's author.
-    pub account: Option<(String, String)>,
-    /// Such as `get`.
-    pub verb: String,
-    /// For a request that names no resource.
-    pub path: String,
-    /// The API group.
-    pub group: String,
-    /// The plural.
-    pub resource: String,
-    /// Such as `status`.
-    pub subresource: String,
-    /// The object's namespace.
-    pub namespace: String,
-    /// The object's name.
-    pub name: String,
-}
-
-/// Answers `authorizer`: whether the request would be allowed, and why.
-pub type Authorizer<'a> = dyn Fn(&Access) -> (bool, String) + 'a;
 
 /// Variables and a budget.
 #[derive(Default)]

@@ -2,6 +2,8 @@
 //! conditions of webhooks. The crate `cel` parses; evaluation is here, so that every step counts against a budget:
 //! docs/decisions/0029-cel-within-a-budget.md
 
+mod authorizer;
+mod duration;
 mod eval;
 mod library;
 mod operators;
@@ -9,7 +11,8 @@ mod program;
 pub mod rules;
 mod value;
 
-pub use eval::{Access, Authorizer, Scope};
+pub use authorizer::{Access, Authorizer};
+pub use eval::Scope;
 pub use program::{CompileError, Program};
 
 /// Why an expression has no value.

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Map, Value};
 use skep_api::{Cidr, Quantity};
 
-use crate::{Access, Result, library};
+use crate::{Access, Result, duration::duration};
 
 /// The spellings of characters that an identifier cannot have.
 const ESCAPES: [(&str, &str); 4] = [
@@ -74,7 +74,7 @@ impl<'a> Val<'a> {
         Some(match format {
             "date-time" => Self::Time(text.parse().ok()?),
             "date" => Self::Time(format!("{text}T00:00:00Z").parse().ok()?),
-            "duration" => Self::Duration(library::duration(text).ok()?),
+            "duration" => Self::Duration(duration(text).ok()?),
             "byte" => Self::Bytes(STANDARD.decode(text).ok()?.into()),
             _ => return None,
         })

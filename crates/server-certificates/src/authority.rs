@@ -13,10 +13,9 @@ use time::OffsetDateTime;
 use x509_parser::certificate::X509Certificate;
 
 use crate::{
-    CA, CERTIFICATE, Error, Issued, KEY, PrivateKey,
-    content::{chain, parse},
-    entry, pem,
+    CA, CERTIFICATE, Error, Issued, KEY, PrivateKey, entry, pem,
     request::params,
+    x509::{chain, parse},
 };
 
 /// How long a certificate is valid if that is not stated.

@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use rustls::pki_types::{CertificateDer, pem::PemObject};
 use skep_api::{PrivateKeyAlgorithm, Secret, Time};
 use skep_controllers::certificates::Content;
-use x509_parser::{
-    certificate::X509Certificate, extensions::GeneralName, parse_x509_certificate, public_key::PublicKey,
-};
+use x509_parser::{certificate::X509Certificate, extensions::GeneralName, public_key::PublicKey};
 
-use crate::{Authority, CERTIFICATE, Error, KEY, PrivateKey, entry};
+use crate::{
+    Authority, CERTIFICATE, Error, KEY, PrivateKey, entry,
+    x509::{chain, parse},
+};
 
 /// Reads the certificate in a secret and compares it with its key, and with the CA of its issuer if that has one.
 ///
@@ -38,24 +38,6 @@ pub fn read(secret: &Secret, ca: Option<&Authority>) -> Result<Content, Error> {
         not_after: Time::from_secs(certificate.validity().not_after.timestamp()),
         is_of_issuer: ca.is_none_or(is_of),
     })
-}
-
-/// The certificates in a text; at least one.
-pub(crate) fn chain(text: &str) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let unreadable = |why: &dyn std::fmt::Display| Error::NoCertificate(why.to_string());
-    let chain: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes())
-        .collect::<Result<_, _>>()
-        .map_err(|error| unreadable(&error))?;
-    if chain.is_empty() {
-        return Err(unreadable(&"it has no line `-----BEGIN CERTIFICATE-----`"));
-    }
-    Ok(chain)
-}
-
-pub(crate) fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Error> {
-    let parsed = parse_x509_certificate(certificate);
-    let (_, parsed) = parsed.map_err(|error| Error::NoCertificate(error.to_string()))?;
-    Ok(parsed)
 }
 
 fn names(certificate: &X509Certificate<'_>) -> BTreeSet<String> {

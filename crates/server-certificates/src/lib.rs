@@ -12,6 +12,7 @@ mod pem;
 mod request;
 #[cfg(test)]
 mod tests;
+mod x509;
 
 pub use authority::{Authority, self_signed};
 pub use content::read;

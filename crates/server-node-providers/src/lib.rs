@@ -10,6 +10,7 @@ mod error;
 mod grpc;
 mod hook;
 mod provisioner;
+mod records;
 mod wake;
 
 pub use cluster::{Cluster, Join};

@@ -15,7 +15,7 @@ use skep_proto::{
 };
 use skep_state::State;
 
-use crate::{FrameCache, Response, Result, extension, streams};
+use crate::{FrameCache, Response, Result, change::Change, extension, streams};
 
 /// The server, on behalf of the caller of one request. Methods do not authorize the request unless they say so.
 #[async_trait]
@@ -166,30 +166,6 @@ pub enum WatchItem {
     Bookmark(u64),
 }
 
-/// A change of one object.
-#[derive(Clone, Debug)]
-pub struct Change {
-    /// Relative to the selection: an object that leaves it is deleted.
-    pub r#type: ChangeType,
-    /// The revision of the change.
-    pub revision: u64,
-    /// The version after the change; for a deletion, before it.
-    pub stored: Arc<Object>,
-    /// The version before a modification.
-    pub before: Option<Arc<Object>>,
-}
-
-/// The type of a watch event, relative to the watch's selectors.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ChangeType {
-    /// The object has entered the selection.
-    Added,
-    /// The object has changed within the selection.
-    Modified,
-    /// The object has left the selection.
-    Deleted,
-}
-
 impl WatchItem {
     /// The object that the item shows.
     pub fn object_mut(&mut self) -> Option<&mut Arc<Object>> {
@@ -197,16 +173,5 @@ impl WatchItem {
             Self::Existing(object) | Self::Change(Change { stored: object, .. }) => Some(object),
             Self::Synced(_) | Self::Bookmark(_) => None,
         }
-    }
-}
-
-impl Change {
-    /// The object with the revision of the change, from which clients resume.
-    pub fn object(&self) -> Arc<Object> {
-        let mut object = self.stored.clone();
-        if self.r#type == ChangeType::Deleted {
-            Arc::make_mut(&mut object).meta_mut().resource_version = self.revision.to_string();
-        }
-        object
     }
 }

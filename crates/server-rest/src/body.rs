@@ -16,8 +16,8 @@ use tonic::body::Body;
 use crate::{
     ApiError, Result,
     duplicates::Scanned,
-    media::{self, Encoding, Range},
-    protobuf,
+    media::{Encoding, Range},
+    mime, protobuf,
 };
 
 /// As in Kubernetes; twice the largest object.
@@ -100,7 +100,7 @@ pub(crate) fn encoding(headers: &HeaderMap) -> Result<Encoding> {
     let stated = content_type(headers);
     stated
         .encoding()
-        .ok_or_else(|| unsupported(stated, &[media::JSON, media::YAML, protobuf::MEDIA_TYPE]))
+        .ok_or_else(|| unsupported(stated, &[mime::JSON, mime::YAML, protobuf::MEDIA_TYPE]))
 }
 
 pub(crate) fn unsupported(stated: Range<'_>, supported: &[&str]) -> ApiError {

@@ -16,6 +16,7 @@ use crate::{
     Backend, Response,
     extension::{self, Listed},
     media::{self, Encoding},
+    mime,
     resource::{Resource, api_version},
     response,
 };
@@ -87,20 +88,20 @@ pub(crate) async fn serve(backend: &dyn Backend, segments: &[&str], headers: &He
     let (media_type, document) = match (segments, wants_aggregated(headers)) {
         (["api"], Some((version, media_type))) => (media_type, aggregated(state, core, version)),
         (["apis"], Some((version, media_type))) => (media_type, aggregated(state, named, version)),
-        ([], _) => (media::JSON, paths(named)),
+        ([], _) => (mime::JSON, paths(named)),
         (["api"], None) => (
-            media::JSON,
+            mime::JSON,
             json!({"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": []}),
         ),
         (["apis"], None) => {
             let groups: Value = groups(named).map(api_group).collect();
-            (media::JSON, typed("APIGroupList", json!({"groups": groups})))
+            (mime::JSON, typed("APIGroupList", json!({"groups": groups})))
         }
-        (["api", "v1"], _) => (media::JSON, resource_list(state, core.first()?)),
-        (["apis", name], _) => (media::JSON, typed("APIGroup", api_group(group(name)?))),
+        (["api", "v1"], _) => (mime::JSON, resource_list(state, core.first()?)),
+        (["apis", name], _) => (mime::JSON, typed("APIGroup", api_group(group(name)?))),
         (["apis", name, version], _) => {
             let served = group(name)?.iter().find(|served| served.version == *version)?;
-            (media::JSON, resource_list(state, served))
+            (mime::JSON, resource_list(state, served))
         }
         _ => return None,
     };
@@ -180,7 +181,7 @@ fn served<'a>(state: &'a State, all: &'a [Resource]) -> Vec<Served<'a>> {
 
 async fn ask_extensions(backend: &dyn Backend, served: &mut [Served<'_>]) {
     let services: Vec<_> = served.iter().filter_map(Served::service).collect();
-    let mut answers = backend.extensions().all(backend, &services).await.into_iter();
+    let mut answers = extension::discover_all(backend, &services).await.into_iter();
     for one in served {
         if let By::Extension(_, listed) = &mut one.by {
             *listed = answers.next().flatten();

@@ -6,6 +6,7 @@
 mod backend;
 mod body;
 mod call;
+mod change;
 mod complete;
 mod discovery;
 mod duplicates;
@@ -13,6 +14,7 @@ mod error;
 pub mod extension;
 mod health;
 mod media;
+mod mime;
 pub mod openapi;
 mod path;
 mod present;
@@ -27,9 +29,8 @@ pub mod streams;
 mod verbs;
 mod versions;
 
-pub use backend::{
-    Backend, Change, ChangeType, Destination, Page, Paging, Selection, Table, WatchItem, WatchStream,
-};
+pub use backend::{Backend, Destination, Page, Paging, Selection, Table, WatchItem, WatchStream};
+pub use change::{Change, ChangeType};
 pub use complete::{document, remove_additions};
 pub use error::{ApiError, Cause, Details};
 pub use present::FrameCache;

@@ -5,10 +5,11 @@ use http::{
     header::{ACCEPT, ACCEPT_ENCODING},
 };
 
-use crate::{ApiError, Result, protobuf};
-
-pub(crate) const JSON: &str = "application/json";
-pub(crate) const YAML: &str = "application/yaml";
+use crate::{
+    ApiError, Result,
+    mime::{JSON, YAML},
+    protobuf,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Encoding {

@@ -14,7 +14,7 @@ use hyper::body::Frame;
 use serde_json::Value;
 use tonic::body::Body;
 
-use crate::{Response, Result, media};
+use crate::{Response, Result, mime};
 
 /// Larger answers are compressed, and sent in chunks of about this size, between which other tasks run.
 pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
@@ -26,7 +26,7 @@ const WARNING_CHARS_MAX: usize = 400;
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 
 pub(crate) fn json(code: StatusCode, document: &Value) -> Response {
-    bytes(code, media::JSON, format!("{document}\n"))
+    bytes(code, mime::JSON, format!("{document}\n"))
 }
 
 pub(crate) fn bytes(code: StatusCode, media_type: &'static str, body: impl Into<Bytes>) -> Response {

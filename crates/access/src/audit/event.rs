@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use skep_api::Time;
 
 use super::Level;
-use crate::{Attributes, Caller, User};
+use crate::{Attributes, User};
 
 /// The most bytes of a text that a client chooses.
 const TEXT_BYTES_MAX: usize = 1024;
@@ -43,14 +43,15 @@ impl Event {
     /// An event without documents. `decision` has the reason for allowing or refusing the request.
     pub fn new(
         level: Level,
-        caller: &Caller,
+        user: Arc<User>,
+        impersonator: Option<Arc<User>>,
         attributes: Attributes,
         decision: Result<String, String>,
     ) -> Self {
         Self {
             level,
-            user: caller.user.clone(),
-            impersonator: caller.impersonator.clone(),
+            user,
+            impersonator,
             attributes,
             decision,
             request: None,

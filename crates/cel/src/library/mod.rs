@@ -10,10 +10,7 @@ use std::borrow::Cow;
 
 use cel::common::ast::{CallExpr, Expr, IdedExpr};
 
-pub(crate) use self::{
-    binding::binders,
-    scalars::{duration, shown},
-};
+pub(crate) use self::{binding::binders, scalars::shown};
 use crate::{Result, Scope, value::Val};
 
 /// `None` if the library has no such function for these arguments.

@@ -4,7 +4,11 @@ use std::sync::Arc;
 
 use instant_acme::{Error, Key};
 
-use super::{AcmeError, Server, http::Http, signer::Signer};
+use super::{
+    AcmeError, Server,
+    http::Http,
+    signer::{Binding, Signer},
+};
 
 /// The problems with which servers say that a key has no account.
 const UNKNOWN_KEY: [&str; 2] = [
@@ -16,15 +20,6 @@ const UNKNOWN_KEY: [&str; 2] = [
 pub struct Account {
     pub(super) client: instant_acme::Account,
     thumbprint: String,
-}
-
-/// Ties a new account to one that the server knows already.
-#[derive(Clone, Debug)]
-pub struct Binding {
-    /// The id of the key.
-    pub key_id: String,
-    /// The key.
-    pub key: Vec<u8>,
 }
 
 /// The credentials for the look-up or registration of an account.

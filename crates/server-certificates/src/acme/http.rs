@@ -9,7 +9,7 @@ use instant_acme::{BodyWrapper, BytesResponse, HttpClient};
 use skep_http::{Options, Trust};
 
 use super::{AcmeError, Server, signer::Signer};
-use crate::content::chain;
+use crate::x509::chain;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

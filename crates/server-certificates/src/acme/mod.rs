@@ -7,9 +7,10 @@ mod order;
 mod proofs;
 mod signer;
 
-pub use account::{Account, Binding, Login, login};
+pub use account::{Account, Login, login};
 pub use order::{Answer, Answers, Signing, order};
 pub use proofs::Proofs;
+pub use signer::Binding;
 
 /// An ACME server, and how it is reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -13,8 +13,17 @@ use ring::{
 };
 use serde_json::{Value, json};
 
-use super::{AcmeError, Binding};
+use super::AcmeError;
 use crate::PrivateKey;
+
+/// Ties a new account to one that the server knows already.
+#[derive(Clone, Debug)]
+pub struct Binding {
+    /// The id of the key.
+    pub key_id: String,
+    /// The key.
+    pub key: Vec<u8>,
+}
 
 /// The key of an account, and what a registration of it says.
 pub(super) struct Signer {

@@ -13,18 +13,18 @@ use self::{
     group::Group,
     messages::{DeleteNodes, GroupId, GroupNode, Instance, Instances, NodeGroups, Resize, TargetSize},
 };
-use crate::{ProviderError, Provisioner, config::ExternalGrpc};
+use crate::{ProviderError, config::ExternalGrpc, records::MachineRecords};
 
 const ID_BYTES_MAX: usize = 400;
 
 pub(crate) async fn sync(
-    provisioner: &mut Provisioner<'_>,
+    records: &mut MachineRecords<'_>,
     service: &ExternalGrpc,
     pool: &NodePool,
 ) -> Result<(), ProviderError> {
     let client = Client::new(service)?;
-    let cluster = provisioner.cluster;
-    let provider = provisioner.name;
+    let cluster = records.cluster;
+    let provider = records.name;
     client.call::<()>("Refresh", ()).await?;
     let offered: NodeGroups = client.call("NodeGroups", ()).await?;
     for zone in zones(pool, provider) {
@@ -37,9 +37,9 @@ pub(crate) async fn sync(
             target_size,
             instances,
         };
-        let status = provisioner.update(|status| group.record(status, cluster)).await?;
-        delete(provisioner, &client, &group, &status).await?;
-        increase(provisioner, &client, &group, &status).await?;
+        let status = records.update(|status| group.record(status, cluster)).await?;
+        delete(records, &client, &group, &status).await?;
+        increase(records, &client, &group, &status).await?;
     }
     Ok(())
 }
@@ -106,7 +106,7 @@ async fn describe(client: &Client, id: &str) -> Result<(Vec<Instance>, usize), P
 
 /// Asks only for what the target size lacks: an earlier leader's request may have arrived.
 async fn increase(
-    provisioner: &Provisioner<'_>,
+    records: &MachineRecords<'_>,
     client: &Client,
     group: &Group<'_>,
     status: &NodePoolStatus,
@@ -130,17 +130,17 @@ async fn increase(
                 .await
         }
     };
-    provisioner.ordered(&requested, &answer).await
+    records.ordered(&requested, &answer).await
 }
 
 async fn delete(
-    provisioner: &mut Provisioner<'_>,
+    records: &mut MachineRecords<'_>,
     client: &Client,
     group: &Group<'_>,
     status: &NodePoolStatus,
 ) -> Result<(), ProviderError> {
     let mut surplus = group.unfulfilled().saturating_sub(group.open(status));
-    let now = provisioner.cluster.now();
+    let now = records.cluster.now();
     let is_backing_off = status
         .backoffs
         .iter()
@@ -152,11 +152,7 @@ async fn delete(
         }
         let instance = group.instance(&machine);
         let id = group.id.to_owned();
-        let meta = provisioner
-            .cluster
-            .node(&machine.node)
-            .unwrap_or_default()
-            .metadata;
+        let meta = records.cluster.node(&machine.node).unwrap_or_default().metadata;
         let call = async {
             if instance.is_some_and(|instance| !instance.is_deleting()) {
                 let name = if meta.name.is_empty() {
@@ -181,7 +177,7 @@ async fn delete(
                 Ok(())
             }
         };
-        provisioner.delete(&machine, instance.is_some(), call).await?;
+        records.delete(&machine, instance.is_some(), call).await?;
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use skep_api::{Machine, MachinePhase, NodePool, NodePoolStatus};
 use tokio::sync::Semaphore;
 
 use self::program::Request;
-use crate::{ProviderError, Provisioner, config::Hook, error::excerpt};
+use crate::{ProviderError, config::Hook, error::excerpt, records::MachineRecords};
 
 /// The most `create` calls in flight for a pool.
 const CREATES_MAX: usize = 8;
@@ -26,13 +26,13 @@ struct Listed {
 }
 
 pub(crate) async fn sync(
-    provisioner: &mut Provisioner<'_>,
+    records: &mut MachineRecords<'_>,
     hook: &Hook,
     pool: &NodePool,
 ) -> Result<(), ProviderError> {
     let listed = list(hook, pool).await?;
-    let provider = provisioner.name;
-    let now = provisioner.cluster.now();
+    let provider = records.name;
+    let now = records.cluster.now();
     let request = |status: &mut NodePoolStatus| {
         // A machine that has the name before it was requested is somebody else's.
         status
@@ -52,22 +52,22 @@ pub(crate) async fn sync(
             }
         }
     };
-    let status = provisioner.update(request).await?;
+    let status = records.update(request).await?;
     create(
-        provisioner,
+        records,
         hook,
         pool,
-        &provisioner.machines(&status, MachinePhase::Requested),
+        &records.machines(&status, MachinePhase::Requested),
     )
     .await?;
-    for machine in provisioner.machines(&status, MachinePhase::Deleting) {
+    for machine in records.machines(&status, MachinePhase::Deleting) {
         let call = async {
             Request::new("delete", pool, Some(&machine))
                 .run(hook)
                 .await
                 .map(drop)
         };
-        provisioner
+        records
             .delete(&machine, listed.contains(&machine.name), call)
             .await?;
     }
@@ -86,7 +86,7 @@ async fn list(hook: &Hook, pool: &NodePool) -> Result<BTreeSet<String>, Provider
 }
 
 async fn create(
-    provisioner: &Provisioner<'_>,
+    records: &MachineRecords<'_>,
     hook: &Hook,
     pool: &NodePool,
     machines: &[Machine],
@@ -95,7 +95,7 @@ async fn create(
         return Ok(());
     };
     let uses = u32::try_from(machines.len()).unwrap_or(u32::MAX);
-    let join = &provisioner
+    let join = &records
         .cluster
         .join(uses, settings.provision_timeout_seconds.unsigned_abs().into())
         .await?;
@@ -106,7 +106,7 @@ async fn create(
             join: join.as_ref(),
             ..Request::new("create", pool, Some(machine))
         };
-        provisioner
+        records
             .ordered(std::slice::from_ref(machine), &request.run(hook).await.map(drop))
             .await
     });

@@ -1,5 +1,6 @@
 //! Extension servers: an APIService directs the requests for a group and version to a Service.
 
+mod cache;
 mod resources;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, request::Parts};
@@ -8,8 +9,11 @@ use skep_api::{APIService, ConditionStatus, Kind, ObjectKey};
 use skep_state::State;
 use tonic::body::Body;
 
-pub(crate) use self::resources::Listed;
-pub use self::resources::{Cache, get, resources};
+pub use self::{
+    cache::Cache,
+    resources::{get, resources},
+};
+pub(crate) use self::{cache::Listed, resources::discover_all};
 use crate::{
     ApiError, Backend, Response, Result, call,
     path::{self, ResourcePath},

@@ -1,10 +1,6 @@
 //! What an extension server serves, by its own discovery document.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -15,26 +11,16 @@ use http::{
 use serde_json::Value;
 use skep_api::APIService;
 use skep_http::Connection;
-use skep_sys::Locked;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
-use super::{GROUP_HEADER, USER_HEADER, is_available};
-use crate::{Backend, media};
+use super::{GROUP_HEADER, USER_HEADER, cache::Listed, is_available};
+use crate::{Backend, mime};
 
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
 const MESSAGE_CHARS_MAX: usize = 200;
 
 /// Discovery of all other groups waits this long for a server that has just stopped answering.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-
-const CACHED_FOR: Duration = Duration::from_secs(30);
-
-/// The entries of an `APIResourceList`; `None` if the server gave none.
-pub(crate) type Listed = Option<Arc<[Value]>>;
-
-/// The latest answers, by uid and revision of the APIService.
-#[derive(Debug, Default)]
-pub struct Cache(Mutex<BTreeMap<(String, u64), (Instant, Listed)>>);
 
 /// Asks for the entries of the `APIResourceList` of the APIService's group and version.
 ///
@@ -58,7 +44,7 @@ pub async fn get(
     let path = format!("/apis/{}/{}{path}", service.spec.group, service.spec.version);
     let request = Request::get(&path)
         .header(HOST, &service.metadata.name)
-        .header(ACCEPT, media::JSON)
+        .header(ACCEPT, mime::JSON)
         .header(USER_HEADER, user)
         .header(GROUP_HEADER, "system:masters");
     let request = request.body(Bytes::new()).map_err(|error| error.to_string())?;
@@ -79,30 +65,30 @@ pub async fn get(
     document.map_err(|error| format!("{path} is not JSON: {error}"))
 }
 
-impl Cache {
-    /// One answer for each APIService.
-    pub(crate) async fn all(&self, backend: &dyn Backend, services: &[&APIService]) -> Vec<Listed> {
-        self.0
-            .locked()
-            .retain(|_, (asked, _)| asked.elapsed() < CACHED_FOR);
-        join_all(services.iter().map(|service| self.one(backend, service))).await
-    }
+/// One resource list for each APIService, from the cache where possible.
+pub(crate) async fn discover_all(backend: &dyn Backend, services: &[&APIService]) -> Vec<Listed> {
+    backend.extensions().expire();
+    join_all(services.iter().map(|service| discover(backend, service))).await
+}
 
-    async fn one(&self, backend: &dyn Backend, service: &APIService) -> Listed {
-        if !is_available(service) {
-            return None;
-        }
-        let key = (service.metadata.uid.clone(), service.metadata.revision());
-        if let Some((_, listed)) = self.0.locked().get(&key) {
-            return listed.clone();
-        }
-        let asking = async {
-            resources(backend.extension(service).await.ok()?, service)
-                .await
-                .ok()
-        };
-        let listed: Listed = timeout(ANSWER_WITHIN, asking).await.ok().flatten().map(Arc::from);
-        self.0.locked().insert(key, (Instant::now(), listed.clone()));
-        listed
+async fn discover(backend: &dyn Backend, service: &APIService) -> Listed {
+    if !is_available(service) {
+        return None;
     }
+    let key = (service.metadata.uid.clone(), service.metadata.revision());
+    if let Some(listed) = backend.extensions().get(&key) {
+        return listed;
+    }
+    let request = async {
+        resources(backend.extension(service).await.ok()?, service)
+            .await
+            .ok()
+    };
+    let listed: Listed = timeout(ANSWER_WITHIN, request)
+        .await
+        .ok()
+        .flatten()
+        .map(Arc::from);
+    backend.extensions().insert(key, listed.clone());
+    listed
 }

@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 use skep_state::State;
 
 use self::definitions::Definitions;
-use crate::{ApiError, media, resource::Resource, response};
+use crate::{ApiError, mime, resource::Resource, response};
 
 /// Clients ask for it with `@` in place of the dot before `v1.0`, which is not valid in a content type.
 const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
@@ -41,7 +41,7 @@ pub fn serve(state: &State, uri: &Uri, headers: &HeaderMap) -> Response<Bytes> {
         .into_iter()
         .filter_map(|value| value.to_str().ok());
     let is_protobuf = path == "/openapi/v2" && accepted.any(|types| types.contains("proto-openapi.spec.v2"));
-    let media_type = if is_protobuf { V2_PROTOBUF } else { media::JSON };
+    let media_type = if is_protobuf { V2_PROTOBUF } else { mime::JSON };
     let encode = |document: Value| {
         if is_protobuf {
             gnostic::encode(&document)
@@ -53,7 +53,7 @@ pub fn serve(state: &State, uri: &Uri, headers: &HeaderMap) -> Response<Bytes> {
         let error = ApiError::not_found(format!(
             "there is no OpenAPI document at {path}: /openapi/v3 lists them"
         ));
-        let mut response = response::typed(media::JSON, error.to_value().to_string().into());
+        let mut response = response::typed(mime::JSON, error.to_value().to_string().into());
         *response.status_mut() = StatusCode::NOT_FOUND;
         return response;
     };

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use skep_api::Kind;
 
 use super::{KIND, Version, definitions::Schemas};
-use crate::{media, resource::Resource};
+use crate::{mime, resource::Resource};
 
 /// Names and types of query parameters.
 type Parameters = &'static [(&'static str, &'static str)];
@@ -96,7 +96,7 @@ fn operation(
     let any = json!({});
     let is_custom = resource.stored_kind().is_some_and(Kind::is_custom);
     let request = match verb {
-        "create" | "update" => Some((&[media::JSON, media::YAML][..], &schemas.object)),
+        "create" | "update" => Some((&[mime::JSON, mime::YAML][..], &schemas.object)),
         "patch" => Some((&PATCH_TYPES[usize::from(is_custom)..], &any)),
         _ => None,
     };
@@ -110,7 +110,7 @@ fn operation(
         json!({ KIND: { "group": resource.group, "version": resource.version, "kind": resource.kind } });
     operation["responses"][code] = match version {
         Version::V2 => json!({ "description": "OK", "schema": answer }),
-        Version::V3 => json!({ "description": "OK", "content": content(&[media::JSON], answer) }),
+        Version::V3 => json!({ "description": "OK", "content": content(&[mime::JSON], answer) }),
     };
     match (request, version) {
         (None, _) => {}

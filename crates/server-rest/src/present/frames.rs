@@ -13,8 +13,8 @@ use skep_sys::Locked;
 use super::{Item, Presenter};
 use crate::{
     ApiError, Change, ChangeType, Result,
-    media::{self, Encoding, Form},
-    protobuf,
+    media::{Encoding, Form},
+    mime, protobuf,
 };
 
 const CACHED_BYTES_MAX: usize = 2 << 20;
@@ -58,7 +58,7 @@ impl Presenter {
     pub(crate) fn watch_media_type(&self) -> &'static str {
         match self.encoding {
             Encoding::Protobuf => protobuf::WATCH_MEDIA_TYPE,
-            _ => media::JSON,
+            _ => mime::JSON,
         }
     }
 

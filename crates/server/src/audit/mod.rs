@@ -106,7 +106,14 @@ impl Audit {
     pub(crate) fn record(&self, caller: &Caller, request: &Attributes, decision: Result<String, String>) {
         let Some(trail) = &caller.trail else { return };
         let level = self.policy.level(caller.authenticated(), request);
-        if let Some(late) = trail.hold(Event::new(level, caller, request.clone(), decision))
+        let event = Event::new(
+            level,
+            caller.user.clone(),
+            caller.impersonator.clone(),
+            request.clone(),
+            decision,
+        );
+        if let Some(late) = trail.hold(event)
             && level != Level::None
         {
             self.queue.push(late.line(&trail.origin, None, now()));

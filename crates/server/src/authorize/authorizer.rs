@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use skep_access::fingerprint;
 
-use super::{bearer::TokenCache, oidc::Provider, token_file::WatchedTokenFile};
+use super::{oidc::Provider, token_cache::TokenCache, token_file::WatchedTokenFile};
 use crate::{AccessConfig, ServerConfig, ServerError, audit::Audit, replica::Replica};
 
 pub(crate) struct Authorizer {

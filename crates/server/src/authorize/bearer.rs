@@ -1,10 +1,6 @@
 //! Authenticates bearer tokens: static ones, the cluster's own, and those of OpenID Connect.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::sync::Arc;
 
 use skep_access::{
     Caller, Credential, Source, fingerprint,
@@ -13,8 +9,6 @@ use skep_access::{
 };
 use skep_pki::{Certificate, Identity};
 use skep_state::State;
-use skep_sys::Locked;
-use tokio::time::Instant;
 
 use crate::{
     authorize::Authorizer,
@@ -22,16 +16,6 @@ use crate::{
     failure::Failure,
     join::{self, Authorities},
 };
-
-const CACHED_FOR: Duration = Duration::from_secs(60);
-const CACHED_MAX: usize = 4096;
-
-/// Saves the verification of signatures. Expiry and revocation are checked with every request.
-#[derive(Default)]
-pub(super) struct TokenCache(Mutex<BTreeMap<CacheKey, (Instant, Caller)>>);
-
-/// The token's fingerprint, and the revision of the CAs.
-type CacheKey = (String, u64);
 
 /// The caller that a token for the API stands for.
 pub(crate) async fn authenticate(authorizer: &Authorizer, token: &str) -> Result<Caller, Failure> {
@@ -118,23 +102,6 @@ async fn unrevoked(authorizer: &Authorizer, caller: Caller) -> Result<Caller, Fa
         }
     }
     Ok(caller)
-}
-
-impl TokenCache {
-    fn get(&self, key: &CacheKey) -> Option<Caller> {
-        let cached = self.0.locked();
-        let (verified, caller) = cached.get(key)?;
-        let is_valid = caller.credential.expires.is_none_or(|expiry| now() < expiry);
-        (is_valid && verified.elapsed() < CACHED_FOR).then(|| caller.clone())
-    }
-
-    fn insert(&self, key: CacheKey, caller: Caller) {
-        let mut cached = self.0.locked();
-        if cached.len() >= CACHED_MAX {
-            cached.clear();
-        }
-        cached.insert(key, (Instant::now(), caller));
-    }
 }
 
 impl From<TokenError> for Failure {

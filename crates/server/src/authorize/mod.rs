@@ -10,6 +10,7 @@ mod revalidation;
 mod reviews;
 pub(crate) mod rules;
 mod secret_reads;
+mod token_cache;
 mod token_file;
 mod tokens;
 

@@ -4,8 +4,9 @@ use serde_json::{Value, json};
 use skep_access::{Attributes, Caller, allows};
 use skep_api::{Kind, Node, Pod, Quantity, ResourceList, well_known};
 
-use super::queries::METRICS_GROUP;
 use crate::{clock::now, dashboard::Dashboard, failure::Failure};
+
+pub(super) const METRICS_GROUP: &str = "metrics.k8s.io";
 
 const NODES_MAX: usize = 60;
 

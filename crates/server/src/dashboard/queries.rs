@@ -11,18 +11,13 @@ use skep_observe_metrics::Summary;
 use skep_proto::{ChangesRequest, GetRequest, ObjectRef, SummaryRequest};
 use skep_server_rest::ApiError;
 
-use super::{nodes::nodes, not_found};
-use crate::{
-    authorize::caller,
-    blocking::long,
-    clock::now,
-    dashboard::Dashboard,
-    failure::Failure,
-    grpc::{self},
-    read::Filter,
+use super::{
+    nodes::{METRICS_GROUP, nodes},
+    not_found,
 };
-
-pub(super) const METRICS_GROUP: &str = "metrics.k8s.io";
+use crate::{
+    authorize::caller, blocking::long, clock::now, dashboard::Dashboard, failure::Failure, grpc, read::Filter,
+};
 
 /// The page refreshes at least this often, for usage and ages.
 const LONG_POLL: Duration = Duration::from_secs(10);

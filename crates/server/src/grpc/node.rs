@@ -44,9 +44,13 @@ impl node_server::Node for NodeService {
         &self,
         request: Request<Streaming<ApiChunk>>,
     ) -> Answer<Self::ApiConnectionStream> {
-        grpc::connection(self, request.into_inner())
-            .await
-            .map(Response::new)
+        grpc::connection(
+            &self.tunneled,
+            &self.sessions.replica.shutdown,
+            request.into_inner(),
+        )
+        .await
+        .map(Response::new)
     }
 
     async fn session(&self, request: Request<Streaming<AgentMessage>>) -> Answer<Self::SessionStream> {

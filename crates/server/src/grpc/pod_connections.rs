@@ -9,10 +9,9 @@ use tokio::sync::{Mutex, mpsc};
 use tokio_util::{
     bytes::Bytes,
     io::{ReaderStream, StreamReader},
+    sync::CancellationToken,
 };
 use tonic::{Status, Streaming};
-
-use crate::grpc::NodeService;
 
 const BUFFER_BYTES: usize = 32 << 10;
 
@@ -21,7 +20,8 @@ pub(crate) type Chunks = BoxStream<'static, Result<ApiChunk, Status>>;
 
 /// The pod makes its own TLS handshake and authenticates like any other client.
 pub(crate) async fn connection(
-    service: &NodeService,
+    tunneled: &Tunneled,
+    shutdown: &CancellationToken,
     mut chunks: Streaming<ApiChunk>,
 ) -> Result<Chunks, Status> {
     let peer = chunks.message().await?.and_then(|first| first.peer.parse().ok());
@@ -34,25 +34,19 @@ pub(crate) async fn connection(
             .map_err(io::Error::other),
     );
     let (writer, written) = tokio::io::duplex(BUFFER_BYTES);
-    let service = service.clone();
+    let sender = tunneled.sender.clone();
     let stream = Box::new(tokio::io::join(reader, writer));
-    let shutdown = service.sessions.replica.shutdown.clone().cancelled_owned();
+    let cancelled = shutdown.clone().cancelled_owned();
+    let shutdown = shutdown.clone();
     tokio::spawn(async move {
-        let queued = service.tunneled.sender.send((Stream::Other(stream), peer));
-        drop(
-            service
-                .sessions
-                .replica
-                .shutdown
-                .run_until_cancelled(queued)
-                .await,
-        );
+        let queued = sender.send((Stream::Other(stream), peer));
+        drop(shutdown.run_until_cancelled(queued).await);
     });
     let answer = ReaderStream::with_capacity(written, BUFFER_BYTES).map_ok(|data| ApiChunk {
         data: data.into(),
         ..ApiChunk::default()
     });
-    Ok(answer.map_err(Status::from).take_until(shutdown).boxed())
+    Ok(answer.map_err(Status::from).take_until(cancelled).boxed())
 }
 
 const TUNNELED_BACKLOG: usize = 64;

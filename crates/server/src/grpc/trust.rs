@@ -20,8 +20,10 @@ use crate::{
     join::{
         authorities::{self, Authorities},
         held,
-        machines::{issue_node, wrong},
-        revoked, servers_for_clients, tokens, users,
+        machines::issue_node,
+        revoked, servers_for_clients,
+        tokens::{self, wrong},
+        users,
     },
     membership::Membership,
 };

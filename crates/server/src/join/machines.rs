@@ -1,7 +1,7 @@
 //! Admits machines and renews their certificates.
 
 use skep_api::names;
-use skep_pki::{Certificate, Identity, JoinRole, Token, TrustError, Validity, key_of_csr, verify_proof};
+use skep_pki::{Certificate, Identity, JoinRole, Token, Validity, key_of_csr, verify_proof};
 use skep_proto::{
     IssueNodeRequest, JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest, RenewResponse,
 };
@@ -11,7 +11,8 @@ use tonic::Status;
 
 use super::{
     authorities::{self, Authorities},
-    denied, held, revoked, servers, tokens,
+    denied, held, revoked, servers,
+    tokens::{self, wrong},
 };
 use crate::{
     clock::now,
@@ -214,9 +215,4 @@ async fn issue(
         ca_bundle_pem: authorities.trusted(now())?.to_pem(),
         servers: servers(membership),
     })
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "the shape that map_err wants")]
-pub(crate) fn wrong(error: TrustError) -> Failure {
-    Failure::BadRequest(error.to_string())
 }

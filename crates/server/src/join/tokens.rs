@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use sha2::{Digest, Sha256};
 use skep_api::{ObjectKey, ObjectMeta, Secret, Time};
-use skep_pki::{CaHash, Certificate, Identity, JoinRole, Token};
+use skep_pki::{CaHash, Certificate, Identity, JoinRole, Token, TrustError};
 use skep_proto::{CreateTokenRequest, JoinRole as WireRole, TokenInfo};
 use skep_state::{Change, DeleteOptions, Refusal, State};
 use tonic::Status;
@@ -13,7 +13,6 @@ use tonic::Status;
 use super::{
     ATTEMPTS, denied,
     lifetimes::{TOKEN_LIFETIME, TOKEN_LIFETIME_MAX},
-    machines::wrong,
 };
 use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp};
 
@@ -332,4 +331,9 @@ fn delete(known: &Known) -> Change {
 
 fn write_field(secret: &mut Secret, name: &str, value: &str) {
     secret.data.insert(name.to_owned(), STANDARD.encode(value));
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the shape that map_err wants")]
+pub(crate) fn wrong(error: TrustError) -> Failure {
+    Failure::BadRequest(error.to_string())
 }

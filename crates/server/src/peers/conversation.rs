@@ -17,7 +17,7 @@ use tokio::{
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, transport::Channel};
 
-use super::transport;
+use super::raft_rpc;
 use crate::peers::RemovalHints;
 
 /// The most queued calls; further ones wait.
@@ -86,10 +86,10 @@ async fn converse(
     outgoing: mpsc::Receiver<PeerMessage>,
     waiting: Arc<Waiting>,
 ) {
-    let mut client = transport::client(channel);
+    let mut client = raft_rpc::client(channel);
     let failed = |status: &Status| {
         removal_hints.note(status);
-        transport::error(status)
+        raft_rpc::error(status)
     };
     let over = match client.converse(ReceiverStream::new(outgoing)).await {
         Err(status) => failed(&status),

@@ -8,16 +8,16 @@ use std::{
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, Either};
-use skep_grpc::raft_client::RaftClient;
 use skep_proto::PeerMessage;
-use skep_store::{Lane, Member, PEER_MESSAGE_BYTES_MAX, Transport, TransportError};
+use skep_store::{Lane, Member, Transport, TransportError};
 use skep_sys::Locked;
 use tonic::transport::Channel;
 
-use super::{Channels, channels::NotConnected, conversation::Conversation};
-
-/// The store's largest message with its envelope.
-pub(crate) const MESSAGE_BYTES_MAX: usize = PEER_MESSAGE_BYTES_MAX + 1024;
+use super::{
+    Channels,
+    conversation::Conversation,
+    raft_rpc::{client, error},
+};
 
 /// Larger messages are sent as calls of their own, so that they do not block heartbeats.
 const TALK_BYTES_MAX: usize = 64 * 1024;
@@ -99,25 +99,5 @@ impl Transport for PeerTransport {
             let answer = tokio::time::timeout(limit, asked).await;
             answer.map_err(|_| TransportError::TimedOut)?.map(Bytes::from)
         })
-    }
-}
-
-pub(super) fn client(channel: Channel) -> RaftClient<Channel> {
-    RaftClient::new(channel)
-        .max_decoding_message_size(MESSAGE_BYTES_MAX)
-        .max_encoding_message_size(MESSAGE_BYTES_MAX)
-}
-
-/// If the connection was never established, nothing was sent; after any other failure the request may have arrived.
-pub(super) fn error(status: &tonic::Status) -> TransportError {
-    let why = || status.message().to_owned();
-    let mut causes = std::iter::successors(std::error::Error::source(status), |cause| cause.source());
-    let connecting = causes.any(<dyn std::error::Error>::is::<NotConnected>);
-    match status.code() {
-        tonic::Code::PermissionDenied | tonic::Code::Unauthenticated | tonic::Code::NotFound => {
-            TransportError::Unreachable(why())
-        }
-        _ if connecting => TransportError::Unreachable(why()),
-        _ => TransportError::Lost(why()),
     }
 }

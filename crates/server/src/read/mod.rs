@@ -1,6 +1,7 @@
 //! Read requests: get, list, table, watch.
 
 mod documents;
+mod facts;
 mod filter;
 mod list;
 mod names;
@@ -12,19 +13,20 @@ mod watcher;
 
 use std::sync::Arc;
 
+use skep_api::{Kind, ObjectKey, default};
+use skep_state::State;
+
+use crate::{authorize::Authorizer, failure::Failure, replica::Replica, streams::Streams};
 pub(crate) use documents::Documents;
+pub(crate) use facts::facts_of;
 pub(crate) use filter::Filter;
 pub(crate) use list::{list, list_response, page, table, table_response};
 pub(crate) use names::resolve_name;
 pub(crate) use pages::Pages;
-pub(crate) use reach::{can_reach, facts_of};
+pub(crate) use reach::can_reach;
 pub(crate) use resources::api_resources;
-use skep_api::{Kind, ObjectKey, default};
-use skep_state::State;
 pub(crate) use watch::watch;
 pub(crate) use watcher::Watcher;
-
-use crate::{authorize::Authorizer, failure::Failure, replica::Replica, streams::Streams};
 
 /// Lists and watches, with their caches.
 pub(crate) struct Reader {

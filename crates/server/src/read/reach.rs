@@ -5,14 +5,12 @@ use skep_api::{
     Service, default,
 };
 use skep_net_plan::{
-    facts::Facts,
     names::Names,
     reach::{self, Answer, Client, Destination, Reason},
 };
 use skep_proto::{CanReachRequest, CanReachResponse};
-use skep_state::State;
 
-use super::names;
+use super::{facts::facts_of, names};
 use crate::{blocking::long, failure::Failure, replica::Replica};
 
 /// Everything that decides about connections.
@@ -79,15 +77,4 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
         reaches: answer.allowed,
         reasons: answer.reasons.iter().map(ToString::to_string).collect(),
     })
-}
-
-/// The objects of these kinds, as the network sees them.
-pub(crate) fn facts_of(state: &State, kinds: &[Kind]) -> Facts {
-    let mut facts = Facts::default();
-    facts.begin_snapshot();
-    for object in kinds.iter().flat_map(|kind| state.objects(*kind, None)) {
-        facts.set(object);
-    }
-    facts.end_snapshot();
-    facts
 }

@@ -10,7 +10,7 @@ use skep_state::StateEvent;
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
-use super::{assignments::differs, references::Reference};
+use super::references::Reference;
 use crate::sessions::Sessions;
 
 /// Objects that a session is told of by name; more than that and it looks at all there is.
@@ -262,6 +262,21 @@ pub(crate) async fn wake_sessions(sessions: Arc<Sessions>) {
             () = sessions.replica.shutdown.cancelled() => return,
         }
     }
+}
+
+/// Whether an agent has to know: it wrote the status itself.
+pub(super) fn differs(before: &Object, after: &Object) -> bool {
+    !before.meta().is_same_but_for_revision(after.meta())
+        || match (before, after) {
+            (Object::Pod(before), Object::Pod(after)) => before.spec != after.spec,
+            // Clients add resources, and the agent waits until the volumes that it uses are on record.
+            (Object::Node(before), Object::Node(after)) => {
+                before.spec != after.spec
+                    || before.status.allocatable != after.status.allocatable
+                    || before.status.volumes_in_use != after.status.volumes_in_use
+            }
+            _ => true,
+        }
 }
 
 #[cfg(test)]

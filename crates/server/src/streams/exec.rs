@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::{StreamExt, stream::BoxStream};
+use futures::StreamExt;
 use skep_proto::{
     ExecInput, ExecOutput, TunnelDown, TunnelUp, exec_input::Input, exec_output::Output,
     open_tunnel::Purpose, tunnel_down::Message as Down, tunnel_up::Message as Up,
@@ -15,6 +15,7 @@ use tonic::{Status, Streaming};
 use super::{
     Target, failed, open_tunnel,
     target::{self, Named},
+    tunnels::Inputs,
 };
 use crate::{
     failure::Failure,
@@ -23,9 +24,6 @@ use crate::{
         tunnels::{TUNNEL_MESSAGES, Tunnel},
     },
 };
-
-/// A client's messages, over any protocol. The first one says what the stream is for; an error aborts it.
-pub(crate) type Inputs = BoxStream<'static, Result<ExecInput, Status>>;
 
 /// The pod's answers; dropping them ends the stream.
 type Outputs = ReceiverStream<Result<ExecOutput, Status>>;

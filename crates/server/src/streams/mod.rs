@@ -18,9 +18,10 @@ pub(crate) use self::forward::{exec_elsewhere, logs_elsewhere, ping_elsewhere, s
 use self::{target::Target, tunnels::Tunnels};
 use crate::{agents::Agents, failure::Failure, replica::Replica, streams::tunnels::Tunnel};
 pub(crate) use blob::blob_here;
-pub(crate) use exec::{Inputs, exec, exec_here};
+pub(crate) use exec::{exec, exec_here};
 pub(crate) use logs::{logs, logs_here};
 pub(crate) use ping::{ping, ping_ends, ping_here};
+pub(crate) use tunnels::Inputs;
 pub(crate) use volume::volume_node;
 
 /// Timeout for the agent to open a tunnel.

@@ -6,10 +6,14 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use skep_proto::{TunnelDown, TunnelUp};
+use futures::stream::BoxStream;
+use skep_proto::{ExecInput, TunnelDown, TunnelUp};
 use skep_sys::Locked;
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Status, Streaming};
+
+/// A client's messages, over any protocol. The first one says what the stream is for; an error aborts it.
+pub(crate) type Inputs = BoxStream<'static, Result<ExecInput, Status>>;
 
 /// The most messages buffered in a tunnel; beyond that the sender waits.
 pub(crate) const TUNNEL_MESSAGES: usize = 16;

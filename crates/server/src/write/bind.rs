@@ -8,11 +8,7 @@ use skep_api::{FieldError, Kind, ObjectKey, OperationType, Pod, Reason};
 use skep_proto::request::{Bind, Written};
 use skep_state::{Change, State, Verb};
 
-use super::{
-    admission,
-    delete::precondition,
-    editor::{Editor, written},
-};
+use super::{admission, delete::precondition, editor::Editor, verbs::written};
 use crate::{
     dynamic_admission::{self, Request},
     failure::Failure,

@@ -19,7 +19,7 @@ use skep_net_plan::{
 use skep_proto::PlannedCut;
 use skep_state::State;
 
-use super::plan::reference;
+use super::object_ref::reference;
 use crate::read::facts_of;
 
 /// The most cuts in a plan.

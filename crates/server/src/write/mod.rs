@@ -1,6 +1,6 @@
 //! Write requests, over any protocol: from a document to a change in the log.
 //!
-//! `editor` repeats an `attempt` until it wins the race for the object. An attempt turns the `edit` into a document, decodes
+//! Each of the `verbs` repeats an `attempt` until it wins the race for the object. An attempt turns the `edit` into a document, decodes
 //! it in the client's `view`, records field managers, runs the `steps` of admission, and hands the change to `commit`.
 //!
 //! The functions here expect the request's verb to be authorized already; plans authorize each of their documents.
@@ -19,6 +19,7 @@ mod editor;
 mod evict;
 mod expressions;
 mod fingerprint;
+mod object_ref;
 mod options;
 mod plan;
 mod pod;
@@ -29,25 +30,26 @@ mod resize;
 mod scale;
 mod steps;
 mod strategy;
+mod verbs;
 mod view;
 
 use std::sync::Arc;
 
+use crate::{
+    authorize::Authorizer, images::Images, membership::Membership, replica::Replica, streams::Streams,
+};
 pub(crate) use admission::NAMESPACE_LABEL;
 pub(crate) use bind::bind;
 pub(crate) use delete::{delete, delete_collection};
 pub(crate) use edit::Edit;
-pub(crate) use editor::{Editor, admit_pod, create, patch, target_of, update};
+pub(crate) use editor::Editor;
 pub(crate) use evict::evict;
 pub(crate) use options::{options, three_way_options};
 pub(crate) use plan::{apply_plan, plan};
 pub(crate) use rebalance::plan_rebalance;
 pub(crate) use reserved::SYSTEM_NAMESPACES;
 pub(crate) use scale::scale_of;
-
-use crate::{
-    authorize::Authorizer, images::Images, membership::Membership, replica::Replica, streams::Streams,
-};
+pub(crate) use verbs::{admit_pod, create, patch, target_of, update};
 
 /// The most attempts of a write that conflicts with others.
 const ATTEMPTS: u32 = 6;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, ObjectKey, Struct, convert};
+use skep_api::{Kind, Object, Struct, convert};
 use skep_controllers::{Placed, Preempted, Settings, forecast};
 use skep_observe_history::{DiffStyle, diff_fields};
 use skep_proto::{
@@ -16,7 +16,7 @@ use skep_state::{Change, Entry, Outcome, Refusal, State, Verb};
 
 use super::{
     ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, edit::Edit, editor::Editor,
-    fingerprint::Fingerprints, three_way_options,
+    fingerprint::Fingerprints, object_ref::reference, three_way_options,
 };
 use crate::{blocking, clock::now, failure::Failure, format, write::Writer};
 
@@ -241,14 +241,6 @@ fn try_on(state: &mut State, change: &Change) -> Result<skep_state::Applied, Ref
             "an entry of one change had no outcome".to_owned(),
         ))
     })
-}
-
-pub(super) fn reference(kind: Kind, key: &ObjectKey) -> ObjectRef {
-    ObjectRef {
-        kind: kind.alias(),
-        namespace: key.namespace.clone(),
-        name: key.name.clone(),
-    }
 }
 
 fn placement(placed: &Placed) -> PlannedPlacement {

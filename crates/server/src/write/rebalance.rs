@@ -4,7 +4,7 @@ use skep_api::Kind;
 use skep_controllers::{Held, Move, RebalancePlan, rebalance_plan};
 use skep_proto::{HeldMove, PlanRebalanceResponse, PlannedMove};
 
-use super::plan::reference;
+use super::object_ref::reference;
 use crate::{blocking, clock::now, failure::Failure, replica::Replica};
 
 /// Which pods the rebalancer would move now, and what holds others back.

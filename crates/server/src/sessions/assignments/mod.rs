@@ -11,7 +11,7 @@ use skep_state::State;
 
 use super::{
     references::{Reference as Name, needed_on},
-    wakes::News,
+    wakes::{News, differs},
 };
 use crate::join;
 
@@ -217,21 +217,6 @@ fn removal((kind, key): &Name, object: &Object) -> skep_proto::Removal {
         name: key.name.clone(),
         uid: object.meta().uid.clone(),
     }
-}
-
-/// Whether an agent has to know: it wrote the status itself.
-pub(super) fn differs(before: &Object, after: &Object) -> bool {
-    !before.meta().is_same_but_for_revision(after.meta())
-        || match (before, after) {
-            (Object::Pod(before), Object::Pod(after)) => before.spec != after.spec,
-            // Clients add resources, and the agent waits until the volumes that it uses are on record.
-            (Object::Node(before), Object::Node(after)) => {
-                before.spec != after.spec
-                    || before.status.allocatable != after.status.allocatable
-                    || before.status.volumes_in_use != after.status.volumes_in_use
-            }
-            _ => true,
-        }
 }
 
 #[cfg(test)]

@@ -11,8 +11,10 @@ use skep_controllers::autoscaler::{Series, Target};
 use skep_server_rest::extension;
 use skep_state::State;
 
-use super::fetch::Answer;
 use crate::{outbound::extension::connect, streams::Streams};
+
+/// The values of a metric, or why there are none.
+pub(super) type Answer = Result<Vec<Series>, String>;
 
 const USER: &str = "system:serviceaccount:kube-system:horizontal-pod-autoscaler";
 

@@ -13,7 +13,7 @@ use skep_controllers::autoscaler::{Series, query};
 use skep_http::{Options, Trust};
 use tokio::{sync::Semaphore, time::timeout};
 
-use super::adapter;
+use super::adapter::{self, Answer};
 use crate::{
     outbound::{self, Route},
     tasks::autoscaling::Autoscaling,
@@ -29,9 +29,6 @@ const BODY_BYTES_MAX: usize = 4 << 20;
 
 /// The way to a source of metrics, and the certificates that it may present.
 type Peer = (Route, Trust);
-
-/// The values of a metric, or why there are none.
-pub(super) type Answer = Result<Vec<Series>, String>;
 
 struct Fetch<'a> {
     autoscaling: &'a Arc<Autoscaling>,

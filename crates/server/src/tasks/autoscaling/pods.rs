@@ -9,10 +9,7 @@ use skep_controllers::{
 };
 use tokio::time::{Instant, sleep_until};
 
-use super::{
-    commit,
-    fetch::{self, Answer},
-};
+use super::{adapter::Answer, commit, fetch};
 use crate::{clock::now, tasks::autoscaling::Autoscaling};
 
 /// Attempts of a decision whose write conflicts, as with the status updates of a busy workload.
