@@ -7,10 +7,7 @@ use std::{
     time::Duration,
 };
 
-use futures::{
-    Stream, StreamExt, TryStreamExt,
-    stream::{self, BoxStream},
-};
+use futures::{StreamExt, TryStreamExt, stream};
 use skep_admission::older_agents;
 use skep_api::{
     BackupSchedule, Node, ObjectKey, Pod, Resource, Time,
@@ -26,6 +23,7 @@ use tonic::{Code, Status};
 use super::{
     hooks::{self, message},
     plan::Moment,
+    transfer::{Base, Member, Outputs, file, inputs, next, start},
     writer::Writer,
 };
 use crate::{
@@ -33,18 +31,11 @@ use crate::{
     streams::{self, Streams},
 };
 
-/// A node first copies a volume that is in use, and sends nothing meanwhile.
-const SILENCE_MAX: Duration = Duration::from_hours(2);
-
 /// A base expires this much early, as backups of the same hour do not begin at the same second.
 const BASE_AGE_SLACK: Duration = Duration::from_hours(1);
 
 /// For paths, which are often too large to copy, and for claims whose copy has no room.
 const FULL_EVERY_DAYS: i32 = 7;
-
-const MESSAGE_BYTES: usize = 64 << 10;
-
-type Outputs = BoxStream<'static, Result<Output, Status>>;
 
 /// Saves the data of one backup.
 pub(super) struct Saver<'a> {
@@ -62,21 +53,6 @@ pub(super) struct Tally {
     pub left_out: Vec<String>,
     pub dropped: Vec<String>,
     pub errors: Vec<String>,
-}
-
-/// A source that its node can read.
-struct Member {
-    source: Source,
-    base: Option<Base>,
-    /// `None` from an older agent.
-    has_files: Option<bool>,
-}
-
-/// A base in the repository.
-struct Base {
-    /// Of the backup that has made it.
-    name: String,
-    listing: Vec<u8>,
 }
 
 impl Saver<'_> {
@@ -347,65 +323,6 @@ fn bases_since(days: i32, now: Time) -> String {
     Label::name_at(Time::from_millis(
         now.as_millis() - age.as_secs().cast_signed() * 1000,
     ))
-}
-
-/// The request for the members' files. That for a single one is the same for agents of every release.
-fn inputs(members: &[Member]) -> Vec<Input> {
-    let form = |member: &Member| {
-        if member.base.is_some() {
-            ArchiveForm::Changes
-        } else {
-            ArchiveForm::Whole
-        }
-    };
-    let first = match members {
-        [single] => start(&single.source, form(single)),
-        _ => VolumeStart {
-            operation: VolumeOperation::BackupTogether.into(),
-            members: members
-                .iter()
-                .map(|member| start(&member.source, form(member)))
-                .collect(),
-            ..VolumeStart::default()
-        },
-    };
-    let mut inputs = vec![Input::Volume(first)];
-    for base in members.iter().filter_map(|member| member.base.as_ref()) {
-        inputs.extend(
-            base.listing
-                .chunks(MESSAGE_BYTES)
-                .map(|chunk| Input::Stdin(chunk.to_vec())),
-        );
-        inputs.push(Input::StdinClosed(true));
-    }
-    inputs
-}
-
-fn start(source: &Source, form: ArchiveForm) -> VolumeStart {
-    VolumeStart {
-        uncompressed: true,
-        form: form.into(),
-        ..source.start(VolumeOperation::Backup)
-    }
-}
-
-async fn next(outputs: &mut Outputs) -> Result<Output, Status> {
-    let output = tokio::time::timeout(SILENCE_MAX, outputs.next()).await;
-    output
-        .ok()
-        .flatten()
-        .unwrap_or_else(|| Err(Status::unavailable("its node broke off")))
-}
-
-/// The node's next file. Ends with an error unless the node has confirmed its end.
-fn file(outputs: &mut Outputs) -> impl Stream<Item = Result<Vec<u8>, String>> + Send {
-    stream::try_unfold(outputs, |outputs| async move {
-        match next(outputs).await.map_err(message)? {
-            Output::Stdout(chunk) => Ok(Some((chunk, outputs))),
-            Output::StdoutClosed(_) | Output::ExitCode(0) => Ok(None),
-            _ => Err("its node broke off".to_owned()),
-        }
-    })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod hooks;
 mod plan;
 mod repository;
 mod run;
+mod transfer;
 mod writer;
 
 use std::{
