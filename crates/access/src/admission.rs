@@ -77,7 +77,7 @@ fn keep_account(live: &Pod, new: &mut Pod) {
     }
 }
 
-/// An application's health tells of the objects that it lists, and other applications do not prune them. So those that it adds
+/// An application's health reveals the state of the objects that it lists, and other applications do not prune them. So those that it adds
 /// outside its namespace have to be readable for the author.
 fn check_application(
     state: &State,

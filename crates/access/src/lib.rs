@@ -1,4 +1,4 @@
-//! Who may do what: users, tokens, RBAC and the audit policy, as pure functions.
+//! Authentication and authorization: users, tokens, RBAC and the audit policy, as pure functions.
 //!
 //! The server's listeners authenticate a request and describe its author as a [`Caller`]. [`authorize`] decides on its
 //! [`Attributes`] by the roles in the state, and [`admit`] keeps a write from granting more than its author holds.

@@ -120,7 +120,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// What it costs to make or to read the value itself, without the values in it.
+    /// The cost of making or reading the value itself, without the values in it.
     pub(crate) fn weight(&self) -> usize {
         match self {
             Self::Text(text) => text.len() / 10,

@@ -57,7 +57,7 @@ impl Authority {
     /// Reads the CA in a secret.
     ///
     /// # Errors
-    /// Says why it cannot sign.
+    /// If the secret holds no CA that can sign.
     pub fn read(secret: &Secret, now: Time) -> Result<Self, Error> {
         let key = PrivateKey::from_pem(&entry(secret, KEY)?)?;
         let chain = chain(&entry(secret, CERTIFICATE)?)?;

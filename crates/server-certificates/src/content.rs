@@ -14,7 +14,7 @@ use crate::{
 /// Reads the certificate in a secret and compares it with its key, and with the CA of its issuer if that has one.
 ///
 /// # Errors
-/// Says why it cannot be used.
+/// If the certificate or the key is unusable.
 pub fn read(secret: &Secret, ca: Option<&Authority>) -> Result<Content, Error> {
     let key = PrivateKey::from_pem(&entry(secret, KEY)?)?;
     let chain = chain(&entry(secret, CERTIFICATE)?)?;

@@ -122,7 +122,7 @@ fn wrapped(algorithm: &[u64], curve: Option<&[u64]>, key: &[u8]) -> Vec<u8> {
     })
 }
 
-/// What PKCS #8 holds.
+/// The content of a PKCS #8 document.
 struct Unwrapped {
     algorithm: Vec<u64>,
     curve: Option<Vec<u64>>,

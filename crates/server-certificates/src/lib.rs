@@ -1,7 +1,7 @@
 //! Signs the certificates that `Certificate` objects ask for: with their own keys, with a CA in a secret, or through an ACME server.
 //!
 //! Which certificate is due, and what its status says, is decided in `skep_controllers::certificates`. A [`PrivateKey`] is made or
-//! read, an [`Authority`] or [`acme`] signs for it, and [`read`] tells what a secret holds.
+//! read, an [`Authority`] or [`acme`] signs for it, and [`read`] parses the content of a secret.
 
 pub mod acme;
 mod authority;

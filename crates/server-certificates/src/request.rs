@@ -1,4 +1,4 @@
-//! What goes into a certificate, from the spec of a `Certificate`.
+//! The parameters of a certificate, from the spec of a `Certificate`.
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, DnValue,
@@ -8,7 +8,7 @@ use skep_api::CertificateSpec;
 
 use crate::{Error, PrivateKey};
 
-/// What a key may be used for, as cert-manager calls it.
+/// Key usages, by cert-manager's names.
 const USAGES: [(&str, Usage); 10] = [
     ("signing", Usage::DigitalSignature),
     ("digital signature", Usage::DigitalSignature),

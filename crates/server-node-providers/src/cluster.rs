@@ -1,4 +1,4 @@
-//! What provisioning needs of the cluster.
+//! The interface through which provisioning reads and writes the cluster.
 
 use serde::Serialize;
 use skep_api::{Node, NodePool, Time};
@@ -27,7 +27,7 @@ pub trait Cluster: Send + Sync {
     async fn remove_node(&self, name: &str) -> Result<(), ProviderError>;
 }
 
-/// What an agent needs to join.
+/// The parameters with which an agent joins.
 #[derive(Clone, Serialize)]
 pub struct Join {
     /// `host:port`.

@@ -18,7 +18,7 @@ pub(crate) enum Encoding {
     Protobuf,
 }
 
-/// What an answer shows of objects.
+/// The representation of objects in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Form {
     Whole,

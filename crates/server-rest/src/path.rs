@@ -13,7 +13,7 @@ pub(crate) struct ResourcePath {
     pub plural: String,
     pub key: ObjectKey,
     pub subresource: String,
-    /// What follows the subresource, as it was sent: empty, or beginning with a slash.
+    /// The path after the subresource, as it was sent: empty, or beginning with a slash.
     pub tail: String,
 }
 

@@ -10,7 +10,7 @@ use skep_api::validate::CONFIG_BYTES_MAX;
 
 /// The content of a file below `directory`. With all symlinks resolved, it has to be in an allowed directory. Blocks.
 pub(crate) fn read(allowed: &[PathBuf], directory: &Path, path: &str) -> io::Result<Vec<u8>> {
-    // Before any access, or errors would tell which files exist elsewhere.
+    // Before any access, or errors would reveal which files exist elsewhere.
     if !allowed.iter().any(|root| directory.starts_with(root)) {
         return Err(io::Error::other(format!(
             "the directory is not allowed: start every server with --secret-directory {}",

@@ -81,7 +81,7 @@ impl std::fmt::Debug for OpenHook {
     }
 }
 
-/// How a cluster's network is set up. Each server must be told the same.
+/// The configuration of a cluster's network. It must be the same on every server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkConfig {
     /// Virtual addresses for Services; where `None`, 10.96.0.0/12 or, where that overlaps the pods' addresses, another block.
@@ -107,7 +107,7 @@ impl Default for NetworkConfig {
 pub struct ClusterConfig {
     /// The directory of the server's identity and certificates; created if it is missing.
     pub home: PathBuf,
-    /// What to do if the directory does not belong to a server yet.
+    /// How to start if the directory does not belong to a server yet.
     pub begin: Begin,
     /// The server's unique name.
     pub name: String,
@@ -121,7 +121,7 @@ pub struct ClusterConfig {
     pub new_node: Option<String>,
 }
 
-/// What to do in a directory that does not belong to a server yet. Otherwise the server resumes with its identity.
+/// How to start in a directory that does not belong to a server yet. Otherwise the server resumes with its identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Begin {
     /// Refuse to start.

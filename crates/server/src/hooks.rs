@@ -1,6 +1,6 @@
 //! `POST /hooks/applications/NAMESPACE/NAME`: a Git host or a registry says that an application's source has changed.
 //!
-//! The body only serves the signature: the cluster looks at the source itself, so a forged call can choose no revision.
+//! The body only serves the signature: the cluster polls the source itself, so a forged call can choose no revision.
 
 use std::sync::Arc;
 

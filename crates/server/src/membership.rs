@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::{identity::ServerIdentity, peers::Channels, replica::Replica, shared_settings::SharedSettings};
 
-/// Who this server is, and how it reaches the others.
+/// This server's identity, and its connections to the others.
 pub(crate) struct Membership {
     pub replica: Arc<Replica>,
     /// `None` for a single server.

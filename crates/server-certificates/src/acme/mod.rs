@@ -32,7 +32,7 @@ pub enum AcmeError {
     Server {
         /// The address of its directory.
         server: String,
-        /// What has failed, in its words.
+        /// The ACME server's description of the failure.
         why: String,
     },
     /// The server has not found the answer at one of the hosts.
@@ -74,7 +74,7 @@ pub enum AcmeError {
     /// The external account binding cannot be read.
     #[error("{0}")]
     Binding(String),
-    /// The nodes could not be told what to answer.
+    /// The challenge responses could not be published to the nodes.
     #[error("the answer for the ACME server could not be given to the nodes: {0}")]
     Unanswered(String),
     /// The key of the account is not one of ours.
@@ -107,7 +107,7 @@ fn words(error: &instant_acme::Error) -> String {
     }
 }
 
-/// What an ACME server says is wrong, without the name of its error.
+/// The details of an ACME problem document, without its type.
 fn told(problem: &instant_acme::Problem) -> String {
     let details = problem.subproblems.iter().filter_map(|one| one.detail.clone());
     let told: Vec<String> = problem.detail.clone().into_iter().chain(details).collect();

@@ -15,10 +15,10 @@ use super::{
     told,
 };
 
-/// How long the server may take to look at the hosts.
+/// Timeout for the server's validation of the hosts.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What `http://HOST/.well-known/acme-challenge/TOKEN` has to answer.
+/// The response to serve at `http://HOST/.well-known/acme-challenge/TOKEN`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// The last part of the address.
@@ -149,7 +149,7 @@ impl<'a> Ordering<'a> {
         Ok(open)
     }
 
-    /// Asks the server to look, and waits until it has.
+    /// Requests validation of the challenges, and waits for the result.
     async fn confirm(&mut self) -> Result<(), AcmeError> {
         let server = self.server;
         let mut authorizations = self.order.authorizations();

@@ -124,7 +124,7 @@ impl Group<'_> {
         let new: Vec<&Instance> = self.instances.iter().filter(is_new).collect();
         let is_ambiguous = !new.is_empty() && new.len() + self.unfulfilled() > self.awaited(status);
         if is_ambiguous {
-            // Somebody else has ordered too, and nothing tells whose instance is whose.
+            // Somebody else has ordered too, and the instances cannot be attributed.
             status.machines.retain(|machine| !self.is_open(machine));
         }
         for Instance { id, .. } in new {

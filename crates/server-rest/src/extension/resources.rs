@@ -1,4 +1,4 @@
-//! What an extension server serves, by its own discovery document.
+//! Discovers the resources of an extension server.
 
 use std::{sync::Arc, time::Duration};
 

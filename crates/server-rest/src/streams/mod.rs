@@ -38,7 +38,7 @@ pub type Outputs = BoxStream<'static, Result<ExecOutput, Status>>;
 /// Opens a stream to a pod. Port-forward calls it for each connection.
 pub type Connect = Arc<dyn Fn(Inputs) -> BoxFuture<'static, Result<Outputs, Status>> + Send + Sync>;
 
-/// What the path of a request names.
+/// The target in the path of a request.
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The pod's namespace.

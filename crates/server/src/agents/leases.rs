@@ -1,4 +1,4 @@
-//! When each node was last heard of: in memory only, so that heartbeats never touch the log.
+//! Node leases: in memory only, so that heartbeats never touch the log.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,13 +11,13 @@ use skep_controllers::Lease;
 use skep_state::{State, StateEvent};
 use skep_sys::Locked;
 
-/// When each node was last heard of. Kept by a clock that is never set, so that no node falls silent because somebody set
+/// The last heartbeat of each node. Measured by the monotonic clock, so that no lease expires because somebody set
 /// the server's.
 #[derive(Debug, Default)]
 pub(crate) struct Leases(Mutex<BTreeMap<String, Instant>>);
 
 impl Leases {
-    /// The node was heard of.
+    /// Records a heartbeat of the node.
     pub(crate) fn renew(&self, node: &str) {
         let mut leases = self.0.locked();
         match leases.get_mut(node) {
@@ -28,7 +28,7 @@ impl Leases {
         }
     }
 
-    /// Every node counts as heard of, also one that was deleted and has pods still: what a new leader begins with.
+    /// Grants a fresh lease to every node, also to a deleted one that still has pods. A new leader begins with this.
     pub(crate) fn grant(&self, state: &State) {
         let now = Instant::now();
         let nodes = state.list::<Node>(None).map(|node| &node.metadata.name);
@@ -38,7 +38,7 @@ impl Leases {
         self.0.locked().extend(fresh);
     }
 
-    /// Takes note of a change that `state` has in it. A node that is deleted counts as just heard of while it has pods: they wait
+    /// Handles a change that `state` contains. A deleted node gets a fresh lease if it has pods: they wait
     /// for it to register again.
     pub(crate) fn follow(&self, state: &State, event: &StateEvent) {
         if event.after.is_some() {

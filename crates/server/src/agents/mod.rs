@@ -1,4 +1,4 @@
-//! The agents that are connected to this server: their heartbeats, and the way of their reports to the log.
+//! The registry of connected agents, their leases, and the batching of their reports. The protocol is in `agent_sessions`.
 
 mod heartbeats;
 mod leases;
@@ -22,7 +22,7 @@ use crate::{membership::Membership, replica::Replica};
 /// Names, on a node, the server that its agent talks to; written when that changes.
 pub(crate) const SERVER_ANNOTATION: &str = "skep.io/server";
 
-/// The agents that are connected to this server, and when each node was last heard of.
+/// The agents that are connected to this server, and the leases of the nodes.
 pub(crate) struct Agents {
     pub replica: Arc<Replica>,
     pub membership: Arc<Membership>,

@@ -12,7 +12,7 @@ use tokio::{sync::mpsc, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
-/// What goes down to an agent.
+/// The sender of messages to an agent.
 pub(crate) type Down = mpsc::Sender<Result<ServerMessage, Status>>;
 
 /// The sessions in progress, by node.
@@ -26,7 +26,7 @@ struct Entry {
     /// Names the machine's present run: its kernel makes it up at each boot.
     boot_id: String,
     heard: Heard,
-    /// When another machine first asked for the node's place.
+    /// When another machine first tried to open the node's session.
     contested: Option<Instant>,
     down: Down,
     replaced: CancellationToken,
@@ -34,7 +34,7 @@ struct Entry {
     removed: CancellationToken,
 }
 
-/// When the agent of a session last said something.
+/// The time of the last message from a session's agent.
 #[derive(Clone, Debug)]
 pub(crate) struct Heard(Arc<Mutex<Instant>>);
 
@@ -43,7 +43,7 @@ impl Heard {
         Self(Arc::new(Mutex::new(Instant::now())))
     }
 
-    /// The agent has said something.
+    /// Records a message from the agent.
     pub(crate) fn renew(&self) {
         *self.0.locked() = Instant::now();
     }
@@ -53,22 +53,22 @@ impl Heard {
     }
 }
 
-/// Why a machine does not get a node's place.
+/// Why a machine may not open a node's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Taken {
-    /// Another one has it, and lives.
+    /// Another machine has the session, and is alive.
     Lives,
-    /// Another one has it, and has not been heard of since this one first asked: it may be the same before it went down.
+    /// Another machine has the session, but has been silent since this one first tried: it may be the same one before a reboot.
     Silent,
 }
 
-/// A session's place in the registry, given up when dropped.
+/// A session's entry in the registry, removed when dropped.
 pub(crate) struct Place {
     sessions: Registry,
     node: String,
     number: u64,
     pub heard: Heard,
-    /// Cancelled when a newer session of the node takes the place.
+    /// Cancelled when a newer session of the node replaces this one.
     pub replaced: CancellationToken,
     /// Cancelled when the agent is to dial another server.
     pub sent_away: CancellationToken,
@@ -101,11 +101,11 @@ impl Registry {
         }
     }
 
-    /// Whether a machine may have the node's place. Where another one has it, which is seen by its boot, that is given `patience` to
-    /// be heard of; the machine is to ask again meanwhile.
+    /// Checks that a machine may open the node's session. If a machine with another boot id has it, that one gets `grace` to
+    /// send a message; the new machine has to retry meanwhile.
     ///
     /// # Errors
-    /// What is known of the other machine.
+    /// If another machine has the session.
     pub(crate) fn contest(&self, node: &str, boot_id: &str, patience: Duration) -> Result<(), Taken> {
         let mut by_node = self.by_node.locked();
         let other = by_node.get_mut(node).filter(|entry| {
@@ -123,7 +123,7 @@ impl Registry {
         }
     }
 
-    /// Enters a session; an older one of the same node is told to end.
+    /// Registers a session, and cancels an older one of the same node.
     pub(crate) fn enter(&self, node: &str, boot_id: &str, down: Down) -> Place {
         let [replaced, sent_away, removed] = std::array::from_fn(|_| CancellationToken::new());
         let heard = Heard::now();

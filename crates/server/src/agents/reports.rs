@@ -1,4 +1,4 @@
-//! What agents report, of all sessions together, written in as few entries as the log's pace asks for.
+//! Batches the reports of all agents into as few log entries as the log's pace requires.
 
 use std::{collections::BTreeMap, mem::take, time::Duration};
 
@@ -28,7 +28,7 @@ const WAITING_MAX: usize = 2048;
 #[derive(Clone)]
 pub(crate) struct Reports(mpsc::Sender<Report>);
 
-/// What one message of an agent asks to be written.
+/// The writes that one message of an agent causes.
 #[derive(Default)]
 pub(crate) struct Writes {
     /// Proposed once.
@@ -86,7 +86,7 @@ impl Reports {
             drop(done.send(Ok(())));
             return written;
         }
-        // A closed queue drops `done`, which tells the caller that the server ends.
+        // A closed queue drops `done`, which signals the shutdown to the caller.
         drop(
             self.0
                 .send(Report {
@@ -120,7 +120,7 @@ async fn collect(queue: &mut mpsc::Receiver<Report>, batch: &mut Vec<Report>) {
     let mut size: usize = batch.iter().map(|report| report.writes.count()).sum();
     let mut bytes: usize = batch.iter().map(|report| report.bytes).sum();
     while size < BATCH_MAX && bytes < BATCH_BYTES_MAX {
-        // Those that wait already come along, however late it is.
+        // Reports that are already queued join the batch, even after its deadline.
         let next = match queue.try_recv() {
             Ok(report) => Some(report),
             Err(_) => tokio::time::timeout_at(deadline, queue.recv())

@@ -1,4 +1,4 @@
-//! Who may reach which gRPC method.
+//! The clients that may call each gRPC method.
 
 /// The clients that reach a method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ const RULES: &[(&str, &str, Who)] = &[
     ("grpc.health.v1.Health", "*", Who::Anybody),
 ];
 
-/// Who reaches `/SERVICE/METHOD`. A method without a rule is for administrators.
+/// The clients that may call `/SERVICE/METHOD`. A method without a rule is for administrators.
 pub(crate) fn who(path: &str) -> Who {
     let (service, method) = path.trim_start_matches('/').split_once('/').unwrap_or((path, ""));
     let applies = |methods: &str| methods == "*" || methods.split(' ').any(|one| one == method);

@@ -1,4 +1,4 @@
-//! What the expressions of webhooks and policies see of a request.
+//! The variables that describe a request to the expressions of webhooks and policies.
 
 use serde_json::Value;
 use skep_access::{Attributes, User};

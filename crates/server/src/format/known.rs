@@ -60,7 +60,7 @@ pub(crate) async fn known_to_all(membership: &Membership) -> Vec<(Member, Option
     join_all(asked).await
 }
 
-/// Asks a server; `None` if it does not answer, or the leader has not heard from it lately.
+/// Queries a server; `None` if it does not respond, or has had no recent contact with the leader.
 pub(crate) async fn info_of(membership: &Membership, status: &MemberStatus) -> Option<InfoResponse> {
     let member = &status.member;
     if member.id == membership.replica.store.server_id() {

@@ -21,7 +21,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// The pause after a failure, and between checkpoints while changes come faster than they can be recorded.
 const BACKOFF: Duration = Duration::from_secs(30);
 
-/// How often an idle server looks for expired segments.
+/// How often an idle server checks for expired segments.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// How long a past state stays in memory for the further requests of a command.

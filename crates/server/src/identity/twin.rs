@@ -22,7 +22,7 @@ const SEARCH_PAUSE: Duration = Duration::from_secs(2);
 /// The header with the asking server's [`ServerIdentity::instance`].
 const INSTANCE_HEADER: &str = "skep-instance";
 
-/// Who answers at an address.
+/// The result of probing an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
     /// Another process with this server's identity.

@@ -17,7 +17,7 @@ use crate::{
 /// The user of the Unix socket and of the server's own token.
 const LOCAL_USER: &str = "system:admin";
 
-/// What a connection proves about its client.
+/// The identity of a client, as far as its connection proves it.
 pub(super) enum Client {
     /// On the Unix socket, which only the server's own user can open.
     Local,

@@ -36,7 +36,7 @@ type Response = http::Response<Body>;
 /// The most concurrent gRPC calls without credentials on a connection; each may buffer a message.
 const ANONYMOUS_CALLS_MAX: usize = 2;
 
-/// What the requests of a connection have shown so far.
+/// The authentication state of a connection, from its requests so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
     Silent,

@@ -213,7 +213,7 @@ impl NetworkListener {
         };
         match phase {
             Some(_) => pending().await,
-            None => tracing::debug!(%peer, "a stranger had to leave"),
+            None => tracing::debug!(%peer, "closed an unauthenticated connection"),
         }
     }
 
@@ -240,7 +240,7 @@ impl NetworkListener {
     }
 }
 
-/// The client's certificate, unless it is revoked: then the client is a stranger, and each call tells it why.
+/// The client's certificate, unless it is revoked: then the client is unauthenticated, and each call fails with the reason.
 fn accepted(client: &Client) -> Option<(&Arc<Certificate>, &Revalidator)> {
     match client {
         Client::Certified {
@@ -252,7 +252,7 @@ fn accepted(client: &Client) -> Option<(&Arc<Certificate>, &Revalidator)> {
     }
 }
 
-/// The connection's phase after `current`; `None` if the guest has to leave before.
+/// The connection's phase after `current`; `None` if the anonymous connection has to close before.
 async fn next_phase(gateway: &Gateway, current: Phase, guest: AnonymousConnection) -> Option<Phase> {
     let mut phase = gateway.phase.subscribe();
     tokio::select! {

@@ -117,7 +117,7 @@ async fn promote(replica: &Replica, id: u64) -> Result<(), Failure> {
 /// The servers that a new one replaces: those with its name or address that are unreachable.
 ///
 /// # Errors
-/// If one of them is running, or there is no leader to tell.
+/// If one of them is running, or there is no leader to decide that.
 pub(crate) async fn silent_rivals(replica: &Replica, member: &Member) -> Result<Vec<u64>, Failure> {
     let deadline = Instant::now() + SILENT_TIMEOUT;
     loop {

@@ -59,7 +59,7 @@ pub(crate) async fn watch_removal(membership: Arc<Membership>) {
     }
 }
 
-/// True if most of the other servers say that this one was removed. A server that has not heard from its cluster yet asks
+/// True if most of the other servers confirm this one's removal. A server without any contact to its cluster yet queries
 /// those that it is joining through.
 async fn is_out(replica: &Replica, peers: &Channels, gates: &[String]) -> bool {
     let id = replica.store.server_id();

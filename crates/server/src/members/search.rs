@@ -1,4 +1,4 @@
-//! Looks for the other servers while no leader answers, and lets machines that look for this one find it.
+//! Discovers the other servers while no leader responds, and answers the discovery requests of other machines.
 
 use std::{net::SocketAddr, time::Duration};
 

@@ -103,7 +103,7 @@ fn exports(out: &mut Exposition<'_>, monitor: &Monitor) {
         );
 }
 
-/// What the agents of this server have counted.
+/// The Ingress counters of this server's agents.
 fn ingresses(out: &mut Exposition<'_>, network: &Network, state: &State) {
     let routes = state
         .list::<Ingress>(None)

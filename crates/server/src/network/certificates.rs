@@ -20,7 +20,7 @@ impl Certificates {
         self.named.contains_key(secret)
     }
 
-    /// Looks at an Ingress as it is now; the secrets that it names, or has named.
+    /// Updates the record of an Ingress; returns the secrets that it names, or has named.
     pub(super) fn follow(&mut self, state: &State, ingress: &ObjectKey) -> BTreeSet<ObjectKey> {
         let present = state.get::<Ingress>(ingress);
         let present = present.filter(|ingress| serves(state, ingress));

@@ -1,6 +1,6 @@
-//! What agents need to know for the network, encoded once for all of them.
+//! The network objects that agents need, encoded once for all of them.
 //!
-//! Each object is listed at its last change alone: an agent that was slow is told how things are, not how they came to be.
+//! Each object is listed only at its last change: a slow agent receives the current version, not the intermediate ones.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,12 +13,12 @@ use skep_state::State;
 use super::certificates::Certificates;
 use crate::join;
 
-/// Removals that are remembered. An agent that lags further behind is told all there is.
+/// The most tombstones that are kept. An agent that lags further behind receives a snapshot.
 const REMOVALS_MAX: usize = 4096;
 
 type Name = (Kind, ObjectKey);
 
-/// What agents need to know, and when it changed.
+/// The network objects, each with the number of its last change.
 #[derive(Default)]
 pub(super) struct Feed {
     /// The state up to this revision is in it.
@@ -43,7 +43,7 @@ struct Document {
     content: Option<Struct>,
 }
 
-/// What an agent has to be told.
+/// The changes, or the snapshot, to send to an agent.
 #[derive(Default)]
 pub(super) struct News {
     /// True where this is all there is.
@@ -63,7 +63,7 @@ impl Feed {
         self.changed_at
     }
 
-    /// Takes in a state; true where agents have to be told.
+    /// Catches up with a state; true if agents need an update.
     pub(super) fn follow(&mut self, state: &State) -> bool {
         let before = self.last;
         let mut names = BTreeSet::new();
@@ -90,7 +90,7 @@ impl Feed {
         is_news
     }
 
-    /// What an agent has to be told that was told everything up to a change; all there is where it was told nothing.
+    /// The update for an agent that has received everything up to a change; a snapshot if it has received nothing.
     pub(super) fn since(&self, told: Option<u64>, with_secrets: bool) -> News {
         let content = |name: &Name| {
             let document = self
@@ -189,7 +189,7 @@ impl Feed {
                 return;
             };
             self.forgotten = oldest;
-            // What has come back since is listed at a later change.
+            // An object that was recreated since is listed at a later change.
             if let Some(name) = self.changes.remove(&oldest) {
                 self.documents.remove(&name);
             }
@@ -265,7 +265,7 @@ mod tests {
         apply(state, Change::delete(&object, options));
     }
 
-    /// What an agent has that takes in all messages.
+    /// The state of an agent that applies all messages.
     #[derive(Default)]
     struct Agent {
         has_no_ingress: bool,
@@ -274,7 +274,7 @@ mod tests {
     }
 
     impl Agent {
-        /// Says in one line what it was told.
+        /// Applies the next update, and summarizes it in one line.
         fn listen(&mut self, feed: &Feed) -> String {
             let news = feed.since(self.told, !self.has_no_ingress);
             self.told = Some(feed.last());

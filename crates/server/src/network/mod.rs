@@ -1,4 +1,4 @@
-//! The servers' side of the cluster's network: what agents are told for it, and which of them have it in force.
+//! The servers' side of the cluster's network: streams network objects to agents, and tracks which agents have applied them.
 
 mod certificates;
 mod feed;
@@ -28,10 +28,10 @@ use tokio::{sync::watch, time::timeout};
 use self::{feed::Feed, progress::Progress, requests::Requests};
 use crate::{blocking::long, config::CLUSTER_DOMAIN, membership::Membership, replica::Replica};
 
-/// The longest wait for nodes: the servers that they are connected to tell within a few seconds.
+/// The longest wait for nodes: the servers that they are connected to report within a few seconds.
 const REACHED_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What agents are told for the network. Nothing is kept while none of them wants to know.
+/// The feed of network objects for agents. Nothing is cached while there is no subscriber.
 pub(crate) struct Network {
     pub replica: Arc<Replica>,
     pub membership: Arc<Membership>,
@@ -92,7 +92,7 @@ impl Network {
     }
 }
 
-/// Keeps agents told, until the server ends.
+/// Publishes changes to agents until shutdown.
 pub(crate) async fn feed_network(network: Arc<Network>) {
     tokio::select! {
         () = follow_state(&network) => {}
@@ -119,7 +119,7 @@ pub(crate) fn serves_ingresses(hello: &Hello) -> bool {
     node["metadata"]["annotations"].get(NO_INGRESS).is_none()
 }
 
-/// What an agent is told from now on. The first one of a server waits until all there is has been encoded.
+/// Subscribes an agent. A server's first subscriber waits until all objects have been encoded.
 pub(crate) fn subscribe(network: &Arc<Network>, with_secrets: bool) -> Subscription {
     let subscription = Subscription::new(network.clone(), network.news.subscribe(), with_secrets);
     long(|| network.follow(&network.replica.view()));

@@ -1,4 +1,4 @@
-//! What the nodes of the other servers have: each server is asked once there is news, and answers once its nodes have it.
+//! The progress of other servers' nodes: each server is queried after an update, and responds once its nodes have applied it.
 
 use std::{future::pending, time::Duration};
 

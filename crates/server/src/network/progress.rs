@@ -20,7 +20,7 @@ use tokio::{
 /// So long a node, or another server, is waited for.
 pub(super) const ACK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What is known of the nodes.
+/// The revisions that the nodes have applied.
 #[derive(Clone, Default)]
 pub(crate) struct Progress(Arc<Shared>);
 
@@ -29,7 +29,7 @@ struct Shared {
     known: Mutex<Known>,
     /// Counts what happens to `known`.
     happened: watch::Sender<u64>,
-    /// The revision of the last news.
+    /// The revision of the last update.
     published: watch::Sender<u64>,
     settled: watch::Sender<u64>,
 }
@@ -38,7 +38,7 @@ struct Shared {
 struct Known {
     next: u64,
     followers: BTreeMap<u64, NodeProgress>,
-    /// Revisions that brought news, and when agents were told, oldest first.
+    /// The revisions of updates, and when they were published, oldest first.
     published: VecDeque<(u64, Instant)>,
     /// The last of them that is so old that nobody is waited for.
     overdue: u64,
@@ -55,17 +55,17 @@ enum Who {
 struct NodeProgress {
     who: Who,
     since: Instant,
-    /// `None` before it has said anything.
+    /// `None` before the first acknowledgement.
     applied: Option<u64>,
 }
 
-/// A node or server that tells which rules it has; not waited for any more once dropped.
+/// A node or server that acknowledges revisions; no longer waited for once dropped.
 pub(crate) struct Follower {
     progress: Progress,
     number: u64,
 }
 
-/// What all have that are waited for.
+/// The lowest revision among the followers that are waited for.
 struct Floor {
     revision: u64,
     /// When somebody is not waited for any more.
@@ -100,7 +100,7 @@ impl Progress {
         }
     }
 
-    /// Agents are told of this revision now.
+    /// Records that this revision is being sent to agents.
     pub(super) fn publish(&self, revision: u64) {
         self.change(|known| known.published.push_back((revision, Instant::now())));
         self.0.published.send_replace(revision);
@@ -111,7 +111,7 @@ impl Progress {
         self.change(|known| known.reached = known.reached.max(revision));
     }
 
-    /// Follows the revision of the last news.
+    /// Follows the revision of the last update.
     pub(super) fn published(&self) -> watch::Receiver<u64> {
         self.0.published.subscribe()
     }
@@ -234,7 +234,7 @@ impl Known {
         floor
     }
 
-    /// The last revision up to this one that brought news.
+    /// The revision of the last update up to this revision.
     fn news_up_to(&self, revision: u64) -> u64 {
         let published = self.published.iter().rev().map(|(published, _)| *published);
         let mut known = published.chain([self.overdue]);
@@ -250,7 +250,7 @@ mod tests {
 
     /// The revision that is settled now.
     async fn settled(progress: &Progress) -> u64 {
-        // Whoever keeps it up to date has a look first.
+        // Lets the task that updates it run first.
         tokio::time::sleep(Duration::from_millis(1)).await;
         *progress.settled().borrow()
     }

@@ -1,4 +1,4 @@
-//! The addresses and ports of Services, as a server is told.
+//! The address and port ranges of Services, from the server's configuration.
 
 use skep_api::Cidr;
 use skep_controllers::ServiceRanges;
@@ -77,8 +77,8 @@ fn first_free(blocks: &[&str], other: Option<Cidr>, machine: &[MachineNetwork]) 
     blocks.find(|block| !taken().any(|taken| taken.overlaps(*block)))
 }
 
-/// The first of these that does not overlap the pods' addresses is taken where nothing else is said: all servers that are told the
-/// same about pods take the same.
+/// The default is the first of these that does not overlap the pods' addresses, so that all servers with the
+/// same pod CIDR choose the same.
 const USUAL: [&str; 3] = ["10.96.0.0/12", "10.112.0.0/12", "172.20.0.0/16"];
 
 /// The prefix length of the smallest block that is taken.

@@ -102,7 +102,7 @@ fn has_route(ingress: &Ingress, host: &str, path: &str) -> bool {
     paths.any(|route| route.path == path || route.path.is_empty() && path == "/")
 }
 
-/// What all servers know of an Ingress; those that do not answer are left out.
+/// The traffic of an Ingress, from all servers; those that do not respond are left out.
 pub(crate) async fn requests_for(network: &Network, ingress: &ObjectKey) -> Vec<RouteTraffic> {
     let members = network.replica.store.peers().borrow().clone();
     let others = members

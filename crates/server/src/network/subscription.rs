@@ -1,4 +1,4 @@
-//! What one agent is told for the network, at its pace.
+//! Streams network objects to one agent, at its pace.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::network::Network;
 /// The documents in one message: other messages go in between.
 const PART_BYTES_MAX: usize = 256 * 1024;
 
-/// What an agent has been told, and what is still to be sent.
+/// An agent's position in the feed, and the messages that are still to be sent.
 pub(crate) struct Subscription {
     network: Arc<Network>,
     news: watch::Receiver<u64>,
@@ -78,7 +78,7 @@ impl Subscription {
     }
 }
 
-/// The messages that tell the news; none where there are none.
+/// Splits an update into messages; none if it is empty.
 fn parts(news: News, revision: u64) -> VecDeque<NetworkFacts> {
     let is_empty = news.upserts.is_empty() && news.removals.is_empty();
     if is_empty && !news.is_snapshot {

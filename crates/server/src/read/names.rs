@@ -1,4 +1,4 @@
-//! What pods see when they look up names.
+//! Resolves DNS names as a pod would.
 
 use skep_api::{EndpointSlice, Kind, Namespace, ObjectKey, Pod, Resource, Service, default};
 use skep_net_plan::{
@@ -17,7 +17,9 @@ const OF_NODE: &str = "the name servers of its node";
 /// The names that are tried for one that a pod looks up, and what is found, by this server's own state.
 pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Result<ResolveResponse, Failure> {
     if request.name.is_empty() {
-        return Err(Failure::BadRequest("name: say which name to look up".to_owned()));
+        return Err(Failure::BadRequest(
+            "name: specify the name to look up".to_owned(),
+        ));
     }
     let state = replica.view();
     let settings = settings(replica);
@@ -41,7 +43,7 @@ pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Resul
     })
 }
 
-/// Where a pod looks names up.
+/// The resolver configuration of a pod.
 pub(super) fn conf(state: &State, pod: &Pod, settings: &Settings) -> ResolvConf {
     let node = ResolvConf {
         nameservers: vec![OF_NODE.to_owned()],

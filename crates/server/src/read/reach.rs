@@ -1,4 +1,4 @@
-//! Who may connect to whom.
+//! Evaluates whether policies allow a connection.
 
 use skep_api::{
     EgressPolicy, EndpointSlice, Ingress, IngressClass, Kind, Namespace, NetworkPolicy, Node, Pod, Resource,

@@ -122,7 +122,7 @@ impl Server<'_> {
             join::found(&self.handles.replica, &ca)
                 .await
                 .map_err(bootstrap_failed)?;
-            // A single server that is opened has a CA already. No agent may hear of the provisional one.
+            // A single server that is opened has a CA already. No agent may receive the provisional one.
             join::adopt_ca(&self.handles.membership);
             home.forget_new_ca()?;
         }
@@ -248,7 +248,7 @@ impl Server<'_> {
             let voter = voter.map_err(ServerError::Join)?;
             self.handles.replica.store.joined().await;
             home.entered()?;
-            tracing::info!(voter, "is a server of the cluster");
+            tracing::info!(voter, "joined the cluster as a server");
         }
         // A server that is alone records its new address at once, and configs that are written next should have it.
         let mut members = self.handles.replica.store.peers();

@@ -131,7 +131,7 @@ impl Seal for SealService {
         };
         match &still_there {
             None => tracing::info!(key = key_id, "re-encrypted everything with the current key"),
-            Some(why) => tracing::warn!(key = key_id, why, "keys of before are still needed"),
+            Some(why) => tracing::warn!(key = key_id, why, "older keys are still needed"),
         }
         Ok(Response::new(ReloadResponse {
             key_id,

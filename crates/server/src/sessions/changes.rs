@@ -134,7 +134,7 @@ pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<Eve
     })
 }
 
-/// True where there is an event that says the same of the object, or no such object.
+/// True if the object has an equal event already, or does not exist.
 fn is_told(state: &State, kind: Kind, key: &ObjectKey, told: (&String, &String, &String)) -> bool {
     let object = state.object(kind, key);
     let mut events = state.list::<Event>(Some(key.namespace.as_str()));

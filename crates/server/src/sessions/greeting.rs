@@ -1,4 +1,4 @@
-//! What agents are told of the cluster itself: the servers to dial, the CAs to trust, the alert policies, and the logs to ship.
+//! The cluster's configuration for agents: the servers to dial, the CAs to trust, the alert policies, and the logs to ship.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::{alerts, membership::Membership, sessions::Sessions, telemetry};
 
-/// How often the CAs are looked at, which change once in years, and the number of nodes.
+/// Interval for polling the CAs, which change once in years, and the number of nodes.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 const DEBOUNCE: Duration = Duration::from_millis(500);
@@ -19,7 +19,7 @@ const DEBOUNCE: Duration = Duration::from_millis(500);
 pub(crate) struct Greeting(watch::Sender<Arc<Welcome>>);
 
 impl Greeting {
-    /// Follows the welcome: where it changes, agents are told again.
+    /// Subscribes to the welcome message, which is sent again whenever it changes.
     pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<Welcome>> {
         self.0.subscribe()
     }

@@ -45,7 +45,7 @@ pub(super) fn is_guarded(state: &State, pool: &str) -> bool {
     labels.any(|(key, value)| node_label::problem(key, value).is_some())
 }
 
-/// Those that the agent gave. On a node of a server that did not note it, those that it says as well; but for its pool, which
+/// The labels that the agent has set. If no server has recorded them, those that the agent reports too, except its pool, which
 /// people may have confirmed.
 fn own_labels(stored: &Node, reported: &Node) -> Labels {
     let noted = stored.metadata.annotations.get(AGENT_LABELS);

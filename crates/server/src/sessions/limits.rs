@@ -9,7 +9,7 @@ pub(super) const REPORTS_MAX: usize = 256;
 /// The statuses in one message together: with those of others that share its entry, they are less than the log takes.
 pub(super) const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
-/// A node as its agent tells of it, or the status of a pod. Fifty images of five long names come to a quarter of it, and so do the
+/// The limit for a reported node or pod status. Fifty images of five long names come to a quarter of it, and so do the
 /// last messages of fifteen containers.
 pub(super) const DOCUMENT_BYTES_MAX: usize = 256 << 10;
 

@@ -1,4 +1,4 @@
-//! Conversations with agents: registration, assignments down, reports up, and tunnels on demand.
+//! The protocol of an agent's session: registration, assignments down, reports up, and tunnels on demand.
 
 mod addresses;
 mod assignments;

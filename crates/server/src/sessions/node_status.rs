@@ -1,4 +1,4 @@
-//! What an agent says of its node, merged into the node object; a heartbeat alone is no change.
+//! Merges an agent's report into its Node; a heartbeat alone is no change.
 
 use skep_api::{
     Kind, Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Resource, Time, csi,

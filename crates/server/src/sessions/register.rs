@@ -44,7 +44,7 @@ pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
     limits::document(&document).map_err(|message| invalid("", message))?;
     let mut node = node_in(document).map_err(|message| invalid("", message))?;
     let report = node.metadata.annotations.remove(Tunnels::ANNOTATION);
-    // What these say is the cluster's to say.
+    // Only the cluster may set these.
     node.metadata
         .annotations
         .retain(|key, _| !node_label::is_ours(key));
@@ -82,7 +82,7 @@ pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
     })
 }
 
-/// What an agent must not say of its own node.
+/// The errors for values that an agent must not set on its own node.
 fn causes(node: &Node) -> Vec<FieldError> {
     let labels = node.metadata.labels.iter().filter_map(|(key, value)| {
         let problem = node_label::problem(key, value)?;

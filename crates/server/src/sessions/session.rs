@@ -83,7 +83,7 @@ pub(crate) async fn converse(
     check_place(&sessions.agents, &node)?;
     sessions.agents.hear(&node.metadata.name);
     if sessions.membership.peers.is_some() {
-        // The leader must not take the node for lost again before it hears of it in the ordinary way; and a server that
+        // The leader must not mark the node as lost again before the next regular heartbeat; and a server that
         // is cut off takes no agents.
         agents::tell_leader(&sessions.agents, vec![node.metadata.name.clone()]).await?;
         let server = sessions.replica.store.server_id().to_string();
@@ -117,7 +117,7 @@ pub(crate) async fn converse(
     Ok(ReceiverStream::new(messages))
 }
 
-/// Refuses a copy of a machine that lives: it has the same certificate.
+/// Refuses a copy of a running machine: it has the same certificate.
 fn check_place(agents: &Agents, node: &Node) -> Result<(), Status> {
     let patience = heartbeat(agents.replica.view().count(Kind::Node)) + HEARTBEAT_LATE;
     let name = &node.metadata.name;
@@ -212,7 +212,9 @@ impl Session {
         let mut writes = Writes::default();
         let mut bytes = 0;
         match message.message {
-            Some(Up::Hello(_)) => return Err(Failure::BadRequest("hello is said once".to_owned()).into()),
+            Some(Up::Hello(_)) => {
+                return Err(Failure::BadRequest("hello may be sent only once".to_owned()).into());
+            }
             Some(Up::Node(document)) => {
                 let value = convert::value_from_struct(document);
                 match limits::document(&value) {
@@ -310,8 +312,8 @@ impl Session {
         tracing::warn!(node, "refused {what} that the agent reports: {why}");
     }
 
-    /// A leader that was cut off may write that the node is lost after its agent was heard of again. The agent has told all
-    /// by then, and has to be asked.
+    /// A leader that was cut off may mark the node as lost after its agent has reconnected. The agent has reported everything
+    /// by then, so the server requests the statuses again.
     async fn ask_after_lost_pods(&self, state: &State) -> Result<(), Status> {
         let mut pods = state.pods_on(&self.node.metadata.name);
         if !pods.any(is_taken_for_lost) {
@@ -320,7 +322,7 @@ impl Session {
         send(&self.down, Message::TellAgain(TellAgain {})).await
     }
 
-    /// What to write so that the stored node is as the agent last reported it.
+    /// The writes that make the stored node match the agent's last report.
     fn node_writes(&self, state: &State) -> Result<Writes, Failure> {
         let key = self.node.metadata.key();
         let stored = state.get::<Node>(&key).ok_or_else(|| {
@@ -385,7 +387,7 @@ async fn next(network: &mut Option<Subscription>) -> Message {
     }
 }
 
-/// What the agent is told of its messages that are on the log.
+/// Acknowledges the agent's messages once they are committed.
 struct Acks {
     acked: watch::Receiver<u64>,
     next_at: Instant,
@@ -399,7 +401,7 @@ impl Acks {
         }
     }
 
-    /// How many messages are on the log, for a message that goes to the agent anyway; 0 where that is no news.
+    /// The count of committed messages, to piggyback on an outgoing message; 0 if it is unchanged.
     fn along(&mut self) -> u64 {
         if !self.acked.has_changed().unwrap_or(false) {
             return 0;
@@ -407,7 +409,7 @@ impl Acks {
         self.told()
     }
 
-    /// How many messages are on the log, once that is news and has waited for something to go along with.
+    /// The count of committed messages, once it has changed and no outgoing message has carried it in time.
     async fn due(&mut self) -> Result<u64, watch::error::RecvError> {
         tokio::time::sleep_until(self.next_at).await;
         self.acked.changed().await?;
@@ -420,7 +422,7 @@ impl Acks {
     }
 }
 
-/// Tells the agent what it is to run now, where that is news.
+/// Sends the agent its assignments, if they have changed.
 async fn bring_up_to_date(
     authorizer: &Authorizer,
     node: &str,

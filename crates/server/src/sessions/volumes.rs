@@ -13,7 +13,7 @@ const ERROR_BYTES_MAX: usize = 2048;
 /// The longest address, secret or token of a copy.
 const WORD_BYTES_MAX: usize = 64;
 
-/// The change for a report; `None` if it is outdated or no news.
+/// The change for a report; `None` if the report is outdated or changes nothing.
 ///
 /// # Errors
 /// Why it is refused.

@@ -1,4 +1,4 @@
-//! Which sessions a change concerns: the others sleep on, however many there are.
+//! Wakes only the sessions that a change concerns, so that its cost does not depend on their number.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use super::references::Reference;
 use crate::sessions::Sessions;
 
-/// Objects that a session is told of by name; more than that and it looks at all there is.
+/// The most dirty objects that are tracked for a session; beyond that it resyncs fully.
 const NEWS_MAX: usize = 1024;
 
 /// Wakes the sessions of nodes that a change is about, and those whose pods name what has changed.
@@ -29,14 +29,14 @@ struct Sleepers {
     by_reference: HashMap<Reference, BTreeSet<u64>>,
 }
 
-/// What wakes a session, and what it is woken for.
+/// Wakes a session, and holds its dirty objects.
 #[derive(Debug, Default)]
 struct Bell {
     rings: Notify,
     news: Mutex<News>,
 }
 
-/// What may have changed since a session last looked.
+/// The objects that may have changed since a session last synced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum News {
     /// Anything.
@@ -57,7 +57,7 @@ pub(crate) struct Sleeper {
 }
 
 impl Wakes {
-    /// A session of this node, which is woken by all that happens from now on; until it first looks, anything may have happened.
+    /// Subscribes a session of this node to all further changes. Until its first sync, everything is dirty.
     pub(crate) fn enter(&self, node: &str) -> Sleeper {
         let bell = Arc::new(Bell::default());
         let mut sleepers = self.lock();
@@ -78,7 +78,7 @@ impl Wakes {
         }
     }
 
-    /// Wakes those whom the changes concern.
+    /// Wakes the sessions that the changes concern.
     pub(super) fn ring<'a>(&self, events: impl Iterator<Item = &'a Arc<StateEvent>>) {
         let sleepers = self.lock();
         for event in events {
@@ -167,7 +167,7 @@ impl Bell {
 }
 
 impl News {
-    /// No news.
+    /// No object has changed.
     pub(crate) fn none() -> Self {
         Self::Of(BTreeSet::new())
     }
@@ -186,7 +186,7 @@ impl News {
     }
 }
 
-/// False where an agent, or whoever speaks for it, has written the status of a pod alone: there is nothing to tell it.
+/// False if only the status of a pod was written, by its agent or on its behalf: the agent needs no update.
 fn concerns_agents(event: &StateEvent) -> bool {
     match (&event.before, &event.after) {
         (Some(before), Some(after)) => differs(before, after),
@@ -200,12 +200,12 @@ impl Sleeper {
         self.bell.rings.notified().await;
     }
 
-    /// What may have changed since this was last asked. A state that is taken afterwards has all of it.
+    /// Takes the objects that may have changed since the last call. A state that is read afterwards contains these changes.
     pub(crate) fn news(&self) -> News {
         std::mem::replace(&mut *self.bell.news(), News::none())
     }
 
-    /// Is woken for these config maps and secrets from now on, and for no others. The news of those that it was not woken for
+    /// Subscribes to exactly these config maps and secrets. Returns as dirty those that were not subscribed to
     /// before: they may have changed.
     pub(crate) fn listen_for(&mut self, names: BTreeSet<Reference>) -> News {
         let mut sleepers = self.wakes.lock();
@@ -264,7 +264,7 @@ pub(crate) async fn wake_sessions(sessions: Arc<Sessions>) {
     }
 }
 
-/// Whether an agent has to know: it wrote the status itself.
+/// True if an agent needs the new version. The status does not count: the agent wrote it.
 pub(super) fn differs(before: &Object, after: &Object) -> bool {
     !before.meta().is_same_but_for_revision(after.meta())
         || match (before, after) {

@@ -1,4 +1,4 @@
-//! What a server does in the background while it leads.
+//! The leader's background tasks.
 //!
 //! [`controllers`] runs the pure controllers and the scheduler, one log entry for each pass. Work that waits for something
 //! outside the state, such as an ACME server or a pod's metrics, is a [`Task`](runner::Task) of the [`Runner`].

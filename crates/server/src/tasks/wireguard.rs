@@ -20,7 +20,7 @@ use crate::{
 
 /// How long the nodes keep their keys. WireGuard derives new session keys from them every two minutes.
 const KEY_LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600);
-/// How often the age of the keys is looked at.
+/// How often the age of the keys is checked.
 const CHECK_EVERY: Duration = Duration::from_secs(3600);
 
 pub(super) struct Wireguard(pub Arc<Replica>);

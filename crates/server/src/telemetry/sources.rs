@@ -13,7 +13,7 @@ use crate::{blocking, clock::now};
 /// How long events and lines of the audit log are gathered for a batch.
 const BATCH_DELAY: Duration = Duration::from_secs(2);
 
-/// How often the interval of metrics is looked at, which may change.
+/// How often the interval of metrics is reread, since it may change.
 const METRICS_TICK: Duration = Duration::from_secs(1);
 
 impl Export {

@@ -1,4 +1,4 @@
-//! What a client's write leaves as it is in the live object.
+//! The fields of the live object that a client's write preserves.
 
 use skep_admission::keep_additions;
 use skep_api::{Namespace, Object, Secret, VolumePhase, default::NAMESPACE_FINALIZER, rollout};

@@ -144,7 +144,7 @@ impl<'a> Workloads<'a> {
         self.groups.insert(at, group);
     }
 
-    /// What policies go by.
+    /// The pod, reduced to the fields that policies depend on.
     fn reduced(&self, pod: &Pod) -> facts::Pod {
         let mut fact = facts::Pod::of(pod);
         let mut labels = pod.metadata.labels.clone();

@@ -94,7 +94,7 @@ fn manifests(objects: Vec<Struct>) -> Result<Vec<Value>, Failure> {
 #[derive(Default)]
 struct Planned {
     response: PlanResponse,
-    /// Those that have an effect.
+    /// The changes that have an effect.
     changes: Vec<Change>,
     /// The resulting object of each valid document.
     objects: Vec<(Arc<Object>, WriteResult)>,

@@ -28,7 +28,7 @@ pub(crate) struct Agent {
     task: JoinHandle<Result<(), Status>>,
 }
 
-/// What the server has sent to an agent.
+/// The messages that the server has sent to an agent.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
     /// Assigned documents by `Kind/namespace/name`.
@@ -37,7 +37,7 @@ pub(crate) struct Seen {
     pub snapshots: usize,
     /// Number of requests for the status of all pods.
     pub asked_again: usize,
-    /// What the network depends on, as `assigned`.
+    /// The network objects, keyed like `assigned`.
     pub network: BTreeMap<String, Value>,
     /// The revision of that.
     pub revision: u64,

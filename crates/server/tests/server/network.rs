@@ -1,4 +1,4 @@
-//! The servers' side of the network: addresses for Services, and what agents are told.
+//! The servers' side of the network: addresses for Services, and the feed for agents.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Who may connect to whom, and what a plan would change about that.
+//! Reachability between pods, and how a plan would change it.
 
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};

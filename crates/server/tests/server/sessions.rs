@@ -169,7 +169,7 @@ async fn an_agent_is_asked_after_pods_that_were_taken_for_lost_once_it_had_told_
     agent.heartbeat().await;
     let seen = agent.until(|seen| seen.acked == 2).await;
     assert_eq!(seen.asked_again, 0);
-    // A status that a new leader writes if it has not heard from the node.
+    // A status that a new leader writes if it has no heartbeat from the node.
     let mut lost = ready_status(&web);
     for condition in lost["conditions"].as_array_mut().unwrap() {
         if condition["type"] == "Ready" {

@@ -20,7 +20,7 @@ pub enum DnsError {
         secret: String,
         /// The entry's name.
         entry: String,
-        /// What is wrong with it.
+        /// The reason why it is invalid.
         why: &'static str,
     },
     /// A name does not fit into a message, or has unusual characters.
@@ -75,7 +75,7 @@ pub enum DnsError {
         name: String,
         /// The zone in the update.
         zone: String,
-        /// What to change.
+        /// The change that fixes the error.
         remedy: &'static str,
     },
     /// The server's flags do not list the hook.

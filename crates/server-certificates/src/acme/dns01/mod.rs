@@ -26,7 +26,7 @@ use tokio::sync::OwnedMutexGuard;
 pub(super) use self::records::Records;
 pub use self::{error::DnsError, solver::Solver};
 
-/// What the administrator of a server has set for dns-01 challenges.
+/// A server's settings for dns-01 challenges.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The hooks that ClusterIssuers may name: absolute paths.

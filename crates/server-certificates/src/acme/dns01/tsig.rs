@@ -1,6 +1,6 @@
 //! Signs DNS messages with a shared key (RFC 8945).
 //!
-//! The signatures of responses are not verified: a forged response can only make an order fail, as the ACME server looks for itself.
+//! The signatures of responses are not verified: a forged response can only make an order fail, as the ACME server checks the record itself.
 
 use std::{
     fmt,

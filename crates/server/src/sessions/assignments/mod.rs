@@ -1,4 +1,4 @@
-//! What one node is to run, worked out from the state: a snapshot first, then what differs from what was sent.
+//! The assignments of one node, derived from the state: a snapshot first, then incremental updates.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -40,8 +40,8 @@ impl Assignments {
         }
     }
 
-    /// What to send so that the agent has what `state` says, where nothing but this has changed since the last time; `None`
-    /// where it has it already. The first message says all there is, whatever the news.
+    /// The message that brings the agent up to `state`, given the objects that have changed since the last call; `None`
+    /// if the agent is up to date. The first message is always a snapshot.
     pub(crate) fn next(&mut self, state: &State, news: News) -> Option<skep_proto::Assignments> {
         let snapshot = self.sent.is_none();
         let names = match news {

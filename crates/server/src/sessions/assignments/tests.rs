@@ -123,7 +123,7 @@ fn a_pod_that_names_a_secret_of_the_clusters_trust_does_not_bring_it_to_its_node
     }
 }
 
-/// What an agent has that takes in all messages.
+/// The state of an agent that applies all messages.
 #[derive(Default)]
 struct Told(BTreeMap<String, Object>);
 

@@ -238,7 +238,7 @@ impl Saver<'_> {
         state.pods_on(node).filter(is_user).cloned().collect()
     }
 
-    /// That of the previous backup, or a new one.
+    /// The base of the previous backup, or a new one.
     async fn base(&self, source: &Source) -> Result<Base, String> {
         let since = bases_since(self.full_every_days.unwrap_or(FULL_EVERY_DAYS), now());
         if let Some(previous) = self.previous

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{clock::now, failure::Failure, images::Images, replica::Replica, streams::Streams};
 
-/// How often a schedule looks whether another one is done with its repository.
+/// How often a schedule checks whether another one is done with its repository.
 const BUSY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The task for the schedules that name one server, or none.

@@ -1,4 +1,4 @@
-//! What one backup is to save, taken from the state at its start.
+//! The sources that one backup saves, taken from the state at its start.
 
 use skep_api::{BackupScheduleSpec, Image, Namespace, ObjectKey, Resource};
 use skep_state::State;

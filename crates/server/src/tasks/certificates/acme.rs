@@ -26,7 +26,7 @@ use crate::{network::Network, replica::Replica};
 /// Uses the issuer's account, or registers one and keeps its key in the secret named.
 ///
 /// # Errors
-/// Says what to do.
+/// A message with the remedy.
 pub(super) async fn enter(
     replica: &Replica,
     state: &State,
@@ -54,7 +54,7 @@ pub(super) async fn enter(
 /// Orders a certificate for the names of a Certificate.
 ///
 /// # Errors
-/// Says what to do.
+/// A message with the remedy.
 pub(super) async fn order(
     network: &Arc<Network>,
     dns01: &Arc<Dns01>,

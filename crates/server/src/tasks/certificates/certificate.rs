@@ -1,4 +1,4 @@
-//! A Certificate: looks at its secret, and issues what is due.
+//! Reconciles a Certificate: checks its secret, and issues a certificate if one is due.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -28,7 +28,7 @@ use crate::{blocking::long, clock::now, failure::Failure, network::Network, repl
 /// The most attempts to write an object that others change at the same time.
 const ATTEMPTS: u32 = 8;
 
-/// Does what a Certificate needs now; returns when it needs something again.
+/// Reconciles a Certificate; returns when to requeue it.
 pub(super) async fn look(
     network: &Arc<Network>,
     orders: &Orders,
@@ -69,7 +69,7 @@ pub(super) async fn look(
     }
     if report(&certificate) != stored.status {
         let mut notes = Vec::new();
-        // An issuer tells itself why it is not ready.
+        // The issuer's own status has the reason why it is not ready.
         if let Step::Blocked { reason, message } = &step
             && *reason != "IssuerNotReady"
         {
@@ -94,7 +94,7 @@ fn find<'a>(state: &'a State, certificate: &Certificate) -> Option<Found<'a>> {
 /// The CA that an issuer signs with.
 ///
 /// # Errors
-/// Says why there is none.
+/// If the issuer has no usable CA.
 pub(super) fn authority(state: &State, issuer: AnyIssuer<'_>) -> Result<Authority, String> {
     let ca = issuer.spec().ca.as_ref().ok_or("it has no CA")?;
     let key = issuer.secret(state, &ca.secret_name);

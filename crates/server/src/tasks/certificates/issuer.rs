@@ -19,7 +19,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_secs(30), Duration::from_se
 /// The letters of the cluster's id in the name of its CA.
 const ID_CHARS: usize = 8;
 
-/// Looks whether an issuer can sign, and says so in its status; returns when to look again.
+/// Checks whether an issuer can sign, and records that in its status; returns when to requeue it.
 pub(super) async fn look(
     replica: &Arc<Replica>,
     kind: Kind,

@@ -1,6 +1,6 @@
 //! Issues and renews certificates while this server leads.
 //!
-//! `skep_controllers::certificates` decides, `skep_server_certificates` signs. Each Certificate and issuer is looked at when something
+//! `skep_controllers::certificates` decides, `skep_server_certificates` signs. Each Certificate and issuer is reconciled when something
 //! that it depends on changes, and when its time has come; several at once, as an ACME server takes a while.
 
 mod acme;

@@ -23,7 +23,7 @@ pub(super) const PAUSE: Duration = Duration::from_secs(30);
 
 const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// What the orders of a leader share.
+/// The state that a leader's ACME orders share.
 pub(super) struct Orders {
     pub(super) dns01: Arc<Dns01>,
     waiting: Mutex<HashMap<ObjectKey, Order>>,
