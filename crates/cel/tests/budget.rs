@@ -51,7 +51,7 @@ fn no_expression_exhausts_the_stack() {
 }
 
 #[test]
-fn unknown_variables_and_functions_are_told_apart() {
+fn unknown_variables_and_functions_are_distinguished() {
     let fault = |source| Program::compile(source, &["self"]).err();
     assert!(matches!(fault("other > 1"), Some(CompileError::Invalid(why)) if why.contains("'other'")));
     assert!(matches!(

@@ -32,7 +32,7 @@ fn authority(name: &str) -> (Secret, Authority) {
 
 #[test]
 fn a_key_is_read_again_in_each_form_and_signs() {
-    let mut told = String::new();
+    let mut transcript = String::new();
     for (algorithm, bits) in [
         (Algorithm::ECDSA, 256),
         (Algorithm::ECDSA, 384),
@@ -46,7 +46,7 @@ fn a_key_is_read_again_in_each_form_and_signs() {
             let content = read(&secret(&signed, &text), None).unwrap();
             assert_eq!(content.key, (algorithm, bits));
             let label = text.lines().next().unwrap();
-            told.push_str(&format!("{algorithm:?} {bits} {encoding:?}: {label}\n"));
+            transcript.push_str(&format!("{algorithm:?} {bits} {encoding:?}: {label}\n"));
         }
     }
     expect![[r#"
@@ -59,14 +59,14 @@ fn a_key_is_read_again_in_each_form_and_signs() {
         RSA 2048 PKCS1: -----BEGIN RSA PRIVATE KEY-----
         RSA 2048 PKCS8: -----BEGIN PRIVATE KEY-----
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&transcript);
 }
 
 #[test]
-fn a_ca_signs_what_is_asked_for_and_its_successor_is_noticed() {
+fn a_ca_signs_the_requested_spec_and_its_successor_is_noticed() {
     let (_, ca) = authority("one");
     let key = PrivateKey::generate(Algorithm::ECDSA, 256).unwrap();
-    let asked = CertificateSpec {
+    let requested = CertificateSpec {
         ip_addresses: vec!["10.0.0.1".to_owned(), "fd00:0::1".to_owned()],
         uris: vec!["spiffe://a.com/web".to_owned()],
         email_addresses: vec!["web@a.com".to_owned()],
@@ -80,10 +80,10 @@ fn a_ca_signs_what_is_asked_for_and_its_successor_is_noticed() {
         duration: Some("24h".to_owned()),
         ..spec("*.a.com")
     };
-    let issued = ca.sign(&asked, &key, start()).unwrap();
+    let issued = ca.sign(&requested, &key, start()).unwrap();
     let held = secret(&issued, &key.pem(Encoding::PKCS1));
     let content = read(&held, Some(&ca)).unwrap();
-    assert_eq!(check_issued(&asked, &content, start()), Ok(()));
+    assert_eq!(check_issued(&requested, &content, start()), Ok(()));
     assert_eq!(content.not_after, at(24 * 3600));
     assert!(content.is_of_issuer && !content.is_ca);
     let (_, other) = authority("other");
@@ -109,7 +109,7 @@ fn a_ca_below_another_is_served_with_its_certificates() {
 }
 
 #[test]
-fn what_is_wrong_with_a_secret_is_told() {
+fn the_defects_of_a_secret_are_reported() {
     let (ca, _) = authority("one");
     let (other, _) = authority("other");
     let key = PrivateKey::generate(Algorithm::ECDSA, 256).unwrap();
@@ -132,7 +132,7 @@ fn what_is_wrong_with_a_secret_is_told() {
         Authority::read(&leaf, start()),
         Authority::read(&ca, at(11 * 365 * 24 * 3600)),
     ];
-    let told: Vec<String> = wrong
+    let transcript: Vec<String> = wrong
         .into_iter()
         .map(|read| read.unwrap_err().to_string())
         .collect();
@@ -143,5 +143,5 @@ fn what_is_wrong_with_a_secret_is_told() {
         `tls.key` is not the key of the certificate in `tls.crt`
         the certificate in `tls.crt` is not that of a CA: a Certificate for one has `isCA: true`
         the CA has expired at 2035-12-30T00:00:00Z: replace it"#]]
-    .assert_eq(&told.join("\n"));
+    .assert_eq(&transcript.join("\n"));
 }

@@ -14,7 +14,7 @@ use skep_state::State;
 
 use crate::{
     Backend, Response,
-    extension::{self, Listed},
+    extension::{self, ResourceList},
     media::{self, Encoding},
     mime,
     resource::{Resource, api_version},
@@ -71,7 +71,7 @@ struct Served<'a> {
 enum By<'a> {
     Skep(&'a [Resource]),
     /// With the entries of its server's list, once that was asked and has answered.
-    Extension(&'a APIService, Listed),
+    Extension(&'a APIService, ResourceList),
 }
 
 /// Answers a path of discovery; `None` for other paths, and for groups and versions that are not served.
@@ -82,7 +82,7 @@ pub(crate) async fn serve(backend: &dyn Backend, segments: &[&str], headers: &He
     let split = served.partition_point(|one| one.group.is_empty());
     let (core, named) = served.split_at_mut(split);
     if segments == ["apis"] && wants_aggregated(headers).is_some() {
-        ask_extensions(backend, named).await;
+        discover_extensions(backend, named).await;
     }
     let group = |name: &str| groups(named).find(|group| group[0].group == name);
     let (media_type, document) = match (segments, wants_aggregated(headers)) {
@@ -179,7 +179,7 @@ fn served<'a>(state: &'a State, all: &'a [Resource]) -> Vec<Served<'a>> {
     served
 }
 
-async fn ask_extensions(backend: &dyn Backend, served: &mut [Served<'_>]) {
+async fn discover_extensions(backend: &dyn Backend, served: &mut [Served<'_>]) {
     let services: Vec<_> = served.iter().filter_map(Served::service).collect();
     let mut answers = extension::discover_all(backend, &services).await.into_iter();
     for one in served {

@@ -42,10 +42,10 @@ impl Scanned {
         }
     }
 
-    /// The value; its duplicates move to those of its parent, in which it lies at `place`.
-    fn within(self, place: fmt::Arguments<'_>, all: &mut Vec<Duplicate>) -> Value {
+    /// The value; its duplicates move to those of its parent, in which it lies at `location`.
+    fn within(self, location: fmt::Arguments<'_>, all: &mut Vec<Duplicate>) -> Value {
         for mut duplicate in self.duplicates.into_iter().take(REPORTED_MAX - all.len()) {
-            duplicate.path = format!("{place}{}", duplicate.path);
+            duplicate.path = format!("{location}{}", duplicate.path);
             all.push(duplicate);
         }
         self.value

@@ -25,7 +25,7 @@ pub(crate) struct Vault {
     pub(crate) session: Mutex<Option<String>>,
 }
 
-struct Answer {
+struct VaultResponse {
     status: StatusCode,
     body: Value,
 }
@@ -89,7 +89,12 @@ impl Vault {
         token.ok_or_else(|| format!("the login has failed: {}", answer.problem()))
     }
 
-    async fn send(&self, http: &dyn Transport, mut request: Builder, body: Bytes) -> Result<Answer, String> {
+    async fn send(
+        &self,
+        http: &dyn Transport,
+        mut request: Builder,
+        body: Bytes,
+    ) -> Result<VaultResponse, String> {
         if !self.source.namespace.is_empty() {
             request = request.header("x-vault-namespace", &self.source.namespace);
         }
@@ -103,7 +108,7 @@ impl Vault {
         if let Some(Value::String(error)) = body.pointer_mut("/errors/0") {
             *error = error.replace(&self.credential, "<credential>");
         }
-        Ok(Answer {
+        Ok(VaultResponse {
             status: response.status(),
             body,
         })
@@ -114,7 +119,7 @@ impl Vault {
     }
 }
 
-impl Answer {
+impl VaultResponse {
     /// A deleted or destroyed version comes with the status 404 and its metadata.
     fn fields(&self) -> Result<Vec<u8>, String> {
         let fields = &self.body["data"]["data"];

@@ -49,9 +49,9 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn others_go_on_beside_it_though_there_is_one_thread() {
         let worked = tokio::spawn(async {
-            let (others, told) = mpsc::channel();
+            let (others, receiver) = mpsc::channel();
             tokio::spawn(async move { others.send(()) });
-            long(|| told.recv_timeout(Duration::from_secs(30)))
+            long(|| receiver.recv_timeout(Duration::from_secs(30)))
         });
         assert_eq!(worked.await.unwrap(), Ok(()));
     }

@@ -108,7 +108,7 @@ pub struct ClusterConfig {
     /// The directory of the server's identity and certificates; created if it is missing.
     pub home: PathBuf,
     /// How to start if the directory does not belong to a server yet.
-    pub begin: Begin,
+    pub begin: StartMode,
     /// The server's unique name.
     pub name: String,
     /// The address to serve on with TLS, port 0 for any.
@@ -123,7 +123,7 @@ pub struct ClusterConfig {
 
 /// How to start in a directory that does not belong to a server yet. Otherwise the server resumes with its identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Begin {
+pub enum StartMode {
     /// Refuse to start.
     Resume,
     /// Create a new cluster.

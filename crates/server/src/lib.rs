@@ -47,13 +47,13 @@ mod usage;
 mod write;
 
 pub use audit::AuditConfig;
-pub use config::{AccessConfig, Begin, ClusterConfig, NetworkConfig, OpenHook, ServerConfig};
+pub use config::{AccessConfig, ClusterConfig, NetworkConfig, OpenHook, ServerConfig, StartMode};
 pub use error::ServerError;
 pub use identity::server_name_in;
 pub use network::{MachineNetwork, check_ranges, free_ranges};
 pub use offline::{
-    Kept, Recovered, check_home, holds_cluster, inspect, recover, restore, seal_home, sealing_keys,
-    service_range, survey,
+    Recovered, SnapshotSummary, check_home, holds_cluster, inspect, recover, restore, seal_home,
+    sealing_keys, service_range, survey,
 };
 pub use run::{Ready, Running, run};
 pub use seal::{Opener, key_file, label_of};

@@ -13,7 +13,7 @@ use crate::{Opener, ServerError, identity, seal};
 
 /// Summary of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Kept {
+pub struct SnapshotSummary {
     /// The revision of the state.
     pub revision: u64,
     /// Number of objects by plural kind, such as `pods`; kinds without objects are omitted.
@@ -98,7 +98,7 @@ pub fn recover(home: &Path, data_dir: &Path, keys: &mut Keys) -> Result<Recovere
 ///
 /// # Errors
 /// If the file cannot be read or decrypted, or is damaged.
-pub fn inspect(file: &Path, opener: &Opener) -> Result<Kept, ServerError> {
+pub fn inspect(file: &Path, opener: &Opener) -> Result<SnapshotSummary, ServerError> {
     Ok(skep_store::inspect(file, opener.vault())?.into())
 }
 
@@ -136,7 +136,7 @@ pub fn restore(
     (home, data_dir): (&Path, &Path),
     keys: &Keys,
     successor: Successor,
-) -> Result<Kept, ServerError> {
+) -> Result<SnapshotSummary, ServerError> {
     let mut config = StoreConfig::new(data_dir).vault(seal::vault(keys));
     // Name and address are set when the server is started.
     let known = identity::member_of(home).ok();
@@ -150,7 +150,7 @@ pub fn restore(
     Ok(kept.into())
 }
 
-impl From<Summary> for Kept {
+impl From<Summary> for SnapshotSummary {
     fn from(summary: Summary) -> Self {
         let objects = summary.objects.into_iter();
         let servers = summary.members.into_iter();

@@ -8,7 +8,7 @@ mod proofs;
 mod signer;
 
 pub use account::{Account, Login, login};
-pub use order::{Answer, Answers, Signing, order};
+pub use order::{ChallengeResponse, Http01Solver, Signing, order};
 pub use proofs::Proofs;
 pub use signer::Binding;
 
@@ -92,14 +92,14 @@ impl Server {
     fn failure(&self, error: &instant_acme::Error) -> AcmeError {
         AcmeError::Server {
             server: self.directory.clone(),
-            why: words(error),
+            why: error_text(error),
         }
     }
 }
 
-fn words(error: &instant_acme::Error) -> String {
+fn error_text(error: &instant_acme::Error) -> String {
     match error {
-        instant_acme::Error::Api(problem) => told(problem),
+        instant_acme::Error::Api(problem) => problem_text(problem),
         instant_acme::Error::Json(_) => {
             "its answer is not one of an ACME server: check spec.acme.server".to_owned()
         }
@@ -108,14 +108,14 @@ fn words(error: &instant_acme::Error) -> String {
 }
 
 /// The details of an ACME problem document, without its type.
-fn told(problem: &instant_acme::Problem) -> String {
+fn problem_text(problem: &instant_acme::Problem) -> String {
     let details = problem.subproblems.iter().filter_map(|one| one.detail.clone());
-    let told: Vec<String> = problem.detail.clone().into_iter().chain(details).collect();
-    if told.is_empty() {
+    let problem_text: Vec<String> = problem.detail.clone().into_iter().chain(details).collect();
+    if problem_text.is_empty() {
         return problem
             .r#type
             .clone()
             .unwrap_or_else(|| "no reason given".to_owned());
     }
-    told.join("; ")
+    problem_text.join("; ")
 }

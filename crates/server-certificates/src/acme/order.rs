@@ -10,9 +10,9 @@ use instant_acme::{
 use super::{
     Account, AcmeError, Proofs, Server,
     dns01::Records,
+    problem_text,
     proofs::{Proof, domain},
     signer::sha256,
-    told,
 };
 
 /// Timeout for the server's validation of the hosts.
@@ -20,7 +20,7 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The response to serve at `http://HOST/.well-known/acme-challenge/TOKEN`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct ChallengeResponse {
     /// The last part of the address.
     pub token: String,
     /// The whole text of the answer.
@@ -29,9 +29,9 @@ pub struct Answer {
 
 /// Has the nodes answer an ACME server.
 #[async_trait]
-pub trait Answers: Send + Sync {
+pub trait Http01Solver: Send + Sync {
     /// Returns once all nodes answer.
-    async fn publish(&self, answers: &[Answer]) -> Result<(), String>;
+    async fn publish(&self, answers: &[ChallengeResponse]) -> Result<(), String>;
 }
 
 /// An order whose names are proven, and whose request the server has. Some servers take hours to sign.
@@ -46,7 +46,7 @@ impl Signing {
     /// # Errors
     /// If the server cannot be reached, or refuses.
     pub async fn collect(&mut self, limit: Duration) -> Result<Option<String>, AcmeError> {
-        match self.order.poll_certificate(&patience(limit)).await {
+        match self.order.poll_certificate(&retry_policy(limit)).await {
             Ok(chain) => Ok(Some(chain)),
             Err(instant_acme::Error::Timeout(_)) => Ok(None),
             Err(error) => Err(self.server.failure(&error)),
@@ -71,7 +71,7 @@ pub async fn order(
     account: &Account,
     proofs: &Proofs,
     csr: &[u8],
-    answers: &dyn Answers,
+    answers: &dyn Http01Solver,
 ) -> Result<Signing, AcmeError> {
     let failure = |error: instant_acme::Error| server.failure(&error);
     let locks = proofs.lock(account.id()).await;
@@ -99,7 +99,7 @@ fn identifier(host: &str) -> Identifier {
         .map_or_else(|_| Identifier::Dns(host.to_owned()), Identifier::Ip)
 }
 
-fn patience(limit: Duration) -> RetryPolicy {
+fn retry_policy(limit: Duration) -> RetryPolicy {
     RetryPolicy::new()
         .initial_delay(Duration::from_millis(500))
         .backoff(1.5)
@@ -108,7 +108,11 @@ fn patience(limit: Duration) -> RetryPolicy {
 
 impl<'a> Ordering<'a> {
     /// Proves the names that the server has not confirmed lately.
-    async fn authorize(&mut self, answers: &dyn Answers, records: &mut Records) -> Result<(), AcmeError> {
+    async fn authorize(
+        &mut self,
+        answers: &dyn Http01Solver,
+        records: &mut Records,
+    ) -> Result<(), AcmeError> {
         let open = self.open().await?;
         if open.is_empty() {
             return Ok(());
@@ -117,7 +121,7 @@ impl<'a> Ordering<'a> {
         for (host, proof, token) in open {
             let text = self.account.key_authorization(&token);
             match proof {
-                Proof::Http01 => over_http.push(Answer { token, text }),
+                Proof::Http01 => over_http.push(ChallengeResponse { token, text }),
                 Proof::Dns01(solver) => records.add(solver, domain(&host), sha256(&text)).await?,
             }
         }
@@ -166,7 +170,7 @@ impl<'a> Ordering<'a> {
                     .map_err(|error| server.failure(&error))?;
             }
         }
-        match self.order.poll_ready(&patience(ORDER_TIMEOUT)).await {
+        match self.order.poll_ready(&retry_policy(ORDER_TIMEOUT)).await {
             Ok(OrderStatus::Ready) => Ok(()),
             outcome => {
                 let unconfirmed = self.unconfirmed().await;
@@ -190,7 +194,7 @@ impl<'a> Ordering<'a> {
             for challenge in &state.challenges {
                 let Some(problem) = &challenge.error else { continue };
                 let host = state.identifier().to_string();
-                let why = told(problem);
+                let why = problem_text(problem);
                 return Some(match challenge.r#type {
                     ChallengeType::Dns01 => AcmeError::UnconfirmedRecord { host, why },
                     _ => AcmeError::Unconfirmed { host, why },

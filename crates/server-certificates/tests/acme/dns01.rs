@@ -61,7 +61,7 @@ async fn updates_are_signed_with_each_algorithm_and_sent_over_either_protocol() 
 }
 
 #[tokio::test]
-async fn a_hook_writes_the_records_and_orders_for_one_domain_take_turns() {
+async fn a_hook_writes_the_records_and_orders_for_one_domain_are_serialized() {
     let world = World::new().await;
     let hook = nsupdate(&world);
     let issued = tokio::join!(world.order(&hook, BOTH), world.order(&hook, "'*.shop.test'"));
@@ -75,7 +75,7 @@ async fn a_hook_writes_the_records_and_orders_for_one_domain_take_turns() {
 }
 
 #[tokio::test]
-async fn cnames_are_followed_where_the_solver_says_so() {
+async fn cnames_are_followed_if_the_solver_enables_it() {
     let world = World::new().await;
     let server = world.rfc2136("md5", "");
     let hook = nsupdate(&world);
@@ -102,7 +102,7 @@ async fn cnames_are_followed_where_the_solver_says_so() {
 }
 
 #[tokio::test]
-async fn a_refused_update_says_what_to_change() {
+async fn a_refused_update_reports_what_to_change() {
     let world = World::new().await;
     let good = world.rfc2136("md5", "");
     let unsigned = format!("rfc2136: {{nameserver: '127.0.0.1:{}'}}", world.primary.port);
@@ -144,7 +144,7 @@ async fn a_silent_name_server_is_named() {
 }
 
 #[tokio::test]
-async fn a_hook_that_is_not_allowed_fails_or_hangs_says_so() {
+async fn a_hook_that_is_not_allowed_fails_or_hangs_is_reported() {
     let world = World::start(true, |settings| settings.hook_timeout = Duration::from_secs(2)).await;
     let mut failures = vec![world.order("hook: {program: /bin/true}", BOTH).await];
     for script in [
@@ -179,23 +179,23 @@ async fn a_secondary_that_stays_behind_is_named_and_the_records_are_removed() {
 }
 
 #[tokio::test]
-async fn the_resolvers_are_asked_if_no_name_server_of_the_zone_answers_or_a_flag_says_so() {
+async fn the_resolvers_are_queried_if_no_name_server_of_the_zone_answers_or_a_flag_demands_it() {
     let blocked = World::start(true, |settings| settings.authoritative_port = free_port()).await;
     assert_eq!(
         blocked.order(&nsupdate(&blocked), BOTH).await,
         "*.shop.test shop.test"
     );
-    let told = World::start(false, |settings| {
+    let configured = World::start(false, |settings| {
         settings.resolvers_only = true;
         settings.propagation_timeout = Duration::from_secs(1);
     });
-    let told = told.await;
-    let failure = told.order(&told.rfc2136("md5", ""), BOTH).await;
+    let configured = configured.await;
+    let failure = configured.order(&configured.rfc2136("md5", ""), BOTH).await;
     assert!(failure.contains("not at the servers' resolvers:"), "{failure}");
 }
 
 #[tokio::test]
-async fn an_acme_server_that_sees_another_zone_says_so() {
+async fn an_acme_server_that_sees_another_zone_is_reported() {
     let mut world = World::new().await;
     let other = World::new().await;
     let World {

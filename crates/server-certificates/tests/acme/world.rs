@@ -9,7 +9,7 @@ use skep_controllers::certificates::{acme_names, filled};
 use skep_server_certificates::{
     Issued, PrivateKey,
     acme::{
-        self, Account, Answer, Answers, Login, Proofs,
+        self, Account, ChallengeResponse, Http01Solver, Login, Proofs,
         dns01::{Dns01, Settings},
     },
     csr, read,
@@ -35,8 +35,8 @@ pub(crate) struct World {
 struct NoNodes;
 
 #[async_trait]
-impl Answers for NoNodes {
-    async fn publish(&self, answers: &[Answer]) -> Result<(), String> {
+impl Http01Solver for NoNodes {
+    async fn publish(&self, answers: &[ChallengeResponse]) -> Result<(), String> {
         Err(format!("{} over HTTP", answers.len()))
     }
 }

@@ -13,11 +13,11 @@ use tokio::time::Instant;
 const CACHED_FOR: Duration = Duration::from_secs(30);
 
 /// The entries of an `APIResourceList`; `None` if the server gave none.
-pub(crate) type Listed = Option<Arc<[Value]>>;
+pub(crate) type ResourceList = Option<Arc<[Value]>>;
 
 /// The latest answers, by uid and revision of the APIService.
 #[derive(Debug, Default)]
-pub struct Cache(Mutex<BTreeMap<(String, u64), (Instant, Listed)>>);
+pub struct Cache(Mutex<BTreeMap<(String, u64), (Instant, ResourceList)>>);
 
 impl Cache {
     pub(super) fn expire(&self) {
@@ -26,11 +26,11 @@ impl Cache {
             .retain(|_, (fetched, _)| fetched.elapsed() < CACHED_FOR);
     }
 
-    pub(super) fn get(&self, key: &(String, u64)) -> Option<Listed> {
+    pub(super) fn get(&self, key: &(String, u64)) -> Option<ResourceList> {
         self.0.locked().get(key).map(|(_, listed)| listed.clone())
     }
 
-    pub(super) fn insert(&self, key: (String, u64), listed: Listed) {
+    pub(super) fn insert(&self, key: (String, u64), listed: ResourceList) {
         self.0.locked().insert(key, (Instant::now(), listed));
     }
 }

@@ -13,7 +13,7 @@ pub use self::{
     cache::Cache,
     resources::{get, resources},
 };
-pub(crate) use self::{cache::Listed, resources::discover_all};
+pub(crate) use self::{cache::ResourceList, resources::discover_all};
 use crate::{
     ApiError, Backend, Response, Result, call,
     path::{self, ResourcePath},
@@ -159,17 +159,17 @@ mod tests {
 
     #[test]
     fn only_the_discovery_document_is_authorized_as_a_path() {
-        let asked = |url: &str| {
+        let requested = |url: &str| {
             let head = Request::get(url).body(()).unwrap().into_parts().0;
-            attributes(&head).map_or_else(|error| error.code.to_string(), |asked| asked.to_string())
+            attributes(&head).map_or_else(|error| error.code.to_string(), |requested| requested.to_string())
         };
-        assert_eq!(asked("/apis/g/v1/"), r#"get path "/apis/g/v1""#);
+        assert_eq!(requested("/apis/g/v1/"), r#"get path "/apis/g/v1""#);
         assert_eq!(
-            asked("/apis/g/v1/namespaces/shop/pods/*/load"),
+            requested("/apis/g/v1/namespaces/shop/pods/*/load"),
             r#"get resource "pods/load" in API group "g" in the namespace "shop""#
         );
         for url in ["/apis/g/v1//keys", "/apis/g/v1/toys/../keys"] {
-            assert_eq!(asked(url), "404 Not Found");
+            assert_eq!(requested(url), "404 Not Found");
         }
     }
 }

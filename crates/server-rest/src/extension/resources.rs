@@ -13,7 +13,7 @@ use skep_api::APIService;
 use skep_http::Connection;
 use tokio::time::timeout;
 
-use super::{GROUP_HEADER, USER_HEADER, cache::Listed, is_available};
+use super::{GROUP_HEADER, USER_HEADER, cache::ResourceList, is_available};
 use crate::{Backend, mime};
 
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
@@ -66,12 +66,12 @@ pub async fn get(
 }
 
 /// One resource list for each APIService, from the cache where possible.
-pub(crate) async fn discover_all(backend: &dyn Backend, services: &[&APIService]) -> Vec<Listed> {
+pub(crate) async fn discover_all(backend: &dyn Backend, services: &[&APIService]) -> Vec<ResourceList> {
     backend.extensions().expire();
     join_all(services.iter().map(|service| discover(backend, service))).await
 }
 
-async fn discover(backend: &dyn Backend, service: &APIService) -> Listed {
+async fn discover(backend: &dyn Backend, service: &APIService) -> ResourceList {
     if !is_available(service) {
         return None;
     }
@@ -84,7 +84,7 @@ async fn discover(backend: &dyn Backend, service: &APIService) -> Listed {
             .await
             .ok()
     };
-    let listed: Listed = timeout(ANSWER_WITHIN, request)
+    let listed: ResourceList = timeout(ANSWER_WITHIN, request)
         .await
         .ok()
         .flatten()

@@ -54,11 +54,11 @@ fn fields_are_merged_as_in_kubernetes() {
         let fields =
             members(&schema["properties"]).filter(|(_, field)| field["description"] != NOT_IMPLEMENTED);
         let fields = fields.map(|(field, schema)| (format!("{name}.{field}"), schema));
-        for (place, schema) in fields.chain([(name.clone(), schema)]) {
+        for (location, schema) in fields.chain([(name.clone(), schema)]) {
             let ours = markers(schema);
-            let theirs = recorded.get(place.as_str()).unwrap_or(&"");
+            let theirs = recorded.get(location.as_str()).unwrap_or(&"");
             if ours != *theirs {
-                differences += &format!("{place}: skep [{ours}], Kubernetes [{theirs}]\n");
+                differences += &format!("{location}: skep [{ours}], Kubernetes [{theirs}]\n");
             } else if !ours.is_empty() {
                 agreeing += 1;
             }

@@ -77,8 +77,8 @@ pub(super) fn add(paths: &mut Map<String, Value>, resource: &Resource, schemas: 
     }
 }
 
-fn parameter(place: &str, name: &str, r#type: &str, version: Version) -> Value {
-    let mut parameter = json!({ "in": place, "name": name, "required": place == "path" });
+fn parameter(location: &str, name: &str, r#type: &str, version: Version) -> Value {
+    let mut parameter = json!({ "in": location, "name": name, "required": location == "path" });
     match version {
         Version::V2 => parameter["type"] = r#type.into(),
         Version::V3 => parameter["schema"]["type"] = r#type.into(),

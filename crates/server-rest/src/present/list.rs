@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Objects that are encoded as protobuf before other tasks get their turn.
-const OBJECTS_PER_TURN: usize = 256;
+const OBJECTS_PER_BATCH: usize = 256;
 
 impl Presenter {
     /// Answers with a page of a list.
@@ -50,8 +50,9 @@ impl Presenter {
         objects: &[Arc<Object>],
     ) -> Result<Response> {
         let mut list = protobuf::List::new(&self.api_version, self.kind, metadata)?;
-        for turn in objects.chunks(OBJECTS_PER_TURN) {
-            turn.iter()
+        for batch in objects.chunks(OBJECTS_PER_BATCH) {
+            batch
+                .iter()
                 .try_for_each(|object| list.push(&self.single(state, object)))?;
             tokio::task::yield_now().await;
         }

@@ -12,7 +12,7 @@ use super::{
     wire::{Open, Writer},
 };
 
-type Done = Result<(), EncodeError>;
+type EncodeResult = Result<(), EncodeError>;
 
 /// Writes a document as the field `number`. Fields that the message lacks are left out.
 pub(super) fn document(
@@ -20,7 +20,7 @@ pub(super) fn document(
     number: u32,
     message: &'static Message,
     value: &impl Serialize,
-) -> Done {
+) -> EncodeResult {
     Slot::new(out, number, Label::Pointer, message.r#type).write(value)
 }
 
@@ -42,7 +42,7 @@ impl<'a> Slot<'a> {
         }
     }
 
-    fn write<T: Serialize + ?Sized>(self, value: &T) -> Done {
+    fn write<T: Serialize + ?Sized>(self, value: &T) -> EncodeResult {
         if matches!(self.label, Label::List | Label::Map) {
             return value.serialize(self);
         }
@@ -57,7 +57,7 @@ impl<'a> Slot<'a> {
         }
     }
 
-    fn write_union(self, union: &Message, value: &Value) -> Done {
+    fn write_union(self, union: &Message, value: &Value) -> EncodeResult {
         self.out.message(self.number, |out| {
             for field in &union.fields {
                 if field.r#type == Type::Bool {
@@ -77,7 +77,7 @@ impl<'a> Slot<'a> {
 
 macro_rules! widen {
     ($($method:ident($type:ty)),*) => {
-        $(fn $method(self, value: $type) -> Done {
+        $(fn $method(self, value: $type) -> EncodeResult {
             self.serialize_i64(value.into())
         })*
     };
@@ -117,7 +117,7 @@ impl<'a> Serializer for Slot<'a> {
         serialize_struct_variant(&'static str, u32, &'static str, usize) -> Self::SerializeTuple;
     }
 
-    fn serialize_bool(self, value: bool) -> Done {
+    fn serialize_bool(self, value: bool) -> EncodeResult {
         if self.r#type != Type::Bool {
             return Err(self.mismatch("a boolean"));
         }
@@ -125,19 +125,19 @@ impl<'a> Serializer for Slot<'a> {
         Ok(())
     }
 
-    fn serialize_i64(self, value: i64) -> Done {
+    fn serialize_i64(self, value: i64) -> EncodeResult {
         leaves::encode_integer(self.out, self.number, self.r#type, value)
             .ok_or_else(|| self.mismatch("an integer"))
     }
 
-    fn serialize_u64(self, value: u64) -> Done {
+    fn serialize_u64(self, value: u64) -> EncodeResult {
         match i64::try_from(value) {
             Ok(value) => self.serialize_i64(value),
             Err(_) => self.serialize_f64(value as f64),
         }
     }
 
-    fn serialize_f64(self, value: f64) -> Done {
+    fn serialize_f64(self, value: f64) -> EncodeResult {
         match self.r#type {
             Type::Double => self.out.double(self.number, value),
             _ if value.fract() == 0.0 => return self.serialize_i64(value as i64),
@@ -146,27 +146,27 @@ impl<'a> Serializer for Slot<'a> {
         Ok(())
     }
 
-    fn serialize_str(self, text: &str) -> Done {
+    fn serialize_str(self, text: &str) -> EncodeResult {
         leaves::encode_text(self.out, self.number, self.r#type, text).ok_or_else(|| self.mismatch("the text"))
     }
 
-    fn serialize_none(self) -> Done {
+    fn serialize_none(self) -> EncodeResult {
         Ok(())
     }
 
-    fn serialize_unit(self) -> Done {
+    fn serialize_unit(self) -> EncodeResult {
         Ok(())
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Done {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> EncodeResult {
         value.serialize(self)
     }
 
-    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Done {
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> EncodeResult {
         self.serialize_str(variant)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Done {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> EncodeResult {
         value.serialize(self)
     }
 
@@ -176,7 +176,7 @@ impl<'a> Serializer for Slot<'a> {
         _: u32,
         variant: &'static str,
         _: &T,
-    ) -> Done {
+    ) -> EncodeResult {
         Err(self.mismatch(variant))
     }
 
@@ -210,11 +210,11 @@ impl SerializeSeq for Slot<'_> {
     type Ok = ();
     type Error = EncodeError;
 
-    fn serialize_element<T: Serialize + ?Sized>(&mut self, item: &T) -> Done {
+    fn serialize_element<T: Serialize + ?Sized>(&mut self, item: &T) -> EncodeResult {
         Slot::new(self.out, self.number, Label::Pointer, self.r#type).write(item)
     }
 
-    fn end(self) -> Done {
+    fn end(self) -> EncodeResult {
         Ok(())
     }
 }
@@ -229,7 +229,7 @@ struct Mapping<'a> {
 }
 
 impl Mapping<'_> {
-    fn put<T: Serialize + ?Sized>(&mut self, key: &str, value: &T) -> Done {
+    fn put<T: Serialize + ?Sized>(&mut self, key: &str, value: &T) -> EncodeResult {
         let Some((slot, wrapper)) = self.begin(key) else {
             return Ok(());
         };
@@ -253,7 +253,7 @@ impl Mapping<'_> {
         Some((Slot::new(out, field.number, field.label, field.r#type), wrapper))
     }
 
-    fn finish(&mut self, key: &str, wrappers: [Option<Open>; 2], done: Done) -> Done {
+    fn finish(&mut self, key: &str, wrappers: [Option<Open>; 2], done: EncodeResult) -> EncodeResult {
         for wrapper in wrappers.into_iter().rev().flatten() {
             self.slot.out.close(wrapper);
         }
@@ -265,17 +265,17 @@ impl SerializeMap for Mapping<'_> {
     type Ok = ();
     type Error = EncodeError;
 
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Done {
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> EncodeResult {
         self.key = serde_json::to_value(key).map_err(Error::custom)?;
         Ok(())
     }
 
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Done {
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> EncodeResult {
         let key = self.key.take();
         self.put(key.as_str().unwrap_or_default(), value)
     }
 
-    fn end(self) -> Done {
+    fn end(self) -> EncodeResult {
         if let Some((_, open)) = self.message {
             self.slot.out.close(open);
         }
@@ -287,11 +287,11 @@ impl SerializeStruct for Mapping<'_> {
     type Ok = ();
     type Error = EncodeError;
 
-    fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Done {
+    fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> EncodeResult {
         self.put(name, value)
     }
 
-    fn end(self) -> Done {
+    fn end(self) -> EncodeResult {
         SerializeMap::end(self)
     }
 }

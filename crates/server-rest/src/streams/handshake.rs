@@ -76,7 +76,7 @@ impl Handshake {
         let upgrade = request
             .extensions
             .remove::<OnUpgrade>()
-            .filter(|_| key.is_some() || asks_for(headers, "SPDY/3.1"));
+            .filter(|_| key.is_some() || is_requested(headers, "SPDY/3.1"));
         let upgrade = upgrade.ok_or_else(|| {
             Status::invalid_argument("Upgrade request required: use HTTP/1.1 with WebSocket or SPDY/3.1")
         })?;
@@ -133,10 +133,10 @@ impl Handshake {
 
 /// True if the request asks for an upgrade to WebSocket.
 pub(crate) fn is_websocket(headers: &HeaderMap) -> bool {
-    asks_for(headers, "websocket")
+    is_requested(headers, "websocket")
 }
 
-fn asks_for(headers: &HeaderMap, protocol: &str) -> bool {
+fn is_requested(headers: &HeaderMap, protocol: &str) -> bool {
     values(headers, &UPGRADE).any(|value| value.eq_ignore_ascii_case(protocol))
 }
 

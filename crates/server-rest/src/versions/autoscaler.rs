@@ -66,10 +66,10 @@ fn from_client(document: &mut Value) {
         .filter(|target| !target.is_null())
         .map(cpu_metric);
     let mut metrics = list(&carried["metrics"]).to_vec();
-    let place = metrics
+    let position = metrics
         .iter()
         .position(|metric| utilization(metric, "target").is_some());
-    metrics.splice(place.map_or(0..0, |index| index..index + 1), cpu);
+    metrics.splice(position.map_or(0..0, |index| index..index + 1), cpu);
     if !metrics.is_empty() {
         spec.insert("metrics".to_owned(), metrics.into());
     }

@@ -25,9 +25,9 @@ const PARTITION_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Nodes with heartbeats that have not been reported yet.
 #[derive(Debug, Default)]
-pub(crate) struct Heard(Mutex<BTreeSet<String>>);
+pub(crate) struct PendingHeartbeats(Mutex<BTreeSet<String>>);
 
-impl Heard {
+impl PendingHeartbeats {
     /// Records a heartbeat.
     pub(crate) fn note(&self, node: &str) {
         let mut nodes = self.0.locked();
@@ -40,7 +40,7 @@ impl Heard {
         std::mem::take(&mut *self.0.locked())
     }
 
-    fn put_back(&self, nodes: impl IntoIterator<Item = String>) {
+    fn requeue(&self, nodes: impl IntoIterator<Item = String>) {
         self.0.locked().extend(nodes);
     }
 }
@@ -57,20 +57,20 @@ pub(crate) async fn report_heartbeats(agents: Arc<Agents>) {
             last = Instant::now();
             continue;
         }
-        let nodes = agents.heard.take();
-        match tell_leader(&agents, nodes.iter().cloned().collect()).await {
+        let nodes = agents.heartbeats.take();
+        match flush_heartbeats(&agents, nodes.iter().cloned().collect()).await {
             Ok(()) => last = Instant::now(),
             Err(failure) => {
                 tracing::warn!(
                     why = tonic::Status::from(failure).message(),
                     "cannot reach the leader"
                 );
-                agents.heard.put_back(nodes);
+                agents.heartbeats.requeue(nodes);
             }
         }
         if last.elapsed() > PARTITION_TIMEOUT {
             tracing::warn!("cut off from the leader: redirecting agents to other servers");
-            agents.sessions.send_away();
+            agents.sessions.redirect_all();
         }
     }
 }
@@ -79,20 +79,21 @@ pub(crate) async fn report_heartbeats(agents: Arc<Agents>) {
 ///
 /// # Errors
 /// If no such leader can be reached.
-pub(crate) async fn tell_leader(agents: &Agents, nodes: Vec<String>) -> Result<(), Failure> {
+pub(crate) async fn flush_heartbeats(agents: &Agents, nodes: Vec<String>) -> Result<(), Failure> {
     let Some(peers) = &agents.membership.peers else {
         return Ok(());
     };
     if agents.replica.leads() {
-        return take_in(agents, nodes).await;
+        return receive_heartbeats(agents, nodes).await;
     }
     let unknown = || Failure::Unavailable("no server is known to lead".to_owned());
     let leader = agents.replica.store.leader().ok_or_else(unknown)?;
     let channel = peers.calls(&leader.address).map_err(Failure::Unavailable)?;
     let mut peer = PeerClient::new(channel);
-    let told = tokio::time::timeout(TIMEOUT, peer.heard(HeardRequest { nodes })).await;
+    let response = tokio::time::timeout(TIMEOUT, peer.heard(HeardRequest { nodes })).await;
     let late = |_| Failure::Unavailable(format!("server {} does not answer", leader.name));
-    told.map_err(late)?
+    response
+        .map_err(late)?
         .map(drop)
         .map_err(|status| Failure::Unavailable(format!("server {}: {}", leader.name, status.message())))
 }
@@ -101,7 +102,7 @@ pub(crate) async fn tell_leader(agents: &Agents, nodes: Vec<String>) -> Result<(
 ///
 /// # Errors
 /// If this server is not the leader, or has no quorum.
-pub(crate) async fn take_in(agents: &Agents, nodes: Vec<String>) -> Result<(), Failure> {
+pub(crate) async fn receive_heartbeats(agents: &Agents, nodes: Vec<String>) -> Result<(), Failure> {
     if !agents.replica.leads() {
         return Err(Failure::Unavailable("this server does not lead".to_owned()));
     }

@@ -10,7 +10,7 @@ mod reports;
 use std::sync::Arc;
 
 pub(crate) use self::{
-    heartbeats::{Heard, report_heartbeats, take_in, tell_leader},
+    heartbeats::{PendingHeartbeats, flush_heartbeats, receive_heartbeats, report_heartbeats},
     leases::Leases,
     merges::Merge,
     registry::Registry,
@@ -28,15 +28,15 @@ pub(crate) struct Agents {
     pub membership: Arc<Membership>,
     pub sessions: Registry,
     pub leases: Leases,
-    pub heard: Heard,
+    pub heartbeats: PendingHeartbeats,
 }
 
 impl Agents {
     /// Records a sign of life of the node, which is reported to the leader in time.
-    pub(crate) fn hear(&self, node: &str) {
+    pub(crate) fn record_heartbeat(&self, node: &str) {
         self.leases.renew(node);
         if self.membership.peers.is_some() {
-            self.heard.note(node);
+            self.heartbeats.note(node);
         }
     }
 }

@@ -25,20 +25,20 @@ struct Entry {
     number: u64,
     /// Names the machine's present run: its kernel makes it up at each boot.
     boot_id: String,
-    heard: Heard,
+    last_contact: LastContact,
     /// When another machine first tried to open the node's session.
     contested: Option<Instant>,
     down: Down,
     replaced: CancellationToken,
-    sent_away: CancellationToken,
+    redirected: CancellationToken,
     removed: CancellationToken,
 }
 
 /// The time of the last message from a session's agent.
 #[derive(Clone, Debug)]
-pub(crate) struct Heard(Arc<Mutex<Instant>>);
+pub(crate) struct LastContact(Arc<Mutex<Instant>>);
 
-impl Heard {
+impl LastContact {
     fn now() -> Self {
         Self(Arc::new(Mutex::new(Instant::now())))
     }
@@ -55,23 +55,23 @@ impl Heard {
 
 /// Why a machine may not open a node's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Taken {
+pub(crate) enum SessionConflict {
     /// Another machine has the session, and is alive.
-    Lives,
+    Alive,
     /// Another machine has the session, but has been silent since this one first tried: it may be the same one before a reboot.
     Silent,
 }
 
 /// A session's entry in the registry, removed when dropped.
-pub(crate) struct Place {
+pub(crate) struct Registration {
     sessions: Registry,
     node: String,
     number: u64,
-    pub heard: Heard,
+    pub last_contact: LastContact,
     /// Cancelled when a newer session of the node replaces this one.
     pub replaced: CancellationToken,
     /// Cancelled when the agent is to dial another server.
-    pub sent_away: CancellationToken,
+    pub redirected: CancellationToken,
     /// Cancelled when the node is removed from the cluster.
     pub removed: CancellationToken,
 }
@@ -88,9 +88,9 @@ impl Registry {
     }
 
     /// Ends every session: the agents are to dial another server.
-    pub(crate) fn send_away(&self) {
+    pub(crate) fn redirect_all(&self) {
         for entry in self.by_node.locked().values() {
-            entry.sent_away.cancel();
+            entry.redirected.cancel();
         }
     }
 
@@ -106,7 +106,12 @@ impl Registry {
     ///
     /// # Errors
     /// If another machine has the session.
-    pub(crate) fn contest(&self, node: &str, boot_id: &str, patience: Duration) -> Result<(), Taken> {
+    pub(crate) fn check_takeover(
+        &self,
+        node: &str,
+        boot_id: &str,
+        grace: Duration,
+    ) -> Result<(), SessionConflict> {
         let mut by_node = self.by_node.locked();
         let other = by_node.get_mut(node).filter(|entry| {
             let known = !entry.boot_id.is_empty() && !boot_id.is_empty();
@@ -114,60 +119,60 @@ impl Registry {
         });
         let Some(other) = other else { return Ok(()) };
         let since = *other.contested.get_or_insert_with(Instant::now);
-        if other.heard.at() > since {
-            Err(Taken::Lives)
-        } else if since.elapsed() < patience {
-            Err(Taken::Silent)
+        if other.last_contact.at() > since {
+            Err(SessionConflict::Alive)
+        } else if since.elapsed() < grace {
+            Err(SessionConflict::Silent)
         } else {
             Ok(())
         }
     }
 
     /// Registers a session, and cancels an older one of the same node.
-    pub(crate) fn enter(&self, node: &str, boot_id: &str, down: Down) -> Place {
-        let [replaced, sent_away, removed] = std::array::from_fn(|_| CancellationToken::new());
-        let heard = Heard::now();
+    pub(crate) fn enter(&self, node: &str, boot_id: &str, down: Down) -> Registration {
+        let [replaced, redirected, removed] = std::array::from_fn(|_| CancellationToken::new());
+        let last_contact = LastContact::now();
         let mut by_node = self.by_node.locked();
         let number = by_node.get(node).map_or(0, |older| older.number + 1);
         let entry = Entry {
             number,
             boot_id: boot_id.to_owned(),
-            heard: heard.clone(),
+            last_contact: last_contact.clone(),
             contested: None,
             down,
             replaced: replaced.clone(),
-            sent_away: sent_away.clone(),
+            redirected: redirected.clone(),
             removed: removed.clone(),
         };
         if let Some(older) = by_node.insert(node.to_owned(), entry) {
             older.replaced.cancel();
         }
-        Place {
+        Registration {
             sessions: self.clone(),
             node: node.to_owned(),
             number,
-            heard,
+            last_contact,
             replaced,
-            sent_away,
+            redirected,
             removed,
         }
     }
 
     /// Asks the agent of a node to open a tunnel; false where it is not connected.
-    pub(crate) async fn ask_for_tunnel(&self, node: &str, ask: OpenTunnel) -> bool {
+    pub(crate) async fn request_tunnel(&self, node: &str, open: OpenTunnel) -> bool {
         let down = {
             let by_node = self.by_node.locked();
             by_node.get(node).map(|entry| entry.down.clone())
         };
         let Some(down) = down else { return false };
         let message = ServerMessage {
-            message: Some(Message::OpenTunnel(ask)),
+            message: Some(Message::OpenTunnel(open)),
         };
         down.send(Ok(message)).await.is_ok()
     }
 }
 
-impl Drop for Place {
+impl Drop for Registration {
     fn drop(&mut self) {
         let mut by_node = self.sessions.by_node.locked();
         if by_node
@@ -190,33 +195,46 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn of_two_machines_that_are_one_node_the_living_one_keeps_its_place() {
+    async fn of_two_machines_that_are_one_node_the_running_one_keeps_its_session() {
         let sessions = Registry::default();
-        let (down, _told) = mpsc::channel(1);
+        let (down, _receiver) = mpsc::channel(1);
         let original = sessions.enter("a", "boot-1", down);
         assert_eq!(
-            sessions.contest("a", "boot-1", TIMEOUT),
+            sessions.check_takeover("a", "boot-1", TIMEOUT),
             Ok(()),
             "it connects again"
         );
-        assert_eq!(sessions.contest("a", "", TIMEOUT), Ok(()), "nobody knows better");
-        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Err(Taken::Silent));
+        assert_eq!(
+            sessions.check_takeover("a", "", TIMEOUT),
+            Ok(()),
+            "nobody knows better"
+        );
+        assert_eq!(
+            sessions.check_takeover("a", "boot-2", TIMEOUT),
+            Err(SessionConflict::Silent)
+        );
         passes(5).await;
-        original.heard.renew();
+        original.last_contact.renew();
         passes(60).await;
-        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Err(Taken::Lives));
+        assert_eq!(
+            sessions.check_takeover("a", "boot-2", TIMEOUT),
+            Err(SessionConflict::Alive)
+        );
         drop(original);
-        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Ok(()));
+        assert_eq!(sessions.check_takeover("a", "boot-2", TIMEOUT), Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_machine_that_went_down_without_a_word_gets_its_place_back() {
+    async fn a_machine_that_crashed_gets_its_session_back() {
         let sessions = Registry::default();
-        let (down, _told) = mpsc::channel(1);
+        let (down, _receiver) = mpsc::channel(1);
         let before = sessions.enter("a", "boot-1", down.clone());
-        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Err(Taken::Silent));
+        assert_eq!(
+            sessions.check_takeover("a", "boot-2", TIMEOUT),
+            Err(SessionConflict::Silent)
+        );
         passes(12).await;
-        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Ok(()));
+        assert_eq!(sessions.check_takeover("a", "boot-2", TIMEOUT), Ok(()));
         let _after = sessions.enter("a", "boot-2", down);
         assert!(before.replaced.is_cancelled());
     }

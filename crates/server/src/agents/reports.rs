@@ -60,7 +60,7 @@ impl Reports {
     /// Hands in events of the server itself.
     pub(crate) async fn note(&self, notes: Vec<EventNote>) {
         drop(
-            self.hand_in(
+            self.submit_report(
                 "",
                 Writes {
                     notes,
@@ -74,7 +74,7 @@ impl Reports {
 
     /// Hands in a report. What it returns resolves once everything in it is on the log; changes that were refused
     /// are not an error: the state has moved on.
-    pub(crate) async fn hand_in(
+    pub(crate) async fn submit_report(
         &self,
         host: &str,
         writes: Writes,

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stalled_disk_costs_events_and_the_log_says_how_many() {
+    fn a_stalled_disk_costs_events_and_the_log_reports_how_many() {
         let (disk, written) = mpsc::sync_channel(0);
         let queue = Queue::start(move |line| disk.send(line.to_owned()).map_err(io::Error::other)).unwrap();
         (0..5).for_each(|_| queue.push("x".repeat(QUEUED_BYTES_MAX / 2)));

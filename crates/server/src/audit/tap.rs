@@ -12,10 +12,10 @@ const BYTES_MAX: usize = 16 << 20;
 
 /// Gets lines until it is dropped.
 #[derive(Default)]
-pub(crate) struct Tap(Mutex<Gathered>);
+pub(crate) struct Tap(Mutex<Buffer>);
 
 #[derive(Default)]
-struct Gathered {
+struct Buffer {
     lines: Vec<(Time, String)>,
     bytes: usize,
     dropped: u64,
@@ -27,7 +27,7 @@ pub(super) struct Taps(Mutex<Vec<Weak<Tap>>>);
 impl Tap {
     /// The lines since the last call, with their times; after a loss, the last one says how many are missing.
     pub(crate) fn take(&self) -> Vec<(Time, String)> {
-        let Gathered {
+        let Buffer {
             mut lines, dropped, ..
         } = std::mem::take(&mut *self.0.locked());
         lines.extend((dropped > 0).then(|| (now(), gap(dropped))));

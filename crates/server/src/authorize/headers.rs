@@ -32,15 +32,15 @@ pub(crate) fn impersonated(
     caller: Caller,
     headers: &HeaderMap,
 ) -> Result<Caller, Failure> {
-    let Some(asked) = asked_user(headers) else {
+    let Some(requested) = requested_user(headers) else {
         return Ok(caller);
     };
-    if asked.name.is_empty() {
+    if requested.name.is_empty() {
         return Err(Failure::BadRequest(
             "Impersonate-User: name the user to act as (--as)".to_owned(),
         ));
     }
-    let (user, needed) = impersonate(asked);
+    let (user, needed) = impersonate(requested);
     let state = authorizer.replica.view();
     // Only a refusal is an audit event of its own: the request's event names both users.
     for refused in needed
@@ -56,13 +56,13 @@ pub(crate) fn impersonated(
     })
 }
 
-fn asked_user(headers: &HeaderMap) -> Option<User> {
-    let mut asked: Option<User> = None;
+fn requested_user(headers: &HeaderMap) -> Option<User> {
+    let mut requested: Option<User> = None;
     for (name, value) in headers {
         let Some(field) = name.as_str().strip_prefix("impersonate-") else {
             continue;
         };
-        let user = asked.get_or_insert_default();
+        let user = requested.get_or_insert_default();
         let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
         match field {
             "user" => user.name = value,
@@ -76,7 +76,7 @@ fn asked_user(headers: &HeaderMap) -> Option<User> {
             }
         }
     }
-    asked
+    requested
 }
 
 #[cfg(test)]
@@ -101,14 +101,14 @@ mod tests {
 
     #[test]
     fn impersonation_takes_repeated_groups_and_escaped_keys() {
-        let asked = [
+        let requested = [
             ("impersonate-group", "a"),
             ("impersonate-group", "b"),
             ("impersonate-extra-x.example%2fy", "z"),
         ];
-        let user = asked_user(&headers(&asked)).unwrap();
+        let user = requested_user(&headers(&requested)).unwrap();
         assert_eq!(user.groups, ["a", "b"]);
         assert_eq!(user.extra["x.example/y"], ["z"]);
-        assert_eq!(asked_user(&headers(&[("accept", "*/*")])), None);
+        assert_eq!(requested_user(&headers(&[("accept", "*/*")])), None);
     }
 }

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Interval between checks of the clock: it may be adjusted, and machines may suspend.
-const LOOK_AGAIN: Duration = Duration::from_secs(600);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Servers learn of a new CA over existing connections, which therefore outlive the old one by this much.
 const SERVERS_LEARN_WITHIN: Duration = Duration::from_secs(30);
@@ -37,7 +37,7 @@ pub(crate) struct Revalidator {
 
 /// Why a certificate is no longer accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Lost {
+pub(crate) enum Invalidation {
     #[error("the certificate has expired: renew it and connect again")]
     Expired,
     #[error("the CA that signed the certificate is not trusted any more")]
@@ -67,11 +67,11 @@ impl Revalidator {
     }
 
     /// Checks a certificate that TLS has verified. [`Self::lost`] checks whether its CA is still trusted.
-    pub(crate) fn check(&self, certificate: &Certificate) -> Result<(), Lost> {
+    pub(crate) fn check(&self, certificate: &Certificate) -> Result<(), Invalidation> {
         if now() > certificate.validity.not_after {
-            return Err(Lost::Expired);
+            return Err(Invalidation::Expired);
         }
-        join::check_revoked(&self.replica.view(), certificate).map_err(Lost::from)
+        join::check_revoked(&self.replica.view(), certificate).map_err(Invalidation::from)
     }
 
     /// Refuses a server that was removed from the cluster.
@@ -80,7 +80,7 @@ impl Revalidator {
     }
 
     /// Waits until a certificate that was accepted at the start of the connection no longer is.
-    pub(crate) async fn lost(mut self, certificate: &Certificate) -> Lost {
+    pub(crate) async fn lost(mut self, certificate: &Certificate) -> Invalidation {
         let replica = self.replica.clone();
         let is_removed = || match &certificate.identity {
             Some(Identity::Server { id, .. }) => replica.store.was_removed(*id),
@@ -92,12 +92,12 @@ impl Revalidator {
         let mut trusted = true;
         let mut cut_off_at = None;
         loop {
-            let left = certificate.validity.not_after.since(now()).min(LOOK_AGAIN);
+            let left = certificate.validity.not_after.since(now()).min(RECHECK_INTERVAL);
             let cut_off =
                 cut_off_at.map_or_else(|| Either::Left(pending()), |at| Either::Right(sleep_until(at)));
             tokio::select! {
                 biased; // polled with each message: nothing is drawn at random for it
-                () = cut_off => return if is_removed() { Lost::Removed } else { Lost::Untrusted },
+                () = cut_off => return if is_removed() { Invalidation::Removed } else { Invalidation::Untrusted },
                 () = self.credentials.changed() => trusted = self.tls.trusts(certificate),
                 // A removed server gets an error for its next request before it is disconnected.
                 Ok(()) = members.changed() => {}
@@ -129,12 +129,12 @@ pub(crate) async fn watch_revocations(replica: &Replica, revoked: watch::Sender<
     loop {
         revisions.borrow_and_update();
         let state = replica.view();
-        let news = match state.changes_since(seen) {
+        let changes = match state.changes_since(seen) {
             Ok(mut events) => events.any(|event| is_revocation(event)),
             // The history was cut off, by a snapshot from the leader or too many changes: assume a revocation.
             Err(_) => true,
         };
-        if news {
+        if changes {
             revoked.send_modify(|count| *count += 1);
         }
         seen = state.revision();

@@ -108,17 +108,17 @@ fn access_status(
 }
 
 async fn token_status(authorizer: &Authorizer, spec: TokenSpec) -> Result<Value, Failure> {
-    let asked = spec
+    let requested = spec
         .audiences
-        .filter(|asked| !asked.is_empty())
+        .filter(|requested| !requested.is_empty())
         .unwrap_or_else(|| vec![ISSUER.to_owned()]);
-    if asked.len() > AUDIENCES_MAX {
+    if requested.len() > AUDIENCES_MAX {
         return Err(bad(format!("spec.audiences: may have {AUDIENCES_MAX} entries")));
     }
     let mut user = None;
     let mut audiences = Vec::new();
     let mut error = String::new();
-    for audience in asked {
+    for audience in requested {
         match holder(authorizer, &spec.token, &audience).await {
             Ok(caller) => {
                 user = Some(caller.user);

@@ -2,7 +2,7 @@
 
 /// The clients that reach a method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Who {
+pub(crate) enum Audience {
     Anybody,
     /// By certificate only: not even administrators may act as a machine.
     Nodes,
@@ -15,48 +15,52 @@ pub(crate) enum Who {
 }
 
 /// Service, its methods (`*` for all), and who reaches them.
-const RULES: &[(&str, &str, Who)] = &[
+const RULES: &[(&str, &str, Audience)] = &[
     (
         "skep.v1.Cluster",
         "Get List Table Watch Describe Logs Exec Resolve CanReach",
-        Who::Authenticated,
+        Audience::Authenticated,
     ),
     (
         "skep.v1.Cluster",
         "Apply Create Update Patch Delete Evict Plan ApplyPlan PlanRebalance",
-        Who::Authenticated,
+        Audience::Authenticated,
     ),
-    ("skep.v1.Cluster", "Info ApiResources Explain", Who::Authenticated),
-    ("skep.v1.Raft", "*", Who::Servers),
-    ("skep.v1.Peer", "*", Who::Servers),
-    ("skep.v1.Node", "*", Who::Nodes),
-    ("skep.v1.PodTokens", "*", Who::Nodes),
-    ("skep.v1.Upgrades", "*", Who::Nodes),
-    ("skep.v1.Join", "Join Rejoin Clock", Who::Anybody),
-    ("skep.v1.Join", "Renew", Who::Authenticated),
-    ("skep.v1.Access", "Review IssueToken", Who::Authenticated),
-    ("skep.v1.Dashboard", "*", Who::Authenticated),
-    ("skep.v1.SealingKeys", "Current", Who::Authenticated),
-    ("skep.v1.History", "*", Who::Authenticated),
-    ("skep.v1.Images", "*", Who::Authenticated),
-    ("skep.v1.ImagePeer", "*", Who::Servers),
-    ("skep.v1.Mesh", "IssueCertificate", Who::Nodes),
-    ("skep.v1.Mesh", "TopConnections", Who::Authenticated),
-    ("skep.v1.Metrics", "*", Who::Authenticated),
-    ("skep.v1.PodSecurity", "Audit", Who::Authenticated),
-    ("skep.v1.WhatIf", "Predict", Who::Authenticated),
-    ("skep.v1.WhatIf", "*", Who::Authenticated),
-    ("grpc.health.v1.Health", "*", Who::Anybody),
+    (
+        "skep.v1.Cluster",
+        "Info ApiResources Explain",
+        Audience::Authenticated,
+    ),
+    ("skep.v1.Raft", "*", Audience::Servers),
+    ("skep.v1.Peer", "*", Audience::Servers),
+    ("skep.v1.Node", "*", Audience::Nodes),
+    ("skep.v1.PodTokens", "*", Audience::Nodes),
+    ("skep.v1.Upgrades", "*", Audience::Nodes),
+    ("skep.v1.Join", "Join Rejoin Clock", Audience::Anybody),
+    ("skep.v1.Join", "Renew", Audience::Authenticated),
+    ("skep.v1.Access", "Review IssueToken", Audience::Authenticated),
+    ("skep.v1.Dashboard", "*", Audience::Authenticated),
+    ("skep.v1.SealingKeys", "Current", Audience::Authenticated),
+    ("skep.v1.History", "*", Audience::Authenticated),
+    ("skep.v1.Images", "*", Audience::Authenticated),
+    ("skep.v1.ImagePeer", "*", Audience::Servers),
+    ("skep.v1.Mesh", "IssueCertificate", Audience::Nodes),
+    ("skep.v1.Mesh", "TopConnections", Audience::Authenticated),
+    ("skep.v1.Metrics", "*", Audience::Authenticated),
+    ("skep.v1.PodSecurity", "Audit", Audience::Authenticated),
+    ("skep.v1.WhatIf", "Predict", Audience::Authenticated),
+    ("skep.v1.WhatIf", "*", Audience::Authenticated),
+    ("grpc.health.v1.Health", "*", Audience::Anybody),
 ];
 
 /// The clients that may call `/SERVICE/METHOD`. A method without a rule is for administrators.
-pub(crate) fn who(path: &str) -> Who {
+pub(crate) fn who(path: &str) -> Audience {
     let (service, method) = path.trim_start_matches('/').split_once('/').unwrap_or((path, ""));
     let applies = |methods: &str| methods == "*" || methods.split(' ').any(|one| one == method);
     let rule = RULES
         .iter()
         .find(|(of, methods, _)| *of == service && applies(methods));
-    rule.map_or(Who::Administrators, |(_, _, who)| *who)
+    rule.map_or(Audience::Administrators, |(_, _, who)| *who)
 }
 
 #[cfg(test)]
@@ -65,15 +69,15 @@ mod tests {
 
     #[test]
     fn methods_without_a_rule_are_for_administrators() {
-        assert_eq!(who("/skep.v1.Cluster/List"), Who::Authenticated);
-        assert_eq!(who("/skep.v1.Node/Session"), Who::Nodes);
+        assert_eq!(who("/skep.v1.Cluster/List"), Audience::Authenticated);
+        assert_eq!(who("/skep.v1.Node/Session"), Audience::Nodes);
         for closed in [
             "/skep.v1.Cluster/Future",
             "/skep.v1.Nodes/Session",
             "/skep.v1.Trust/IssueUser",
             "",
         ] {
-            assert_eq!(who(closed), Who::Administrators, "{closed}");
+            assert_eq!(who(closed), Audience::Administrators, "{closed}");
         }
     }
 }

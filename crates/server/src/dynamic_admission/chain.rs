@@ -12,7 +12,7 @@ use super::{
     expressions::{self, Compiled, Subject},
     policies::{self, Bound},
     request::Request,
-    webhooks::{self, Hook, Verdict},
+    webhooks::{self, Hook, WebhookResponse},
 };
 use crate::{failure::Failure, streams::Streams};
 
@@ -83,9 +83,9 @@ impl<'a> Chain<'a> {
     /// Calls the validating webhooks side by side.
     pub(crate) async fn validate(&mut self, object: &Value) -> Result<(), Failure> {
         let hooks = std::mem::take(&mut self.validating);
-        let calls: Vec<_> = hooks.iter().map(|hook| self.ask(hook, object)).collect();
-        for verdict in join_all(calls).await {
-            self.warnings.extend(verdict?.warnings);
+        let calls: Vec<_> = hooks.iter().map(|hook| self.invoke(hook, object)).collect();
+        for response in join_all(calls).await {
+            self.warnings.extend(response?.warnings);
         }
         Ok(())
     }
@@ -96,15 +96,15 @@ impl<'a> Chain<'a> {
     }
 
     async fn mutate_by(&mut self, hook: &Hook, object: &mut Value) -> Result<bool, Failure> {
-        let verdict = self.ask(hook, object).await?;
-        let patched = verdict.patched(object).map_err(|why| Failure::Webhook {
+        let response = self.invoke(hook, object).await?;
+        let patched = response.patched(object).map_err(|why| Failure::Webhook {
             code: 500,
             message: format!(
                 "admission webhook {:?} sent a patch that does not apply: {why}",
                 hook.webhook.name
             ),
         })?;
-        self.warnings.extend(verdict.warnings);
+        self.warnings.extend(response.warnings);
         Ok(patched.map(|patched| *object = patched).is_some())
     }
 
@@ -117,19 +117,19 @@ impl<'a> Chain<'a> {
         expressions::all_hold(&mut subject.scope(), &conditions)
     }
 
-    /// The verdict of a webhook that allows the request, or that is passed over.
-    async fn ask(&self, hook: &Hook, object: &Value) -> Result<Verdict, Failure> {
+    /// The response of a webhook that allows the request, or that is passed over.
+    async fn invoke(&self, hook: &Hook, object: &Value) -> Result<WebhookResponse, Failure> {
         if !hook.selects(self.state, &self.request, [object, &self.old]) {
-            return Ok(Verdict::default());
+            return Ok(WebhookResponse::default());
         }
         let name = &hook.webhook.name;
-        let verdict = match self.meets_conditions(hook, object) {
+        let response = match self.meets_conditions(hook, object) {
             Ok(true) => webhooks::call(self.streams, hook, &self.request, object, &self.old).await,
-            Ok(false) => Ok(Verdict::default()),
+            Ok(false) => Ok(WebhookResponse::default()),
             Err(why) => Err(format!("matchConditions: {why}")),
         };
-        let why = match verdict {
-            Ok(verdict) => return verdict.allowing(name),
+        let why = match response {
+            Ok(response) => return response.allowing(name),
             Err(why) => why,
         };
         let excuse = match hook.webhook.failure_policy {
@@ -145,7 +145,7 @@ impl<'a> Chain<'a> {
                 return Err(Failure::Webhook { code: 500, message });
             }
         };
-        Ok(Verdict::warning(format!(
+        Ok(WebhookResponse::warning(format!(
             "webhook {name:?} was skipped, as {excuse}: {why}"
         )))
     }

@@ -15,7 +15,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The version and formats of a server's program.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Known {
+pub(crate) struct SupportedFormats {
     /// The program's version.
     pub program: String,
     /// The oldest supported format.
@@ -24,7 +24,7 @@ pub(crate) struct Known {
     pub newest: u32,
 }
 
-impl Known {
+impl SupportedFormats {
     /// For this program.
     pub(crate) fn here() -> Self {
         Self {
@@ -44,20 +44,20 @@ impl Known {
     }
 }
 
-impl From<InfoResponse> for Known {
+impl From<InfoResponse> for SupportedFormats {
     fn from(info: InfoResponse) -> Self {
         Self::new(info.version, info.oldest_format, info.newest_format)
     }
 }
 
 /// Asks every server, learners included; `None` for those that do not answer.
-pub(crate) async fn known_to_all(membership: &Membership) -> Vec<(Member, Option<Known>)> {
+pub(crate) async fn known_to_all(membership: &Membership) -> Vec<(Member, Option<SupportedFormats>)> {
     let members = membership.replica.store.members().await;
-    let asked = members.into_iter().map(|status| async move {
-        let known = info_of(membership, &status).await.map(Known::from);
+    let pending = members.into_iter().map(|status| async move {
+        let known = info_of(membership, &status).await.map(SupportedFormats::from);
         (status.member, known)
     });
-    join_all(asked).await
+    join_all(pending).await
 }
 
 /// Queries a server; `None` if it does not respond, or has had no recent contact with the leader.
@@ -71,8 +71,8 @@ pub(crate) async fn info_of(membership: &Membership, status: &MemberStatus) -> O
     }
     let channel = membership.peers.as_ref()?.calls(&member.address).ok()?;
     let mut client = ClusterClient::new(channel);
-    let asked = tokio::time::timeout(ANSWER_TIMEOUT, client.info(InfoRequest {}));
-    let info = asked.await.ok()?.ok()?.into_inner();
+    let pending = tokio::time::timeout(ANSWER_TIMEOUT, client.info(InfoRequest {}));
+    let info = pending.await.ok()?.ok()?.into_inner();
     // Another server may have taken over its address.
     (info.server_id == member.id).then_some(info)
 }

@@ -6,7 +6,7 @@
 mod known;
 mod wait;
 
-pub(crate) use known::{Known, known_to_all};
+pub(crate) use known::{SupportedFormats, known_to_all};
 pub(crate) use wait::check_change;
 
 pub(crate) use self::{known::info_of, wait::check_newcomer};

@@ -5,7 +5,7 @@ use skep_proto::EnterRequest;
 use skep_state::{Change, Verb};
 use skep_store::Member;
 
-use super::{Known, known_to_all};
+use super::{SupportedFormats, known_to_all};
 use crate::{failure::Failure, membership::Membership, replica::Replica};
 
 /// Refuses an object that uses features which not every server supports.
@@ -46,7 +46,7 @@ pub(crate) async fn check_change(membership: &Membership, change: &Change) -> Re
 }
 
 /// Names the servers that are too old for a format, and the remedy.
-fn too_old(servers: &[(Member, Option<Known>)], since: u32) -> String {
+fn too_old(servers: &[(Member, Option<SupportedFormats>)], since: u32) -> String {
     let words = servers.iter().filter_map(|(member, known)| match known {
         Some(known) if known.newest >= since => None,
         Some(known) => Some(format!(
@@ -67,20 +67,20 @@ fn too_old(servers: &[(Member, Option<Known>)], since: u32) -> String {
 /// # Errors
 /// Names the required release.
 pub(crate) fn check_newcomer(replica: &Replica, request: &EnterRequest) -> Result<(), Failure> {
-    misfit(replica.view().format(), request).map_or(Ok(()), |why| Err(Failure::BadRequest(why)))
+    incompatibility(replica.view().format(), request).map_or(Ok(()), |why| Err(Failure::BadRequest(why)))
 }
 
 /// Why a joining server does not support this format; `None` if it does.
-fn misfit(format: u32, request: &EnterRequest) -> Option<String> {
+fn incompatibility(format: u32, request: &EnterRequest) -> Option<String> {
     let version = match request.version.as_str() {
         "" => "of an older release",
         version => version,
     };
-    let Known {
+    let SupportedFormats {
         program,
         oldest,
         newest,
-    } = Known::new(version.to_owned(), request.oldest_format, request.newest_format);
+    } = SupportedFormats::new(version.to_owned(), request.oldest_format, request.newest_format);
     let remedy = if newest < format {
         "install the release there that the other servers run"
     } else if oldest > format {
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn servers_that_are_too_old_are_named() {
         let server = |name: &str, newest| {
-            let known = Known::new("0.1.0".to_owned(), 1, newest);
+            let known = SupportedFormats::new("0.1.0".to_owned(), 1, newest);
             (Member::new(1, name, ""), (newest > 0).then_some(known))
         };
         let servers = [server("a", 3), server("b", 2), server("c", 0)];
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_is_told_which_release_it_needs() {
+    fn a_server_learns_which_release_it_needs() {
         let server = |version: &str, oldest_format, newest_format| EnterRequest {
             name: "d".to_owned(),
             version: version.to_owned(),
@@ -126,10 +126,10 @@ mod tests {
             ..EnterRequest::default()
         };
         expect!["the cluster is at format 2, and server d (skep of an older release) knows format 1 alone: install the release there that the other servers run"]
-            .assert_eq(&misfit(2, &server("", 0, 0)).unwrap());
+            .assert_eq(&incompatibility(2, &server("", 0, 0)).unwrap());
         expect!["the cluster is at format 2, and server d (skep 0.9.0) knows formats 3 to 5: upgrade the other servers first"]
-            .assert_eq(&misfit(2, &server("0.9.0", 3, 5)).unwrap());
-        assert_eq!(misfit(2, &server("0.2.0", 1, 3)), None);
-        assert_eq!(misfit(1, &server("", 0, 0)), None);
+            .assert_eq(&incompatibility(2, &server("0.9.0", 3, 5)).unwrap());
+        assert_eq!(incompatibility(2, &server("0.2.0", 1, 3)), None);
+        assert_eq!(incompatibility(1, &server("", 0, 0)), None);
     }
 }

@@ -18,7 +18,7 @@ use skep_state::State;
 use tokio_stream::{StreamExt as _, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Answer, answer, writes};
+use super::{RpcResult, answer, writes};
 use crate::{
     authorize::{Authorizer, caller, of_list, of_pod, of_stream, of_table, restricted_description},
     clock::now,
@@ -91,44 +91,47 @@ impl Cluster for ClusterService {
     type LogsStream = ReceiverStream<Result<LogChunk, Status>>;
     type ExecStream = ReceiverStream<Result<ExecOutput, Status>>;
 
-    async fn apply(&self, request: Request<ApplyRequest>) -> Answer<WriteResponse> {
+    async fn apply(&self, request: Request<ApplyRequest>) -> RpcResult<WriteResponse> {
         answer(writes::apply(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn create(&self, request: Request<CreateRequest>) -> Answer<WriteResponse> {
+    async fn create(&self, request: Request<CreateRequest>) -> RpcResult<WriteResponse> {
         answer(writes::create(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn update(&self, request: Request<UpdateRequest>) -> Answer<WriteResponse> {
+    async fn update(&self, request: Request<UpdateRequest>) -> RpcResult<WriteResponse> {
         answer(writes::update(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn patch(&self, request: Request<PatchRequest>) -> Answer<WriteResponse> {
+    async fn patch(&self, request: Request<PatchRequest>) -> RpcResult<WriteResponse> {
         answer(writes::patch(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn delete(&self, request: Request<DeleteRequest>) -> Answer<DeleteResponse> {
+    async fn delete(&self, request: Request<DeleteRequest>) -> RpcResult<DeleteResponse> {
         answer(writes::delete(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn evict(&self, request: Request<EvictRequest>) -> Answer<EvictResponse> {
+    async fn evict(&self, request: Request<EvictRequest>) -> RpcResult<EvictResponse> {
         answer(writes::evict(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn plan(&self, request: Request<PlanRequest>) -> Answer<PlanResponse> {
+    async fn plan(&self, request: Request<PlanRequest>) -> RpcResult<PlanResponse> {
         answer(write::plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn apply_plan(&self, request: Request<ApplyPlanRequest>) -> Answer<ApplyPlanResponse> {
+    async fn apply_plan(&self, request: Request<ApplyPlanRequest>) -> RpcResult<ApplyPlanResponse> {
         answer(write::apply_plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
-    async fn plan_rebalance(&self, request: Request<PlanRebalanceRequest>) -> Answer<PlanRebalanceResponse> {
+    async fn plan_rebalance(
+        &self,
+        request: Request<PlanRebalanceRequest>,
+    ) -> RpcResult<PlanRebalanceResponse> {
         self.authorize_everywhere(&request, &[Kind::Pod, Kind::Node])?;
         answer(write::plan_rebalance(&self.replica).await)
     }
 
-    async fn get(&self, request: Request<GetRequest>) -> Answer<GetResponse> {
+    async fn get(&self, request: Request<GetRequest>) -> RpcResult<GetResponse> {
         let (_, object) = self
             .find(&caller(request.extensions()), request.get_ref())
             .await?;
@@ -140,7 +143,7 @@ impl Cluster for ClusterService {
         Ok(Response::new(GetResponse { object }))
     }
 
-    async fn list(&self, request: Request<ListRequest>) -> Answer<ListResponse> {
+    async fn list(&self, request: Request<ListRequest>) -> RpcResult<ListResponse> {
         let caller = caller(request.extensions());
         let mut request = request.into_inner();
         let kind = self.pin_kind(&mut request.kind).await?;
@@ -149,7 +152,7 @@ impl Cluster for ClusterService {
         answer(read::list(&self.reader, &caller, request).await)
     }
 
-    async fn table(&self, request: Request<ListRequest>) -> Answer<TableResponse> {
+    async fn table(&self, request: Request<ListRequest>) -> RpcResult<TableResponse> {
         let caller = caller(request.extensions());
         let mut request = request.into_inner();
         let kind = self.pin_kind(&mut request.kind).await?;
@@ -158,7 +161,7 @@ impl Cluster for ClusterService {
         answer(read::table(&self.reader, &caller, request).await)
     }
 
-    async fn watch(&self, request: Request<WatchRequest>) -> Answer<Self::WatchStream> {
+    async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Self::WatchStream> {
         let caller = caller(request.extensions());
         let mut request = request.into_inner();
         let kind = self.pin_kind(&mut request.kind).await?;
@@ -169,7 +172,7 @@ impl Cluster for ClusterService {
         answer(read::watch(self.reader.clone(), &caller, request).await)
     }
 
-    async fn describe(&self, request: Request<GetRequest>) -> Answer<DescribeResponse> {
+    async fn describe(&self, request: Request<GetRequest>) -> RpcResult<DescribeResponse> {
         let caller = caller(request.extensions());
         let (state, object) = self.find(&caller, request.get_ref()).await?;
         let requests = match object.kind() {
@@ -190,7 +193,7 @@ impl Cluster for ClusterService {
         Ok(Response::new(DescribeResponse { text }))
     }
 
-    async fn logs(&self, request: Request<LogsRequest>) -> Answer<Self::LogsStream> {
+    async fn logs(&self, request: Request<LogsRequest>) -> RpcResult<Self::LogsStream> {
         let caller = caller(request.extensions());
         let request = request.into_inner();
         self.authorizer
@@ -198,7 +201,7 @@ impl Cluster for ClusterService {
         streams::logs(&self.streams, request).await.map(Response::new)
     }
 
-    async fn exec(&self, request: Request<Streaming<ExecInput>>) -> Answer<Self::ExecStream> {
+    async fn exec(&self, request: Request<Streaming<ExecInput>>) -> RpcResult<Self::ExecStream> {
         let caller = caller(request.extensions());
         let mut rest = request.into_inner();
         let first = rest.message().await?.unwrap_or_default();
@@ -215,11 +218,11 @@ impl Cluster for ClusterService {
         streams::exec(&self.streams, inputs).await.map(Response::new)
     }
 
-    async fn api_resources(&self, _: Request<ApiResourcesRequest>) -> Answer<ApiResourcesResponse> {
+    async fn api_resources(&self, _: Request<ApiResourcesRequest>) -> RpcResult<ApiResourcesResponse> {
         Ok(Response::new(read::api_resources(&self.replica.view())))
     }
 
-    async fn explain(&self, request: Request<ExplainRequest>) -> Answer<ExplainResponse> {
+    async fn explain(&self, request: Request<ExplainRequest>) -> RpcResult<ExplainResponse> {
         let request = request.into_inner();
         let text = explain::explain_in(self.replica.view().catalog(), &request.path, request.recursive);
         answer(
@@ -228,12 +231,12 @@ impl Cluster for ClusterService {
         )
     }
 
-    async fn resolve(&self, request: Request<ResolveRequest>) -> Answer<ResolveResponse> {
+    async fn resolve(&self, request: Request<ResolveRequest>) -> RpcResult<ResolveResponse> {
         self.authorize_everywhere(&request, &[Kind::Service, Kind::EndpointSlice, Kind::Pod])?;
         answer(read::resolve_name(&self.replica, &request.into_inner()))
     }
 
-    async fn can_reach(&self, request: Request<CanReachRequest>) -> Answer<CanReachResponse> {
+    async fn can_reach(&self, request: Request<CanReachRequest>) -> RpcResult<CanReachResponse> {
         self.authorize_everywhere(
             &request,
             &[Kind::Pod, Kind::Service, Kind::NetworkPolicy, Kind::EgressPolicy],
@@ -241,7 +244,7 @@ impl Cluster for ClusterService {
         answer(read::can_reach(&self.replica, &request.into_inner()))
     }
 
-    async fn info(&self, request: Request<InfoRequest>) -> Answer<InfoResponse> {
+    async fn info(&self, request: Request<InfoRequest>) -> RpcResult<InfoResponse> {
         let mut info = self.membership.info();
         if let Some(Identity::Server { .. }) = request.extensions().get() {
             // Other servers know this one's address; its socket is only reachable on its own machine.

@@ -34,7 +34,7 @@ pub(crate) struct HistoryService {
     pub history: Arc<History>,
 }
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 /// The result of a read, with the state that it was found in.
 struct Past<T> {
@@ -45,14 +45,14 @@ struct Past<T> {
 
 #[tonic::async_trait]
 impl history_server::History for HistoryService {
-    async fn get(&self, request: Request<PastGetRequest>) -> Answer<GetResponse> {
+    async fn get(&self, request: Request<PastGetRequest>) -> RpcResult<GetResponse> {
         let past = object(self, request).await?;
         Ok(Response::new(GetResponse {
             object: Some(convert::to_struct(&past.found)),
         }))
     }
 
-    async fn describe(&self, request: Request<PastGetRequest>) -> Answer<DescribeResponse> {
+    async fn describe(&self, request: Request<PastGetRequest>) -> RpcResult<DescribeResponse> {
         let caller = caller(request.extensions());
         let Past { at, state, found } = object(self, request).await?;
         let text = restricted_description(&self.replica.view(), &caller, &found).unwrap_or_else(|| {
@@ -61,12 +61,12 @@ impl history_server::History for HistoryService {
         Ok(Response::new(DescribeResponse { text }))
     }
 
-    async fn list(&self, request: Request<PastListRequest>) -> Answer<ListResponse> {
+    async fn list(&self, request: Request<PastListRequest>) -> RpcResult<ListResponse> {
         let (_, page) = page(self, request).await?.found;
         Ok(Response::new(read::list_response(page)))
     }
 
-    async fn table(&self, request: Request<PastListRequest>) -> Answer<TableResponse> {
+    async fn table(&self, request: Request<PastListRequest>) -> RpcResult<TableResponse> {
         let Past {
             at,
             state,
@@ -75,7 +75,7 @@ impl history_server::History for HistoryService {
         Ok(Response::new(read::table_response(&state, kind, page, at)))
     }
 
-    async fn changes(&self, request: Request<ChangesRequest>) -> Answer<ChangesResponse> {
+    async fn changes(&self, request: Request<ChangesRequest>) -> RpcResult<ChangesResponse> {
         let caller = caller(request.extensions());
         Ok(Response::new(changes(self, &caller, request.into_inner()).await?))
     }
@@ -120,7 +120,7 @@ pub(crate) async fn changes(
                 skep_access::allows(&present, &caller.user, &list)
             })
     };
-    let _turn = service.history.turn().await?;
+    let _guard = service.history.read_lock().await?;
     let archive = service.history.archive().await?;
     Ok(long(|| archive.changes(&query, may_list))?)
 }

@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 use crate::{
     OpenHook,
     failure::Failure,
-    members::{backup, failure, heir, leave, list, may_vote, named},
+    members::{backup, failure, leave, list, may_vote, named, transfer_target},
     membership::Membership,
 };
 
@@ -60,7 +60,7 @@ impl Members for MembersService {
     ) -> Result<Response<ListMembersResponse>, Status> {
         let to = match request.into_inner().member.as_str() {
             "" => None,
-            name => Some(heir(&self.membership, name).await?),
+            name => Some(transfer_target(&self.membership, name).await?),
         };
         self.membership
             .replica

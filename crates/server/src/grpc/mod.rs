@@ -44,8 +44,8 @@ pub(crate) use self::{
 };
 use crate::failure::Failure;
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
-fn answer<T>(result: Result<T, Failure>) -> Answer<T> {
+fn answer<T>(result: Result<T, Failure>) -> RpcResult<T> {
     result.map(Response::new).map_err(Status::from)
 }

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::Answer;
+use super::RpcResult;
 use crate::{
     authorize::check_own_node,
     failure::Failure,
@@ -43,7 +43,7 @@ impl node_server::Node for NodeService {
     async fn api_connection(
         &self,
         request: Request<Streaming<ApiChunk>>,
-    ) -> Answer<Self::ApiConnectionStream> {
+    ) -> RpcResult<Self::ApiConnectionStream> {
         grpc::connection(
             &self.tunneled,
             &self.sessions.replica.shutdown,
@@ -53,14 +53,14 @@ impl node_server::Node for NodeService {
         .map(Response::new)
     }
 
-    async fn session(&self, request: Request<Streaming<AgentMessage>>) -> Answer<Self::SessionStream> {
+    async fn session(&self, request: Request<Streaming<AgentMessage>>) -> RpcResult<Self::SessionStream> {
         let caller = request.extensions().get::<Arc<Certificate>>().cloned();
         sessions::converse(self.sessions.clone(), caller, request.into_inner())
             .await
             .map(Response::new)
     }
 
-    async fn ship_logs(&self, request: Request<ShipLogsRequest>) -> Answer<ShipLogsResponse> {
+    async fn ship_logs(&self, request: Request<ShipLogsRequest>) -> RpcResult<ShipLogsResponse> {
         let caller = request.extensions().get::<Arc<Certificate>>();
         check_own_node(
             caller.and_then(|caller| caller.identity.as_ref()),
@@ -70,7 +70,7 @@ impl node_server::Node for NodeService {
         Ok(Response::new(ShipLogsResponse {}))
     }
 
-    async fn tunnel(&self, request: Request<Streaming<TunnelUp>>) -> Answer<Self::TunnelStream> {
+    async fn tunnel(&self, request: Request<Streaming<TunnelUp>>) -> RpcResult<Self::TunnelStream> {
         let mut up = request.into_inner();
         let first = up.message().await?.and_then(|message| message.message);
         let Some(tunnel_up::Message::Accept(id)) = first else {

@@ -62,7 +62,7 @@ impl Peer for PeerService {
 
     async fn heard(&self, request: Request<HeardRequest>) -> Result<Response<HeardResponse>, Status> {
         self.caller(&request)?;
-        agents::take_in(&self.agents, request.into_inner().nodes).await?;
+        agents::receive_heartbeats(&self.agents, request.into_inner().nodes).await?;
         Ok(Response::new(HeardResponse {}))
     }
 

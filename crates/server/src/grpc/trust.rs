@@ -22,7 +22,7 @@ use crate::{
         held,
         machines::issue_node,
         revoked, servers_for_clients,
-        tokens::{self, wrong},
+        tokens::{self, bad_request},
         users,
     },
     membership::Membership,
@@ -57,7 +57,10 @@ impl Trust for TrustService {
         _: Request<ListTokensRequest>,
     ) -> Result<Response<ListTokensResponse>, Status> {
         let state = self.0.replica.read(false).await?;
-        let tokens = tokens::usable(&state).iter().map(tokens::Known::info).collect();
+        let tokens = tokens::usable(&state)
+            .iter()
+            .map(tokens::StoredToken::info)
+            .collect();
         Ok(Response::new(ListTokensResponse { tokens }))
     }
 
@@ -87,7 +90,7 @@ impl Trust for TrustService {
             &identity,
             request.lifetime_seconds,
         )
-        .map_err(wrong)?;
+        .map_err(bad_request)?;
         Ok(Response::new(RenewResponse {
             certificate_pem,
             ca_bundle_pem: authorities.trusted(now())?.to_pem(),

@@ -69,7 +69,7 @@ fn question(state: &State, request: PredictRequest) -> Result<WhatIf, Failure> {
 }
 
 async fn predict(service: &WhatIfService, question: WhatIf) -> Result<Prediction, Failure> {
-    let turn = service.predicting.clone().lock_owned().await;
+    let guard = service.predicting.clone().lock_owned().await;
     let members = service.replica.store.members().await.into_iter();
     let live = Live {
         voters: members
@@ -83,7 +83,7 @@ async fn predict(service: &WhatIfService, question: WhatIf) -> Result<Prediction
     let cancel = service.replica.shutdown.child_token();
     let _cancel_when_the_call_ends = cancel.clone().drop_guard();
     let computing = tokio::task::spawn_blocking(move || {
-        let _turn = turn;
+        let _guard = guard;
         question.predict(live, || cancel.is_cancelled())
     });
     tokio::time::timeout(COMPUTED_TIMEOUT, computing)

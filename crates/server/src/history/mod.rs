@@ -148,13 +148,14 @@ impl History {
         Ok(archive.await?)
     }
 
-    pub(crate) async fn turn(&self) -> Result<tokio::sync::MutexGuard<'_, Cached>, Failure> {
-        let turn = time::timeout(QUEUE_TIMEOUT, self.reading.lock()).await;
-        turn.map_err(|_| Failure::Unavailable("the history is busy with other queries: try again".to_owned()))
+    pub(crate) async fn read_lock(&self) -> Result<tokio::sync::MutexGuard<'_, Cached>, Failure> {
+        let read_lock = time::timeout(QUEUE_TIMEOUT, self.reading.lock()).await;
+        read_lock
+            .map_err(|_| Failure::Unavailable("the history is busy with other queries: try again".to_owned()))
     }
 
     pub(crate) async fn state_at(&self, at: Time) -> Result<State, Failure> {
-        let mut cached = self.turn().await?;
+        let mut cached = self.read_lock().await?;
         cached.take_if(|(time, _)| *time != at);
         if let Some((_, state)) = &*cached {
             return Ok(state.clone());

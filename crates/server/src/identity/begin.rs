@@ -13,7 +13,7 @@ use super::{
     record::{Record, write_private},
     trust,
 };
-use crate::{Begin, ClusterConfig, ServerError, clock::now, identity};
+use crate::{ClusterConfig, ServerError, StartMode, clock::now, identity};
 
 /// Timeout for the answer to a join request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -74,10 +74,10 @@ pub(super) fn waiting(
     config: &ClusterConfig,
 ) -> Result<Option<Record>, ServerError> {
     let fits = match &config.begin {
-        Begin::Resume => true,
+        StartMode::Resume => true,
         // The first server of a cluster is a member from the start.
-        Begin::Init => false,
-        Begin::Join { token, .. } => {
+        StartMode::Init => false,
+        StartMode::Join { token, .. } => {
             let token: Token = token.trim().parse().map_err(trust)?;
             // Credentials that cannot be decrypted are useless.
             let held = credentials.load().ok().flatten();
@@ -95,12 +95,12 @@ pub(super) fn waiting(
         );
         return Ok(None);
     }
-    let Begin::Join { servers, .. } = &config.begin else {
+    let StartMode::Join { servers, .. } = &config.begin else {
         return Ok(Some(record));
     };
     // The servers in the current configuration are asked first.
-    let mut gates = servers.clone();
-    gates.extend(
+    let mut join_addresses = servers.clone();
+    join_addresses.extend(
         record
             .servers
             .iter()
@@ -108,7 +108,7 @@ pub(super) fn waiting(
             .cloned(),
     );
     Ok(Some(Record {
-        servers: gates,
+        servers: join_addresses,
         ..record
     }))
 }
@@ -124,7 +124,7 @@ pub(super) async fn join(
 ) -> Result<Record, ServerError> {
     let token: Token = token.trim().parse().map_err(trust)?;
     let key = credentials.key_to_join().map_err(trust)?;
-    let joined = ask(wire, servers, &token, &key, newcomer).await?;
+    let joined = request_join(wire, servers, &token, &key, newcomer).await?;
     if joined.server_id == 0 {
         // An older server issues a node certificate for an agent's token.
         return Err(ServerError::Join(
@@ -187,7 +187,7 @@ pub(super) fn reseal_new_ca(directory: &Path, sealer: &Sealer) -> Result<(), Ser
 }
 
 /// Retries until a server answers: the servers of a new cluster are often started together.
-async fn ask(
+async fn request_join(
     wire: &Wire,
     servers: &[String],
     token: &Token,
@@ -195,15 +195,15 @@ async fn ask(
     newcomer: Newcomer<'_>,
 ) -> Result<Joined, ServerError> {
     let deadline = Instant::now() + ANSWER_TIMEOUT;
-    let mut told = String::new();
+    let mut last_error = String::new();
     loop {
         match skep_pki::join_as(wire, servers, token, key, newcomer).await {
             Ok(joined) => return Ok(joined),
             Err(EnrollError::Unreachable(why)) if Instant::now() < deadline => {
-                if why != told {
+                if why != last_error {
                     let seconds = deadline.saturating_duration_since(Instant::now()).as_secs();
                     tracing::warn!(why, "no server answers: retrying for {seconds} s");
-                    told = why;
+                    last_error = why;
                 }
                 tokio::time::sleep(PAUSE).await;
             }
@@ -241,7 +241,7 @@ mod tests {
         (directory, sealed, record)
     }
 
-    fn config(name: &str, begin: Begin) -> ClusterConfig {
+    fn config(name: &str, begin: StartMode) -> ClusterConfig {
         ClusterConfig {
             home: "unused".into(),
             begin,
@@ -253,8 +253,8 @@ mod tests {
         }
     }
 
-    fn join(ca: CaHash) -> Begin {
-        Begin::Join {
+    fn join(ca: CaHash) -> StartMode {
+        StartMode::Join {
             servers: vec!["c:7443".to_owned()],
             token: Token::generate(ca).to_string(),
         }
@@ -270,7 +270,7 @@ mod tests {
             kept.map(|record| record.servers)
         };
         let strings = |list: &[&str]| Some(list.iter().map(|&text| text.to_owned()).collect::<Vec<_>>());
-        assert_eq!(waiting("b", Begin::Resume), strings(&["a:7443"]));
+        assert_eq!(waiting("b", StartMode::Resume), strings(&["a:7443"]));
         assert_eq!(waiting("b", join(ca.hash())), strings(&["c:7443", "a:7443"]));
         assert_eq!(
             waiting("b", join(other.hash())),
@@ -278,6 +278,6 @@ mod tests {
             "a token of another cluster"
         );
         assert_eq!(waiting("c", join(ca.hash())), None, "another name");
-        assert_eq!(waiting("b", Begin::Init), None, "a cluster of its own");
+        assert_eq!(waiting("b", StartMode::Init), None, "a cluster of its own");
     }
 }

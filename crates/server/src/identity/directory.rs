@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_without_its_data_is_told_how_to_go_on() {
+    fn a_server_without_its_data_gets_recovery_instructions() {
         let home = tempfile::tempdir().unwrap();
         let data_dir = home.path().join("server");
         let check = || check_data(home.path(), &data_dir).map_err(|error| error.to_string());
@@ -77,7 +77,7 @@ mod tests {
         record(false).save(home.path()).unwrap();
         assert_eq!(check(), Ok(()), "not let in yet");
         record(true).save(home.path()).unwrap();
-        let told = check().unwrap_err();
+        let message = check().unwrap_err();
         for part in [
             "server 2 (b)",
             "mount",
@@ -85,7 +85,7 @@ mod tests {
             "--join",
             "member.json",
         ] {
-            assert!(told.contains(part), "{part}: {told}");
+            assert!(message.contains(part), "{part}: {message}");
         }
         fs::write(home.path().join(NEW_CA_FILE), "").unwrap();
         assert_eq!(check(), Ok(()), "the cluster was about to begin");

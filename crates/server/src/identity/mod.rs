@@ -19,7 +19,7 @@ use skep_sys::Locked;
 
 use self::record::Record;
 pub(crate) use self::{directory::check_data, names::server_names, twin::check_twin};
-use crate::{Begin, ClusterConfig, ServerError, shared_settings::SharedSettings};
+use crate::{ClusterConfig, ServerError, StartMode, shared_settings::SharedSettings};
 
 /// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
 pub(crate) const MACHINE_LIFETIME: Duration = Duration::from_hours(90 * 24);
@@ -75,7 +75,7 @@ impl ServerIdentity {
         let former_address = known.as_ref().map(|record| record.address.clone());
         let record = match (known, &config.begin) {
             (Some(record), begin) => {
-                if record.entered && *begin != Begin::Resume {
+                if record.entered && *begin != StartMode::Resume {
                     tracing::info!(
                         id = record.id,
                         name = record.name,
@@ -84,9 +84,9 @@ impl ServerIdentity {
                 }
                 record.resume(&directory, &config.name, &address)?
             }
-            (None, Begin::Resume) => return Err(nobody_yet(&directory)),
-            (None, Begin::Init) => begin::init(&directory, &sealer, &config.name, &address)?,
-            (None, Begin::Join { servers, token }) => {
+            (None, StartMode::Resume) => return Err(not_initialized(&directory)),
+            (None, StartMode::Init) => begin::init(&directory, &sealer, &config.name, &address)?,
+            (None, StartMode::Join { servers, token }) => {
                 let newcomer = Newcomer {
                     name: &config.name,
                     address: &address,
@@ -147,7 +147,7 @@ impl ServerIdentity {
     }
 
     /// The servers to ask for admission; empty once this server is a member.
-    pub(crate) fn gates(&self) -> &[String] {
+    pub(crate) fn join_addresses(&self) -> &[String] {
         if self.record.entered {
             &[]
         } else {
@@ -261,7 +261,7 @@ pub fn server_name_in(directory: &Path) -> Option<String> {
 /// # Errors
 /// If the file cannot be read or written.
 pub(crate) fn mark_entered(directory: &Path) -> Result<(), ServerError> {
-    let record = Record::load(directory)?.ok_or_else(|| nobody_yet(directory))?;
+    let record = Record::load(directory)?.ok_or_else(|| not_initialized(directory))?;
     Record {
         entered: true,
         ..record
@@ -293,7 +293,7 @@ fn advertised(advertise: &str, bound: SocketAddr) -> Result<String, ServerError>
     Ok(format!("{host}:{port}"))
 }
 
-fn nobody_yet(directory: &Path) -> ServerError {
+fn not_initialized(directory: &Path) -> ServerError {
     ServerError::Config(format!(
         "{} is no server's yet: start one with --init for a new cluster, or with --join and --token for one that is there",
         directory.display()
@@ -325,11 +325,11 @@ mod tests {
     #[test]
     fn an_address_that_others_cannot_use_is_refused() {
         let bound: SocketAddr = "0.0.0.0:7443".parse().unwrap();
-        let told = |advertise| advertised(advertise, bound).map_err(|error| error.to_string());
-        assert_eq!(told("a.example:0"), Ok("a.example:7443".to_owned()));
-        assert_eq!(told("10.0.0.1:9"), Ok("10.0.0.1:9".to_owned()));
+        let outcome = |advertise| advertised(advertise, bound).map_err(|error| error.to_string());
+        assert_eq!(outcome("a.example:0"), Ok("a.example:7443".to_owned()));
+        assert_eq!(outcome("10.0.0.1:9"), Ok("10.0.0.1:9".to_owned()));
         for wrong in ["0.0.0.0:7443", ":7443", "a.example", "a.example:x"] {
-            assert!(told(wrong).is_err(), "{wrong}");
+            assert!(outcome(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -24,7 +24,7 @@ const INSTANCE_HEADER: &str = "skep-instance";
 
 /// The result of probing an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
+enum ProbeResult {
     /// Another process with this server's identity.
     Twin,
     /// This process, or a server with another number.
@@ -48,7 +48,7 @@ pub(crate) async fn check_twin(home: &Path, sealer: &Sealer, wire: &Wire) -> Res
     };
     let tls = Tls::new(credentials).map_err(trust)?;
     let channels = Channels::new(tls, wire.clone());
-    if ask(&channels, &record.address, record.id, 0).await != Answer::Twin {
+    if probe(&channels, &record.address, record.id, 0).await != ProbeResult::Twin {
         return Ok(());
     }
     Err(ServerError::Twin {
@@ -72,10 +72,10 @@ impl ServerIdentity {
         let end = Instant::now() + SEARCH_TIME;
         while !silent.is_empty() && Instant::now() < end {
             for address in std::mem::take(&mut silent) {
-                match ask(&channels, address, *id, self.instance).await {
-                    Answer::Twin => return Member::new(*id, name, address),
-                    Answer::NoTwin => {}
-                    Answer::Silence => silent.push(address),
+                match probe(&channels, address, *id, self.instance).await {
+                    ProbeResult::Twin => return Member::new(*id, name, address),
+                    ProbeResult::NoTwin => {}
+                    ProbeResult::Silence => silent.push(address),
                 }
             }
             sleep(SEARCH_PAUSE).await;
@@ -103,15 +103,15 @@ impl ServerIdentity {
 }
 
 /// `instance` is 0 before this server listens.
-async fn ask(channels: &Channels, address: &str, id: u64, instance: u64) -> Answer {
+async fn probe(channels: &Channels, address: &str, id: u64, instance: u64) -> ProbeResult {
     let Ok(channel) = channels.calls(address) else {
-        return Answer::NoTwin;
+        return ProbeResult::NoTwin;
     };
     let mut request = Request::new(CertificateRequest { id });
     request.metadata_mut().insert(INSTANCE_HEADER, instance.into());
     match timeout(ANSWER_TIMEOUT, PeerClient::new(channel).certificate(request)).await {
-        Ok(Ok(_)) => Answer::Twin,
-        Ok(Err(status)) if status.code() == Code::NotFound => Answer::NoTwin,
-        _ => Answer::Silence,
+        Ok(Ok(_)) => ProbeResult::Twin,
+        Ok(Err(status)) if status.code() == Code::NotFound => ProbeResult::NoTwin,
+        _ => ProbeResult::Silence,
     }
 }

@@ -181,8 +181,8 @@ impl Authorities {
 
     /// How long after the expiry of its certificate a machine may still renew it.
     pub(super) fn rejoin_within(&self) -> Duration {
-        let told = self.stored.metadata.annotations.get(REJOIN_ANNOTATION);
-        let days = told.map_or(Some(lifetimes::REJOIN_DAYS), |days| days.parse().ok());
+        let annotation = self.stored.metadata.annotations.get(REJOIN_ANNOTATION);
+        let days = annotation.map_or(Some(lifetimes::REJOIN_DAYS), |days| days.parse().ok());
         // An unreadable value allows nothing.
         lifetimes::days(days.unwrap_or(0).min(100 * 365))
     }

@@ -29,7 +29,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// A node's certificate, as stored in the annotation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Held {
+struct CertificateRecord {
     /// Hash of the issuing CA.
     issuer: String,
     not_before: Time,
@@ -50,7 +50,7 @@ fn name_of_key(key: &[u8]) -> String {
     STANDARD.encode(&Sha256::digest(key)[..16])
 }
 
-impl Held {
+impl CertificateRecord {
     fn of(certificate: &Certificate, issuer: Option<CaHash>) -> Self {
         Self {
             key: name_of_key(&certificate.public_key()),
@@ -100,7 +100,7 @@ pub(crate) fn shown_by_node(
 ) -> Option<String> {
     let home = membership.identity.as_ref()?;
     let noted = state.get::<Node>(&ObjectKey::cluster(node)).and_then(noted);
-    let is_newer = |noted: &Held| {
+    let is_newer = |noted: &CertificateRecord| {
         noted.not_before >= certificate.validity.not_before && noted.serial != certificate.serial
     };
     if noted.as_ref().is_some_and(is_newer) {
@@ -108,7 +108,7 @@ pub(crate) fn shown_by_node(
     }
     let held = home
         .tls
-        .with_credentials(|own| Held::of(certificate, issuer(own, certificate)));
+        .with_credentials(|own| CertificateRecord::of(certificate, issuer(own, certificate)));
     held.map(|held| held.annotation())
 }
 
@@ -171,7 +171,7 @@ pub(super) fn is_recorded(state: &State, node: &str) -> bool {
 ///
 /// # Errors
 /// If the state cannot be read or written.
-pub(super) async fn note_given(
+pub(super) async fn record_issued(
     replica: &Replica,
     node: &str,
     certificate_pem: &str,
@@ -180,7 +180,7 @@ pub(super) async fn note_given(
     let Ok(certificate) = Certificate::from_pem(certificate_pem) else {
         return Ok(());
     };
-    let given = Held::of(&certificate, Some(authorities.active.hash()));
+    let given = CertificateRecord::of(&certificate, Some(authorities.active.hash()));
     for _ in 0..ATTEMPTS {
         let state = replica.read(false).await?;
         let Some(stored) = state.get::<Node>(&ObjectKey::cluster(node)) else {
@@ -206,7 +206,7 @@ pub(crate) fn own(membership: &Membership) -> Option<CertificateInfo> {
     let home = membership.identity.as_ref()?;
     home.tls.with_credentials(|own| {
         let certificate = own.certificate();
-        Held::of(certificate, issuer(own, certificate)).info(own.identity().to_string())
+        CertificateRecord::of(certificate, issuer(own, certificate)).info(own.identity().to_string())
     })
 }
 
@@ -241,16 +241,16 @@ async fn of_server(membership: &Membership, member: &Member) -> MachineCertifica
     let certificate = if member.id == membership.replica.store.server_id() {
         own(membership).ok_or_else(|| "this server has no certificate".to_owned())
     } else {
-        ask(membership, member).await
+        query_certificate(membership, member).await
     };
     machine(MachineKind::Server, member.name.clone(), certificate)
 }
 
-async fn ask(membership: &Membership, member: &Member) -> Result<CertificateInfo, String> {
+async fn query_certificate(membership: &Membership, member: &Member) -> Result<CertificateInfo, String> {
     let peers = membership.peers.as_ref().ok_or("this server is alone")?;
     let mut peer = PeerClient::new(peers.calls(&member.address)?);
-    let asked = peer.certificate(CertificateRequest { id: member.id });
-    match tokio::time::timeout(ANSWER_TIMEOUT, asked).await {
+    let pending = peer.certificate(CertificateRequest { id: member.id });
+    match tokio::time::timeout(ANSWER_TIMEOUT, pending).await {
         Ok(Ok(answer)) => Ok(answer.into_inner()),
         Ok(Err(status)) => Err(status.message().to_owned()),
         Err(_) => Err("it does not answer".to_owned()),
@@ -265,7 +265,7 @@ fn of_node(node: &Node) -> MachineCertificate {
     machine(MachineKind::Node, name.clone(), certificate)
 }
 
-fn noted(node: &Node) -> Option<Held> {
+fn noted(node: &Node) -> Option<CertificateRecord> {
     let noted = node.metadata.annotations.get(CERTIFICATE_ANNOTATION)?;
     serde_json::from_str(noted).ok()
 }
@@ -295,7 +295,7 @@ mod tests {
 
     #[test]
     fn what_stands_on_a_node_is_read_again_and_what_makes_no_sense_is_unknown() {
-        let held = Held {
+        let held = CertificateRecord {
             issuer: "ab".to_owned(),
             not_before: Time::from_secs(1),
             not_after: Time::from_secs(2),
@@ -304,11 +304,14 @@ mod tests {
             former_keys: Vec::new(),
         };
         let noted = node("a").annotation(CERTIFICATE_ANNOTATION, &held.annotation());
-        let told = of_node(&noted.build()).certificate.unwrap();
-        assert_eq!((told.issuer_hash.as_str(), told.not_after_millis), ("ab", 2000));
+        let reported = of_node(&noted.build()).certificate.unwrap();
+        assert_eq!(
+            (reported.issuer_hash.as_str(), reported.not_after_millis),
+            ("ab", 2000)
+        );
         for odd in [node("a"), node("a").annotation(CERTIFICATE_ANNOTATION, "soon")] {
-            let told = of_node(&odd.build());
-            assert_eq!((told.certificate, told.unknown.is_empty()), (None, false));
+            let reported = of_node(&odd.build());
+            assert_eq!((reported.certificate, reported.unknown.is_empty()), (None, false));
         }
     }
 }

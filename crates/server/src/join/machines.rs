@@ -12,13 +12,13 @@ use tonic::Status;
 use super::{
     authorities::{self, Authorities},
     denied, held, revoked, servers,
-    tokens::{self, wrong},
+    tokens::{self, bad_request},
 };
 use crate::{
     clock::now,
     failure::Failure,
     identity::{MACHINE_LIFETIME, server_names},
-    members::silent_rivals,
+    members::inactive_conflicts,
     membership::Membership,
     replica::Replica,
 };
@@ -27,7 +27,7 @@ use crate::{
 const NOBODY: u64 = 0;
 
 pub(crate) async fn join(membership: &Membership, request: JoinRequest) -> Result<JoinResponse, Status> {
-    let token: Token = request.token.parse().map_err(wrong)?;
+    let token: Token = request.token.parse().map_err(bad_request)?;
     let bearer = tokens::bearer(&request.csr_pem, &request.name)?;
     let state = membership.replica.read(false).await?;
     let role = tokens::check(&state, &token, &bearer)?.role;
@@ -47,7 +47,7 @@ pub(crate) async fn join(membership: &Membership, request: JoinRequest) -> Resul
     let names = server_names(&request.name, &request.address);
     let issued = issue(membership, &identity, &request.csr_pem, &names).await?;
     tokens::spend(&membership.replica, &token, &bearer).await?;
-    note_given(&membership.replica, &identity, &issued).await?;
+    record_issued(&membership.replica, &identity, &issued).await?;
     tracing::info!(%identity, token = token.id(), "joins");
     Ok(JoinResponse {
         certificate_pem: issued.certificate_pem,
@@ -69,7 +69,7 @@ pub(crate) async fn issue_node(
     check_own_node(&state, &name, &csr_pem)?;
     let identity = Identity::Node { name };
     let issued = issue(membership, &identity, &csr_pem, &[]).await?;
-    note_given(&membership.replica, &identity, &issued).await?;
+    record_issued(&membership.replica, &identity, &issued).await?;
     Ok(issued)
 }
 
@@ -79,7 +79,7 @@ fn check_own_node(state: &State, name: &str, csr_pem: &str) -> Result<(), Failur
     if !held::is_recorded(state, name) {
         return Ok(());
     }
-    held::check_newcomer(state, name, &key_of_csr(csr_pem).map_err(wrong)?, now())
+    held::check_newcomer(state, name, &key_of_csr(csr_pem).map_err(bad_request)?, now())
 }
 
 /// A server's token admits no agents, and vice versa.
@@ -97,7 +97,7 @@ fn check_role(role: JoinRole, wanted: WireRole) -> Result<(), Status> {
 /// Checks first whether a new server would be accepted, so that no token is used up in vain.
 async fn newcomer_server(replica: &Replica, name: &str, address: &str) -> Result<(), Failure> {
     check_name(name)?;
-    silent_rivals(replica, &Member::new(NOBODY, name, address))
+    inactive_conflicts(replica, &Member::new(NOBODY, name, address))
         .await
         .map(drop)
 }
@@ -113,7 +113,7 @@ fn check_name(name: &str) -> Result<(), Failure> {
 fn newcomer_node(state: &State, request: &JoinRequest) -> Result<Identity, Failure> {
     let name = &request.name;
     check_name(name)?;
-    let key = key_of_csr(&request.csr_pem).map_err(wrong)?;
+    let key = key_of_csr(&request.csr_pem).map_err(bad_request)?;
     held::check_newcomer(state, name, &key, now())?;
     Ok(Identity::Node { name: name.clone() })
 }
@@ -160,18 +160,22 @@ pub(crate) async fn renew(
         }
     };
     let issued = issue(membership, identity, csr_pem, &names).await?;
-    note_given(&membership.replica, identity, &issued).await?;
+    record_issued(&membership.replica, identity, &issued).await?;
     Ok(issued)
 }
 
 /// Records on the node's object, if it exists, which certificate its machine was issued; others are refused then. If that
 /// fails, the machine retries with its old certificate.
-async fn note_given(replica: &Replica, identity: &Identity, issued: &RenewResponse) -> Result<(), Failure> {
+async fn record_issued(
+    replica: &Replica,
+    identity: &Identity,
+    issued: &RenewResponse,
+) -> Result<(), Failure> {
     let Identity::Node { name } = identity else {
         return Ok(());
     };
     let authorities = Authorities::load(&replica.read(false).await?)?;
-    held::note_given(replica, name, &issued.certificate_pem, &authorities).await
+    held::record_issued(replica, name, &issued.certificate_pem, &authorities).await
 }
 
 /// The identity in an expired certificate, if the caller proves possession of its key in time.
@@ -181,7 +185,7 @@ pub(crate) async fn proven(
 ) -> Result<(Identity, Certificate), Status> {
     let state = replica.read(false).await?;
     let authorities = Authorities::load(&state)?;
-    let expired = Certificate::from_pem(&request.certificate_pem).map_err(wrong)?;
+    let expired = Certificate::from_pem(&request.certificate_pem).map_err(bad_request)?;
     let trusted = authorities.trusted(now())?;
     verify_proof(&expired, &trusted, &request.csr_pem, &request.signature)
         .map_err(|error| denied(error.to_string()))?;
@@ -209,7 +213,7 @@ async fn issue(
     let certificate_pem = authorities
         .active
         .issue(csr_pem, identity, names, validity)
-        .map_err(wrong)?;
+        .map_err(bad_request)?;
     Ok(RenewResponse {
         certificate_pem,
         ca_bundle_pem: authorities.trusted(now())?.to_pem(),

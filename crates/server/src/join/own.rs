@@ -22,7 +22,7 @@ use crate::{
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Interval between checks of the clock: it may be adjusted, and the machine may suspend.
-const LOOK_AGAIN: Duration = Duration::from_secs(20);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Gives a single server a CA if it has none, and a certificate, which is kept in memory only.
 pub(crate) async fn found_single(membership: &Membership) -> Result<(), Failure> {
@@ -45,10 +45,10 @@ pub(crate) async fn renew_credentials(membership: Arc<Membership>) {
     loop {
         revisions.borrow_and_update();
         let wait = match bring_up_to_date(&membership, &latest_state(&membership, &mut tentative), random) {
-            Ok(next) => next.since(now()).clamp(PAUSE, LOOK_AGAIN),
+            Ok(next) => next.since(now()).clamp(PAUSE, RECHECK_INTERVAL),
             Err(why) => {
                 tracing::warn!(why, "cannot renew the server certificate");
-                LOOK_AGAIN
+                RECHECK_INTERVAL
             }
         };
         let changed = async {
@@ -87,12 +87,12 @@ fn latest_state(membership: &Membership, tentative: &mut Option<State>) -> State
 fn bring_up_to_date(membership: &Membership, state: &State, random: f64) -> Result<Time, String> {
     if state.revision() == 0 {
         // Nothing has been received from the leader yet.
-        return Ok(now().plus(LOOK_AGAIN));
+        return Ok(now().plus(RECHECK_INTERVAL));
     }
     let authorities = match Authorities::load(state) {
         Ok(authorities) => authorities,
         // The CA of a new cluster is not stored yet.
-        Err(Failure::BadRequest(_)) => return Ok(now().plus(LOOK_AGAIN)),
+        Err(Failure::BadRequest(_)) => return Ok(now().plus(RECHECK_INTERVAL)),
         Err(failure) => return Err(tonic::Status::from(failure).message().to_owned()),
     };
     let bundle = authorities.trusted(now()).map_err(|failure| {

@@ -35,7 +35,7 @@ const TOKENS_MAX: usize = 256;
 
 /// A stored token.
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
+pub(crate) struct StoredToken {
     pub id: String,
     pub role: JoinRole,
     pub expires: Time,
@@ -52,7 +52,7 @@ pub(crate) async fn create(
     replica: &Replica,
     ca: CaHash,
     request: &CreateTokenRequest,
-) -> Result<(Token, Known), Failure> {
+) -> Result<(Token, StoredToken), Failure> {
     let known = fresh(&Token::generate(ca), request)?;
     let token = known.0;
     let known = known.1;
@@ -74,7 +74,7 @@ pub(crate) async fn create(
 
 /// The tokens that can still admit a machine, by id. Includes those that are used up while a machine that they admitted may
 /// retry.
-pub(crate) fn usable(state: &State) -> Vec<Known> {
+pub(crate) fn usable(state: &State) -> Vec<StoredToken> {
     let mut usable = all(state);
     usable.retain(|known| known.expires > now() && (known.uses_left != Some(0) || !known.used_by.is_empty()));
     usable
@@ -103,7 +103,7 @@ pub(crate) async fn revoke(replica: &Replica, id: &str) -> Result<(), Failure> {
 /// # Errors
 /// If the CSR cannot be parsed or its signature is wrong.
 pub(super) fn bearer(csr_pem: &str, name: &str) -> Result<String, Failure> {
-    let key = skep_pki::key_of_csr(csr_pem).map_err(wrong)?;
+    let key = skep_pki::key_of_csr(csr_pem).map_err(bad_request)?;
     Ok(bearer_of(&key, name))
 }
 
@@ -148,13 +148,13 @@ async fn forget(replica: &Replica, bearer: &str) -> Result<(), Failure> {
 }
 
 /// The token that has admitted this machine and would do so again.
-fn used_by(state: &State, bearer: &str) -> Option<Known> {
+fn used_by(state: &State, bearer: &str) -> Option<StoredToken> {
     all(state).into_iter().find(|known| known.was_used_by(bearer))
 }
 
 /// The role that the token grants to this machine. A machine that was admitted before may retry, as the answer may have
 /// been lost.
-pub(super) fn check(state: &State, token: &Token, bearer: &str) -> Result<Known, Status> {
+pub(super) fn check(state: &State, token: &Token, bearer: &str) -> Result<StoredToken, Status> {
     let known = find(state, token.id()).filter(|known| token.matches(&known.secret_hash));
     let known = known.ok_or_else(|| denied("the join token is unknown or was revoked: make another one"))?;
     if known.expires <= now() {
@@ -188,7 +188,7 @@ pub(super) async fn spend(replica: &Replica, token: &Token, bearer: &str) -> Res
     Err(Failure::Unavailable("many machines use this join token at once: try again".to_owned()).into())
 }
 
-fn fresh(token: &Token, request: &CreateTokenRequest) -> Result<(Token, Known), Failure> {
+fn fresh(token: &Token, request: &CreateTokenRequest) -> Result<(Token, StoredToken), Failure> {
     let role = match request.role() {
         WireRole::Server => JoinRole::Server,
         WireRole::Agent => JoinRole::Agent,
@@ -206,7 +206,7 @@ fn fresh(token: &Token, request: &CreateTokenRequest) -> Result<(Token, Known), 
             "lifetimeSeconds: a token may live {days} days at most"
         )));
     }
-    let mut known = Known {
+    let mut known = StoredToken {
         id: token.id().to_owned(),
         role,
         expires: now().plus(lifetime).whole_secs(),
@@ -219,7 +219,7 @@ fn fresh(token: &Token, request: &CreateTokenRequest) -> Result<(Token, Known), 
     Ok((token.clone(), known))
 }
 
-impl Known {
+impl StoredToken {
     fn from_secret(secret: &Secret) -> Option<Self> {
         let text = |name: &str| secret.text(name);
         let role = match text(ROLE)?.as_str() {
@@ -306,26 +306,26 @@ fn empty(id: &str) -> Secret {
     secret
 }
 
-fn all(state: &State) -> Vec<Known> {
+fn all(state: &State) -> Vec<StoredToken> {
     let secrets = state.list::<Secret>(Some(NAMESPACE));
     secrets
         .filter(|secret| secret.r#type == TOKEN_TYPE)
-        .filter_map(Known::from_secret)
+        .filter_map(StoredToken::from_secret)
         .collect()
 }
 
-fn find(state: &State, id: &str) -> Option<Known> {
+fn find(state: &State, id: &str) -> Option<StoredToken> {
     let secret = state.get::<Secret>(&key(id))?;
     Some(secret)
         .filter(|secret| secret.r#type == TOKEN_TYPE)
-        .and_then(Known::from_secret)
+        .and_then(StoredToken::from_secret)
 }
 
 fn key(id: &str) -> ObjectKey {
     ObjectKey::new(NAMESPACE, format!("{NAME_PREFIX}{id}"))
 }
 
-fn delete(known: &Known) -> Change {
+fn delete(known: &StoredToken) -> Change {
     Change::delete(&known.stored.clone().into(), DeleteOptions::default())
 }
 
@@ -334,6 +334,6 @@ fn write_field(secret: &mut Secret, name: &str, value: &str) {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "the shape that map_err wants")]
-pub(crate) fn wrong(error: TrustError) -> Failure {
+pub(crate) fn bad_request(error: TrustError) -> Failure {
     Failure::BadRequest(error.to_string())
 }

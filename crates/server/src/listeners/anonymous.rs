@@ -47,9 +47,9 @@ struct List {
 /// An unauthenticated connection; unregistered when dropped.
 #[derive(Debug)]
 pub(super) struct AnonymousConnection {
-    guests: AnonymousConnections,
+    connections: AnonymousConnections,
     number: u64,
-    leaves: CancellationToken,
+    evicted: CancellationToken,
 }
 
 impl AnonymousConnections {
@@ -63,25 +63,25 @@ impl AnonymousConnections {
     /// Registers a connection from this address. If there are too many, the oldest is closed.
     pub(super) fn enter(&self, address: IpAddr) -> AnonymousConnection {
         let address = network(address);
-        let leaves = CancellationToken::new();
+        let evicted = CancellationToken::new();
         let mut list = self.list();
         let of_address = list.by_address.get(&address);
         let crowd = of_address.filter(|crowd| crowd.len() >= self.limits.of_each_address);
         let oldest = crowd.and_then(BTreeSet::first).copied();
         let is_full = list.all.len() >= self.limits.in_all;
         let oldest = oldest.or_else(|| list.all.keys().next().copied().filter(|_| is_full));
-        if let Some((_, leaves)) = oldest.and_then(|number| list.remove(number)) {
-            leaves.cancel();
+        if let Some((_, evicted)) = oldest.and_then(|number| list.remove(number)) {
+            evicted.cancel();
         }
         let number = list.next;
         list.next += 1;
-        list.all.insert(number, (address, leaves.clone()));
+        list.all.insert(number, (address, evicted.clone()));
         list.by_address.entry(address).or_default().insert(number);
         drop(list);
         AnonymousConnection {
-            guests: self.clone(),
+            connections: self.clone(),
             number,
-            leaves,
+            evicted,
         }
     }
 
@@ -105,10 +105,10 @@ impl List {
 
 impl AnonymousConnection {
     /// Waits until the connection has to be closed: its time is up, or a newer one displaces it.
-    pub(super) async fn leaves(&self) {
-        let stay = tokio::time::sleep(self.guests.limits.stay);
+    pub(super) async fn evicted(&self) {
+        let stay = tokio::time::sleep(self.connections.limits.stay);
         tokio::select! {
-            () = self.leaves.cancelled() => {}
+            () = self.evicted.cancelled() => {}
             () = stay => {}
         }
     }
@@ -116,7 +116,7 @@ impl AnonymousConnection {
 
 impl Drop for AnonymousConnection {
     fn drop(&mut self) {
-        self.guests.list().remove(self.number);
+        self.connections.list().remove(self.number);
     }
 }
 
@@ -134,7 +134,7 @@ mod tests {
 
     use super::*;
 
-    fn guests() -> AnonymousConnections {
+    fn connections() -> AnonymousConnections {
         AnonymousConnections::new(Limits {
             in_all: 3,
             of_each_address: 2,
@@ -142,23 +142,23 @@ mod tests {
         })
     }
 
-    fn has_to_leave(guest: &AnonymousConnection) -> bool {
-        guest.leaves().now_or_never().is_some()
+    fn has_to_leave(unauthenticated: &AnonymousConnection) -> bool {
+        unauthenticated.evicted().now_or_never().is_some()
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_oldest_of_a_crowded_address_makes_room_for_its_next() {
-        let guests = guests();
+        let connections = connections();
         let [a, b, c] =
-            ["10.0.0.1", "10.0.0.2", "10.0.0.2"].map(|address| guests.enter(address.parse().unwrap()));
-        let _next = guests.enter("10.0.0.2".parse().unwrap());
+            ["10.0.0.1", "10.0.0.2", "10.0.0.2"].map(|address| connections.enter(address.parse().unwrap()));
+        let _next = connections.enter("10.0.0.2".parse().unwrap());
         assert_eq!([&a, &b, &c].map(has_to_leave), [false, true, false]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn where_all_is_full_the_oldest_makes_room() {
-        let guests = guests();
-        let enter = |address: &str| guests.enter(address.parse().unwrap());
+        let connections = connections();
+        let enter = |address: &str| connections.enter(address.parse().unwrap());
         let [a, b, c] = ["fd00::1", "10.0.0.2", "10.0.0.3"].map(enter);
         drop(c);
         let _d = enter("10.0.0.4");
@@ -168,14 +168,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_guest_leaves_in_time_and_nothing_of_it_is_kept() {
-        let guests = guests();
-        let guest = guests.enter("fd00::1".parse().unwrap());
+    async fn an_anonymous_connection_closes_in_time_and_nothing_of_it_is_kept() {
+        let connections = connections();
+        let unauthenticated = connections.enter("fd00::1".parse().unwrap());
         let began = tokio::time::Instant::now();
-        guest.leaves().await;
+        unauthenticated.evicted().await;
         assert_eq!(began.elapsed(), Duration::from_secs(10));
-        drop(guest);
-        assert!(guests.list().all.is_empty() && guests.list().by_address.is_empty());
+        drop(unauthenticated);
+        assert!(connections.list().all.is_empty() && connections.list().by_address.is_empty());
     }
 
     #[test]

@@ -8,8 +8,8 @@ use skep_pki::{Certificate, Identity};
 
 use crate::{
     authorize::{
-        self, Authorizer, Lost, Revalidator,
-        rules::{self, Who},
+        self, Authorizer, Invalidation, Revalidator,
+        rules::{self, Audience},
     },
     failure::Failure,
 };
@@ -81,7 +81,9 @@ impl Client {
             } => match revalidator.check(certificate) {
                 Ok(()) => Ok((caller.clone(), Proof::Certificate(certificate, revalidator))),
                 // A removed machine may ask to join again.
-                Err(Lost::Revoked(_)) if rules::who(request.uri.path()) == Who::Anybody => Ok(anonymous()),
+                Err(Invalidation::Revoked(_)) if rules::who(request.uri.path()) == Audience::Anybody => {
+                    Ok(anonymous())
+                }
                 Err(lost) => Err(Failure::Unauthenticated(lost.to_string())),
             },
             Self::Plaintext | Self::Uncertified => match authorize::bearer_token(&request.headers) {

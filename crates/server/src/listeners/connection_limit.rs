@@ -35,10 +35,10 @@ pub(super) async fn accept<F>(
     F: Future<Output = ()> + Send + 'static,
 {
     let connections = connections_max();
-    let room = Arc::new(Semaphore::new(connections));
+    let capacity = Arc::new(Semaphore::new(connections));
     let mut is_full = false;
     loop {
-        let was_full = std::mem::replace(&mut is_full, room.available_permits() == 0);
+        let was_full = std::mem::replace(&mut is_full, capacity.available_permits() == 0);
         if is_full && !was_full {
             tracing::warn!(
                 connections,
@@ -46,20 +46,20 @@ pub(super) async fn accept<F>(
             );
         }
         let next = async {
-            let place = room.clone().acquire_owned().await;
-            let place = place.expect("the semaphore is never closed");
-            listener.accept().await.map(|accepted| (accepted, place))
+            let permit = capacity.clone().acquire_owned().await;
+            let permit = permit.expect("the semaphore is never closed");
+            listener.accept().await.map(|accepted| (accepted, permit))
         };
         let next: io::Result<_> = tokio::select! {
             next = next => next,
             () = shutdown.cancelled() => return,
         };
         match next {
-            Ok(((stream, peer), place)) => {
+            Ok(((stream, peer), permit)) => {
                 let served = serve(stream, peer);
                 tokio::spawn(async move {
                     served.await;
-                    drop(place);
+                    drop(permit);
                 });
             }
             Err(error) => pause_after(&error).await,

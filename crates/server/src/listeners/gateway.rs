@@ -22,7 +22,7 @@ use super::client::{Client, Proof};
 use crate::{
     authorize::{
         impersonated, no_credentials,
-        rules::{self, Who},
+        rules::{self, Audience},
     },
     dashboard,
     failure::Failure,
@@ -199,39 +199,39 @@ impl Gateway {
         let who = self.who(destination, head.uri.path());
         if let (Proof::Certificate(_, revalidator), Some(Identity::Server { id, .. })) =
             (proof, proof.identity())
-            && who != Who::Anybody
+            && who != Audience::Anybody
         {
             revalidator.check_member(*id)?;
         }
         match (who, proof, proof.identity()) {
-            (Who::Anybody, ..) => Ok(()),
+            (Audience::Anybody, ..) => Ok(()),
             (_, Proof::None, _) => Err(self.refuse(caller, head, no_credentials())),
-            (Who::Administrators, ..) => Ok(self
+            (Audience::Administrators, ..) => Ok(self
                 .handlers
                 .authorizer
                 .authorize(caller, &Attributes::path("post", head.uri.path()))?),
-            (Who::Authenticated, ..)
-            | (Who::Nodes, Proof::Local, _)
-            | (Who::Nodes, _, Some(Identity::Node { .. }))
-            | (Who::Servers, _, Some(Identity::Server { .. })) => Ok(()),
-            (Who::Nodes | Who::Servers, ..) => {
+            (Audience::Authenticated, ..)
+            | (Audience::Nodes, Proof::Local, _)
+            | (Audience::Nodes, _, Some(Identity::Node { .. }))
+            | (Audience::Servers, _, Some(Identity::Server { .. })) => Ok(()),
+            (Audience::Nodes | Audience::Servers, ..) => {
                 let why = format!("User {:?} may not call {}", caller.user.name, head.uri.path());
                 Err(self.refuse(caller, head, Failure::Denied(why)))
             }
         }
     }
 
-    fn who(&self, destination: Destination, path: &str) -> Who {
+    fn who(&self, destination: Destination, path: &str) -> Audience {
         match (destination, path) {
             (Destination::Grpc, _) => match (rules::who(path), &self.client) {
-                (Who::Anybody, Client::Plaintext) => Who::Authenticated,
+                (Audience::Anybody, Client::Plaintext) => Audience::Authenticated,
                 (who, _) => who,
             },
             (Destination::Dashboard | Destination::Hooks, _)
             | (_, "/healthz" | "/livez" | "/readyz" | "/version" | "/version/")
             // A role may open these to recipients of tokens that have no credentials.
-            | (_, "/.well-known/openid-configuration" | "/openid/v1/jwks") => Who::Anybody,
-            _ => Who::Authenticated,
+            | (_, "/.well-known/openid-configuration" | "/openid/v1/jwks") => Audience::Anybody,
+            _ => Audience::Authenticated,
         }
     }
 

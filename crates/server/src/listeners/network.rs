@@ -143,7 +143,7 @@ impl NetworkListener {
         let greeted = tokio::select! {
             biased;
             greeted = self.handshake(stream, encryption) => greeted,
-            () = newcomer.leaves() => Err(io::ErrorKind::TimedOut.into()),
+            () = newcomer.evicted() => Err(io::ErrorKind::TimedOut.into()),
             () = self.handlers.replica.shutdown.cancelled() => return,
         };
         let Ok((stream, client)) =
@@ -172,7 +172,7 @@ impl NetworkListener {
         tokio::select! {
             biased;
             () = served => {}
-            () = self.expulsion(&gateway, newcomer, peer) => {}
+            () = self.must_close(&gateway, newcomer, peer) => {}
         }
     }
 
@@ -197,10 +197,10 @@ impl NetworkListener {
     }
 
     /// Waits until the connection has to end: its certificate is no longer accepted, or it shows no token in time.
-    async fn expulsion(&self, gateway: &Gateway, newcomer: AnonymousConnection, peer: SocketAddr) {
+    async fn must_close(&self, gateway: &Gateway, newcomer: AnonymousConnection, peer: SocketAddr) {
         if let Some((certificate, revalidator)) = accepted(&gateway.client) {
             drop(newcomer);
-            self.take_note(certificate);
+            self.confirm_join(certificate);
             let lost = revalidator.clone().lost(certificate).await;
             tracing::info!(%peer, %lost, "a connection was cut");
             return;
@@ -218,7 +218,7 @@ impl NetworkListener {
     }
 
     /// A machine that presents its certificate has received the answer to its join request.
-    fn take_note(&self, certificate: &Arc<Certificate>) {
+    fn confirm_join(&self, certificate: &Arc<Certificate>) {
         let handlers = &self.handlers;
         let is_in = match certificate.identity {
             Some(Identity::Node { .. }) => true,
@@ -253,11 +253,15 @@ fn accepted(client: &Client) -> Option<(&Arc<Certificate>, &Revalidator)> {
 }
 
 /// The connection's phase after `current`; `None` if the anonymous connection has to close before.
-async fn next_phase(gateway: &Gateway, current: Phase, guest: AnonymousConnection) -> Option<Phase> {
+async fn next_phase(
+    gateway: &Gateway,
+    current: Phase,
+    unauthenticated: AnonymousConnection,
+) -> Option<Phase> {
     let mut phase = gateway.phase.subscribe();
     tokio::select! {
         biased;
         next = phase.wait_for(|phase| *phase > current) => next.ok().map(|next| *next),
-        () = guest.leaves() => None,
+        () = unauthenticated.evicted() => None,
     }
 }

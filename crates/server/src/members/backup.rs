@@ -23,10 +23,10 @@ const CHUNK_BYTES: usize = 256 << 10;
 /// The most chunks buffered for a slow client.
 const CHUNKS_MAX: usize = 4;
 
-type Piece = Result<SnapshotChunk, Status>;
+type Chunk = Result<SnapshotChunk, Status>;
 
 /// Writes the state at the client's pace.
-pub(crate) fn stream(replica: &Arc<Replica>) -> ReceiverStream<Piece> {
+pub(crate) fn stream(replica: &Arc<Replica>) -> ReceiverStream<Chunk> {
     // On the simulation's single thread the store writes in place, and nobody reads meanwhile.
     let is_in_place = Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread;
     let (out, pieces) = mpsc::channel(if is_in_place {
@@ -38,7 +38,7 @@ pub(crate) fn stream(replica: &Arc<Replica>) -> ReceiverStream<Piece> {
     let failed = out.clone();
     tokio::spawn(async move {
         let buffer = Vec::with_capacity(CHUNK_BYTES);
-        if let Err(error) = store.export(Pieces { buffer, out }).await {
+        if let Err(error) = store.export(ChunkWriter { buffer, out }).await {
             // The client may have disconnected.
             drop(
                 failed
@@ -50,12 +50,12 @@ pub(crate) fn stream(replica: &Arc<Replica>) -> ReceiverStream<Piece> {
     ReceiverStream::new(pieces)
 }
 
-struct Pieces {
+struct ChunkWriter {
     buffer: Vec<u8>,
-    out: mpsc::Sender<Piece>,
+    out: mpsc::Sender<Chunk>,
 }
 
-impl Write for Pieces {
+impl Write for ChunkWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let taken = bytes.len().min(CHUNK_BYTES - self.buffer.len());
         self.buffer.extend_from_slice(&bytes[..taken]);

@@ -23,9 +23,9 @@ pub(crate) async fn follow_clocks(membership: &Membership, wire: &Wire) {
                 advance_to(time);
             }
         }
-        sleep(ASK_EVERY).await;
+        sleep(QUERY_INTERVAL).await;
     }
 }
 
 /// Interval between requests for the time of the other servers, while the clock is unset.
-const ASK_EVERY: Duration = Duration::from_secs(10);
+const QUERY_INTERVAL: Duration = Duration::from_secs(10);

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::{
     failure::Failure,
-    format::{self, Known},
+    format::{self, SupportedFormats},
     members::failure,
     peers::Channels,
     replica::Replica,
@@ -22,7 +22,7 @@ pub(crate) const VOTERS_MAX: usize = 5;
 /// How long a new server may take to catch up before it has to retry.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(120);
 
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest delay between two join attempts.
 const ADMISSION_RETRY_MAX: Duration = Duration::from_secs(5);
@@ -37,7 +37,7 @@ const SILENT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) async fn enter(replica: &Arc<Replica>, request: EnterRequest) -> Result<bool, Failure> {
     format::check_newcomer(replica, &request)?;
     let member = Member::new(request.id, request.name, request.address);
-    let replaced = silent_rivals(replica, &member).await?;
+    let replaced = inactive_conflicts(replica, &member).await?;
     let known = replica.store.roll_call().await.map_err(failure)?;
     let before = known.iter().find(|status| status.member.id == member.id);
     match before {
@@ -84,10 +84,10 @@ async fn replace(replica: &Replica, member: &Member) -> Result<(), Failure> {
             let message = format!("the others do not reach this server at {}", member.address);
             return Err(Failure::Unavailable(message));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     // A server that has returned meanwhile stays.
-    for old in silent_rivals(replica, member).await.unwrap_or_default() {
+    for old in inactive_conflicts(replica, member).await.unwrap_or_default() {
         tracing::info!(id = old, by = member.id, "a server is replaced");
         replica.store.remove(old).await.map_err(failure)?;
     }
@@ -107,7 +107,7 @@ async fn promote(replica: &Replica, id: u64) -> Result<(), Failure> {
             Err(MembershipError::Behind { .. } | MembershipError::InProgress)
                 if Instant::now() < deadline =>
             {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             Err(error) => return Err(failure(error)),
         }
@@ -118,27 +118,30 @@ async fn promote(replica: &Replica, id: u64) -> Result<(), Failure> {
 ///
 /// # Errors
 /// If one of them is running, or there is no leader to decide that.
-pub(crate) async fn silent_rivals(replica: &Replica, member: &Member) -> Result<Vec<u64>, Failure> {
+pub(crate) async fn inactive_conflicts(replica: &Replica, member: &Member) -> Result<Vec<u64>, Failure> {
     let deadline = Instant::now() + SILENT_TIMEOUT;
     loop {
         let known = replica.store.roll_call().await.map_err(failure)?;
-        let rivals: Vec<&MemberStatus> = rivals(member, &known).collect();
-        for rival in &rivals {
-            if replica.store.answers(&rival.member).await {
-                return Err(taken(member, &rival.member));
+        let conflicts: Vec<&MemberStatus> = conflicts(member, &known).collect();
+        for conflict in &conflicts {
+            if replica.store.answers(&conflict.member).await {
+                return Err(taken(member, &conflict.member));
             }
         }
         // The leader may reach a server that this one does not, or the server has stopped just now.
-        match rivals.iter().find(|rival| rival.leads || rival.reached.is_some()) {
-            None => return Ok(rivals.iter().map(|rival| rival.member.id).collect()),
-            Some(heard) if Instant::now() > deadline => return Err(taken(member, &heard.member)),
-            Some(_) => tokio::time::sleep(LOOK_EVERY).await,
+        match conflicts
+            .iter()
+            .find(|conflict| conflict.leads || conflict.reached.is_some())
+        {
+            None => return Ok(conflicts.iter().map(|conflict| conflict.member.id).collect()),
+            Some(active) if Instant::now() > deadline => return Err(taken(member, &active.member)),
+            Some(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }
 
 /// Other servers with the same name or address.
-fn rivals<'a>(member: &'a Member, known: &'a [MemberStatus]) -> impl Iterator<Item = &'a MemberStatus> {
+fn conflicts<'a>(member: &'a Member, known: &'a [MemberStatus]) -> impl Iterator<Item = &'a MemberStatus> {
     known.iter().filter(|status| {
         let Member { id, name, address } = &status.member;
         *id != member.id && (*name == member.name || *address == member.address)
@@ -146,16 +149,16 @@ fn rivals<'a>(member: &'a Member, known: &'a [MemberStatus]) -> impl Iterator<It
 }
 
 /// The error for a server whose name or address is taken.
-fn taken(member: &Member, living: &Member) -> Failure {
-    Failure::BadRequest(if living.name == member.name {
+fn taken(member: &Member, running: &Member) -> Failure {
+    Failure::BadRequest(if running.name == member.name {
         format!(
             "a server called {} is in the cluster already, at {}: choose another name with --name",
-            living.name, living.address
+            running.name, running.address
         )
     } else {
         format!(
             "server {} answers at {}: say with --advertise under which address this server is reached",
-            living.name, living.address
+            running.name, running.address
         )
     })
 }
@@ -170,7 +173,7 @@ pub(crate) async fn request_admission(
     member: &Member,
     learner: bool,
 ) -> Result<bool, String> {
-    let here = Known::here();
+    let here = SupportedFormats::here();
     let request = EnterRequest {
         id: member.id,
         name: member.name.clone(),
@@ -180,8 +183,8 @@ pub(crate) async fn request_admission(
         oldest_format: here.oldest,
         newest_format: here.newest,
     };
-    let mut backoff = Backoff::new(LOOK_EVERY, ADMISSION_RETRY_MAX);
-    let mut told: BTreeMap<&str, String> = BTreeMap::new();
+    let mut backoff = Backoff::new(POLL_INTERVAL, ADMISSION_RETRY_MAX);
+    let mut reported: BTreeMap<&str, String> = BTreeMap::new();
     loop {
         for server in servers {
             let mut peer = PeerClient::new(channels.calls(server)?);
@@ -193,12 +196,12 @@ pub(crate) async fn request_admission(
                     tonic::Code::InvalidArgument | tonic::Code::PermissionDenied => {
                         return Err(status.message().to_owned());
                     }
-                    _ if told
+                    _ if reported
                         .get(server.as_str())
                         .is_some_and(|why| why == status.message()) => {}
                     _ => {
                         tracing::info!(server, why = status.message(), "not admitted yet: retrying");
-                        told.insert(server, status.message().to_owned());
+                        reported.insert(server, status.message().to_owned());
                     }
                 },
             }
@@ -221,25 +224,27 @@ mod tests {
     }
 
     #[test]
-    fn a_server_comes_in_the_way_of_those_with_its_name_or_address() {
+    fn a_server_conflicts_with_those_with_its_name_or_address() {
         let known = [status(1, "a", "a:7443"), status(2, "b", "b:7443")];
-        let rivals = |id, name: &str, address: &str| -> Vec<u64> {
+        let conflicts = |id, name: &str, address: &str| -> Vec<u64> {
             let member = Member::new(id, name, address);
-            rivals(&member, &known).map(|rival| rival.member.id).collect()
+            conflicts(&member, &known)
+                .map(|conflict| conflict.member.id)
+                .collect()
         };
-        assert_eq!(rivals(4, "b", "b:7443"), [2]);
-        assert_eq!(rivals(4, "b", "new:7443"), [2]);
-        assert_eq!(rivals(4, "c", "a:7443"), [1]);
-        assert_eq!(rivals(4, "b", "a:7443"), [1, 2]);
-        assert_eq!(rivals(4, "c", "c:7443"), Vec::<u64>::new());
-        assert_eq!(rivals(2, "b", "b:7443"), Vec::<u64>::new(), "it asks again");
+        assert_eq!(conflicts(4, "b", "b:7443"), [2]);
+        assert_eq!(conflicts(4, "b", "new:7443"), [2]);
+        assert_eq!(conflicts(4, "c", "a:7443"), [1]);
+        assert_eq!(conflicts(4, "b", "a:7443"), [1, 2]);
+        assert_eq!(conflicts(4, "c", "c:7443"), Vec::<u64>::new());
+        assert_eq!(conflicts(2, "b", "b:7443"), Vec::<u64>::new(), "it asks again");
     }
 
     #[test]
-    fn a_server_whose_place_is_taken_is_told_what_to_change() {
-        let living = Member::new(2, "b", "b:7443");
-        let told = |name, address| tonic::Status::from(taken(&Member::new(4, name, address), &living));
-        assert!(told("b", "c:7443").message().contains("--name"));
-        assert!(told("c", "b:7443").message().contains("--advertise"));
+    fn a_server_that_conflicts_gets_the_remedy() {
+        let running = Member::new(2, "b", "b:7443");
+        let reported = |name, address| tonic::Status::from(taken(&Member::new(4, name, address), &running));
+        assert!(reported("b", "c:7443").message().contains("--name"));
+        assert!(reported("c", "b:7443").message().contains("--advertise"));
     }
 }

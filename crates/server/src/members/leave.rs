@@ -56,12 +56,12 @@ pub(crate) async fn remove(membership: &Arc<Membership>, member: &Member) -> Res
         .and_then(|peers| peers.calls(&member.address).ok());
     if let Some(channel) = peers {
         let mut peer = PeerClient::new(channel);
-        let told = peer.dismiss(DismissRequest {
+        let dismissed = peer.dismiss(DismissRequest {
             id: member.id,
             lineage: membership.replica.store.lineage().to_owned(),
         });
-        let told = tokio::time::timeout(DISMISS_TIMEOUT, told).await;
-        if !matches!(told, Ok(Ok(_))) {
+        let dismissed = tokio::time::timeout(DISMISS_TIMEOUT, dismissed).await;
+        if !matches!(dismissed, Ok(Ok(_))) {
             tracing::info!(server = member.name, "cannot notify the removed server");
         }
     }

@@ -14,8 +14,8 @@ use skep_store::{MemberStatus, MembershipError, Role};
 
 pub(crate) use self::{
     clock::follow_clocks,
-    enter::{VOTERS_MAX, enter, request_admission, silent_rivals},
-    search::stay_in_touch,
+    enter::{VOTERS_MAX, enter, inactive_conflicts, request_admission},
+    search::discover_peers,
 };
 use crate::{failure::Failure, format, membership::Membership, replica::Replica};
 
@@ -62,7 +62,7 @@ pub(crate) async fn named(replica: &Replica, name: &str) -> Result<MemberStatus,
 }
 
 /// The number of the server with this name or number, which is to lead.
-pub(crate) async fn heir(membership: &Membership, name: &str) -> Result<u64, Failure> {
+pub(crate) async fn transfer_target(membership: &Membership, name: &str) -> Result<u64, Failure> {
     let status = named(&membership.replica, name).await?;
     if format::info_of(membership, &status)
         .await
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn five_servers_vote_at_most_and_one_may_take_the_place_of_another() {
+    fn five_servers_vote_at_most_and_one_may_replace_another() {
         let status = |id: u64, name: &str, role| MemberStatus {
             member: Member::new(id, name, format!("{name}:7443")),
             role,

@@ -31,7 +31,7 @@ pub(crate) async fn watch_removal(membership: Arc<Membership>) {
         let id = membership.replica.store.server_id();
         loop {
             let missing = async {
-                if !home.gates().is_empty() {
+                if !home.join_addresses().is_empty() {
                     membership.replica.store.joined().await;
                 }
                 let mut members = membership.replica.store.peers();
@@ -45,7 +45,7 @@ pub(crate) async fn watch_removal(membership: Arc<Membership>) {
                 () = peers.removal_hints.raised() => {}
                 true = missing => {}
             }
-            if is_out(&membership.replica, peers, home.gates()).await {
+            if is_removal_confirmed(&membership.replica, peers, home.join_addresses()).await {
                 tracing::warn!("this server was removed from the cluster");
                 return membership.departure.depart();
             }
@@ -61,18 +61,18 @@ pub(crate) async fn watch_removal(membership: Arc<Membership>) {
 
 /// True if most of the other servers confirm this one's removal. A server without any contact to its cluster yet queries
 /// those that it is joining through.
-async fn is_out(replica: &Replica, peers: &Channels, gates: &[String]) -> bool {
+async fn is_removal_confirmed(replica: &Replica, peers: &Channels, join_addresses: &[String]) -> bool {
     let id = replica.store.server_id();
     for _ in 0..ATTEMPTS {
         let members = replica.store.peers().borrow().clone();
         let others = members.into_iter().filter(|member| member.id != id);
         let mut others: Vec<String> = others.map(|member| member.address).collect();
         if others.is_empty() {
-            others = gates.to_vec();
+            others = join_addresses.to_vec();
         }
         let answers = others
             .iter()
-            .map(|address| says_removed(peers, address, replica.store.lineage()));
+            .map(|address| confirms_removal(peers, address, replica.store.lineage()));
         let answers = futures::future::join_all(answers).await;
         if answers.into_iter().filter(|removed| *removed).count() * 2 > others.len() {
             return true;
@@ -83,13 +83,13 @@ async fn is_out(replica: &Replica, peers: &Channels, gates: &[String]) -> bool {
 }
 
 /// True if the server at this address refuses this one as removed.
-async fn says_removed(peers: &Channels, address: &str, lineage: &str) -> bool {
+async fn confirms_removal(peers: &Channels, address: &str, lineage: &str) -> bool {
     let Ok(channel) = peers.calls(address) else {
         return false;
     };
     let mut peer = PeerClient::new(channel);
-    let asked = peer.certificate(CertificateRequest::default());
-    match tokio::time::timeout(ANSWER_TIMEOUT, asked).await {
+    let pending = peer.certificate(CertificateRequest::default());
+    match tokio::time::timeout(ANSWER_TIMEOUT, pending).await {
         Ok(Err(status)) => is_refusal(&status, lineage),
         _ => false,
     }

@@ -14,7 +14,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(5);
 const SEARCH_EVERY: Duration = Duration::from_secs(2);
 
 /// Runs for ever. `hints` are addresses at which other servers may be; `listening` is this one's.
-pub(crate) async fn stay_in_touch(
+pub(crate) async fn discover_peers(
     membership: &Membership,
     wire: &Wire,
     listening: SocketAddr,

@@ -45,7 +45,7 @@ struct Document {
 
 /// The changes, or the snapshot, to send to an agent.
 #[derive(Default)]
-pub(super) struct News {
+pub(super) struct FeedUpdate {
     /// True where this is all there is.
     pub is_snapshot: bool,
     pub upserts: Vec<Struct>,
@@ -80,18 +80,18 @@ impl Feed {
         }
         names.extend(plans.iter().map(|plan| (Plan::kind(), plan.to_key())));
         for name in names {
-            self.look(state, name);
+            self.refresh(state, name);
         }
         self.revision = self.revision.max(state.revision());
-        let is_news = self.last != before;
-        if is_news {
+        let has_changed = self.last != before;
+        if has_changed {
             self.changed_at = self.revision;
         }
-        is_news
+        has_changed
     }
 
     /// The update for an agent that has received everything up to a change; a snapshot if it has received nothing.
-    pub(super) fn since(&self, told: Option<u64>, with_secrets: bool) -> News {
+    pub(super) fn since(&self, cursor: Option<u64>, with_secrets: bool) -> FeedUpdate {
         let content = |name: &Name| {
             let document = self
                 .documents
@@ -99,23 +99,23 @@ impl Feed {
                 .filter(|_| with_secrets || name.0 != Kind::Secret && name.0 != Plan::kind())?;
             document.content.clone()
         };
-        let Some(told) = told.filter(|told| *told >= self.forgotten) else {
+        let Some(cursor) = cursor.filter(|cursor| *cursor >= self.forgotten) else {
             let contents = self.documents.keys().filter_map(content);
-            return News {
+            return FeedUpdate {
                 is_snapshot: true,
                 upserts: contents.collect(),
                 removals: Vec::new(),
             };
         };
-        let mut news = News::default();
-        for (_, name) in self.changes.range(told + 1..) {
+        let mut update = FeedUpdate::default();
+        for (_, name) in self.changes.range(cursor + 1..) {
             // A withheld secret goes as a removal: the agent still has to confirm the revision.
             match content(name) {
-                Some(content) => news.upserts.push(content),
-                None => news.removals.push(removal(name)),
+                Some(content) => update.upserts.push(content),
+                None => update.removals.push(removal(name)),
             }
         }
-        news
+        update
     }
 
     fn all(&self, state: &State) -> BTreeSet<Name> {
@@ -124,7 +124,7 @@ impl Feed {
         present.chain(self.documents.keys().cloned()).collect()
     }
 
-    fn look(&mut self, state: &State, name: Name) {
+    fn refresh(&mut self, state: &State, name: Name) {
         let secrets = match name.0 {
             Kind::Ingress => self.certificates.follow(state, &name.1),
             Kind::IngressClass => self.certificates.follow_all(state),
@@ -269,25 +269,25 @@ mod tests {
     #[derive(Default)]
     struct Agent {
         has_no_ingress: bool,
-        told: Option<u64>,
+        cursor: Option<u64>,
         has: BTreeMap<String, Object>,
     }
 
     impl Agent {
         /// Applies the next update, and summarizes it in one line.
         fn listen(&mut self, feed: &Feed) -> String {
-            let news = feed.since(self.told, !self.has_no_ingress);
-            self.told = Some(feed.last());
-            let mut line = if news.is_snapshot { "all:" } else { "news:" }.to_owned();
-            if news.is_snapshot {
+            let update = feed.since(self.cursor, !self.has_no_ingress);
+            self.cursor = Some(feed.last());
+            let mut line = if update.is_snapshot { "all:" } else { "news:" }.to_owned();
+            if update.is_snapshot {
                 self.has.clear();
             }
-            for gone in news.removals {
+            for gone in update.removals {
                 let name = format!("{}/{}", gone.kind, gone.name);
                 self.has.remove(&name);
                 line += &format!(" -{name}");
             }
-            for document in news.upserts {
+            for document in update.upserts {
                 let object = convert::from_struct(document).unwrap();
                 let name = format!("{}/{}", object.kind(), object.meta().name);
                 line += &format!(" {name}");
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_are_told_what_the_network_needs_and_what_changed_of_it() {
+    fn agents_receive_what_the_network_needs_and_what_changed_of_it() {
         let mut state = state();
         let mut feed = Feed::default();
         let mut agent = Agent::default();
@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_that_missed_more_removals_than_are_remembered_is_told_everything() {
+    fn an_agent_that_missed_more_removals_than_are_remembered_receives_a_snapshot() {
         let mut state = state();
         let mut feed = Feed::default();
         let mut agent = Agent::default();
@@ -433,7 +433,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_agent_that_listens_now_and_then_has_what_one_has_that_is_told_all_at_once(
+        fn incremental_updates_add_up_to_the_snapshot(
             steps in prop::collection::vec((0..4_u8, 0..5_u8, any::<bool>(), any::<bool>()), 1..60),
         ) {
             let mut state = state();

@@ -38,7 +38,7 @@ pub(crate) struct Network {
     settings: NetworkSettings,
     feed: Mutex<Feed>,
     /// The number of the feed's last change.
-    news: watch::Sender<u64>,
+    updates: watch::Sender<u64>,
     pub progress: Progress,
     pub requests: Requests,
 }
@@ -57,7 +57,7 @@ impl Network {
                 direct_routes,
             },
             feed: Mutex::default(),
-            news: watch::Sender::default(),
+            updates: watch::Sender::default(),
             progress: Progress::default(),
             requests: Requests::default(),
         }
@@ -66,13 +66,13 @@ impl Network {
     /// Takes in a state, once for all agents.
     fn follow(&self, state: &State) {
         let mut feed = self.feed();
-        if self.news.receiver_count() == 0 {
+        if self.updates.receiver_count() == 0 {
             *feed = Feed::default();
             return;
         }
         if feed.follow(state) {
             self.progress.publish(feed.changed_at());
-            self.news.send_replace(feed.last());
+            self.updates.send_replace(feed.last());
         }
         drop(feed);
         self.progress.reach(state.revision());
@@ -121,7 +121,7 @@ pub(crate) fn serves_ingresses(hello: &Hello) -> bool {
 
 /// Subscribes an agent. A server's first subscriber waits until all objects have been encoded.
 pub(crate) fn subscribe(network: &Arc<Network>, with_secrets: bool) -> Subscription {
-    let subscription = Subscription::new(network.clone(), network.news.subscribe(), with_secrets);
+    let subscription = Subscription::new(network.clone(), network.updates.subscribe(), with_secrets);
     long(|| network.follow(&network.replica.view()));
     subscription
 }

@@ -45,7 +45,7 @@ async fn follow_one(network: &Network, member: &Member) {
             }
             continue;
         }
-        match ask(&network.membership, member, wanted).await {
+        match query_progress(&network.membership, member, wanted).await {
             Ok(revision) => {
                 known = revision;
                 follower.applied(revision);
@@ -62,12 +62,12 @@ async fn follow_one(network: &Network, member: &Member) {
     }
 }
 
-async fn ask(membership: &Membership, member: &Member, revision: u64) -> Result<u64, Status> {
+async fn query_progress(membership: &Membership, member: &Member, revision: u64) -> Result<u64, Status> {
     let unknown = || Status::unavailable("this server is alone");
     let peers = membership.peers.as_ref().ok_or_else(unknown)?;
     let channel = peers.calls(&member.address).map_err(Status::unavailable)?;
     let mut peer = PeerClient::new(channel);
-    let asked = timeout(ACK_TIMEOUT * 2, peer.network_reached(NetworkApplied { revision })).await;
+    let response = timeout(ACK_TIMEOUT * 2, peer.network_reached(NetworkApplied { revision })).await;
     let late = |_| Status::deadline_exceeded("it does not answer");
-    Ok(asked.map_err(late)??.into_inner().revision)
+    Ok(response.map_err(late)??.into_inner().revision)
 }

@@ -26,8 +26,8 @@ pub(crate) struct Progress(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    known: Mutex<Known>,
-    /// Counts what happens to `known`.
+    tracker: Mutex<Tracker>,
+    /// Counts what happens to `tracker`.
     happened: watch::Sender<u64>,
     /// The revision of the last update.
     published: watch::Sender<u64>,
@@ -35,7 +35,7 @@ struct Shared {
 }
 
 #[derive(Default)]
-struct Known {
+struct Tracker {
     next: u64,
     followers: BTreeMap<u64, NodeProgress>,
     /// The revisions of updates, and when they were published, oldest first.
@@ -47,13 +47,13 @@ struct Known {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Who {
+enum FollowerKind {
     Node,
     Server,
 }
 
 struct NodeProgress {
-    who: Who,
+    kind: FollowerKind,
     since: Instant,
     /// `None` before the first acknowledgement.
     applied: Option<u64>,
@@ -75,24 +75,24 @@ struct Floor {
 impl Progress {
     /// A node whose agent is connected to this server.
     pub(crate) fn enter_node(&self) -> Follower {
-        self.enter(Who::Node)
+        self.enter(FollowerKind::Node)
     }
 
     /// Another server.
     pub(super) fn enter_server(&self) -> Follower {
-        self.enter(Who::Server)
+        self.enter(FollowerKind::Server)
     }
 
-    fn enter(&self, who: Who) -> Follower {
-        let standing = NodeProgress {
-            who,
+    fn enter(&self, kind: FollowerKind) -> Follower {
+        let entry = NodeProgress {
+            kind,
             since: Instant::now(),
             applied: None,
         };
-        let number = self.change(|known| {
-            known.next += 1;
-            known.followers.insert(known.next, standing);
-            known.next
+        let number = self.change(|tracker| {
+            tracker.next += 1;
+            tracker.followers.insert(tracker.next, entry);
+            tracker.next
         });
         Follower {
             progress: self.clone(),
@@ -102,13 +102,13 @@ impl Progress {
 
     /// Records that this revision is being sent to agents.
     pub(super) fn publish(&self, revision: u64) {
-        self.change(|known| known.published.push_back((revision, Instant::now())));
+        self.change(|tracker| tracker.published.push_back((revision, Instant::now())));
         self.0.published.send_replace(revision);
     }
 
     /// This server has taken in a revision.
     pub(super) fn reach(&self, revision: u64) {
-        self.change(|known| known.reached = known.reached.max(revision));
+        self.change(|tracker| tracker.reached = tracker.reached.max(revision));
     }
 
     /// Follows the revision of the last update.
@@ -129,11 +129,15 @@ impl Progress {
         loop {
             happened.borrow_and_update();
             let floor = {
-                let mut known = self.known();
-                if !known.followers.values().any(|one| one.who == Who::Node) {
+                let mut tracker = self.tracker();
+                if !tracker
+                    .followers
+                    .values()
+                    .any(|one| one.kind == FollowerKind::Node)
+                {
                     return wanted;
                 }
-                known.floor(|who| who == Who::Node)
+                tracker.floor(|kind| kind == FollowerKind::Node)
             };
             if floor.revision >= wanted || begun.elapsed() >= ACK_TIMEOUT {
                 return floor.revision;
@@ -154,13 +158,13 @@ impl Progress {
         loop {
             happened.borrow_and_update();
             let (settled, until) = {
-                let mut known = self.known();
-                let floor = known.floor(|_| true);
-                (known.news_up_to(floor.revision), floor.until)
+                let mut tracker = self.tracker();
+                let floor = tracker.floor(|_| true);
+                (tracker.last_update_up_to(floor.revision), floor.until)
             };
-            self.0.settled.send_if_modified(|told| {
-                let is_more = settled > *told;
-                *told = settled.max(*told);
+            self.0.settled.send_if_modified(|current| {
+                let is_more = settled > *current;
+                *current = settled.max(*current);
                 is_more
             });
             let overdue = until.map_or_else(|| Either::Left(pending()), |at| Either::Right(sleep_until(at)));
@@ -171,23 +175,23 @@ impl Progress {
         }
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut Known) -> T) -> T {
-        let changed = change(&mut self.known());
+    fn change<T>(&self, change: impl FnOnce(&mut Tracker) -> T) -> T {
+        let changed = change(&mut self.tracker());
         self.0.happened.send_modify(|count| *count += 1);
         changed
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.known.locked()
+    fn tracker(&self) -> MutexGuard<'_, Tracker> {
+        self.0.tracker.locked()
     }
 }
 
 impl Follower {
     /// It has the rules of this revision.
     pub(crate) fn applied(&self, revision: u64) {
-        self.progress.change(|known| {
-            if let Some(standing) = known.followers.get_mut(&self.number) {
-                standing.applied = standing.applied.max(Some(revision));
+        self.progress.change(|tracker| {
+            if let Some(entry) = tracker.followers.get_mut(&self.number) {
+                entry.applied = entry.applied.max(Some(revision));
             }
         });
     }
@@ -195,12 +199,13 @@ impl Follower {
 
 impl Drop for Follower {
     fn drop(&mut self) {
-        self.progress.change(|known| known.followers.remove(&self.number));
+        self.progress
+            .change(|tracker| tracker.followers.remove(&self.number));
     }
 }
 
-impl Known {
-    fn floor(&mut self, counts: impl Fn(Who) -> bool) -> Floor {
+impl Tracker {
+    fn floor(&mut self, counts: impl Fn(FollowerKind) -> bool) -> Floor {
         let now = Instant::now();
         while let Some((revision, at)) = self.published.front().copied()
             && at + ACK_TIMEOUT <= now
@@ -212,9 +217,9 @@ impl Known {
             revision: self.reached,
             until: None,
         };
-        for standing in self.followers.values().filter(|standing| counts(standing.who)) {
-            let (revision, until) = match standing.applied {
-                None => (0, standing.since + ACK_TIMEOUT),
+        for entry in self.followers.values().filter(|entry| counts(entry.kind)) {
+            let (revision, until) = match entry.applied {
+                None => (0, entry.since + ACK_TIMEOUT),
                 Some(applied) if applied < self.overdue => continue,
                 Some(applied) => {
                     let next = self
@@ -235,10 +240,10 @@ impl Known {
     }
 
     /// The revision of the last update up to this revision.
-    fn news_up_to(&self, revision: u64) -> u64 {
+    fn last_update_up_to(&self, revision: u64) -> u64 {
         let published = self.published.iter().rev().map(|(published, _)| *published);
-        let mut known = published.chain([self.overdue]);
-        known.find(|published| *published <= revision).unwrap_or(0)
+        let mut tracker = published.chain([self.overdue]);
+        tracker.find(|published| *published <= revision).unwrap_or(0)
     }
 }
 
@@ -262,7 +267,7 @@ mod tests {
         progress
     }
 
-    fn news(progress: &Progress, revision: u64) {
+    fn publish_update(progress: &Progress, revision: u64) {
         progress.publish(revision);
         progress.reach(revision);
     }
@@ -272,13 +277,13 @@ mod tests {
         let progress = running();
         let a = progress.enter_node();
         let b = progress.enter_node();
-        news(&progress, 10);
+        publish_update(&progress, 10);
         a.applied(10);
         assert_eq!(settled(&progress).await, 0);
         b.applied(10);
         assert_eq!(settled(&progress).await, 10);
-        news(&progress, 12);
-        news(&progress, 15);
+        publish_update(&progress, 12);
+        publish_update(&progress, 15);
         a.applied(15);
         b.applied(12);
         assert_eq!(settled(&progress).await, 12);
@@ -295,38 +300,38 @@ mod tests {
         let progress = running();
         let a = progress.enter_node();
         let b = progress.enter_node();
-        news(&progress, 10);
+        publish_update(&progress, 10);
         a.applied(10);
         b.applied(10);
-        news(&progress, 20);
+        publish_update(&progress, 20);
         a.applied(20);
         advance(ACK_TIMEOUT - Duration::from_millis(10)).await;
         assert_eq!(settled(&progress).await, 10);
         advance(Duration::from_millis(20)).await;
         assert_eq!(settled(&progress).await, 20);
-        news(&progress, 30);
+        publish_update(&progress, 30);
         a.applied(30);
         assert_eq!(settled(&progress).await, 30, "it has not answered yet");
         b.applied(30);
-        news(&progress, 40);
+        publish_update(&progress, 40);
         a.applied(40);
         assert_eq!(settled(&progress).await, 30);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn another_server_is_told_once_the_nodes_here_have_a_revision() {
+    async fn another_server_is_notified_once_the_nodes_here_have_a_revision() {
         let progress = running();
         assert_eq!(progress.reached_here(7).await, 7, "there are none");
         let node = progress.enter_node();
         let _server = progress.enter_server();
-        news(&progress, 10);
+        publish_update(&progress, 10);
         node.applied(10);
-        let asking = progress.clone();
-        let asked = tokio::spawn(async move { asking.reached_here(11).await });
+        let waiting = progress.clone();
+        let waiter = tokio::spawn(async move { waiting.reached_here(11).await });
         assert_eq!(settled(&progress).await, 0, "the other server has not answered");
-        assert!(!asked.is_finished());
+        assert!(!waiter.is_finished());
         progress.reach(12);
-        assert_eq!(asked.await.unwrap(), 12, "nothing of it concerns the network");
+        assert_eq!(waiter.await.unwrap(), 12, "nothing of it concerns the network");
         let begun = Instant::now();
         assert_eq!(progress.reached_here(99).await, 12);
         assert_eq!(begun.elapsed(), ACK_TIMEOUT);

@@ -97,7 +97,7 @@ pub(crate) fn service_ranges(config: &NetworkConfig, pods: Cidr) -> Result<Servi
                 format!("pod CIDR: {pods} leaves no addresses for Services: say which with --service-cidr");
             return Err(ServerError::Config(message));
         }
-        (Some(asked), free) => asked_block(asked, pods, free)?,
+        (Some(requested), free) => requested_block(requested, pods, free)?,
     };
     let node_ports = config.node_ports.clone();
     if node_ports.is_empty() || *node_ports.start() == 0 {
@@ -115,18 +115,18 @@ fn free_block(pods: Cidr) -> Option<Cidr> {
     blocks.into_iter().find(|block| !block.overlaps(pods))
 }
 
-fn asked_block(asked: &str, pods: Cidr, free: Option<Cidr>) -> Result<Cidr, ServerError> {
+fn requested_block(requested: &str, pods: Cidr, free: Option<Cidr>) -> Result<Cidr, ServerError> {
     let refused = |why: String| ServerError::Config(format!("service CIDR: {why}"));
-    let block = Cidr::parse_ipv4(asked).map_err(|error| refused(format!("{error}")))?;
+    let block = Cidr::parse_ipv4(requested).map_err(|error| refused(format!("{error}")))?;
     if block.blocks(PREFIX_MAX) == 0 {
         return Err(refused(format!(
-            "`{asked}` is too small: each Service takes an address of it; write a /{PREFIX_MAX} or larger"
+            "`{requested}` is too small: each Service takes an address of it; write a /{PREFIX_MAX} or larger"
         )));
     }
     if block.overlaps(pods) {
         let free = free.map_or_else(String::new, |free| format!(", such as {free}"));
         return Err(refused(format!(
-            "`{asked}` overlaps the pods' addresses, {pods}: choose another block{free}"
+            "`{requested}` overlaps the pods' addresses, {pods}: choose another block{free}"
         )));
     }
     Ok(block)
@@ -136,7 +136,7 @@ fn asked_block(asked: &str, pods: Cidr, free: Option<Cidr>) -> Result<Cidr, Serv
 mod tests {
     use super::*;
 
-    fn told(service_cidr: Option<&str>, pods: &str) -> String {
+    fn outcome(service_cidr: Option<&str>, pods: &str) -> String {
         let config = NetworkConfig {
             service_cidr: service_cidr.map(str::to_owned),
             ..NetworkConfig::default()
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn networks_of_the_machine_are_left_alone_and_free_addresses_are_proposed() {
         let config = ServerConfig::new("");
-        let told = |networks: &[&str]| {
+        let outcome = |networks: &[&str]| {
             let network = |block: &&str| MachineNetwork {
                 interface: "eth0".to_owned(),
                 block: block.parse().unwrap(),
@@ -158,14 +158,14 @@ mod tests {
             let networks: Vec<_> = networks.iter().map(network).collect();
             check_ranges(&config, &networks).map_or_else(|error| error.to_string(), |()| "fine".to_owned())
         };
-        assert_eq!(told(&["192.0.2.0/24", "172.17.0.0/16"]), "fine");
+        assert_eq!(outcome(&["192.0.2.0/24", "172.17.0.0/16"]), "fine");
         assert_eq!(
-            told(&["10.244.7.0/24", "10.200.0.0/24"]),
+            outcome(&["10.244.7.0/24", "10.200.0.0/24"]),
             "pods would get addresses of 10.244.0.0/16, but this machine has a network 10.244.7.0/24 at eth0: choose others, such \
              as --pod-cidr 10.42.0.0/16"
         );
         assert_eq!(
-            told(&["10.100.0.0/16"]),
+            outcome(&["10.100.0.0/16"]),
             "Services would get addresses of 10.96.0.0/12, but this machine has a network 10.100.0.0/16 at eth0: choose others, \
              such as --service-cidr 10.112.0.0/12"
         );
@@ -173,14 +173,14 @@ mod tests {
 
     #[test]
     fn pods_and_services_never_share_addresses() {
-        assert_eq!(told(None, "10.244.0.0/16"), "10.96.0.0/12");
-        assert_eq!(told(None, "10.100.0.0/16"), "10.112.0.0/12");
-        assert_eq!(told(Some("10.32.0.0/16"), "10.244.0.0/16"), "10.32.0.0/16");
+        assert_eq!(outcome(None, "10.244.0.0/16"), "10.96.0.0/12");
+        assert_eq!(outcome(None, "10.100.0.0/16"), "10.112.0.0/12");
+        assert_eq!(outcome(Some("10.32.0.0/16"), "10.244.0.0/16"), "10.32.0.0/16");
         assert_eq!(
-            told(Some("10.244.8.0/24"), "10.244.0.0/16"),
+            outcome(Some("10.244.8.0/24"), "10.244.0.0/16"),
             "service CIDR: `10.244.8.0/24` overlaps the pods' addresses, 10.244.0.0/16: choose another block, such as 10.96.0.0/12"
         );
-        assert!(told(Some("10.32.0.0/28"), "10.244.0.0/16").contains("too small"));
-        assert!(told(Some("ten"), "10.244.0.0/16").contains("service CIDR: `ten` is not a block"));
+        assert!(outcome(Some("10.32.0.0/28"), "10.244.0.0/16").contains("too small"));
+        assert!(outcome(Some("ten"), "10.244.0.0/16").contains("service CIDR: `ten` is not a block"));
     }
 }

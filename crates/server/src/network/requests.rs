@@ -108,7 +108,7 @@ pub(crate) async fn requests_for(network: &Network, ingress: &ObjectKey) -> Vec<
     let others = members
         .iter()
         .filter(|member| member.id != network.replica.store.server_id());
-    let answers = join_all(others.map(|member| ask(&network.membership, member, ingress))).await;
+    let answers = join_all(others.map(|member| query_traffic(&network.membership, member, ingress))).await;
     let mut sums = BTreeMap::new();
     let own = network.requests.of(ingress);
     for route in answers
@@ -122,7 +122,11 @@ pub(crate) async fn requests_for(network: &Network, ingress: &ObjectKey) -> Vec<
     sums.into_values().collect()
 }
 
-async fn ask(membership: &Membership, member: &Member, ingress: &ObjectKey) -> Option<IngressTraffic> {
+async fn query_traffic(
+    membership: &Membership,
+    member: &Member,
+    ingress: &ObjectKey,
+) -> Option<IngressTraffic> {
     let channel = membership.peers.as_ref()?.calls(&member.address).ok()?;
     let request = ObjectRef {
         kind: "Ingress".to_owned(),

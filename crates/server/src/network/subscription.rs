@@ -6,7 +6,7 @@ use prost::Message as _;
 use skep_proto::{NetworkFacts, NetworkSettled, server_message::Message};
 use tokio::sync::watch;
 
-use super::feed::News;
+use super::feed::FeedUpdate;
 use crate::network::Network;
 
 /// The documents in one message: other messages go in between.
@@ -15,31 +15,31 @@ const PART_BYTES_MAX: usize = 256 * 1024;
 /// An agent's position in the feed, and the messages that are still to be sent.
 pub(crate) struct Subscription {
     network: Arc<Network>,
-    news: watch::Receiver<u64>,
+    updates: watch::Receiver<u64>,
     settled: watch::Receiver<u64>,
     /// True for a node that serves Ingresses.
     with_secrets: bool,
-    told: Option<u64>,
+    cursor: Option<u64>,
     parts: VecDeque<NetworkFacts>,
 }
 
 impl Subscription {
-    pub(super) fn new(network: Arc<Network>, news: watch::Receiver<u64>, with_secrets: bool) -> Self {
+    pub(super) fn new(network: Arc<Network>, updates: watch::Receiver<u64>, with_secrets: bool) -> Self {
         let mut settled = network.progress.settled();
         settled.mark_changed();
         Self {
             network,
-            news,
+            updates,
             settled,
             with_secrets,
-            told: None,
+            cursor: None,
             parts: VecDeque::new(),
         }
     }
 
     /// All there is, in parts.
     pub(crate) fn snapshot(&mut self) -> VecDeque<NetworkFacts> {
-        self.look();
+        self.refresh();
         std::mem::take(&mut self.parts)
     }
 
@@ -51,7 +51,7 @@ impl Subscription {
             }
             tokio::select! {
                 biased;
-                Ok(()) = self.news.changed() => self.look(),
+                Ok(()) = self.updates.changed() => self.refresh(),
                 Ok(()) = self.settled.changed() => {
                     let revision = *self.settled.borrow_and_update();
                     return Message::NetworkSettled(NetworkSettled { revision });
@@ -60,18 +60,18 @@ impl Subscription {
         }
     }
 
-    fn look(&mut self) {
-        self.news.mark_unchanged();
-        let (news, last, revision) = {
+    fn refresh(&mut self) {
+        self.updates.mark_unchanged();
+        let (updates, last, revision) = {
             let feed = self.network.feed();
             (
-                feed.since(self.told, self.with_secrets),
+                feed.since(self.cursor, self.with_secrets),
                 feed.last(),
                 feed.changed_at(),
             )
         };
-        self.told = Some(last);
-        self.parts = parts(news, revision);
+        self.cursor = Some(last);
+        self.parts = parts(updates, revision);
         if let Some(first) = self.parts.front_mut().filter(|first| first.snapshot) {
             first.settings = Some(self.network.settings.clone());
         }
@@ -79,9 +79,9 @@ impl Subscription {
 }
 
 /// Splits an update into messages; none if it is empty.
-fn parts(news: News, revision: u64) -> VecDeque<NetworkFacts> {
-    let is_empty = news.upserts.is_empty() && news.removals.is_empty();
-    if is_empty && !news.is_snapshot {
+fn parts(updates: FeedUpdate, revision: u64) -> VecDeque<NetworkFacts> {
+    let is_empty = updates.upserts.is_empty() && updates.removals.is_empty();
+    if is_empty && !updates.is_snapshot {
         return VecDeque::new();
     }
     let part = || NetworkFacts {
@@ -91,12 +91,12 @@ fn parts(news: News, revision: u64) -> VecDeque<NetworkFacts> {
     };
     let mut parts = VecDeque::new();
     let mut last = NetworkFacts {
-        snapshot: news.is_snapshot,
-        removals: news.removals,
+        snapshot: updates.is_snapshot,
+        removals: updates.removals,
         ..part()
     };
     let mut bytes = 0;
-    for document in news.upserts {
+    for document in updates.upserts {
         let size = document.encoded_len();
         if bytes > 0 && bytes + size > PART_BYTES_MAX {
             parts.push_back(std::mem::replace(&mut last, part()));
@@ -118,23 +118,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn much_news_comes_in_parts() {
+    fn a_large_update_comes_in_parts() {
         let document = Struct::of(&json!({ "text": "x".repeat(PART_BYTES_MAX / 3) })).unwrap();
-        let news = |count: usize, is_snapshot| News {
+        let updates = |count: usize, is_snapshot| FeedUpdate {
             is_snapshot,
             upserts: vec![document.clone(); count],
-            ..News::default()
+            ..FeedUpdate::default()
         };
-        let told = |news| {
-            let parts = parts(news, 7).into_iter();
-            let told = |part: NetworkFacts| (part.snapshot, part.upserts.len(), part.more, part.revision);
-            parts.map(told).collect::<Vec<_>>()
+        let summary = |updates| {
+            let parts = parts(updates, 7).into_iter();
+            let summary = |part: NetworkFacts| (part.snapshot, part.upserts.len(), part.more, part.revision);
+            parts.map(summary).collect::<Vec<_>>()
         };
         assert_eq!(
-            told(news(5, true)),
+            summary(updates(5, true)),
             [(true, 2, true, 7), (false, 2, true, 7), (false, 1, false, 7)]
         );
-        assert_eq!(told(news(0, true)), [(true, 0, false, 7)]);
-        assert_eq!(told(news(0, false)), []);
+        assert_eq!(summary(updates(0, true)), [(true, 0, false, 7)]);
+        assert_eq!(summary(updates(0, false)), []);
     }
 }

@@ -9,7 +9,7 @@ use skep_state::State;
 use skep_store::Member;
 use tokio::{task::spawn_blocking, time::timeout};
 
-use super::Kept;
+use super::SnapshotSummary;
 use crate::{Opener, ServerError, join::CA_SECRET};
 
 /// Timeout for a server's answer.
@@ -21,7 +21,10 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 ///
 /// # Errors
 /// If the file cannot be decrypted or is damaged.
-pub async fn survey(file: &Path, opener: &Opener) -> Result<(Kept, Vec<(String, String)>), ServerError> {
+pub async fn survey(
+    file: &Path,
+    opener: &Opener,
+) -> Result<(SnapshotSummary, Vec<(String, String)>), ServerError> {
     let file = file.to_owned();
     let vault = opener.vault();
     let loaded = spawn_blocking(move || skep_store::load(&file, vault)).await;
@@ -29,15 +32,15 @@ pub async fn survey(file: &Path, opener: &Opener) -> Result<(Kept, Vec<(String, 
     let Some(ca) = ca_in(&state) else {
         return Ok((summary.into(), Vec::new()));
     };
-    let asked = summary.members.clone().into_iter().map(|member| async move {
-        let lives = lives(&member, ca).await;
-        lives.then_some((member.name, member.address))
+    let probes = summary.members.clone().into_iter().map(|member| async move {
+        let is_running = is_running(&member, ca).await;
+        is_running.then_some((member.name, member.address))
     });
-    let living = join_all(asked).await.into_iter().flatten().collect();
+    let living = join_all(probes).await.into_iter().flatten().collect();
     Ok((summary.into(), living))
 }
 
-async fn lives(member: &Member, ca: CaHash) -> bool {
+async fn is_running(member: &Member, ca: CaHash) -> bool {
     let connector = Connector::new(pinned_client_config(ca));
     let answers = timeout(ANSWER_TIMEOUT, connector.connect(&member.address)).await;
     !member.address.is_empty() && matches!(answers, Ok(Ok(_)))

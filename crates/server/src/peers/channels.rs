@@ -30,12 +30,12 @@ pub(crate) struct Channels {
     pub removal_hints: RemovalHints,
     tls: Tls,
     wire: Wire,
-    by_address: Mutex<HashMap<String, Lines>>,
+    by_address: Mutex<HashMap<String, PeerChannels>>,
 }
 
 /// Raft has a connection of its own, so that logs and commands of pods do not delay it.
 #[derive(Clone)]
-struct Lines {
+struct PeerChannels {
     consensus: Channel,
     calls: Channel,
 }
@@ -67,7 +67,7 @@ impl Channels {
         self.lines(address).map(|lines| lines.calls)
     }
 
-    fn lines(&self, address: &str) -> Result<Lines, String> {
+    fn lines(&self, address: &str) -> Result<PeerChannels, String> {
         let mut by_address = self.by_address.locked();
         if let Some(lines) = by_address.get(address) {
             return Ok(lines.clone());
@@ -75,7 +75,7 @@ impl Channels {
         if by_address.len() >= SERVERS_MAX {
             by_address.clear();
         }
-        let lines = Lines {
+        let lines = PeerChannels {
             consensus: self.channel(address)?,
             calls: self.channel(address)?,
         };

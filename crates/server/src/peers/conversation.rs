@@ -26,24 +26,24 @@ const CALLS_MAX: usize = 256;
 /// A stream accepts new calls for this long; its successor verifies the certificates again.
 const RENEWED_AFTER: Duration = Duration::from_secs(10 * 60);
 
-type Answer = Result<Vec<u8>, TransportError>;
+type CallResult = Result<Vec<u8>, TransportError>;
 
 /// A stream of calls to another server. Opened on creation; it ends when it breaks or all clones are dropped.
 #[derive(Clone)]
 pub(super) struct Conversation {
     calls: mpsc::Sender<PeerMessage>,
-    waiting: Arc<Waiting>,
+    waiting: Arc<PendingCalls>,
     began: Instant,
 }
 
 /// The calls that wait for an answer.
 #[derive(Default)]
-struct Waiting(Mutex<Open>);
+struct PendingCalls(Mutex<Open>);
 
 #[derive(Default)]
 struct Open {
     next: u64,
-    answers: HashMap<u64, oneshot::Sender<Answer>>,
+    answers: HashMap<u64, oneshot::Sender<CallResult>>,
     /// Why the stream has ended.
     over: Option<TransportError>,
 }
@@ -52,7 +52,7 @@ impl Conversation {
     /// Opens a stream on this connection.
     pub(super) fn begin(channel: Channel, removal_hints: RemovalHints) -> Self {
         let (calls, outgoing) = mpsc::channel(CALLS_MAX);
-        let waiting = Arc::new(Waiting::default());
+        let waiting = Arc::new(PendingCalls::default());
         tokio::spawn(converse(channel, removal_hints, outgoing, waiting.clone()));
         Self {
             calls,
@@ -62,15 +62,15 @@ impl Conversation {
     }
 
     /// True if the stream accepts another call.
-    pub(super) fn goes_on(&self) -> bool {
+    pub(super) fn accepts_calls(&self) -> bool {
         !self.calls.is_closed() && self.began.elapsed() < RENEWED_AFTER
     }
 
     /// Sends a message and waits for its answer.
-    pub(super) async fn call(self, mut message: PeerMessage) -> Answer {
+    pub(super) async fn call(self, mut message: PeerMessage) -> CallResult {
         let (answer, answered) = oneshot::channel();
         message.call = self.waiting.add(answer)?;
-        let _listed = Listed(&self.waiting, message.call);
+        let _listed = CallGuard(&self.waiting, message.call);
         // If the stream has ended, the waiting call gets an error.
         self.calls.send(message).await.ok();
         answered
@@ -84,7 +84,7 @@ async fn converse(
     channel: Channel,
     removal_hints: RemovalHints,
     outgoing: mpsc::Receiver<PeerMessage>,
-    waiting: Arc<Waiting>,
+    waiting: Arc<PendingCalls>,
 ) {
     let mut client = raft_rpc::client(channel);
     let failed = |status: &Status| {
@@ -109,8 +109,8 @@ async fn converse(
     waiting.end(&over);
 }
 
-impl Waiting {
-    fn add(&self, answer: oneshot::Sender<Answer>) -> Result<u64, TransportError> {
+impl PendingCalls {
+    fn add(&self, answer: oneshot::Sender<CallResult>) -> Result<u64, TransportError> {
         let mut open = self.lock();
         if let Some(over) = &open.over {
             return Err(over.clone());
@@ -143,9 +143,9 @@ impl Waiting {
 }
 
 /// Unregisters a call when dropped, answered or not.
-struct Listed<'a>(&'a Waiting, u64);
+struct CallGuard<'a>(&'a PendingCalls, u64);
 
-impl Drop for Listed<'_> {
+impl Drop for CallGuard<'_> {
     fn drop(&mut self) {
         self.0.lock().answers.remove(&self.1);
     }
@@ -165,7 +165,7 @@ mod tests {
 
     #[tokio::test]
     async fn answers_find_their_calls_in_any_order() {
-        let waiting = Waiting::default();
+        let waiting = PendingCalls::default();
         let [(first, one), (second, two)] = [(); 2].map(|()| oneshot::channel());
         let numbers = [first, second].map(|sender| waiting.add(sender).unwrap());
         waiting.answer(answer(numbers[1]));
@@ -179,7 +179,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_was_sent_is_lost_with_the_stream_and_what_was_not_is_known_not_to_be() {
-        let waiting = Waiting::default();
+        let waiting = PendingCalls::default();
         let (sender, receiver) = oneshot::channel();
         waiting.add(sender).unwrap();
         let why = TransportError::Lost("cut".to_owned());
@@ -191,9 +191,9 @@ mod tests {
 
     #[test]
     fn a_call_that_nobody_waits_for_is_forgotten() {
-        let waiting = Waiting::default();
+        let waiting = PendingCalls::default();
         let number = waiting.add(oneshot::channel().0).unwrap();
-        drop(Listed(&waiting, number));
+        drop(CallGuard(&waiting, number));
         assert!(waiting.lock().answers.is_empty());
     }
 }

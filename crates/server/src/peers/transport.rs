@@ -46,7 +46,7 @@ impl PeerTransport {
     fn conversation(&self, to: &Member, lane: Lane) -> Result<Conversation, TransportError> {
         let mut all = self.conversations.locked();
         let with = (to.id, to.address.clone(), lane);
-        if let Some(conversation) = all.get(&with).filter(|present| present.goes_on()) {
+        if let Some(conversation) = all.get(&with).filter(|present| present.accepts_calls()) {
             return Ok(conversation.clone());
         }
         if all.len() >= CONVERSATIONS_MAX {
@@ -89,14 +89,14 @@ impl Transport for PeerTransport {
             payload: request.into(),
             call: 0,
         };
-        let asked = if lane == Lane::Log || message.payload.len() <= TALK_BYTES_MAX {
+        let pending = if lane == Lane::Log || message.payload.len() <= TALK_BYTES_MAX {
             let conversation = self.conversation(to, lane);
             Either::Left(async move { conversation?.call(message).await })
         } else {
             Either::Right(Self::alone(self.channels.consensus(&to.address), message))
         };
         Box::pin(async move {
-            let answer = tokio::time::timeout(limit, asked).await;
+            let answer = tokio::time::timeout(limit, pending).await;
             answer.map_err(|_| TransportError::TimedOut)?.map(Bytes::from)
         })
     }

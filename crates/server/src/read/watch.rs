@@ -17,14 +17,14 @@ use crate::{clock::now, failure::Failure, outbound::conversion, read::Reader, st
 /// The most events buffered for a slow client.
 const WAITING_MAX: usize = 32;
 
-type Sent = Result<WatchEvent, Status>;
+type WatchResult = Result<WatchEvent, Status>;
 
 /// Streams changes of one kind from a revision on.
 pub(crate) async fn watch(
     reader: Arc<Reader>,
     caller: &Caller,
     request: WatchRequest,
-) -> Result<ReceiverStream<Sent>, Failure> {
+) -> Result<ReceiverStream<WatchResult>, Failure> {
     let state = reader.replica.read(false).await?;
     let filter = Filter::parse(
         &state,
@@ -78,7 +78,7 @@ async fn forward(
     streams: &Arc<Streams>,
     version: &str,
     mut encoder: Encoder,
-    out: &mpsc::Sender<Sent>,
+    out: &mpsc::Sender<WatchResult>,
 ) -> Option<()> {
     loop {
         let next = async {

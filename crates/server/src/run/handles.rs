@@ -6,7 +6,7 @@ use skep_store::Vault;
 
 use crate::{
     ServerConfig, ServerError,
-    agents::{Agents, Heard, Leases, Registry, ReportQueue, Reports},
+    agents::{Agents, Leases, PendingHeartbeats, Registry, ReportQueue, Reports},
     alerts::{Alerts, Queues},
     authorize::Authorizer,
     dashboard::{Dashboard, Links},
@@ -67,7 +67,7 @@ impl Handles {
             membership: membership.clone(),
             sessions: Registry::default(),
             leases: Leases::default(),
-            heard: Heard::default(),
+            heartbeats: PendingHeartbeats::default(),
         });
         let streams = Arc::new(Streams {
             replica: replica.clone(),

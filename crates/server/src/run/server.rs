@@ -20,7 +20,7 @@ use crate::{
     identity::ServerIdentity,
     join,
     listeners::{self, Listeners},
-    members::{follow_clocks, request_admission, stay_in_touch, watch_removal},
+    members::{discover_peers, follow_clocks, request_admission, watch_removal},
     membership::Membership,
     metrics,
     network::feed_network,
@@ -85,7 +85,7 @@ impl Server<'_> {
                 biased;
                 () = shutdown.cancelled() => break Ok(()),
                 () = membership.departure.departed() => break Err(ServerError::Left),
-                living = &mut twin => break Err(self.twin_of(living)),
+                original = &mut twin => break Err(self.twin_of(original)),
                 why = replica.store.failed() => break Err(ServerError::Store(why)),
                 Some(part) = parts.join_next() => break Err(unexpected(part)),
                 settled = &mut settling, if ready.is_some() => {
@@ -135,24 +135,24 @@ impl Server<'_> {
         let Some(home) = self.home else {
             return displaced.await;
         };
-        let living = tokio::select! {
+        let original = tokio::select! {
             biased;
-            living = displaced => living,
-            living = home.late_twin(&self.config.wire) => living,
+            original = displaced => original,
+            original = home.late_twin(&self.config.wire) => original,
         };
-        if let Err(error) = home.remember_twin(&living.address) {
+        if let Err(error) = home.remember_twin(&original.address) {
             tracing::warn!(%error, "cannot record the address of the original server");
         }
-        living
+        original
     }
 
     /// The error for a copy of a server that runs elsewhere.
-    fn twin_of(&self, living: Member) -> ServerError {
+    fn twin_of(&self, original: Member) -> ServerError {
         let home = self.config.cluster.as_ref().map(|cluster| cluster.home.clone());
         ServerError::Twin {
-            id: living.id,
-            name: living.name,
-            address: living.address,
+            id: original.id,
+            name: original.name,
+            address: original.address,
             home: home.unwrap_or_default(),
         }
     }
@@ -238,13 +238,13 @@ impl Server<'_> {
         let (Some(home), Some(peers)) = (self.home, &self.handles.membership.peers) else {
             return Ok(());
         };
-        if !home.gates().is_empty() {
+        if !home.join_addresses().is_empty() {
             let learner = self
                 .config
                 .cluster
                 .as_ref()
                 .is_some_and(|cluster| cluster.learner);
-            let voter = request_admission(peers, home.gates(), &home.member(), learner).await;
+            let voter = request_admission(peers, home.join_addresses(), &home.member(), learner).await;
             let voter = voter.map_err(ServerError::Join)?;
             self.handles.replica.store.joined().await;
             home.entered()?;
@@ -269,7 +269,7 @@ fn open_journal(config: &ServerConfig) -> Result<Arc<Journal>, ServerError> {
 }
 
 async fn search(membership: Arc<Membership>, config: ServerConfig, listening: SocketAddr) {
-    let search = stay_in_touch(&membership, &config.wire, listening, &config.hints);
+    let search = discover_peers(&membership, &config.wire, listening, &config.hints);
     membership.replica.shutdown.run_until_cancelled(search).await;
 }
 

@@ -61,12 +61,12 @@ impl Vault for KeyVault {
         self.0.read_locked().1.clone()
     }
 
-    fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {
-        self.sealer().seal(place, plain)
+    fn seal(&self, context: &[u8], plain: &[u8]) -> Vec<u8> {
+        self.sealer().seal(context, plain)
     }
 
-    fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
-        self.sealer().open(place, sealed).map_err(|error| match error {
+    fn open(&self, context: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
+        self.sealer().open(context, sealed).map_err(|error| match error {
             SealError::OtherKey(id) => VaultError::NoKey(format!(
                 "with key {id}, which is not at hand: restore the file {KEY_FILE} that held it"
             )),
@@ -88,8 +88,8 @@ pub(crate) async fn unlocked(
             tracing::warn!(
                 "this server's key is protected by a passphrase: waiting for `skep server unlock`"
             );
-            if let Some(tell) = &config.locked {
-                tell.notify_one();
+            if let Some(on_locked) = &config.locked {
+                on_locked.notify_one();
             }
             let keys = wait::for_passphrase(locked, local, shutdown).await?;
             if keys.is_some() {

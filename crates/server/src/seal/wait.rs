@@ -39,9 +39,9 @@ pub(super) async fn for_passphrase(
     shutdown: &CancellationToken,
 ) -> Result<Option<Keys>, ServerError> {
     let (sender, mut receiver) = mpsc::channel(1);
-    let waiting = Waiting {
+    let waiting = UnlockService {
         locked: Arc::new(locked),
-        gate: Arc::default(),
+        throttle: Arc::default(),
         unlocked: sender,
     };
     let routes = Routes::new(SealServer::new(waiting))
@@ -65,20 +65,20 @@ pub(super) async fn for_passphrase(
 }
 
 #[derive(Clone)]
-struct Waiting {
+struct UnlockService {
     locked: Arc<LockedKey>,
-    gate: Arc<Mutex<Gate>>,
+    throttle: Arc<Mutex<Throttle>>,
     unlocked: mpsc::Sender<Keys>,
 }
 
 /// When the next passphrase may be tried. Locked during an attempt, so that they run one after the other.
 #[derive(Default)]
-struct Gate {
+struct Throttle {
     wrong: u32,
     not_before: Option<Instant>,
 }
 
-impl Gate {
+impl Throttle {
     /// The remaining delay.
     fn pause(&self) -> Option<Duration> {
         let left = self.not_before?.saturating_duration_since(Instant::now());
@@ -95,7 +95,7 @@ impl Gate {
 }
 
 #[tonic::async_trait]
-impl Seal for Waiting {
+impl Seal for UnlockService {
     async fn status(&self, _: Request<SealStatusRequest>) -> Result<Response<SealStatus>, Status> {
         Ok(Response::new(SealStatus {
             waits: true,
@@ -109,8 +109,8 @@ impl Seal for Waiting {
     }
 
     async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {
-        let mut gate = self.gate.lock().await;
-        if let Some(pause) = gate.pause() {
+        let mut throttle = self.throttle.lock().await;
+        if let Some(pause) = throttle.pause() {
             let seconds = pause.as_secs() + 1;
             return Err(Status::resource_exhausted(format!(
                 "the last passphrase did not fit: try again in {seconds} s"
@@ -126,8 +126,8 @@ impl Seal for Waiting {
                 Ok(Response::new(UnlockResponse {}))
             }
             Err(SealError::Passphrase) => {
-                let pause = gate.close();
-                tracing::warn!(wrong = gate.wrong, "wrong passphrase");
+                let pause = throttle.close();
+                tracing::warn!(wrong = throttle.wrong, "wrong passphrase");
                 Err(Status::permission_denied(format!(
                     "the passphrase does not fit; the next one is tried in {} s at the earliest",
                     pause.as_secs()
@@ -177,12 +177,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn wrong_passphrases_make_it_wait_longer_each_time() {
-        let mut gate = Gate::default();
-        assert_eq!(gate.pause(), None);
-        let pauses: Vec<u64> = (0..8).map(|_| gate.close().as_secs()).collect();
+        let mut throttle = Throttle::default();
+        assert_eq!(throttle.pause(), None);
+        let pauses: Vec<u64> = (0..8).map(|_| throttle.close().as_secs()).collect();
         assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 60, 60]);
-        assert_eq!(gate.pause(), Some(PAUSE_MAX));
+        assert_eq!(throttle.pause(), Some(PAUSE_MAX));
         tokio::time::advance(PAUSE_MAX).await;
-        assert_eq!(gate.pause(), None);
+        assert_eq!(throttle.pause(), None);
     }
 }

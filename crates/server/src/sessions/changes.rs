@@ -108,7 +108,7 @@ pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<Eve
             .is_none_or(|pod| pod.spec.node_name == node),
         // All nodes serve it, and find the same.
         Kind::Ingress | Kind::Custom(_) => {
-            !is_told(state, kind, &key, (&uid, &report.reason, &report.message))
+            !is_duplicate_event(state, kind, &key, (&uid, &report.reason, &report.message))
         }
         _ => false,
     };
@@ -135,11 +135,16 @@ pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<Eve
 }
 
 /// True if the object has an equal event already, or does not exist.
-fn is_told(state: &State, kind: Kind, key: &ObjectKey, told: (&String, &String, &String)) -> bool {
+fn is_duplicate_event(
+    state: &State,
+    kind: Kind,
+    key: &ObjectKey,
+    identity: (&String, &String, &String),
+) -> bool {
     let object = state.object(kind, key);
     let mut events = state.list::<Event>(Some(key.namespace.as_str()));
-    object.is_none_or(|object| object.meta().uid != *told.0)
-        || events.any(|event| (&event.involved_object.uid, &event.reason, &event.message) == told)
+    object.is_none_or(|object| object.meta().uid != *identity.0)
+        || events.any(|event| (&event.involved_object.uid, &event.reason, &event.message) == identity)
 }
 
 #[cfg(test)]

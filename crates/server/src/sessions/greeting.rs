@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use crate::{alerts, membership::Membership, sessions::Sessions, telemetry};
 
 /// Interval for polling the CAs, which change once in years, and the number of nodes.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 const DEBOUNCE: Duration = Duration::from_millis(500);
 
@@ -27,10 +27,10 @@ impl Greeting {
     /// Brings the welcome up to date.
     pub(crate) fn refresh(&self, membership: &Membership) {
         let welcome = welcome(membership);
-        self.0.send_if_modified(|told| {
-            let changed = **told != welcome;
+        self.0.send_if_modified(|current| {
+            let changed = **current != welcome;
             if changed {
-                *told = Arc::new(welcome);
+                *current = Arc::new(welcome);
             }
             changed
         });
@@ -45,7 +45,7 @@ pub(crate) async fn refresh_greeting(sessions: Arc<Sessions>) {
         sessions.greeting.refresh(&sessions.membership);
         tokio::select! {
             Ok(()) = peers.changed() => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
             () = sessions.replica.shutdown.cancelled() => return,
         }
     }

@@ -52,8 +52,9 @@ fn own_labels(stored: &Node, reported: &Node) -> Labels {
     if let Some(noted) = noted {
         return serde_json::from_str(noted).unwrap_or_default();
     }
-    let said = reported.metadata.labels.iter();
-    said.filter(|(key, value)| *key != POOL && stored.metadata.labels.get(*key) == Some(*value))
+    let reported_labels = reported.metadata.labels.iter();
+    reported_labels
+        .filter(|(key, value)| *key != POOL && stored.metadata.labels.get(*key) == Some(*value))
         .map(|(key, value)| (key.clone(), value.clone()))
         .collect()
 }

@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_heard_of_again_becomes_ready_again() {
+    fn a_node_whose_heartbeats_resume_becomes_ready_again() {
         let stored = Node {
             status: ready(ConditionStatus::Unknown, 0),
             ..Node::default()

@@ -241,10 +241,10 @@ mod tests {
     #[test]
     fn a_node_has_the_labels_that_older_manifests_select_by() {
         let linux = node("a").label(node_label::OS, "linux").build();
-        let Ok(told) = reported_node(&hello(linux)) else {
+        let Ok(accepted) = reported_node(&hello(linux)) else {
             panic!("it is refused");
         };
-        assert_eq!(told.metadata.labels["beta.kubernetes.io/os"], "linux");
-        assert!(!told.metadata.labels.contains_key("beta.kubernetes.io/arch"));
+        assert_eq!(accepted.metadata.labels["beta.kubernetes.io/os"], "linux");
+        assert!(!accepted.metadata.labels.contains_key("beta.kubernetes.io/arch"));
     }
 }

@@ -26,12 +26,12 @@ use super::{
     register::{node_in, register, reported_node},
     tunnels,
     volumes::volume_change,
-    wakes::{News, Sleeper},
+    wakes::{Dirty, Subscriber},
 };
 use crate::{
     agents::{
         self, Agents, SERVER_ANNOTATION, Writes,
-        registry::{Down, Heard, Place, Taken},
+        registry::{Down, LastContact, Registration, SessionConflict},
     },
     alerts,
     authorize::{Authorizer, audit_delivery, check_own_node},
@@ -80,12 +80,12 @@ pub(crate) async fn converse(
         // Before anybody takes the node for alive because another machine has its name.
         join::check_own(&sessions.replica.read(false).await?, &node.metadata.name, caller)?;
     }
-    check_place(&sessions.agents, &node)?;
-    sessions.agents.hear(&node.metadata.name);
+    check_not_duplicate(&sessions.agents, &node)?;
+    sessions.agents.record_heartbeat(&node.metadata.name);
     if sessions.membership.peers.is_some() {
         // The leader must not mark the node as lost again before the next regular heartbeat; and a server that
         // is cut off takes no agents.
-        agents::tell_leader(&sessions.agents, vec![node.metadata.name.clone()]).await?;
+        agents::flush_heartbeats(&sessions.agents, vec![node.metadata.name.clone()]).await?;
         let server = sessions.replica.store.server_id().to_string();
         node.metadata
             .annotations
@@ -96,7 +96,7 @@ pub(crate) async fn converse(
     let follower = hello.network.then(|| sessions.network.progress.enter_node());
     let (down, messages) = mpsc::channel(WAITING_MAX);
     let boot_id = &node.status.node_info.boot_id;
-    let place = sessions
+    let registration = sessions
         .agents
         .sessions
         .enter(&node.metadata.name, boot_id, down.clone());
@@ -113,25 +113,25 @@ pub(crate) async fn converse(
         serves_ingresses: crate::network::serves_ingresses(&hello),
         checked_address: None,
     };
-    tokio::spawn(session.run(up, place));
+    tokio::spawn(session.run(up, registration));
     Ok(ReceiverStream::new(messages))
 }
 
 /// Refuses a copy of a running machine: it has the same certificate.
-fn check_place(agents: &Agents, node: &Node) -> Result<(), Status> {
-    let patience = heartbeat(agents.replica.view().count(Kind::Node)) + HEARTBEAT_LATE;
+fn check_not_duplicate(agents: &Agents, node: &Node) -> Result<(), Status> {
+    let grace = heartbeat(agents.replica.view().count(Kind::Node)) + HEARTBEAT_LATE;
     let name = &node.metadata.name;
     let taken = agents
         .sessions
-        .contest(name, &node.status.node_info.boot_id, patience);
+        .check_takeover(name, &node.status.node_info.boot_id, grace);
     taken.map_err(|taken| match taken {
-        Taken::Lives => Failure::BadRequest(format!(
+        SessionConflict::Alive => Failure::BadRequest(format!(
             "node {name} is connected from another machine, of which this one may be a copy: remove this agent's data directory and join \
              under another --node-name"
         )),
-        Taken::Silent => Failure::Unavailable(format!(
+        SessionConflict::Silent => Failure::Unavailable(format!(
             "node {name} was connected a moment ago, before it was started again or from another machine: this is known within \
-             {patience:?}"
+             {grace:?}"
         )),
     })?;
     Ok(())
@@ -150,22 +150,22 @@ struct Session {
 }
 
 impl Session {
-    async fn run(self, up: Streaming<AgentMessage>, place: Place) {
+    async fn run(self, up: Streaming<AgentMessage>, registration: Registration) {
         let (acks, acked) = watch::channel(0);
         let sessions = self.sessions.clone();
         let down = self.down.clone();
         let name = self.node.metadata.name.clone();
-        let heard = place.heard.clone();
+        let last_contact = registration.last_contact.clone();
         let network = self
             .follower
             .as_ref()
             .map(|_| subscribe(&sessions.network, self.serves_ingresses));
         let end = tokio::select! {
-            end = self.listen(up, acks, heard) => end,
-            end = tell(&sessions, &name, &down, acked, network) => end,
-            () = place.replaced.cancelled() => Err(Status::aborted("a newer session of this node has begun")),
-            () = place.removed.cancelled() => Err(Status::permission_denied("this node was removed from the cluster")),
-            () = place.sent_away.cancelled() => Err(Status::unavailable("this server is cut off: dial another one")),
+            end = self.listen(up, acks, last_contact) => end,
+            end = send_updates(&sessions, &name, &down, acked, network) => end,
+            () = registration.replaced.cancelled() => Err(Status::aborted("a newer session of this node has begun")),
+            () = registration.removed.cancelled() => Err(Status::permission_denied("this node was removed from the cluster")),
+            () = registration.redirected.cancelled() => Err(Status::unavailable("this server is cut off: dial another one")),
             () = sessions.replica.shutdown.cancelled() => Err(Status::unavailable("the server is shutting down")),
         };
         tracing::info!(
@@ -184,15 +184,15 @@ impl Session {
         mut self,
         mut up: Streaming<AgentMessage>,
         acks: watch::Sender<u64>,
-        heard: Heard,
+        last_contact: LastContact,
     ) -> Result<(), Status> {
         let mut in_flight = FuturesOrdered::new();
         loop {
             tokio::select! {
                 message = up.message(), if in_flight.len() < IN_FLIGHT_MAX => {
                     let Some(message) = message? else { return Ok(()) };
-                    self.sessions.agents.hear(&self.node.metadata.name);
-                    heard.renew();
+                    self.sessions.agents.record_heartbeat(&self.node.metadata.name);
+                    last_contact.renew();
                     in_flight.push_back(self.take(message).await?);
                 }
                 Some(written) = in_flight.next() => {
@@ -281,7 +281,7 @@ impl Session {
         Ok(self
             .sessions
             .reports
-            .hand_in(&self.node.metadata.name, writes, bytes)
+            .submit_report(&self.node.metadata.name, writes, bytes)
             .await)
     }
 
@@ -295,7 +295,7 @@ impl Session {
     }
 
     async fn heartbeat(&self, state: &State) -> Result<Writes, Status> {
-        self.ask_after_lost_pods(state).await?;
+        self.resync_lost_pods(state).await?;
         Ok(self.node_writes(state)?)
     }
 
@@ -314,7 +314,7 @@ impl Session {
 
     /// A leader that was cut off may mark the node as lost after its agent has reconnected. The agent has reported everything
     /// by then, so the server requests the statuses again.
-    async fn ask_after_lost_pods(&self, state: &State) -> Result<(), Status> {
+    async fn resync_lost_pods(&self, state: &State) -> Result<(), Status> {
         let mut pods = state.pods_on(&self.node.metadata.name);
         if !pods.any(is_taken_for_lost) {
             return Ok(());
@@ -338,7 +338,7 @@ impl Session {
 }
 
 /// Sends assignments and acknowledgements, at the pace at which the agent takes them.
-async fn tell(
+async fn send_updates(
     sessions: &Sessions,
     node: &str,
     down: &Down,
@@ -353,22 +353,22 @@ async fn tell(
     for part in network.as_mut().map(Subscription::snapshot).unwrap_or_default() {
         send(down, Message::Network(part)).await?;
     }
-    let mut sleeper = sessions.wakes.enter(node);
+    let mut subscriber = sessions.wakes.enter(node);
     let mut assignments = Assignments::new(node);
     let mut acks = Acks::new(acked);
     bring_up_to_date(
         &sessions.authorizer,
         node,
         &mut assignments,
-        &mut sleeper,
+        &mut subscriber,
         &mut acks,
         down,
     )
     .await?;
     loop {
         tokio::select! {
-            () = sleeper.woken() => {
-                bring_up_to_date(&sessions.authorizer, node, &mut assignments, &mut sleeper, &mut acks, down).await?;
+            () = subscriber.woken() => {
+                bring_up_to_date(&sessions.authorizer, node, &mut assignments, &mut subscriber, &mut acks, down).await?;
             }
             Ok(()) = greeting.changed() => {
                 let welcome = greeting.borrow_and_update().clone();
@@ -402,21 +402,21 @@ impl Acks {
     }
 
     /// The count of committed messages, to piggyback on an outgoing message; 0 if it is unchanged.
-    fn along(&mut self) -> u64 {
+    fn piggyback(&mut self) -> u64 {
         if !self.acked.has_changed().unwrap_or(false) {
             return 0;
         }
-        self.told()
+        self.mark_sent()
     }
 
     /// The count of committed messages, once it has changed and no outgoing message has carried it in time.
     async fn due(&mut self) -> Result<u64, watch::error::RecvError> {
         tokio::time::sleep_until(self.next_at).await;
         self.acked.changed().await?;
-        Ok(self.told())
+        Ok(self.mark_sent())
     }
 
-    fn told(&mut self) -> u64 {
+    fn mark_sent(&mut self) -> u64 {
         self.next_at = Instant::now() + ACKS_APART;
         *self.acked.borrow_and_update()
     }
@@ -427,20 +427,20 @@ async fn bring_up_to_date(
     authorizer: &Authorizer,
     node: &str,
     assignments: &mut Assignments,
-    sleeper: &mut Sleeper,
+    subscriber: &mut Subscriber,
     acks: &mut Acks,
     down: &Down,
 ) -> Result<(), Status> {
-    let mut news = sleeper.news();
-    while !news.is_none() {
-        let message = assignments.next(&authorizer.replica.view(), news);
+    let mut dirty = subscriber.dirty();
+    while !dirty.is_none() {
+        let message = assignments.next(&authorizer.replica.view(), dirty);
         if let Some(mut message) = message {
-            message.acknowledged = acks.along();
+            message.acknowledged = acks.piggyback();
             audit_delivery(authorizer, node, &message);
             send(down, Message::Assignments(message)).await?;
         }
         let named = assignments.take_named();
-        news = named.map_or_else(News::none, |named| sleeper.listen_for(named));
+        dirty = named.map_or_else(Dirty::none, |named| subscriber.listen_for(named));
     }
     Ok(())
 }
@@ -464,10 +464,10 @@ mod tests {
     async fn what_goes_along_is_not_acknowledged_again() {
         let (count, acked) = watch::channel(0);
         let mut acks = Acks::new(acked);
-        assert_eq!(acks.along(), 0, "nothing is on the log yet");
+        assert_eq!(acks.piggyback(), 0, "nothing is on the log yet");
         count.send_replace(2);
-        assert_eq!(acks.along(), 2);
-        assert_eq!(acks.along(), 0);
+        assert_eq!(acks.piggyback(), 2);
+        assert_eq!(acks.piggyback(), 0);
         assert!(tokio::time::timeout(ACKS_APART * 3, acks.due()).await.is_err());
         count.send_replace(3);
         assert_eq!(

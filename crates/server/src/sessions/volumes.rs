@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_agent_moves_a_volume_only_where_it_was_asked_to() {
+    fn an_agent_moves_a_volume_only_to_the_requested_node() {
         let all = [Pending, Provisioned, Erasing, Erased];
         let status = |data| PersistentVolumeStatus {
             data,

@@ -14,16 +14,16 @@ use super::references::Reference;
 use crate::sessions::Sessions;
 
 /// The most dirty objects that are tracked for a session; beyond that it resyncs fully.
-const NEWS_MAX: usize = 1024;
+const DIRTY_MAX: usize = 1024;
 
 /// Wakes the sessions of nodes that a change is about, and those whose pods name what has changed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Wakes(Arc<Mutex<Sleepers>>);
+pub(crate) struct Wakes(Arc<Mutex<Subscribers>>);
 
 #[derive(Debug, Default)]
-struct Sleepers {
+struct Subscribers {
     next: u64,
-    bells: BTreeMap<u64, Arc<Bell>>,
+    bells: BTreeMap<u64, Arc<Notifier>>,
     /// A node has two of them for a moment when its agent comes back.
     by_node: HashMap<String, BTreeSet<u64>>,
     by_reference: HashMap<Reference, BTreeSet<u64>>,
@@ -31,14 +31,14 @@ struct Sleepers {
 
 /// Wakes a session, and holds its dirty objects.
 #[derive(Debug, Default)]
-struct Bell {
+struct Notifier {
     rings: Notify,
-    news: Mutex<News>,
+    dirty: Mutex<Dirty>,
 }
 
 /// The objects that may have changed since a session last synced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum Dirty {
     /// Anything.
     #[default]
     All,
@@ -48,57 +48,60 @@ pub(crate) enum News {
 
 /// A session that is woken; not any more once dropped.
 #[derive(Debug)]
-pub(crate) struct Sleeper {
+pub(crate) struct Subscriber {
     wakes: Wakes,
     number: u64,
     node: String,
     names: BTreeSet<Reference>,
-    bell: Arc<Bell>,
+    notifier: Arc<Notifier>,
 }
 
 impl Wakes {
     /// Subscribes a session of this node to all further changes. Until its first sync, everything is dirty.
-    pub(crate) fn enter(&self, node: &str) -> Sleeper {
-        let bell = Arc::new(Bell::default());
-        let mut sleepers = self.lock();
-        let number = sleepers.next;
-        sleepers.next += 1;
-        sleepers.bells.insert(number, bell.clone());
-        sleepers
+    pub(crate) fn enter(&self, node: &str) -> Subscriber {
+        let notifier = Arc::new(Notifier::default());
+        let mut subscribers = self.lock();
+        let number = subscribers.next;
+        subscribers.next += 1;
+        subscribers.bells.insert(number, notifier.clone());
+        subscribers
             .by_node
             .entry(node.to_owned())
             .or_default()
             .insert(number);
-        Sleeper {
+        Subscriber {
             wakes: self.clone(),
             number,
             node: node.to_owned(),
             names: BTreeSet::new(),
-            bell,
+            notifier,
         }
     }
 
     /// Wakes the sessions that the changes concern.
-    pub(super) fn ring<'a>(&self, events: impl Iterator<Item = &'a Arc<StateEvent>>) {
-        let sleepers = self.lock();
+    pub(super) fn notify<'a>(&self, events: impl Iterator<Item = &'a Arc<StateEvent>>) {
+        let subscribers = self.lock();
         for event in events {
-            sleepers.ring(event);
+            subscribers.notify(event);
         }
     }
 
-    fn ring_all(&self) {
-        self.lock().bells.values().for_each(|bell| bell.ring_for_all());
+    fn notify_all(&self) {
+        self.lock()
+            .bells
+            .values()
+            .for_each(|notifier| notifier.ring_for_all());
     }
 
-    fn lock(&self) -> MutexGuard<'_, Sleepers> {
+    fn lock(&self) -> MutexGuard<'_, Subscribers> {
         self.0.locked()
     }
 }
 
-impl Sleepers {
-    fn ring(&self, event: &StateEvent) {
+impl Subscribers {
+    fn notify(&self, event: &StateEvent) {
         match event.kind {
-            Kind::Node => self.ring_node(&event.key.name, event),
+            Kind::Node => self.notify_node(&event.key.name, event),
             Kind::Pod if concerns_agents(event) => {
                 let node = |object: &Option<Arc<Object>>| match object.as_deref() {
                     Some(Object::Pod(pod)) => Some(pod.spec.node_name.clone()),
@@ -106,21 +109,21 @@ impl Sleepers {
                 };
                 let before = node(&event.before);
                 let after = node(&event.after);
-                after.iter().for_each(|node| self.ring_node(node, event));
+                after.iter().for_each(|node| self.notify_node(node, event));
                 let left = before.filter(|before| Some(before) != after.as_ref());
-                left.iter().for_each(|node| self.ring_node(node, event));
+                left.iter().for_each(|node| self.notify_node(node, event));
             }
             Kind::PersistentVolume => {
                 let versions = event.before.iter().chain(&event.after);
                 for volume in versions.filter_map(|object| PersistentVolume::from_object(object)) {
-                    volume.nodes().for_each(|node| self.ring_node(node, event));
-                    self.ring_each(
+                    volume.nodes().for_each(|node| self.notify_node(node, event));
+                    self.notify_each(
                         volume.holder().and_then(|claim| self.by_reference.get(&claim)),
                         event,
                     );
                 }
             }
-            Kind::ImagePolicy => self.bells.values().for_each(|bell| bell.ring_for_all()),
+            Kind::ImagePolicy => self.bells.values().for_each(|notifier| notifier.ring_for_all()),
             Kind::ConfigMap
             | Kind::Secret
             | Kind::PersistentVolumeClaim
@@ -132,41 +135,41 @@ impl Sleepers {
                 if !self.by_reference.is_empty() =>
             {
                 let reference = (event.kind, (*event.key).clone());
-                self.ring_each(self.by_reference.get(&reference), event);
+                self.notify_each(self.by_reference.get(&reference), event);
             }
             _ => {}
         }
     }
 
-    fn ring_node(&self, node: &str, event: &StateEvent) {
-        self.ring_each(self.by_node.get(node), event);
+    fn notify_node(&self, node: &str, event: &StateEvent) {
+        self.notify_each(self.by_node.get(node), event);
     }
 
-    fn ring_each(&self, numbers: Option<&BTreeSet<u64>>, event: &StateEvent) {
+    fn notify_each(&self, numbers: Option<&BTreeSet<u64>>, event: &StateEvent) {
         let bells = numbers.into_iter().flatten();
         bells
             .filter_map(|number| self.bells.get(number))
-            .for_each(|bell| bell.ring((event.kind, (*event.key).clone())));
+            .for_each(|notifier| notifier.notify((event.kind, (*event.key).clone())));
     }
 }
 
-impl Bell {
-    fn ring(&self, name: Reference) {
-        self.news().add(name);
+impl Notifier {
+    fn notify(&self, name: Reference) {
+        self.dirty().add(name);
         self.rings.notify_one();
     }
 
     fn ring_for_all(&self) {
-        *self.news() = News::All;
+        *self.dirty() = Dirty::All;
         self.rings.notify_one();
     }
 
-    fn news(&self) -> MutexGuard<'_, News> {
-        self.news.locked()
+    fn dirty(&self) -> MutexGuard<'_, Dirty> {
+        self.dirty.locked()
     }
 }
 
-impl News {
+impl Dirty {
     /// No object has changed.
     pub(crate) fn none() -> Self {
         Self::Of(BTreeSet::new())
@@ -180,7 +183,7 @@ impl News {
     fn add(&mut self, name: Reference) {
         let Self::Of(names) = self else { return };
         names.insert(name);
-        if names.len() > NEWS_MAX {
+        if names.len() > DIRTY_MAX {
             *self = Self::All;
         }
     }
@@ -194,42 +197,42 @@ fn concerns_agents(event: &StateEvent) -> bool {
     }
 }
 
-impl Sleeper {
+impl Subscriber {
     /// Waits until something has happened that concerns the session, also where it has happened since the last time.
     pub(crate) async fn woken(&self) {
-        self.bell.rings.notified().await;
+        self.notifier.rings.notified().await;
     }
 
     /// Takes the objects that may have changed since the last call. A state that is read afterwards contains these changes.
-    pub(crate) fn news(&self) -> News {
-        std::mem::replace(&mut *self.bell.news(), News::none())
+    pub(crate) fn dirty(&self) -> Dirty {
+        std::mem::replace(&mut *self.notifier.dirty(), Dirty::none())
     }
 
     /// Subscribes to exactly these config maps and secrets. Returns as dirty those that were not subscribed to
     /// before: they may have changed.
-    pub(crate) fn listen_for(&mut self, names: BTreeSet<Reference>) -> News {
-        let mut sleepers = self.wakes.lock();
+    pub(crate) fn listen_for(&mut self, names: BTreeSet<Reference>) -> Dirty {
+        let mut subscribers = self.wakes.lock();
         for gone in self.names.difference(&names) {
-            forget(&mut sleepers.by_reference, gone, self.number);
+            forget(&mut subscribers.by_reference, gone, self.number);
         }
         let fresh: BTreeSet<Reference> = names.difference(&self.names).cloned().collect();
         for name in &fresh {
-            let numbers = sleepers.by_reference.entry(name.clone()).or_default();
+            let numbers = subscribers.by_reference.entry(name.clone()).or_default();
             numbers.insert(self.number);
         }
-        drop(sleepers);
+        drop(subscribers);
         self.names = names;
-        News::Of(fresh)
+        Dirty::Of(fresh)
     }
 }
 
-impl Drop for Sleeper {
+impl Drop for Subscriber {
     fn drop(&mut self) {
-        let mut sleepers = self.wakes.lock();
-        sleepers.bells.remove(&self.number);
-        forget(&mut sleepers.by_node, &self.node, self.number);
+        let mut subscribers = self.wakes.lock();
+        subscribers.bells.remove(&self.number);
+        forget(&mut subscribers.by_node, &self.node, self.number);
         for name in &self.names {
-            forget(&mut sleepers.by_reference, name, self.number);
+            forget(&mut subscribers.by_reference, name, self.number);
         }
     }
 }
@@ -251,9 +254,9 @@ pub(crate) async fn wake_sessions(sessions: Arc<Sessions>) {
         revisions.borrow_and_update();
         let state = sessions.replica.view();
         match state.changes_since(seen) {
-            Ok(events) => sessions.wakes.ring(events),
+            Ok(events) => sessions.wakes.notify(events),
             // A snapshot came from the leader, or there was more than the history holds.
-            Err(_) => sessions.wakes.ring_all(),
+            Err(_) => sessions.wakes.notify_all(),
         }
         seen = state.revision();
         drop(state);
@@ -288,12 +291,12 @@ mod tests {
 
     use super::*;
 
-    struct Scene {
+    struct Fixture {
         state: State,
         wakes: Wakes,
     }
 
-    impl Scene {
+    impl Fixture {
         fn new() -> Self {
             let mut scene = Self {
                 state: State::default(),
@@ -315,17 +318,17 @@ mod tests {
                 outcome.expect("the change is accepted");
             }
             self.wakes
-                .ring(self.state.changes_since(before).expect("it is fresh"));
+                .notify(self.state.changes_since(before).expect("it is fresh"));
         }
     }
 
-    fn is_woken(sleeper: &Sleeper) -> bool {
-        sleeper.woken().now_or_never().is_some()
+    fn is_woken(subscriber: &Subscriber) -> bool {
+        subscriber.woken().now_or_never().is_some()
     }
 
     #[test]
     fn a_session_is_woken_for_its_own_node_and_the_pods_on_it() {
-        let mut scene = Scene::new();
+        let mut scene = Fixture::new();
         let a = scene.wakes.enter("a");
         let b = scene.wakes.enter("b");
         scene.apply(Change::create(node("a").build()));
@@ -338,39 +341,43 @@ mod tests {
 
     #[test]
     fn what_pods_name_wakes_those_that_listen_for_it() {
-        let mut scene = Scene::new();
+        let mut scene = Fixture::new();
         let mut a = scene.wakes.enter("a");
         let b = scene.wakes.enter("b");
         let settings = BTreeSet::from([(Kind::ConfigMap, ObjectKey::new("default", "settings"))]);
-        assert_eq!(a.listen_for(settings.clone()), News::Of(settings.clone()));
+        assert_eq!(a.listen_for(settings.clone()), Dirty::Of(settings.clone()));
         assert!(a.listen_for(settings.clone()).is_none(), "nothing new");
-        assert_eq!(a.news(), News::All, "it has not looked yet");
+        assert_eq!(a.dirty(), Dirty::All, "it has not looked yet");
         scene.apply(Change::create(config_map("settings").build()));
         assert!(is_woken(&a) && !is_woken(&b));
-        assert_eq!(a.news(), News::Of(settings));
-        assert!(a.news().is_none());
+        assert_eq!(a.dirty(), Dirty::Of(settings));
+        assert!(a.dirty().is_none());
         scene.apply(Change::create(config_map("other").build()));
         assert!(!is_woken(&a));
     }
 
     #[test]
-    fn a_session_that_does_not_look_for_long_looks_at_everything() {
-        let mut news = News::none();
-        for number in 0..=NEWS_MAX {
-            assert_ne!(news, News::All);
-            news.add((Kind::Pod, ObjectKey::new("default", number.to_string())));
+    fn a_session_that_lags_far_behind_resyncs_fully() {
+        let mut dirty = Dirty::none();
+        for number in 0..=DIRTY_MAX {
+            assert_ne!(dirty, Dirty::All);
+            dirty.add((Kind::Pod, ObjectKey::new("default", number.to_string())));
         }
-        assert_eq!(news, News::All);
+        assert_eq!(dirty, Dirty::All);
     }
 
     #[test]
     fn what_ended_leaves_nothing_behind() {
-        let scene = Scene::new();
+        let scene = Fixture::new();
         let mut a = scene.wakes.enter("a");
         let again = scene.wakes.enter("a");
         a.listen_for(BTreeSet::from([(Kind::Secret, ObjectKey::new("default", "key"))]));
         drop((a, again));
-        let sleepers = scene.wakes.lock();
-        assert!(sleepers.bells.is_empty() && sleepers.by_node.is_empty() && sleepers.by_reference.is_empty());
+        let subscribers = scene.wakes.lock();
+        assert!(
+            subscribers.bells.is_empty()
+                && subscribers.by_node.is_empty()
+                && subscribers.by_reference.is_empty()
+        );
     }
 }

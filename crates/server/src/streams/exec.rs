@@ -117,7 +117,7 @@ async fn begin(
 /// Transfers output until the command ends.
 async fn pipe_up(mut up: Streaming<TunnelUp>, out: &mpsc::Sender<Result<ExecOutput, Status>>) {
     loop {
-        let said = match up.message().await {
+        let received = match up.message().await {
             Ok(Some(up)) => up.message,
             Ok(None) => return,
             Err(status) => {
@@ -132,7 +132,7 @@ async fn pipe_up(mut up: Streaming<TunnelUp>, out: &mpsc::Sender<Result<ExecOutp
                 return;
             }
         };
-        let (output, last) = match said {
+        let (output, last) = match received {
             Some(Up::Stdout(data)) => (Output::Stdout(data), false),
             Some(Up::Stderr(data)) => (Output::Stderr(data), false),
             Some(Up::Opened(opened)) => (Output::Opened(opened), false),

@@ -32,7 +32,7 @@ pub(crate) async fn logs_elsewhere(
     let mut peer = holder(agents, state, node).await?;
     Some(match peer.logs(request.clone()).await {
         Ok(answer) => Ok(relay(&agents.replica, answer.into_inner())),
-        Err(status) => Err(told_by(status)),
+        Err(status) => Err(peer_error(status)),
     })
 }
 
@@ -44,7 +44,7 @@ pub(crate) async fn ping_elsewhere(
     request: &PingRequest,
 ) -> Option<Result<PingResponse, Status>> {
     let answer = holder(agents, state, node).await?.ping(request.clone()).await;
-    Some(answer.map(tonic::Response::into_inner).map_err(told_by))
+    Some(answer.map(tonic::Response::into_inner).map_err(peer_error))
 }
 
 /// Opens a stream to a pod through the server that holds the agent's session. Returns the input if that is this
@@ -62,7 +62,7 @@ pub(crate) async fn exec_elsewhere(
     let input = futures::stream::iter([start]).chain(UntilError(input));
     Ok(match peer.exec(input).await {
         Ok(answer) => Ok(relay(&agents.replica, answer.into_inner())),
-        Err(status) => Err(told_by(status)),
+        Err(status) => Err(peer_error(status)),
     })
 }
 
@@ -108,7 +108,7 @@ fn relay<T: Send + 'static>(replica: &Replica, mut from: Streaming<T>) -> Receiv
     let pipe = async move {
         while let Some(message) = from.next().await {
             let last = message.is_err();
-            if out.send(message.map_err(told_by)).await.is_err() || last {
+            if out.send(message.map_err(peer_error)).await.is_err() || last {
                 return;
             }
         }
@@ -124,7 +124,7 @@ fn relay<T: Send + 'static>(replica: &Replica, mut from: Streaming<T>) -> Receiv
 }
 
 /// Errors of the other server are passed on; a failed connection gets a message of our own.
-fn told_by(status: Status) -> Status {
+fn peer_error(status: Status) -> Status {
     match std::error::Error::source(&status) {
         None => status,
         Some(_) => Failure::Unavailable(format!(

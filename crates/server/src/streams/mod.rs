@@ -38,13 +38,13 @@ pub(crate) struct Streams {
 async fn open_tunnel(streams: &Arc<Streams>, target: &Target, purpose: Purpose) -> Result<Tunnel, Failure> {
     let node = &target.node;
     let mut awaited = streams.tunnels.expect();
-    let ask = OpenTunnel {
+    let open = OpenTunnel {
         tunnel_id: awaited.id().to_owned(),
         pod_uid: target.pod_uid.clone(),
         purpose: Some(purpose),
     };
     let opening = async {
-        if streams.agents.sessions.ask_for_tunnel(node, ask).await {
+        if streams.agents.sessions.request_tunnel(node, open).await {
             awaited.opened().await
         } else {
             None

@@ -210,11 +210,11 @@ mod tests {
     }
 
     fn check(pod: PodBuilder, container: &str, expected: &Expect) {
-        let told = match for_logs(&state(pod), &named(container), false) {
+        let outcome = match for_logs(&state(pod), &named(container), false) {
             Ok(target) => format!("{} on {}", target.container, target.node),
             Err(failure) => tonic::Status::from(failure).message().to_owned(),
         };
-        expected.assert_eq(&told);
+        expected.assert_eq(&outcome);
     }
 
     #[test]
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_that_has_not_started_says_what_it_waits_for() {
+    fn a_container_that_has_not_started_reports_what_it_waits_for() {
         check(pod("web"), "", &expect!["pod web does not have a host assigned"]);
         check(
             pod("web").node("a"),

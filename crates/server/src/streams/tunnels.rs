@@ -31,7 +31,7 @@ pub(crate) struct Tunnel {
 pub(crate) struct Tunnels(Arc<Mutex<HashMap<String, oneshot::Sender<Tunnel>>>>);
 
 /// A requested tunnel; dropping it cancels the request.
-pub(crate) struct Awaited {
+pub(crate) struct PendingTunnel {
     id: String,
     tunnels: Tunnels,
     opened: oneshot::Receiver<Tunnel>,
@@ -39,11 +39,11 @@ pub(crate) struct Awaited {
 
 impl Tunnels {
     /// Registers a tunnel under a new unguessable id.
-    pub(crate) fn expect(&self) -> Awaited {
+    pub(crate) fn expect(&self) -> PendingTunnel {
         let id = random_id();
         let (open, opened) = oneshot::channel();
         self.0.locked().insert(id.clone(), open);
-        Awaited {
+        PendingTunnel {
             id,
             tunnels: self.clone(),
             opened,
@@ -61,7 +61,7 @@ impl Tunnels {
     }
 }
 
-impl Awaited {
+impl PendingTunnel {
     /// The id that the agent has to use for the tunnel.
     pub(crate) fn id(&self) -> &str {
         &self.id
@@ -73,7 +73,7 @@ impl Awaited {
     }
 }
 
-impl Drop for Awaited {
+impl Drop for PendingTunnel {
     fn drop(&mut self) {
         self.tunnels.0.locked().remove(&self.id);
     }

@@ -18,7 +18,7 @@ use crate::{
     outbound::extension::{address, connect},
     streams::Streams,
     tasks::{
-        queue::{Again, KeyedQueue, WakeFilter},
+        queue::{KeyedQueue, Requeue, WakeFilter},
         runner::Task,
     },
 };
@@ -51,7 +51,7 @@ impl Task for Extensions {
         KeyedQueue::new(Wakes)
     }
 
-    async fn reconcile(&self, name: String) -> Result<Again, Failure> {
+    async fn reconcile(&self, name: String) -> Result<Requeue, Failure> {
         let Some(service) = self
             .0
             .replica
@@ -59,13 +59,13 @@ impl Task for Extensions {
             .get::<APIService>(&ObjectKey::cluster(name))
             .cloned()
         else {
-            return Ok(Again::OnChange);
+            return Ok(Requeue::OnChange);
         };
         let checked = self.check(&service).await;
         let again = match &checked {
-            Ok(_) if service.spec.service.is_some() => Again::After(INTERVAL),
-            Err((FAILED_CHECK, _)) => Again::After(INTERVAL_AFTER_FAILURE),
-            _ => Again::OnChange,
+            Ok(_) if service.spec.service.is_some() => Requeue::After(INTERVAL),
+            Err((FAILED_CHECK, _)) => Requeue::After(INTERVAL_AFTER_FAILURE),
+            _ => Requeue::OnChange,
         };
         // A refused change has lost against another write, which wakes the task.
         if let Some(change) = with_condition(service, checked) {
@@ -88,8 +88,8 @@ impl Extensions {
             ));
         }
         has_endpoints(&self.0.replica.view(), &to, port)?;
-        let asking = async { extension::resources(connect(&self.0, service).await?, service).await };
-        match tokio::time::timeout(ANSWER_WITHIN, asking).await {
+        let discovery = async { extension::resources(connect(&self.0, service).await?, service).await };
+        match tokio::time::timeout(ANSWER_WITHIN, discovery).await {
             Ok(Ok(_)) => Ok(("Passed", "all checks passed".to_owned())),
             Ok(Err(why)) => Err((FAILED_CHECK, why)),
             Err(_) => Err((
@@ -160,7 +160,7 @@ impl WakeFilter for Wakes {
 
     fn woken_by(&self, state: &State, event: &StateEvent) -> Vec<String> {
         let name = match event.after.as_deref().or(event.before.as_deref()) {
-            Some(Object::APIService(_)) if is_news(event) => return vec![event.key.name.clone()],
+            Some(Object::APIService(_)) if is_relevant(event) => return vec![event.key.name.clone()],
             Some(Object::Service(_)) => Some(event.key.name.as_str()),
             Some(object) => EndpointSlice::from_object(object).and_then(EndpointSlice::service),
             None => None,
@@ -175,7 +175,7 @@ impl WakeFilter for Wakes {
 }
 
 /// False for the task's own record of a failed check, whose message may differ each time.
-fn is_news(event: &StateEvent) -> bool {
+fn is_relevant(event: &StateEvent) -> bool {
     let [before, after] =
         [&event.before, &event.after].map(|object| APIService::from_object(object.as_ref()?));
     before.zip(after).is_none_or(|(before, after)| {

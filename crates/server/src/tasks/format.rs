@@ -8,7 +8,7 @@ use skep_store::Member;
 
 use crate::{
     failure::Failure,
-    format::{Known, known_to_all},
+    format::{SupportedFormats, known_to_all},
     membership::Membership,
     tasks::upgrade,
 };
@@ -72,8 +72,8 @@ pub(crate) async fn raise(membership: &Membership) -> Result<bool, Failure> {
 }
 
 /// The newest format that every server supports; `None` if one does not answer.
-fn agreed(servers: &[(Member, Option<Known>)]) -> Option<Format> {
-    let known: Option<Vec<&Known>> = servers.iter().map(|(_, known)| known.as_ref()).collect();
+fn agreed(servers: &[(Member, Option<SupportedFormats>)]) -> Option<Format> {
+    let known: Option<Vec<&SupportedFormats>> = servers.iter().map(|(_, known)| known.as_ref()).collect();
     let last = known?.into_iter().min_by_key(|known| known.newest)?;
     Some(Format {
         number: last.newest.min(format::NEWEST),
@@ -86,9 +86,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_program_says_what_all_know() {
+    fn the_oldest_program_determines_the_common_format() {
         let server = |id: u64, known: Option<(&str, u32)>| {
-            let known = known.map(|(program, newest)| Known::new(program.to_owned(), 1, newest));
+            let known = known.map(|(program, newest)| SupportedFormats::new(program.to_owned(), 1, newest));
             (Member::new(id, id.to_string(), ""), known)
         };
         let all = [

@@ -15,7 +15,7 @@ use crate::{
     failure::Failure,
     images::{Images, entries, hub},
     tasks::{
-        queue::{Again, KeyedQueue, When},
+        queue::{KeyedQueue, Requeue, When},
         runner::Task,
     },
 };
@@ -54,12 +54,12 @@ impl Task for ImageCopies {
         KeyedQueue::new(When(|_| true))
     }
 
-    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+    async fn reconcile(&self, (): ()) -> Result<Requeue, Failure> {
         let hub = hub(&self.images);
         let state = self.images.replica.view();
         if state.count(Kind::Image) == 0 {
             *self.last.locked() = None;
-            return Ok(Again::OnChange);
+            return Ok(Requeue::OnChange);
         }
         let inputs = (entries(&state), hub.0.members(), hub.0.settings());
         drop(state);
@@ -67,7 +67,7 @@ impl Task for ImageCopies {
             && *counted == inputs
             && *due > Instant::now()
         {
-            return Ok(Again::After(due.saturating_duration_since(Instant::now())));
+            return Ok(Requeue::After(due.saturating_duration_since(Instant::now())));
         }
         let is_settled = Box::pin(hub.replicate()).await.unwrap_or(false);
         let interval = if is_settled {
@@ -76,6 +76,6 @@ impl Task for ImageCopies {
             RETRY_INTERVAL
         };
         *self.last.locked() = Some((inputs, Instant::now() + interval));
-        Ok(Again::After(interval))
+        Ok(Requeue::After(interval))
     }
 }

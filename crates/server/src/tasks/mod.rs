@@ -79,7 +79,7 @@ impl Leader {
             tracing::info!("leading");
             self.create_initial_objects().await;
             tokio::select! {
-                () = self.govern(journal.as_ref()) => {}
+                () = self.run_terms(journal.as_ref()) => {}
                 never = self.runner.run(ImageCopies::new(self.images.clone())) => match never {},
                 () = async { drop(leadership.wait_for(|leads| !*leads).await) } => tracing::info!("no longer the leader"),
                 () = replica.shutdown.cancelled() => return,
@@ -88,7 +88,7 @@ impl Leader {
     }
 
     /// Runs a term, and restarts with a full resync when the state's format is raised or a step hangs.
-    async fn govern(&self, journal: Option<&Arc<Journal>>) {
+    async fn run_terms(&self, journal: Option<&Arc<Journal>>) {
         self.controllers.report_start(journal).await;
         let Some(journal) = journal else {
             return pending().await;

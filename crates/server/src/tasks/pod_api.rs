@@ -13,7 +13,7 @@ use crate::{
     replica::Replica,
     stamp::stamp_new,
     tasks::{
-        queue::{Again, KeyedQueue, When},
+        queue::{KeyedQueue, Requeue, When},
         runner::Task,
         standard_objects,
     },
@@ -37,8 +37,8 @@ impl Task for PodApi {
         KeyedQueue::new(When(|_| true))
     }
 
-    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
-        publish(&self.0).await.map(|()| Again::After(RESYNC))
+    async fn reconcile(&self, (): ()) -> Result<Requeue, Failure> {
+        publish(&self.0).await.map(|()| Requeue::After(RESYNC))
     }
 }
 

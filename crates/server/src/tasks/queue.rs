@@ -35,7 +35,7 @@ pub(super) struct When(pub fn(&StateEvent) -> bool);
 
 /// When a key runs again, unless a change wakes it before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Again {
+pub(super) enum Requeue {
     OnChange,
     After(Duration),
     At(Time),
@@ -73,7 +73,7 @@ impl<F: WakeFilter> KeyedQueue<F> {
 
 impl<F: WakeFilter> Queue for KeyedQueue<F> {
     type Key = F::Key;
-    type Outcome = Again;
+    type Outcome = Requeue;
 
     fn follow(&mut self, state: &State) {
         match self
@@ -108,19 +108,19 @@ impl<F: WakeFilter> Queue for KeyedQueue<F> {
         self.timers.values().map(|timer| timer.left(instant, time)).min()
     }
 
-    fn done(&mut self, key: F::Key, outcome: Option<Again>) {
+    fn done(&mut self, key: F::Key, outcome: Option<Requeue>) {
         self.running.remove(&key);
         let again = match outcome {
             Some(again) => {
                 self.failing.remove(&key);
                 again
             }
-            None => Again::After(self.failing.entry(key.clone()).or_insert(BACKOFF).next_delay()),
+            None => Requeue::After(self.failing.entry(key.clone()).or_insert(BACKOFF).next_delay()),
         };
         let timer = match again {
-            Again::OnChange => return,
-            Again::After(delay) => Timer::Monotonic(Instant::now() + delay),
-            Again::At(time) => Timer::Wall(time),
+            Requeue::OnChange => return,
+            Requeue::After(delay) => Timer::Monotonic(Instant::now() + delay),
+            Requeue::At(time) => Timer::Wall(time),
         };
         self.timers.insert(key, timer);
     }
@@ -211,9 +211,9 @@ mod tests {
         }
         queue.follow(&state);
         assert_eq!(queue.take(), None);
-        queue.done((), Some(Again::OnChange));
+        queue.done((), Some(Requeue::OnChange));
         assert_eq!(queue.take(), Some(()));
-        queue.done((), Some(Again::OnChange));
+        queue.done((), Some(Requeue::OnChange));
         assert_eq!((queue.take(), queue.next_in()), (None, None));
     }
 
@@ -226,7 +226,7 @@ mod tests {
             None,
             None,
             None,
-            Some(Again::After(Duration::from_secs(60))),
+            Some(Requeue::After(Duration::from_secs(60))),
             None,
         ] {
             queue.done((), outcome);
@@ -242,7 +242,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_time_of_the_wall_clock_is_not_reached_by_sleeping() {
         let mut queue = started(&State::default());
-        queue.done((), Some(Again::At(now().plus(Duration::from_hours(24)))));
+        queue.done((), Some(Requeue::At(now().plus(Duration::from_hours(24)))));
         assert_eq!(queue.next_in(), Some(SLEEP_MAX));
         advance(SLEEP_MAX).await;
         assert_eq!(queue.take(), None);

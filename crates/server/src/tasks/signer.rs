@@ -15,7 +15,7 @@ use crate::{
     join::{self, Authorities},
     replica::Replica,
     tasks::{
-        queue::{Again, KeyedQueue, When},
+        queue::{KeyedQueue, Requeue, When},
         runner::Task,
     },
 };
@@ -40,17 +40,17 @@ impl Task for Signer {
     }
 
     /// Signs a batch. Its changes wake the task for the next, as does the write behind a conflict.
-    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+    async fn reconcile(&self, (): ()) -> Result<Requeue, Failure> {
         let state = self.0.view();
         // A new cluster stores its CA a moment after it has a leader, which wakes the task.
         if Authorities::revision(&state) == 0 {
-            return Ok(Again::OnChange);
+            return Ok(Requeue::OnChange);
         }
         let changes = pending(&state)?;
         if !changes.is_empty() {
             self.0.propose("", changes).await?;
         }
-        Ok(Again::OnChange)
+        Ok(Requeue::OnChange)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{
     failure::Failure,
     replica::Replica,
     tasks::{
-        queue::{Again, KeyedQueue, When},
+        queue::{KeyedQueue, Requeue, When},
         runner::Task,
     },
 };
@@ -34,7 +34,7 @@ impl Task for Wireguard {
         KeyedQueue::new(When(|event| matches!(event.kind, Kind::Node | Kind::Namespace)))
     }
 
-    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+    async fn reconcile(&self, (): ()) -> Result<Requeue, Failure> {
         let change = {
             let state = self.0.view();
             let namespace = state.get::<Namespace>(&Encryption::key());
@@ -46,7 +46,7 @@ impl Task for Wireguard {
             // A refused change has lost against another write, which causes another call.
             self.0.propose("", vec![Change::update(namespace)]).await?;
         }
-        Ok(Again::After(CHECK_EVERY))
+        Ok(Requeue::After(CHECK_EVERY))
     }
 }
 

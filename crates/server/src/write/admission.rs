@@ -82,7 +82,7 @@ pub(super) fn not_admitted(kind: Kind, key: ObjectKey, causes: Vec<FieldError>) 
 }
 
 /// True if neither the admission of the kind's objects nor their warnings depend on other objects.
-pub(super) fn stands_alone(kind: Kind) -> bool {
+pub(super) fn is_self_contained(kind: Kind) -> bool {
     !kind.is_custom()
         && !["apps", "batch", RBAC_GROUP].contains(&kind.group())
         && !matches!(

@@ -50,29 +50,29 @@ impl Commit {
     /// Optimistic write: checks a change against this server's own state, which may lag behind, and proposes it with the
     /// revision as a precondition. Falls back to [`Self::write`], with an up-to-date state, after any refusal, for a dry
     /// run, and if nothing would change.
-    pub(super) async fn write_ahead(
+    pub(super) async fn write_optimistic(
         &self,
         membership: &Membership,
         state: &State,
         change: Change,
-    ) -> Result<Applied, Ahead> {
+    ) -> Result<Applied, OptimisticError> {
         if let Some(outcome) = self.answered_before(state) {
-            return outcome.map_err(|_| Ahead::LookAgain);
+            return outcome.map_err(|_| OptimisticError::NeedsFreshState);
         }
         format::check_change(membership, &change)
             .await
-            .map_err(Ahead::Failed)?;
+            .map_err(OptimisticError::Failed)?;
         let tried = state.try_change(&change, now());
         if self.dry_run || !tried.is_ok_and(|applied| applied.effect != Effect::Nothing) {
-            return Err(Ahead::LookAgain);
+            return Err(OptimisticError::NeedsFreshState);
         }
         let outcomes = membership
             .replica
             .propose(&self.request_id, vec![change.by(&self.author, state.format())])
             .await;
-        match only(outcomes.map_err(Ahead::Failed)?) {
-            Ok(outcome) => outcome.map_err(|_| Ahead::LookAgain),
-            Err(rejected) => Err(Ahead::Failed(rejected.into())),
+        match only(outcomes.map_err(OptimisticError::Failed)?) {
+            Ok(outcome) => outcome.map_err(|_| OptimisticError::NeedsFreshState),
+            Err(rejected) => Err(OptimisticError::Failed(rejected.into())),
         }
     }
 
@@ -134,9 +134,9 @@ impl Commit {
 }
 
 /// Why an optimistic write failed.
-pub(super) enum Ahead {
+pub(super) enum OptimisticError {
     /// The state or the log refused it, or there is nothing to write: retry with an up-to-date state.
-    LookAgain,
+    NeedsFreshState,
     /// The result is unknown, or the log is not available.
     Failed(Failure),
 }

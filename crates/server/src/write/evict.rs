@@ -97,9 +97,9 @@ async fn replace_first(replica: &Replica, state: &State, pod: &Pod) -> Result<Op
         return Ok(None);
     };
     let now = now();
-    if let Some(asked) = keep_up(pod, now) {
+    if let Some(request_to_keep) = keep_up(pod, now) {
         // If the pod was changed concurrently, the next call marks it again.
-        replica.propose("", vec![asked]).await?;
+        replica.propose("", vec![request_to_keep]).await?;
     }
     match replacement(state, &set, pod, now) {
         Replacement::Ready => Ok(None),

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_shows_that_it_changes_and_tells_no_guess_from_another() {
+    fn a_value_shows_that_it_changes_and_confirms_no_guess() {
         let ours = Fingerprints([1; 32]);
         let theirs = Fingerprints([2; 32]);
         assert_eq!(ours.hide("hunter2"), ours.hide("hunter2"));

@@ -115,7 +115,7 @@ impl Planned {
         let caller = editor.caller.clone();
         // Planning for a large cluster takes a while, so it runs on a blocking thread.
         blocking::spawn(move || {
-            planned.foresee(&state, after, &settings);
+            planned.predict_effects(&state, after, &settings);
             planned.restrict(&state, &caller);
             let digest = Sha256::digest(format!("{:?}", planned.response).as_bytes());
             let name: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -169,7 +169,7 @@ impl Planned {
         self.failures.push(failure);
     }
 
-    fn foresee(&mut self, state: &State, after: State, settings: &Settings) {
+    fn predict_effects(&mut self, state: &State, after: State, settings: &Settings) {
         let response = &mut self.response;
         let changed = self
             .objects

@@ -116,7 +116,7 @@ mod tests {
             json!({ "resources": { "requests": { "cpu": "1" }, "limits": { "cpu": "1", "memory": "2Gi" } } }),
             json!({ "name": "other" }),
         ];
-        let told = wanted.map(|container| match with_resources(&live, &pod(&container)) {
+        let outcomes = wanted.map(|container| match with_resources(&live, &pod(&container)) {
             Ok(pod) => format!("{:?} {}\n", pod.spec.containers[0].image, json!(pod.requests())),
             Err(why) => format!("{why}\n"),
         });
@@ -129,6 +129,6 @@ mod tests {
             Pod QOS Class may not change as a result of resizing: replace the pod
             containers may not be added, removed, renamed or reordered on resize
         "#]]
-        .assert_eq(&told.concat());
+        .assert_eq(&outcomes.concat());
     }
 }

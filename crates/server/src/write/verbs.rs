@@ -11,7 +11,7 @@ use skep_state::{Applied, Refusal, State, Verb};
 use super::{
     admission,
     attempt::{Attempt, Prepared},
-    commit::{Ahead, Rejected, result_of},
+    commit::{OptimisticError, Rejected, result_of},
     converted::Converted,
     edit::Edit,
     editor::Editor,
@@ -118,10 +118,10 @@ pub(crate) async fn target_of(replica: &Replica, document: &Value) -> Result<Tar
 
 impl Editor<'_> {
     pub(crate) async fn write(&self, target: &Target, edit: &Edit) -> Result<Written, Failure> {
-        match self.write_ahead(target, edit).await {
+        match self.write_optimistic(target, edit).await {
             Ok(written) => return Ok(written),
-            Err(Ahead::Failed(failure)) => return Err(failure),
-            Err(Ahead::LookAgain) => {}
+            Err(OptimisticError::Failed(failure)) => return Err(failure),
+            Err(OptimisticError::NeedsFreshState) => {}
         }
         for race in 1.. {
             let state = self.writer.replica.read(false).await?;
@@ -168,22 +168,22 @@ impl Editor<'_> {
     }
 
     /// Optimistic write, which saves the linearizable read where admission does not depend on other objects.
-    async fn write_ahead(&self, target: &Target, edit: &Edit) -> Result<Written, Ahead> {
-        if !matches!(edit, Edit::Create(_) | Edit::Replace(_)) || !admission::stands_alone(target.kind) {
-            return Err(Ahead::LookAgain);
+    async fn write_optimistic(&self, target: &Target, edit: &Edit) -> Result<Written, OptimisticError> {
+        if !matches!(edit, Edit::Create(_) | Edit::Replace(_)) || !admission::is_self_contained(target.kind) {
+            return Err(OptimisticError::NeedsFreshState);
         }
         let state = self.writer.replica.view();
         let attempt = Attempt::new(self, &state, target, edit, None)
             .ok()
             .filter(|attempt| !attempt.has_webhooks());
         let prepared = attempt
-            .ok_or(Ahead::LookAgain)?
+            .ok_or(OptimisticError::NeedsFreshState)?
             .prepare()
             .await
-            .map_err(|_| Ahead::LookAgain)?;
+            .map_err(|_| OptimisticError::NeedsFreshState)?;
         let applied = self
             .commit
-            .write_ahead(&self.writer.membership, &state, prepared.change)
+            .write_optimistic(&self.writer.membership, &state, prepared.change)
             .await?;
         Ok(written(applied, prepared.warnings))
     }

@@ -1,6 +1,6 @@
 //! Property test: any document that admission accepts passes all of its consumers without a panic, in bounded time and memory.
 //!
-//! A seed chooses one of the `stories` and a [`Mood`], in which its documents are changed along their schemas for as long as
+//! A seed chooses one of the `stories` and a [`Strategy`], in which its documents are changed along their schemas for as long as
 //! admission accepts them. `SKEP_EXTREME_SEEDS=FROM..TO` runs other seeds than the first few.
 
 #![expect(clippy::unwrap_used, reason = "a test that fails says where")]
@@ -15,7 +15,7 @@ mod watchdog;
 use std::{fs, ops::Range, time::Duration};
 
 use cluster::Cluster;
-use mutate::{Mood, Mutator};
+use mutate::{Mutator, Strategy};
 use proxy::Proxy;
 use serde_json::{Value, json};
 use skep_api::{Kind, Object, yaml};
@@ -34,7 +34,7 @@ fn stories() -> Vec<Vec<Value>> {
 /// By default, each story once in each mood.
 fn seeds(stories: usize) -> Range<usize> {
     let Ok(text) = std::env::var("SKEP_EXTREME_SEEDS") else {
-        return 0..stories * Mood::ALL.len();
+        return 0..stories * Strategy::ALL.len();
     };
     let (from, to) = text.split_once("..").expect("SKEP_EXTREME_SEEDS is FROM..TO");
     from.parse().unwrap()..to.parse().unwrap()
@@ -58,8 +58,8 @@ fn no_admitted_document_stops_a_server_an_agent_or_the_proxy() {
     let proxy = Proxy::new();
     check_admitted(&stories);
     for seed in seeds(stories.len()) {
-        let mood = Mood::ALL[seed / stories.len() % Mood::ALL.len()];
-        watchdog.begin(format!("seed {seed} ({mood:?})"));
+        let strategy = Strategy::ALL[seed / stories.len() % Strategy::ALL.len()];
+        watchdog.begin(format!("seed {seed} ({strategy:?})"));
         let mut documents = stories[seed % stories.len()].clone();
         // The kinds that no story has are made from their schemas alone.
         let kind = Kind::ALL[seed % Kind::ALL.len()];
@@ -68,7 +68,7 @@ fn no_admitted_document_stops_a_server_an_agent_or_the_proxy() {
         );
         play(
             documents,
-            &mut Mutator::new(seed, mood, seed < stories.len() * Mood::ALL.len()),
+            &mut Mutator::new(seed, strategy, seed < stories.len() * Strategy::ALL.len()),
             &watchdog,
             &proxy,
         );

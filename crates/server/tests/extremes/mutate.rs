@@ -19,7 +19,7 @@ const ATTEMPTS: usize = 40;
 
 /// The mutation strategy of a seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mood {
+pub(crate) enum Strategy {
     /// Each number, also within a text, is the largest that is accepted.
     Largest,
     /// Each number is the smallest.
@@ -32,7 +32,7 @@ pub(crate) enum Mood {
     Random,
 }
 
-impl Mood {
+impl Strategy {
     pub(crate) const ALL: [Self; 5] = [
         Self::Largest,
         Self::Smallest,
@@ -44,14 +44,14 @@ impl Mood {
 
 pub(crate) struct Mutator {
     chance: StdRng,
-    mood: Mood,
+    strategy: Strategy,
     /// The share of the places that are changed.
     share: f64,
     schemas: BTreeMap<Kind, Value>,
 }
 
 /// A field or an item of a document; it may be absent.
-struct Place<'a> {
+struct Slot<'a> {
     pointer: String,
     schema: &'a Value,
 }
@@ -60,16 +60,16 @@ type Accepts<'a> = &'a dyn Fn(&Value) -> bool;
 
 impl Mutator {
     /// `is_first` for the first seed of a story in this mood, which changes every place; later ones choose.
-    pub(crate) fn new(seed: usize, mood: Mood, is_first: bool) -> Self {
+    pub(crate) fn new(seed: usize, strategy: Strategy, is_first: bool) -> Self {
         let mut chance = StdRng::seed_from_u64(seed as u64);
-        let share = if is_first && mood != Mood::Random {
+        let share = if is_first && strategy != Strategy::Random {
             1.0
         } else {
             chance.random_range(0.05..0.5)
         };
         Self {
             chance,
-            mood,
+            strategy,
             share,
             schemas: BTreeMap::new(),
         }
@@ -83,10 +83,10 @@ impl Mutator {
         self.complete(document, &root, accepts);
         self.tie(document, owners, accepts);
         let mut found = Vec::new();
-        places(&root, &root, document, "", &mut found);
-        for place in found {
+        slots(&root, &root, document, "", &mut found);
+        for slot in found {
             if self.chance.random_bool(self.share) {
-                self.change_at(document, &root, &place, accepts);
+                self.change_at(document, &root, &slot, accepts);
             }
         }
         self.schemas.extend(kind.map(|kind| (kind, root)));
@@ -107,10 +107,10 @@ impl Mutator {
 
     fn tie(&mut self, document: &mut Value, owners: &[Value], accepts: Accepts<'_>) {
         let is_chosen = self.chance.random_bool(self.share);
-        let owner = match self.mood {
-            Mood::Cyclic if is_chosen => &*document,
-            Mood::Cyclic => owners.choose(&mut self.chance).unwrap(),
-            Mood::Random if is_chosen => owners.choose(&mut self.chance).unwrap(),
+        let owner = match self.strategy {
+            Strategy::Cyclic if is_chosen => &*document,
+            Strategy::Cyclic => owners.choose(&mut self.chance).unwrap(),
+            Strategy::Random if is_chosen => owners.choose(&mut self.chance).unwrap(),
             _ => return,
         };
         let references = json!([{
@@ -120,21 +120,23 @@ impl Mutator {
         set_first(document, "/metadata/ownerReferences", [references], accepts);
     }
 
-    fn change_at(&mut self, document: &mut Value, root: &Value, place: &Place<'_>, accepts: Accepts<'_>) {
-        let Place { pointer, schema } = place;
-        let mood = match self.mood {
-            Mood::Random if self.chance.random_bool(0.3) => *Mood::ALL.choose(&mut self.chance).unwrap(),
-            mood => mood,
+    fn change_at(&mut self, document: &mut Value, root: &Value, slot: &Slot<'_>, accepts: Accepts<'_>) {
+        let Slot { pointer, schema } = slot;
+        let strategy = match self.strategy {
+            Strategy::Random if self.chance.random_bool(0.3) => {
+                *Strategy::ALL.choose(&mut self.chance).unwrap()
+            }
+            strategy => strategy,
         };
         let mut numbers = NUMBERS;
-        if mood == Mood::Smallest {
+        if strategy == Strategy::Smallest {
             numbers.reverse();
         }
-        match (mood, document.pointer(pointer).cloned()) {
-            (Mood::Largest | Mood::Smallest, Some(Value::Number(_))) => {
+        match (strategy, document.pointer(pointer).cloned()) {
+            (Strategy::Largest | Strategy::Smallest, Some(Value::Number(_))) => {
                 set_first(document, pointer, numbers.map(values::number), accepts);
             }
-            (Mood::Largest | Mood::Smallest, Some(Value::String(text))) => {
+            (Strategy::Largest | Strategy::Smallest, Some(Value::String(text))) => {
                 // From the last to the first, so that the earlier positions stay valid. A range keeps its start.
                 let runs = digit_runs(&text).into_iter().rev();
                 for digits in runs.filter(|(_, end)| !text[*end..].starts_with('-')) {
@@ -149,14 +151,16 @@ impl Mutator {
                     set_first(document, pointer, numbers.map(with), accepts);
                 }
             }
-            (Mood::Longest, Some(Value::Array(items))) => {
+            (Strategy::Longest, Some(Value::Array(items))) => {
                 set_first(document, pointer, continued(items), accepts);
             }
             // Most texts name other objects, which a long name would not find.
-            (Mood::Longest, Some(Value::String(_))) if self.chance.random_bool((1.0 - self.share) / 3.0) => {
+            (Strategy::Longest, Some(Value::String(_)))
+                if self.chance.random_bool((1.0 - self.share) / 3.0) =>
+            {
                 set_first(document, pointer, values::long_texts().map(Value::from), accepts);
             }
-            (Mood::Random, _) => {
+            (Strategy::Random, _) => {
                 let values: Vec<Value> = (0..2)
                     .map(|_| values::random(root, schema, 0, &mut self.chance))
                     .collect();
@@ -173,7 +177,7 @@ pub(crate) fn with_next_image(document: &Value) -> Value {
 }
 
 /// Lists the places in `value`, inner ones first. The name and the namespace stay, and a status is not admitted.
-fn places<'a>(root: &'a Value, schema: &'a Value, value: &Value, pointer: &str, found: &mut Vec<Place<'a>>) {
+fn slots<'a>(root: &'a Value, schema: &'a Value, value: &Value, pointer: &str, found: &mut Vec<Slot<'a>>) {
     let schema = values::resolved(root, schema);
     let inner: Vec<(String, &Value)> = match (value, schema["properties"].as_object()) {
         (Value::Object(_), Some(properties)) => properties
@@ -205,10 +209,10 @@ fn places<'a>(root: &'a Value, schema: &'a Value, value: &Value, pointer: &str, 
             continue;
         }
         if let Some(inner) = value.pointer(&format!("/{step}")) {
-            places(root, schema, inner, &pointer, found);
+            slots(root, schema, inner, &pointer, found);
         }
         if pointer != "/metadata" {
-            found.push(Place { pointer, schema });
+            found.push(Slot { pointer, schema });
         }
     }
 }

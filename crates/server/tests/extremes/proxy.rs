@@ -72,7 +72,7 @@ impl Proxy {
                 .list::<Ingress>(None)
                 .flat_map(|ingress| ingress.spec.rules.iter().take(2))
             {
-                timeout(Duration::from_secs(60), ask(address, &rule.host))
+                timeout(Duration::from_secs(60), send_request(address, &rule.host))
                     .await
                     .expect("an answer in time");
             }
@@ -104,7 +104,7 @@ impl Proxy {
     }
 }
 
-async fn ask(address: SocketAddr, host: &str) {
+async fn send_request(address: SocketAddr, host: &str) {
     let request = format!(
         "GET /shop/cart HTTP/1.1\r\nhost: {host}\r\norigin: http://{host}\r\nconnection: close\r\n\r\n"
     );

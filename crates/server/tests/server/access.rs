@@ -14,7 +14,7 @@ use tonic_reflection::pb::v1::{
     server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
 };
 
-use crate::harness::{Ask, Server, config_map, within};
+use crate::harness::{ClientExt, Server, config_map, within};
 
 async fn error_of(config: ServerConfig) -> ServerError {
     let (ready, _) = oneshot::channel();
@@ -86,7 +86,7 @@ async fn over_tcp_only_those_with_the_token_are_served() {
         .connect()
         .await
         .unwrap();
-    let ask = |token: Option<&str>| {
+    let query = |token: Option<&str>| {
         let mut request = Request::new(InfoRequest {});
         if let Some(token) = token {
             request
@@ -96,12 +96,12 @@ async fn over_tcp_only_those_with_the_token_are_served() {
         let mut client = ClusterClient::new(channel.clone());
         async move { client.info(request).await.map(tonic::Response::into_inner) }
     };
-    assert_eq!(ask(None).await.unwrap_err().code(), Code::Unauthenticated);
+    assert_eq!(query(None).await.unwrap_err().code(), Code::Unauthenticated);
     assert_eq!(
-        ask(Some("guess")).await.unwrap_err().code(),
+        query(Some("guess")).await.unwrap_err().code(),
         Code::Unauthenticated
     );
-    let info = ask(Some("secret")).await.unwrap();
+    let info = query(Some("secret")).await.unwrap();
     assert_eq!(info.cluster_id, server.ready.cluster_id);
     assert_eq!(info.leader_id, info.server_id);
     assert!(

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Ask, Server, pod, within};
+use crate::harness::{ClientExt, Server, pod, within};
 
 #[tokio::test]
 async fn the_standard_objects_exist_and_those_that_pods_need_come_back() {

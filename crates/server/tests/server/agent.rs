@@ -24,19 +24,19 @@ use crate::harness::within;
 /// A session with a server, and the received assignments.
 pub(crate) struct Agent {
     up: mpsc::Sender<AgentMessage>,
-    pub seen: watch::Receiver<Seen>,
+    pub seen: watch::Receiver<Received>,
     task: JoinHandle<Result<(), Status>>,
 }
 
 /// The messages that the server has sent to an agent.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct Received {
     /// Assigned documents by `Kind/namespace/name`.
     pub assigned: BTreeMap<String, Value>,
     pub acked: u64,
     pub snapshots: usize,
     /// Number of requests for the status of all pods.
-    pub asked_again: usize,
+    pub resyncs: usize,
     /// The network objects, keyed like `assigned`.
     pub network: BTreeMap<String, Value>,
     /// The revision of that.
@@ -88,8 +88,8 @@ impl Agent {
         let down = within(client.session(ReceiverStream::new(messages)))
             .await?
             .into_inner();
-        let (told, seen) = watch::channel(Seen::default());
-        let task = tokio::spawn(listen(down, up.downgrade(), told, client, behaviour));
+        let (recorder, seen) = watch::channel(Received::default());
+        let task = tokio::spawn(listen(down, up.downgrade(), recorder, client, behaviour));
         Ok(Self { up, seen, task })
     }
 
@@ -114,7 +114,7 @@ impl Agent {
     }
 
     /// Waits until the received assignments satisfy a condition.
-    pub(crate) async fn until(&mut self, wanted: impl FnMut(&Seen) -> bool) -> Seen {
+    pub(crate) async fn until(&mut self, wanted: impl FnMut(&Received) -> bool) -> Received {
         within(self.seen.wait_for(wanted))
             .await
             .expect("the session goes on")
@@ -149,7 +149,7 @@ pub(crate) fn node_document(name: &str, cpu: &str) -> Value {
 async fn listen(
     mut down: Streaming<skep_proto::ServerMessage>,
     up: mpsc::WeakSender<AgentMessage>,
-    told: watch::Sender<Seen>,
+    recorder: watch::Sender<Received>,
     client: NodeClient<Channel>,
     behaviour: Behaviour,
 ) -> Result<(), Status> {
@@ -157,7 +157,7 @@ async fn listen(
     while let Some(message) = down.message().await? {
         match message.message {
             Some(Down::Assignments(assignments)) => {
-                let reports = take(&told, assignments, &mut reported.lock().unwrap());
+                let reports = take(&recorder, assignments, &mut reported.lock().unwrap());
                 if behaviour == Behaviour::Runs
                     && !reports.is_empty()
                     && let Some(up) = up.upgrade()
@@ -171,13 +171,15 @@ async fn listen(
                     );
                 }
             }
-            Some(Down::TellAgain(_)) => told.send_modify(|seen| seen.asked_again += 1),
-            Some(Down::Ack(ack)) => told.send_modify(|seen| seen.acked = ack.messages),
-            Some(Down::OpenTunnel(ask)) => {
-                tokio::spawn(answer(client.clone(), ask));
+            Some(Down::TellAgain(_)) => recorder.send_modify(|seen| seen.resyncs += 1),
+            Some(Down::Ack(ack)) => recorder.send_modify(|seen| seen.acked = ack.messages),
+            Some(Down::OpenTunnel(open)) => {
+                tokio::spawn(answer(client.clone(), open));
             }
-            Some(Down::Network(facts)) => told.send_modify(|seen| take_facts(seen, facts)),
-            Some(Down::NetworkSettled(settled)) => told.send_modify(|seen| seen.settled = settled.revision),
+            Some(Down::Network(facts)) => recorder.send_modify(|seen| take_facts(seen, facts)),
+            Some(Down::NetworkSettled(settled)) => {
+                recorder.send_modify(|seen| seen.settled = settled.revision)
+            }
             Some(Down::Welcome(_)) | None => {}
         }
     }
@@ -186,12 +188,12 @@ async fn listen(
 
 /// Records assignments; returns the reports about them.
 fn take(
-    told: &watch::Sender<Seen>,
+    recorder: &watch::Sender<Received>,
     assignments: skep_proto::Assignments,
     reported: &mut BTreeSet<String>,
 ) -> Vec<PodReport> {
     let mut reports = Vec::new();
-    told.send_modify(|seen| {
+    recorder.send_modify(|seen| {
         if assignments.snapshot {
             seen.assigned.clear();
             seen.snapshots += 1;
@@ -216,7 +218,7 @@ fn take(
     reports
 }
 
-fn take_facts(seen: &mut Seen, facts: skep_proto::NetworkFacts) {
+fn take_facts(seen: &mut Received, facts: skep_proto::NetworkFacts) {
     if facts.snapshot {
         seen.network.clear();
     }
@@ -281,36 +283,36 @@ pub(crate) fn ready_status(pod: &Value) -> Value {
 }
 
 /// Logs consist of three lines; a command returns its input and exits with 3.
-async fn answer(mut client: NodeClient<Channel>, ask: skep_proto::OpenTunnel) {
+async fn answer(mut client: NodeClient<Channel>, open: skep_proto::OpenTunnel) {
     let (up, messages) = mpsc::channel(16);
-    let say = |message| TunnelUp {
+    let emit = |message| TunnelUp {
         message: Some(message),
     };
-    up.send(say(tunnel_up::Message::Accept(ask.tunnel_id)))
+    up.send(emit(tunnel_up::Message::Accept(open.tunnel_id)))
         .await
         .unwrap();
     let Ok(response) = client.tunnel(ReceiverStream::new(messages)).await else {
         return;
     };
     let mut down = response.into_inner();
-    match ask.purpose {
+    match open.purpose {
         Some(Purpose::Logs(logs)) => {
             for line in 1..=3 {
                 let text = format!("{} line {line}\n", logs.container);
-                drop(up.send(say(tunnel_up::Message::Stdout(text.into()))).await);
+                drop(up.send(emit(tunnel_up::Message::Stdout(text.into()))).await);
             }
         }
         Some(Purpose::Exec(start)) if start.command[0] == "echo" => {
             while let Ok(Some(message)) = down.message().await {
                 match message.message {
                     Some(tunnel_down::Message::Stdin(data)) => {
-                        drop(up.send(say(tunnel_up::Message::Stdout(data))).await);
+                        drop(up.send(emit(tunnel_up::Message::Stdout(data))).await);
                     }
                     Some(tunnel_down::Message::StdinClosed(_)) => break,
                     _ => {}
                 }
             }
-            drop(up.send(say(tunnel_up::Message::ExitCode(3))).await);
+            drop(up.send(emit(tunnel_up::Message::ExitCode(3))).await);
         }
         Some(Purpose::Exec(start)) => {
             let message = format!("exec: \"{}\": executable file not found", start.command[0]);
@@ -318,7 +320,7 @@ async fn answer(mut client: NodeClient<Channel>, ask: skep_proto::OpenTunnel) {
                 reason: "BadRequest".to_owned(),
                 message,
             };
-            drop(up.send(say(tunnel_up::Message::Error(error))).await);
+            drop(up.send(emit(tunnel_up::Message::Error(error))).await);
         }
         _ => {}
     }

@@ -3,7 +3,7 @@
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 
-use crate::harness::{Ask, Client, Server, refusal};
+use crate::harness::{Client, ClientExt, Server, refusal};
 
 fn certificate(name: &str, issuer: &Value, spec: &Value) -> Value {
     let mut spec = spec.clone();
@@ -61,16 +61,21 @@ async fn the_clusters_own_issuer_signs_and_a_deleted_secret_comes_back() {
 }
 
 #[tokio::test]
-async fn a_ca_that_signs_itself_signs_others_with_the_keys_asked_for() {
+async fn a_ca_that_signs_itself_signs_others_with_the_requested_keys() {
     let server = Server::start().await;
     let client = server.client();
     let issuer = |name: &str, spec: Value| json!({ "apiVersion": "cert-manager.io/v1", "kind": "Issuer", "metadata": { "name": name }, "spec": spec });
     let missing = issuer("ca", json!({ "ca": { "secretName": "root-tls" } }));
     client.create_doc(missing).await.unwrap();
     let waiting = |issuer: &Value| condition(issuer, "Ready").is_some_and(|ready| ready["status"] == "False");
-    let told = client.until("issuer", "ca", waiting).await;
-    let told = condition(&told, "Ready").unwrap()["message"].as_str().unwrap();
-    assert!(told.starts_with("there is no secret default/root-tls"), "{told}");
+    let reported = client.until("issuer", "ca", waiting).await;
+    let reported = condition(&reported, "Ready").unwrap()["message"]
+        .as_str()
+        .unwrap();
+    assert!(
+        reported.starts_with("there is no secret default/root-tls"),
+        "{reported}"
+    );
     let leaf = json!({ "dnsNames": ["a.com"], "privateKey": { "rotationPolicy": "Never" } });
     let leaf = certificate("leaf", &json!({ "name": "ca" }), &leaf);
     client.create_doc(leaf.clone()).await.unwrap();
@@ -115,7 +120,7 @@ async fn an_ingress_gets_its_certificate_by_an_annotation() {
 }
 
 #[tokio::test]
-async fn an_acme_server_that_does_not_answer_is_told_of() {
+async fn an_acme_server_that_does_not_answer_is_reported() {
     let server = Server::start().await;
     let client = server.client();
     // Nobody listens there.
@@ -135,11 +140,11 @@ async fn an_acme_server_that_does_not_answer_is_told_of() {
         &json!({ "dnsNames": ["a.com"] }),
     );
     client.create_doc(web).await.unwrap();
-    let is_told = |web: &Value| {
+    let is_reported = |web: &Value| {
         let message = condition(web, "Ready").map(|ready| ready["message"].to_string());
         message.is_some_and(|message| message.contains(&format!("{port}: cannot connect")))
     };
-    client.until("certificate", "web", is_told).await;
+    client.until("certificate", "web", is_reported).await;
     let missing = client.doc("secret", "kube-system/account").await.unwrap_err();
     assert!(refusal(&missing).starts_with("NotFound"));
 }

@@ -12,12 +12,12 @@ use skep_pki::{
 use skep_proto::{
     CertStatusRequest, CertStatusResponse, CreateTokenRequest, IssueUserRequest, JoinRole, RotateCaRequest,
 };
-use skep_server::{Begin, ClusterConfig};
+use skep_server::{ClusterConfig, StartMode};
 use tonic::transport::Channel;
 
 use crate::{
     agent::{Agent, Behaviour, node_document},
-    harness::{Ask, Server, within},
+    harness::{ClientExt, Server, within},
 };
 
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -36,7 +36,7 @@ impl Cluster {
             config.data_dir = config.data_dir.join("state");
             config.cluster = Some(ClusterConfig {
                 home,
-                begin: Begin::Init,
+                begin: StartMode::Init,
                 name: "alpha".to_owned(),
                 listen: "127.0.0.1:0".parse().unwrap(),
                 advertise: "127.0.0.1:0".to_owned(),
@@ -109,7 +109,7 @@ impl Cluster {
         within(endpoint(&self.address).unwrap().connect_with_connector(connector)).await
     }
 
-    pub(crate) async fn dial_as_stranger(&self) -> Channel {
+    pub(crate) async fn dial_anonymously(&self) -> Channel {
         let connector = Connector::new(pinned_client_config(self.ca().await.hash()));
         let endpoint = endpoint(&self.address).unwrap();
         within(endpoint.connect_with_connector(connector)).await.unwrap()

@@ -6,7 +6,7 @@ use tonic::Code;
 
 use crate::{
     agent::{Agent, Behaviour, node_document, pod_report},
-    harness::{Ask, Server, config_map, deployment, object_ref, pod, refusal},
+    harness::{ClientExt, Server, config_map, deployment, object_ref, pod, refusal},
 };
 
 #[tokio::test]
@@ -91,7 +91,7 @@ async fn in_the_foreground_the_pods_go_before_the_deployment() {
 }
 
 #[tokio::test]
-async fn a_bound_pod_ends_gracefully_and_goes_when_its_node_says_so() {
+async fn a_bound_pod_ends_gracefully_and_goes_when_its_node_confirms() {
     let server = Server::start().await;
     let client = server.client();
     let mut agent = Agent::connect_as(&server.channel, node_document("a", "4"), Behaviour::Watches)

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use skep_grpc::status;
 use tonic::{Code, Status};
 
-use crate::harness::{Ask, Server, config_map, deployment, object_ref, pod, refusal};
+use crate::harness::{ClientExt, Server, config_map, deployment, object_ref, pod, refusal};
 
 fn check(refused: Result<skep_proto::WriteResponse, Status>, code: Code, expected: &Expect) {
     let status = refused.unwrap_err();
@@ -14,7 +14,7 @@ fn check(refused: Result<skep_proto::WriteResponse, Status>, code: Code, expecte
 }
 
 #[tokio::test]
-async fn everything_that_is_wrong_is_told_at_once_with_its_place() {
+async fn all_errors_are_reported_at_once_with_their_paths() {
     let server = Server::start().await;
     let mut wrong = deployment("web", -1);
     wrong["spec"]["template"]["spec"]["containers"][0]["ports"] = json!([{ "containerPort": 70000 }]);

@@ -99,7 +99,7 @@ pub(crate) async fn within<F: Future>(future: F) -> F::Output {
 }
 
 /// Calls with documents instead of messages.
-pub(crate) trait Ask {
+pub(crate) trait ClientExt {
     async fn apply_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status>;
     async fn create_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status>;
     async fn update_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status>;
@@ -116,7 +116,7 @@ pub(crate) trait Ask {
     async fn until(&self, kind: &str, name: &str, wanted: impl FnMut(&Value) -> bool) -> Value;
 }
 
-impl Ask for Client {
+impl ClientExt for Client {
     async fn apply_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status> {
         let request = skep_proto::ApplyRequest {
             object: convert::struct_from_value(document),

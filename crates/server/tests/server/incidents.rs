@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use skep_grpc::metrics_client::MetricsClient;
 use skep_proto::SummaryRequest;
 
-use crate::harness::{Ask, Server, deployment, document};
+use crate::harness::{ClientExt, Server, deployment, document};
 
 async fn incidents(server: &Server) -> String {
     let summary = MetricsClient::new(server.channel.clone())
@@ -61,8 +61,8 @@ async fn an_object_that_crashed_the_server_twice_is_set_aside_until_it_changes()
     let event = events.iter().find(|event| event["reason"] == "SetAside").unwrap();
     assert_eq!(event["involvedObject"]["name"], "web");
 
-    let mended = json!({ "spec": { "replicas": 2 } });
-    client.patch_doc("deployments", "web", mended).await.unwrap();
+    let repaired = json!({ "spec": { "replicas": 2 } });
+    client.patch_doc("deployments", "web", repaired).await.unwrap();
     client.until("deployments", "web", is_observed).await;
     assert_eq!(incidents(&server).await, "null");
 }
@@ -98,14 +98,14 @@ async fn the_scheduler_passes_over_the_pods_of_a_replica_set_that_crashed_it() {
     let client = server.client();
 
     // There is no node, so a pod that has had its turn is unschedulable. Both were pending in the same pass.
-    let had_its_turn = |pod: &Value| pod["status"]["conditions"].to_string().contains("Unschedulable");
-    client.until("pods", "zone", had_its_turn).await;
-    assert!(!had_its_turn(&client.doc("pods", "web-1").await.unwrap()));
+    let was_reconciled = |pod: &Value| pod["status"]["conditions"].to_string().contains("Unschedulable");
+    client.until("pods", "zone", was_reconciled).await;
+    assert!(!was_reconciled(&client.doc("pods", "web-1").await.unwrap()));
     assert!(incidents(&server).await.contains("replicaset default/web"));
 
-    let mended = json!({ "metadata": { "annotations": { "mended": "yes" } } });
-    client.patch_doc("replicasets", "web", mended).await.unwrap();
-    client.until("pods", "web-1", had_its_turn).await;
+    let repaired = json!({ "metadata": { "annotations": { "mended": "yes" } } });
+    client.patch_doc("replicasets", "web", repaired).await.unwrap();
+    client.until("pods", "web-1", was_reconciled).await;
 }
 
 #[tokio::test]
@@ -126,13 +126,13 @@ async fn a_task_passes_over_an_object_that_crashed_it() {
     assert!(!is_checked(&client.doc("issuers", "bad").await.unwrap()));
     assert!(incidents(&server).await.contains("issuer default/bad"));
 
-    let mended = json!({ "metadata": { "annotations": { "mended": "yes" } } });
-    client.patch_doc("issuers", "bad", mended).await.unwrap();
+    let repaired = json!({ "metadata": { "annotations": { "mended": "yes" } } });
+    client.patch_doc("issuers", "bad", repaired).await.unwrap();
     client.until("issuers", "bad", is_checked).await;
 }
 
 #[tokio::test]
-async fn a_server_without_controllers_serves_the_api_and_says_so() {
+async fn a_server_without_controllers_serves_the_api_and_reports_its_mode() {
     let server = without_controllers().await;
     let client = server.client();
     client.create_doc(deployment("web", 1)).await.unwrap();

@@ -9,10 +9,10 @@ use skep_proto::{
     CertificateRequest, CreateTokenRequest, DismissRequest, EnterRequest, HeardRequest, JoinRole,
     LeaveRequest, ListMembersRequest, MemberRequest, PeerMessage,
 };
-use skep_server::{Begin, ClusterConfig};
+use skep_server::{ClusterConfig, StartMode};
 use tonic::{Code, Status, transport::Channel};
 
-use crate::harness::{Ask, Server, config_map, refusal, within};
+use crate::harness::{ClientExt, Server, config_map, refusal, within};
 
 /// The first server of a cluster.
 struct First {
@@ -28,7 +28,7 @@ impl First {
             config.data_dir = config.data_dir.join("state");
             config.cluster = Some(ClusterConfig {
                 home,
-                begin: Begin::Init,
+                begin: StartMode::Init,
                 name: "alpha".to_owned(),
                 listen: "127.0.0.1:0".parse().unwrap(),
                 advertise: "127.0.0.1:0".to_owned(),
@@ -91,8 +91,8 @@ async fn the_certificate_of_a_server_that_was_removed_opens_nothing() {
     let first = First::start().await;
     let (id, channel) = first.learner("beta").await;
     let mut peer = PeerClient::new(channel.clone());
-    let ask = CertificateRequest { id: 1 };
-    peer.certificate(ask).await.unwrap();
+    let query = CertificateRequest { id: 1 };
+    peer.certificate(query).await.unwrap();
     let remove = MemberRequest {
         member: "beta".to_owned(),
     };
@@ -115,7 +115,7 @@ async fn the_certificate_of_a_server_that_was_removed_opens_nothing() {
         ..PeerMessage::default()
     };
     let refused: [Status; 5] = [
-        peer.certificate(ask).await.unwrap_err(),
+        peer.certificate(query).await.unwrap_err(),
         peer.heard(HeardRequest::default()).await.unwrap_err(),
         peer.enter(enter).await.unwrap_err(),
         peer.dismiss(dismiss).await.unwrap_err(),
@@ -149,7 +149,7 @@ async fn no_server_ends_at_the_word_of_another_one_alone() {
 }
 
 #[tokio::test]
-async fn a_new_server_takes_no_address_of_a_living_one() {
+async fn a_new_server_takes_no_address_of_a_running_one() {
     let first = First::start().await;
     let (id, credentials) = first.credentials("beta", "127.0.0.1:1").await.unwrap();
     let enter = EnterRequest {
@@ -161,10 +161,10 @@ async fn a_new_server_takes_no_address_of_a_living_one() {
     };
     let mut peer = PeerClient::new(first.dial(credentials).await);
     let status = within(peer.enter(enter)).await.unwrap_err();
-    let told = refusal(&status);
+    let reported = refusal(&status);
     assert!(
-        told.contains("server alpha answers at") && told.contains("--advertise"),
-        "{told}"
+        reported.contains("server alpha answers at") && reported.contains("--advertise"),
+        "{reported}"
     );
     let members = first.members().list(ListMembersRequest {}).await.unwrap();
     assert_eq!(members.into_inner().members.len(), 1);

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use skep_proto::{NetworkApplied, agent_message::Message as Up};
 
 use crate::{
-    agent::{Agent, Behaviour, Seen, node_document, ready_status},
-    harness::{Ask, Server, pod, refusal},
+    agent::{Agent, Behaviour, Received, node_document, ready_status},
+    harness::{ClientExt, Server, pod, refusal},
 };
 
 fn service(name: &str, spec: &Value) -> Value {
@@ -31,7 +31,7 @@ async fn applied(agent: &Agent, revision: u64) {
 }
 
 /// The endpoint that agents know, as long as there is one.
-fn endpoint(seen: &Seen) -> Option<&Value> {
+fn endpoint(seen: &Received) -> Option<&Value> {
     let mut slices = seen
         .network
         .iter()
@@ -55,14 +55,17 @@ async fn services_that_are_made_at_the_same_moment_get_addresses_of_their_own() 
         );
     }
     let taken = client.doc("service", "s7").await.unwrap()["spec"]["clusterIP"].clone();
-    let asking = service("more", &json!({ "clusterIP": taken, "ports": [{ "port": 80 }] }));
-    let told = refusal(&client.create_doc(asking).await.unwrap_err());
+    let requesting = service("more", &json!({ "clusterIP": taken, "ports": [{ "port": 80 }] }));
+    let reported = refusal(&client.create_doc(requesting).await.unwrap_err());
     let expected = "belongs to Service default/s7; 10.96.0.2 is free";
-    assert!(told.starts_with("Invalid") && told.contains(expected), "{told}");
+    assert!(
+        reported.starts_with("Invalid") && reported.contains(expected),
+        "{reported}"
+    );
 }
 
 #[tokio::test]
-async fn a_service_keeps_its_address_and_has_node_ports_while_its_type_asks_for_them() {
+async fn a_service_keeps_its_address_and_has_node_ports_while_its_type_needs_them() {
     let server = Server::start().await;
     let client = server.client();
     client.apply_doc(web("ClusterIP")).await.unwrap();
@@ -101,7 +104,7 @@ async fn agents_learn_where_traffic_goes_and_when_all_of_them_know() {
         .await;
     let own = if bound["spec"]["nodeName"] == "a" { &a } else { &b };
     own.report(&bound, ready_status(&bound)).await;
-    let is_ready = |seen: &Seen| endpoint(seen).is_some_and(|one| one["conditions"]["ready"] == true);
+    let is_ready = |seen: &Received| endpoint(seen).is_some_and(|one| one["conditions"]["ready"] == true);
     let at_a = a.until(is_ready).await;
     let at_b = b.until(is_ready).await;
     assert_eq!(endpoint(&at_a).unwrap()["addresses"], json!(["10.244.0.9"]));
@@ -113,14 +116,14 @@ async fn agents_learn_where_traffic_goes_and_when_all_of_them_know() {
 
     // The pod is to end: node b has nothing to say to that, and is not waited for for ever.
     client.delete_named("pod", "web").await.unwrap();
-    let is_ending = |seen: &Seen| endpoint(seen).is_none_or(|one| one["conditions"]["ready"] != true);
+    let is_ending = |seen: &Received| endpoint(seen).is_none_or(|one| one["conditions"]["ready"] != true);
     let ending = a.until(is_ending).await;
     applied(&a, ending.revision).await;
     a.until(|seen| seen.settled >= ending.revision).await;
 }
 
 #[tokio::test]
-async fn agents_that_do_not_ask_for_it_hear_nothing_of_the_network() {
+async fn agents_that_do_not_subscribe_receive_nothing_of_the_network() {
     let server = Server::start().await;
     let client = server.client();
     let mut plain = Agent::connect(&server.channel, "plain").await;

@@ -6,7 +6,7 @@ use tonic::{Code, Status};
 
 use crate::{
     agent::{Agent, Behaviour, node_document, pod_report, ready_status},
-    harness::{Ask, Server, pod, refusal},
+    harness::{ClientExt, Server, pod, refusal},
 };
 
 async fn connect(server: &Server, node: Value) -> Result<Agent, Status> {

@@ -8,7 +8,7 @@ use tonic::Status;
 
 use crate::{
     agent::Agent,
-    harness::{Ask, Client, Server, deployment, document, pod, refusal},
+    harness::{Client, ClientExt, Server, deployment, document, pod, refusal},
 };
 
 fn of(api_version: &str, kind: &str, name: &str, spec: &Value) -> Value {
@@ -109,7 +109,7 @@ async fn a_cluster_comes_with_tiers_and_what_is_deleted_of_them_stays_away() {
 }
 
 #[tokio::test]
-async fn what_a_tier_fills_in_is_on_the_pod_and_told_to_its_author() {
+async fn what_a_tier_fills_in_is_on_the_pod_and_reported_to_its_author() {
     let server = Server::start().await;
     let client = server.client();
     let answer = client
@@ -154,7 +154,7 @@ async fn what_a_tier_fills_in_is_on_the_pod_and_told_to_its_author() {
 }
 
 #[tokio::test]
-async fn a_quota_holds_though_many_ask_at_once() {
+async fn a_quota_holds_under_concurrent_requests() {
     let server = Server::start().await;
     let client = server.client();
     client
@@ -221,7 +221,7 @@ async fn budget(client: &Client, spec: Value, allowed: i64) {
 }
 
 #[tokio::test]
-async fn a_budget_decides_what_may_be_evicted_and_says_why_not() {
+async fn a_budget_decides_what_may_be_evicted_and_explains_refusals() {
     let server = Server::start().await;
     let client = server.client();
     let _agent = with_web(&server, 2).await;
@@ -279,7 +279,7 @@ async fn a_pod_that_may_not_be_missing_goes_once_its_replacement_is_there() {
         "{first}"
     );
     // There is no other node, so waiting would be pointless; the error explains that in addition to the budget.
-    let told = loop {
+    let reported = loop {
         let refused = evict(&client, &old[0], true).await.unwrap_err();
         let causes = status::detail(&refused).unwrap().causes;
         if causes.len() == 2 {
@@ -287,12 +287,12 @@ async fn a_pod_that_may_not_be_missing_goes_once_its_replacement_is_there() {
         }
     };
     assert_eq!(
-        told[0].message,
+        reported[0].message,
         "The disruption budget web needs 2 healthy pods and has 2 currently"
     );
     assert!(
-        told[1].message.contains("finds no place: 0/1 nodes fit"),
-        "{told:?}"
+        reported[1].message.contains("finds no place: 0/1 nodes fit"),
+        "{reported:?}"
     );
     let _other = Agent::connect(&server.channel, "b").await;
     for name in &old {
@@ -315,7 +315,7 @@ async fn a_pod_that_may_not_be_missing_goes_once_its_replacement_is_there() {
 }
 
 #[tokio::test]
-async fn what_matters_more_takes_the_place_of_what_matters_less() {
+async fn a_higher_priority_preempts_a_lower_one() {
     let server = Server::start().await;
     let client = server.client();
     let _agent = Agent::connect(&server.channel, "a").await;
@@ -348,14 +348,14 @@ async fn what_matters_more_takes_the_place_of_what_matters_less() {
 }
 
 #[tokio::test]
-async fn a_plan_says_what_would_happen_and_changes_nothing() {
+async fn a_plan_reports_what_would_happen_and_changes_nothing() {
     let server = Server::start().await;
     let client = server.client();
     let _agent = with_web(&server, 1).await;
     let documents = || vec![deployment("web", 3), deployment("new", 2)];
-    let told = plan(&client, documents()).await;
-    assert_eq!(told.objects[0].result(), WriteResult::Configured);
-    let change = &told.objects[0].changes[0];
+    let reported = plan(&client, documents()).await;
+    assert_eq!(reported.objects[0].result(), WriteResult::Configured);
+    let change = &reported.objects[0].changes[0];
     assert_eq!(
         (
             change.field.as_str(),
@@ -364,8 +364,8 @@ async fn a_plan_says_what_would_happen_and_changes_nothing() {
         ),
         ("spec.replicas", "1", "3")
     );
-    assert_eq!(told.objects[1].result(), WriteResult::Created);
-    let placed: Vec<_> = told
+    assert_eq!(reported.objects[1].result(), WriteResult::Created);
+    let placed: Vec<_> = reported
         .placements
         .iter()
         .map(|one| (one.owner.clone().unwrap().name, one.node.clone(), one.pods))
@@ -378,14 +378,16 @@ async fn a_plan_says_what_would_happen_and_changes_nothing() {
         ]
     );
     assert_eq!(client.docs("deployment", "").await.len(), 1);
-    assert_eq!(plan(&client, documents()).await.revision, told.revision);
+    assert_eq!(plan(&client, documents()).await.revision, reported.revision);
 
     let stale = apply_plan(&client, documents(), "0000").await.unwrap_err();
     assert!(
         refusal(&stale).contains("the plan 0000 does not hold any more"),
         "{stale}"
     );
-    let written = apply_plan(&client, documents(), &told.revision).await.unwrap();
+    let written = apply_plan(&client, documents(), &reported.revision)
+        .await
+        .unwrap();
     assert_eq!(written, [WriteResult::Configured, WriteResult::Created]);
     assert_eq!(
         client.doc("deployment", "web").await.unwrap()["spec"]["replicas"],
@@ -394,7 +396,7 @@ async fn a_plan_says_what_would_happen_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_plan_tells_of_quotas_and_of_pods_without_a_place() {
+async fn a_plan_reports_quotas_and_unschedulable_pods() {
     let server = Server::start().await;
     let client = server.client();
     client
@@ -406,16 +408,19 @@ async fn a_plan_tells_of_quotas_and_of_pods_without_a_place() {
         ))
         .await
         .unwrap();
-    let told = plan(&client, vec![deployment("web", 3)]).await;
+    let reported = plan(&client, vec![deployment("web", 3)]).await;
     assert!(
-        told.obstacles[0].contains("exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1"),
-        "{told:?}"
+        reported.obstacles[0].contains("exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1"),
+        "{reported:?}"
     );
     assert_eq!(
-        (told.placements[0].node.as_str(), told.placements[0].pods),
+        (reported.placements[0].node.as_str(), reported.placements[0].pods),
         ("", 1)
     );
-    assert!(told.placements[0].why.contains("no nodes yet"), "{told:?}");
+    assert!(
+        reported.placements[0].why.contains("no nodes yet"),
+        "{reported:?}"
+    );
     let both = plan(&client, vec![pod("one", "1"), pod("two", "1")]).await;
     assert!(both.objects[1].error.contains("exceeded quota"), "{both:?}");
     let detail = apply_plan(&client, vec![pod("one", "1"), pod("two", "1")], &both.revision)
@@ -446,7 +451,7 @@ async fn what_is_beyond_a_limit_range_is_forbidden() {
 }
 
 #[tokio::test]
-async fn the_plan_of_rebalancing_says_where_it_is_on_and_what_holds_pods_back() {
+async fn the_plan_of_rebalancing_reports_where_it_is_on_and_what_holds_pods_back() {
     let server = Server::start_in(tempfile::tempdir().unwrap(), |config| {
         config.rebalancing.at_once = 3;
     })
@@ -469,8 +474,8 @@ async fn the_plan_of_rebalancing_says_where_it_is_on_and_what_holds_pods_back() 
             .await;
     }
     let _other = Agent::connect(&server.channel, "b").await;
-    let asks = json!({ "metadata": { "annotations": { "skep.io/rebalance": "true" } } });
-    client.patch_doc("namespace", "default", asks).await.unwrap();
+    let attempts = json!({ "metadata": { "annotations": { "skep.io/rebalance": "true" } } });
+    client.patch_doc("namespace", "default", attempts).await.unwrap();
     let on = loop {
         let on = plan().await;
         if !on.held.is_empty() {

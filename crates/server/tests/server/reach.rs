@@ -7,7 +7,7 @@ use skep_proto::CanReachRequest;
 
 use crate::{
     agent::{Agent, Behaviour, node_document, ready_status},
-    harness::{Ask, Client, Server, TIMEOUT, deployment, pod, refusal},
+    harness::{Client, ClientExt, Server, TIMEOUT, deployment, pod, refusal},
 };
 
 /// Two pods of the Deployment `web`, and a pod `db` at port 5432; all run.
@@ -22,7 +22,7 @@ async fn shop(server: &Server) -> (Client, Agent) {
     db["spec"]["containers"][0]["ports"] = json!([{ "name": "sql", "containerPort": 5432 }]);
     client.create_doc(db).await.unwrap();
     client.create_doc(deployment("web", 2)).await.unwrap();
-    let pods = |seen: &crate::agent::Seen| -> Vec<Value> {
+    let pods = |seen: &crate::agent::Received| -> Vec<Value> {
         let pods = seen.assigned.iter().filter(|(name, _)| name.starts_with("Pod/"));
         pods.map(|(_, pod)| pod.clone()).collect()
     };
@@ -139,7 +139,7 @@ async fn check(client: &Client, questions: &[(&str, &str)], expected: &Expect) {
 }
 
 #[tokio::test]
-async fn it_is_told_who_reaches_whom_and_which_policy_decides() {
+async fn reachability_is_reported_with_the_deciding_policy() {
     let server = Server::start().await;
     let (client, _agent) = shop(&server).await;
     client.create_doc(clients_of_db("web")).await.unwrap();

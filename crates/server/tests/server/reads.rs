@@ -5,7 +5,7 @@ use serde_json::json;
 use skep_proto::ListRequest;
 use tonic::Code;
 
-use crate::harness::{Ask, Server, config_map, document, object_ref, pod, refusal};
+use crate::harness::{ClientExt, Server, config_map, document, object_ref, pod, refusal};
 
 fn page(limit: u32, token: &str) -> ListRequest {
     ListRequest {
@@ -186,13 +186,13 @@ async fn a_name_is_looked_up_as_a_pod_would() {
     });
     client.create_doc(service).await.unwrap();
     client.create_doc(pod("api", "1")).await.unwrap();
-    let ask = |name: &str, pod: &str| skep_proto::ResolveRequest {
+    let query = |name: &str, pod: &str| skep_proto::ResolveRequest {
         name: name.to_owned(),
         namespace: "default".to_owned(),
         pod: pod.to_owned(),
     };
     let found = client
-        .resolve(ask("web", "api"))
+        .resolve(query("web", "api"))
         .await
         .unwrap()
         .into_inner()
@@ -205,7 +205,7 @@ async fn a_name_is_looked_up_as_a_pod_would() {
     assert!(name.records[0].starts_with("A 10."), "{name:?}");
     assert_eq!(name.reason, "the cluster IP of the Service default/web");
     let outside = client
-        .resolve(ask("example.com", ""))
+        .resolve(query("example.com", ""))
         .await
         .unwrap()
         .into_inner()
@@ -216,6 +216,6 @@ async fn a_name_is_looked_up_as_a_pod_would() {
         "{outside:?}"
     );
     for (name, pod, code) in [("web", "nobody", Code::NotFound), ("", "", Code::InvalidArgument)] {
-        assert_eq!(client.resolve(ask(name, pod)).await.unwrap_err().code(), code);
+        assert_eq!(client.resolve(query(name, pod)).await.unwrap_err().code(), code);
     }
 }

@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 use crate::{
     agent::{Agent, Behaviour, node_document},
     cluster::Cluster,
-    harness::{Ask, pod, refusal, within},
+    harness::{ClientExt, pod, refusal, within},
 };
 
 impl Cluster {
@@ -64,7 +64,7 @@ async fn a_node_that_is_removed_is_out_until_it_joins_with_a_new_token() {
 }
 
 #[tokio::test]
-async fn a_machine_whose_name_another_one_has_by_now_is_told_how_to_go_on() {
+async fn a_machine_whose_name_another_one_has_by_now_gets_recovery_instructions() {
     let cluster = Cluster::start().await;
     let client = cluster.server.client();
     let first = cluster.node("a").await;

@@ -12,7 +12,7 @@ use tonic::{Status, transport::Channel};
 
 use crate::{
     cluster::Cluster,
-    harness::{Ask, refusal, within},
+    harness::{ClientExt, refusal, within},
 };
 
 impl Cluster {

@@ -6,7 +6,7 @@ use skep_api::convert;
 
 use crate::{
     agent::{Agent, Behaviour, node_document},
-    harness::{Ask, Server, deployment, pod},
+    harness::{ClientExt, Server, deployment, pod},
 };
 
 fn available(count: i64) -> impl Fn(&Value) -> bool {
@@ -50,7 +50,7 @@ async fn a_deployment_becomes_available_and_rolls_to_its_next_version() {
 }
 
 #[tokio::test]
-async fn a_pod_that_fits_nowhere_says_why_until_a_node_has_room() {
+async fn a_pod_that_fits_nowhere_reports_why_until_a_node_has_room() {
     let server = Server::start().await;
     let mut client = server.client();
     let _small = Agent::connect_as(&server.channel, node_document("small", "1"), Behaviour::Runs)
@@ -74,17 +74,17 @@ async fn a_pod_that_fits_nowhere_says_why_until_a_node_has_room() {
         field_selector: "involvedObject.name=hungry,reason=FailedScheduling".to_owned(),
         ..Default::default()
     };
-    let told = client.list(events.clone()).await.unwrap().into_inner().items;
-    assert_eq!(told.len(), 1);
-    assert_eq!(convert::value_from_struct(told[0].clone())["type"], "Warning");
+    let reported = client.list(events.clone()).await.unwrap().into_inner().items;
+    assert_eq!(reported.len(), 1);
+    assert_eq!(convert::value_from_struct(reported[0].clone())["type"], "Warning");
     let _large = Agent::connect(&server.channel, "large").await;
     let placed = client
         .until("pod", "hungry", |pod| pod["status"]["phase"] == "Running")
         .await;
     assert_eq!(placed["spec"]["nodeName"], "large");
-    let told = client.list(events).await.unwrap().into_inner().items;
+    let reported = client.list(events).await.unwrap().into_inner().items;
     assert_eq!(
-        convert::value_from_struct(told[0].clone())["count"],
+        convert::value_from_struct(reported[0].clone())["count"],
         1,
         "the same is not told twice"
     );

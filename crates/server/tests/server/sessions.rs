@@ -7,7 +7,7 @@ use tonic::Code;
 
 use crate::{
     agent::{Agent, Behaviour, node_document, pod_report, ready_status},
-    harness::{Ask, Server, pod, refusal},
+    harness::{ClientExt, Server, pod, refusal},
 };
 
 async fn watching(server: &Server, node: &str) -> Agent {
@@ -122,7 +122,7 @@ async fn secrets_go_only_to_the_node_whose_pod_names_them() {
 }
 
 #[tokio::test]
-async fn only_the_node_of_a_pod_may_say_how_it_is() {
+async fn only_the_node_of_a_pod_may_report_its_status() {
     let server = Server::start().await;
     let client = server.client();
     let a = watching(&server, "a").await;
@@ -157,7 +157,7 @@ async fn only_the_node_of_a_pod_may_say_how_it_is() {
 }
 
 #[tokio::test]
-async fn an_agent_is_asked_after_pods_that_were_taken_for_lost_once_it_had_told_all() {
+async fn an_agent_resends_pods_that_were_marked_lost_after_its_report() {
     let server = Server::start().await;
     let client = server.client();
     let mut agent = watching(&server, "a").await;
@@ -168,7 +168,7 @@ async fn an_agent_is_asked_after_pods_that_were_taken_for_lost_once_it_had_told_
     agent.report(&web, ready_status(&web)).await;
     agent.heartbeat().await;
     let seen = agent.until(|seen| seen.acked == 2).await;
-    assert_eq!(seen.asked_again, 0);
+    assert_eq!(seen.resyncs, 0);
     // A status that a new leader writes if it has no heartbeat from the node.
     let mut lost = ready_status(&web);
     for condition in lost["conditions"].as_array_mut().unwrap() {
@@ -180,16 +180,16 @@ async fn an_agent_is_asked_after_pods_that_were_taken_for_lost_once_it_had_told_
     agent.report(&web, lost).await;
     agent.until(|seen| seen.acked == 3).await;
     agent.heartbeat().await;
-    agent.until(|seen| seen.asked_again == 1).await;
+    agent.until(|seen| seen.resyncs == 1).await;
     agent.report(&web, ready_status(&web)).await;
     agent.until(|seen| seen.acked == 5).await;
     agent.heartbeat().await;
     let seen = agent.until(|seen| seen.acked == 6).await;
-    assert_eq!(seen.asked_again, 1, "it has answered");
+    assert_eq!(seen.resyncs, 1, "it has answered");
 }
 
 #[tokio::test]
-async fn the_newest_session_of_a_node_takes_the_place_of_the_one_before() {
+async fn the_newest_session_of_a_node_replaces_the_one_before() {
     let server = Server::start().await;
     let older = watching(&server, "a").await;
     let mut newer = watching(&server, "a").await;

@@ -5,7 +5,7 @@ use skep_api::convert;
 
 use crate::{
     agent::Agent,
-    harness::{Ask, Client, Server, object_ref},
+    harness::{Client, ClientExt, Server, object_ref},
 };
 
 fn set(kind: &str, name: &str, spec: &Value) -> Value {

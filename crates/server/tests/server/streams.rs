@@ -9,7 +9,7 @@ use tonic::{Code, Status};
 
 use crate::{
     agent::Agent,
-    harness::{Ask, Server, pod, refusal, within},
+    harness::{ClientExt, Server, pod, refusal, within},
 };
 
 fn logs(pod: &str, container: &str) -> LogsRequest {
@@ -46,7 +46,7 @@ async fn the_text_of_a_container_comes_through_the_tunnel() {
 }
 
 #[tokio::test]
-async fn a_pod_without_text_says_why() {
+async fn a_pod_without_text_reports_why() {
     let server = Server::start().await;
     let mut client = server.client();
     let mut two = pod("web", "1");
@@ -66,7 +66,7 @@ async fn a_pod_without_text_says_why() {
 }
 
 #[tokio::test]
-async fn without_its_agent_a_pod_cannot_be_asked() {
+async fn without_its_agent_a_pod_cannot_be_reached() {
     let server = Server::start().await;
     running(&server).await.leave().await;
     let status = within(server.client().logs(logs("web", ""))).await.unwrap_err();
@@ -92,24 +92,24 @@ async fn exec(server: &Server, command: &str, input: &[Input]) -> Result<Vec<Out
     let mut outputs = within(server.client().exec(ReceiverStream::new(messages)))
         .await?
         .into_inner();
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     while let Some(ExecOutput { output }) = within(outputs.message()).await? {
-        told.extend(output);
+        reported.extend(output);
     }
-    Ok(told)
+    Ok(reported)
 }
 
 #[tokio::test]
-async fn a_command_gets_its_input_and_tells_its_output_and_exit_code() {
+async fn a_command_gets_its_input_and_returns_its_output_and_exit_code() {
     let server = Server::start().await;
     let _agent = running(&server).await;
     let input = [Input::Stdin(b"hello".to_vec()), Input::StdinClosed(true)];
-    let told = exec(&server, "echo", &input).await.unwrap();
-    assert_eq!(told, [Output::Stdout(b"hello".to_vec()), Output::ExitCode(3)]);
+    let reported = exec(&server, "echo", &input).await.unwrap();
+    assert_eq!(reported, [Output::Stdout(b"hello".to_vec()), Output::ExitCode(3)]);
 }
 
 #[tokio::test]
-async fn a_command_that_is_not_there_is_told_in_the_agents_words() {
+async fn a_command_that_is_missing_fails_with_the_agents_message() {
     let server = Server::start().await;
     let _agent = running(&server).await;
     let status = exec(&server, "nope", &[]).await.unwrap_err();
@@ -118,7 +118,7 @@ async fn a_command_that_is_not_there_is_told_in_the_agents_words() {
 }
 
 #[tokio::test]
-async fn a_tunnel_that_nobody_asked_for_is_refused() {
+async fn a_tunnel_that_nobody_requested_is_refused() {
     use skep_grpc::node_client::NodeClient;
     use skep_proto::{TunnelUp, tunnel_up::Message};
     let server = Server::start().await;

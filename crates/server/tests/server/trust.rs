@@ -14,7 +14,7 @@ use tonic::{Code, transport::Channel};
 use crate::{
     agent::{Agent, Behaviour, node_document},
     cluster::{Cluster, DAY, now, refused},
-    harness::{Ask, refusal, within},
+    harness::{ClientExt, refusal, within},
 };
 
 #[tokio::test]
@@ -34,7 +34,7 @@ async fn a_node_joins_with_a_token_and_speaks_for_itself_alone() {
 }
 
 #[tokio::test]
-async fn a_machine_may_call_what_it_needs_and_a_stranger_nothing() {
+async fn a_machine_may_call_what_it_needs_and_an_anonymous_client_nothing() {
     let cluster = Cluster::start().await;
     let node = cluster.dial(&cluster.node("a").await).await.unwrap();
     let info = |channel: &Channel| {
@@ -61,8 +61,8 @@ async fn a_machine_may_call_what_it_needs_and_a_stranger_nothing() {
     let session = Agent::connect_as(&admin, node_document("a", "4"), Behaviour::Runs).await;
     assert_eq!(session.err().unwrap().code(), Code::PermissionDenied);
 
-    let stranger = cluster.dial_as_stranger().await;
-    let status = info(&stranger).await.unwrap_err();
+    let anonymous = cluster.dial_anonymously().await;
+    let status = info(&anonymous).await.unwrap_err();
     assert!(refusal(&status).starts_with("Unauthorized: a certificate of this cluster is needed"));
 }
 
@@ -106,7 +106,7 @@ async fn a_token_is_good_for_its_uses_and_until_it_is_revoked() {
 }
 
 #[tokio::test]
-async fn who_was_let_in_and_did_not_hear_of_it_comes_in_by_the_same_use() {
+async fn a_join_whose_response_was_lost_is_retried_with_the_same_token_use() {
     let cluster = Cluster::start().await;
     let once = cluster.token(JoinRole::Agent, 1).await;
     let key = KeyPairFile::generate();
@@ -204,7 +204,7 @@ async fn a_server_that_would_not_be_let_in_spends_no_token() {
 }
 
 #[tokio::test]
-async fn a_token_of_another_cluster_is_told_at_once() {
+async fn a_token_of_another_cluster_is_refused_at_once() {
     let cluster = Cluster::start().await;
     let other = Cluster::start().await;
     let token = other.token(JoinRole::Agent, 0).await;
@@ -271,7 +271,7 @@ async fn coming_back_takes_the_old_key_and_a_node_that_was_not_removed() {
     let cluster = Cluster::start().await;
     cluster.node("a").await;
     let expired = cluster.expired("a", DAY).await;
-    let channel = cluster.dial_as_stranger().await;
+    let channel = cluster.dial_anonymously().await;
     let csr_pem = KeyPairFile::generate().csr();
     let stolen = RejoinRequest {
         certificate_pem: expired.certificate_pem(),

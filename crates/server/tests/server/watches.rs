@@ -5,7 +5,7 @@ use serde_json::json;
 use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tonic::{Code, Streaming};
 
-use crate::harness::{Ask, Server, config_map, document, refusal, within};
+use crate::harness::{ClientExt, Server, config_map, document, refusal, within};
 
 async fn begin(server: &Server, request: WatchRequest) -> Streaming<WatchEvent> {
     let request = WatchRequest {
@@ -25,7 +25,7 @@ async fn next(events: &mut Streaming<WatchEvent>) -> WatchEvent {
 }
 
 async fn check(events: &mut Streaming<WatchEvent>, count: usize, expected: &Expect) {
-    let mut told = String::new();
+    let mut reported = String::new();
     for _ in 0..count {
         let event = next(events).await;
         let name = match event.r#type() {
@@ -43,12 +43,12 @@ async fn check(events: &mut Streaming<WatchEvent>, count: usize, expected: &Expe
                 )
             }
         };
-        told.push_str(&format!(
+        reported.push_str(&format!(
             "{}{name}\n",
             event.r#type().as_str_name().trim_start_matches("TYPE_")
         ));
     }
-    expected.assert_eq(&told);
+    expected.assert_eq(&reported);
 }
 
 fn labelled(name: &str, value: &str, tier: &str) -> serde_json::Value {

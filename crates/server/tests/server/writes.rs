@@ -5,7 +5,7 @@ use skep_api::convert;
 use skep_proto::{WriteOptions, WriteResult, patch_request::Type};
 use tonic::Code;
 
-use crate::harness::{Ask, Client, Server, config_map, deployment, document, object_ref, pod, refusal};
+use crate::harness::{Client, ClientExt, Server, config_map, deployment, document, object_ref, pod, refusal};
 
 async fn revision(client: &mut Client) -> u64 {
     client
@@ -189,7 +189,7 @@ async fn patch(client: &mut Client, r#type: Type, name: &str, patch: Value) -> R
 }
 
 #[tokio::test]
-async fn the_three_ways_to_patch_each_do_what_they_say() {
+async fn the_three_patch_types_each_have_their_semantics() {
     let server = Server::start().await;
     let mut client = server.client();
     client.create_doc(deployment("web", 0)).await.unwrap();
@@ -370,7 +370,7 @@ async fn a_create_that_is_sent_many_times_at_once_makes_one_object() {
 }
 
 #[tokio::test]
-async fn unknown_fields_are_warned_about_when_asked_to_warn() {
+async fn unknown_fields_are_warned_about_in_warn_mode() {
     let server = Server::start().await;
     let mut client = server.client();
     let mut odd = config_map("odd", "1");

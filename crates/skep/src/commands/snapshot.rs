@@ -16,7 +16,7 @@ use skep_client::Context;
 use skep_grpc::members_client::MembersClient;
 use skep_pki::{KeyFile, PassphraseKey};
 use skep_proto::SaveSnapshotRequest;
-use skep_server::{Kept, Opener};
+use skep_server::{Opener, SnapshotSummary};
 use skep_sys::file::{Draft, Durability, Mode};
 
 use crate::passphrase::{self, PassphraseArgs};
@@ -104,7 +104,7 @@ pub(crate) async fn run(args: SnapshotArgs, ctx: &Context) -> anyhow::Result<Exi
 }
 
 /// Writes the file atomically, readable only by its owner, and verifies it.
-async fn save(file: &Path, opener: Opener, ctx: &Context) -> anyhow::Result<Kept> {
+async fn save(file: &Path, opener: Opener, ctx: &Context) -> anyhow::Result<SnapshotSummary> {
     let mut client = MembersClient::new(ctx.connection().await?);
     let cannot_write = || format!("cannot write {}", file.display());
     let draft = Draft::unique(file, Mode::PRIVATE).with_context(cannot_write)?;
@@ -168,7 +168,7 @@ fn server_of(file: &Path) -> anyhow::Result<PathBuf> {
     Ok(above.unwrap_or(Path::new("/")).to_owned())
 }
 
-fn shown(kept: &Kept) -> String {
+fn shown(kept: &SnapshotSummary) -> String {
     let mut text = format!("Revision:  {}\nSize:      {} bytes\n", kept.revision, kept.bytes);
     if !kept.cluster_id.is_empty() {
         text.push_str(&format!("Cluster:   {}\n", kept.cluster_id));
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn what_is_in_a_snapshot_is_told() {
-        let kept = Kept {
+        let kept = SnapshotSummary {
             revision: 42,
             objects: vec![("namespaces", 4), ("pods", 12)],
             cluster_id: "c0ffee".to_owned(),

@@ -4,7 +4,7 @@ use std::{net::TcpListener, path::Path, sync::Arc};
 
 use anyhow::{Context as _, bail, ensure};
 use skep_agent::{AgentConfig, NodeIp, TlsFiles};
-use skep_server::{Begin, ClusterConfig, OpenHook, ServerConfig, holds_cluster};
+use skep_server::{ClusterConfig, OpenHook, ServerConfig, StartMode, holds_cluster};
 use skep_upgrade::Host;
 
 use super::{
@@ -114,12 +114,12 @@ pub(super) fn server(
     config.cluster = record.advertised.as_ref().map(|advertised| ClusterConfig {
         home: data_dir.to_owned(),
         begin: match line {
-            Some(line) => Begin::Join {
+            Some(line) => StartMode::Join {
                 servers: args.join.clone(),
                 token: line.token.to_string(),
             },
-            None if record.is_first => Begin::Init,
-            None => Begin::Resume,
+            None if record.is_first => StartMode::Init,
+            None => StartMode::Resume,
         },
         name: skep_server::server_name_in(data_dir).unwrap_or_else(|| agent.node_name.clone()),
         listen: advertised.listen(),

@@ -25,7 +25,7 @@ use invariants::{
 use servers::{Servers, address};
 use skep_api::{ConfigMap, Deployment, Event, Node, Pod};
 use skep_proto::JoinRole;
-use skep_server::Begin;
+use skep_server::StartMode;
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
@@ -99,13 +99,13 @@ impl Cluster {
         let wires = Wires::default();
         let mut servers = Servers::new(&wires, root);
         let user = User::new("user", wires.begin("user"));
-        let first = servers.add(Begin::Init);
+        let first = servers.add(StartMode::Init);
         servers.run(std::slice::from_ref(&first)).await;
         let socket = servers.socket(&first);
         let token = user
             .token(&socket, JoinRole::Server, u32::from(SERVERS) - 1)
             .await;
-        let join = Begin::Join {
+        let join = StartMode::Join {
             servers: vec![address(1, 0)],
             token,
         };

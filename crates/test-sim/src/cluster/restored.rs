@@ -4,7 +4,7 @@ use std::{fs, path::Path, time::Duration};
 
 use skep_pki::KeyFile;
 use skep_proto::JoinRole;
-use skep_server::{Begin, Opener, Successor};
+use skep_server::{Opener, StartMode, Successor};
 
 use super::Cluster;
 use crate::trace::note;
@@ -35,12 +35,12 @@ pub(super) async fn start_over(cluster: &mut Cluster, root: &Path) {
     cluster.is_restored = true;
     cluster.notes = notes;
     cluster.copies.wanted_again();
-    cluster.servers.set_begin(first, Begin::Init);
+    cluster.servers.set_begin(first, StartMode::Init);
     cluster.servers.run(std::slice::from_ref(first)).await;
 
     let socket = cluster.servers.socket(first);
     let uses = u32::try_from(others.len()).unwrap();
-    let begin = Begin::Join {
+    let begin = StartMode::Join {
         servers: vec![cluster.servers.addresses()[first].clone()],
         token: cluster.user.token(&socket, JoinRole::Server, uses).await,
     };

@@ -8,7 +8,7 @@ use std::{
 };
 
 use skep_pki::Wire;
-use skep_server::{Begin, ClusterConfig, Ready, ServerConfig, ServerError};
+use skep_server::{ClusterConfig, Ready, ServerConfig, ServerError, StartMode};
 use skep_sys::file::{self, Durability};
 use skep_test_net::copy;
 use tokio::{sync::oneshot, task::JoinHandle, time::timeout};
@@ -29,7 +29,7 @@ pub(super) struct Servers {
 
 struct Server {
     number: u8,
-    begin: Begin,
+    begin: StartMode,
     /// How often its address has changed.
     moves: u8,
     /// How often it has crashed: each new run begins with a copy of the directory.
@@ -57,7 +57,7 @@ impl Servers {
     }
 
     /// Adds a server without starting it.
-    pub(super) fn add(&mut self, begin: Begin) -> String {
+    pub(super) fn add(&mut self, begin: StartMode) -> String {
         let number = u8::try_from(self.servers.len() + 1).unwrap();
         let name = format!("s{number}");
         let server = Server {
@@ -185,7 +185,7 @@ impl Servers {
     }
 
     /// Sets how a server starts after it has lost its disk.
-    pub(super) fn set_begin(&mut self, name: &str, begin: Begin) {
+    pub(super) fn set_begin(&mut self, name: &str, begin: StartMode) {
         self.servers.get_mut(name).unwrap().begin = begin;
     }
 
@@ -243,7 +243,7 @@ async fn watched(
     ended
 }
 
-fn config(name: &str, begin: &Begin, address: &str, directory: &Path, wire: Wire) -> ServerConfig {
+fn config(name: &str, begin: &StartMode, address: &str, directory: &Path, wire: Wire) -> ServerConfig {
     let cluster = ClusterConfig {
         home: directory.to_owned(),
         begin: begin.clone(),

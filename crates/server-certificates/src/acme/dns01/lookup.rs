@@ -24,7 +24,7 @@ impl Lookup<'_> {
     pub(super) async fn canonical(&self, name: &str) -> Result<String, DnsError> {
         let mut current = name.to_owned();
         for _ in 0..=CNAMES_MAX {
-            let response = self.ask(&current, RecordType::Cname).await?;
+            let response = self.send_query(&current, RecordType::Cname).await?;
             match alias_of(&response, &current) {
                 Some(target) => current = plain(target)?.to_owned(),
                 None => return Ok(current),
@@ -36,7 +36,7 @@ impl Lookup<'_> {
     /// The closest name at or above `name` that has a SOA record.
     pub(super) async fn zone(&self, name: &str) -> Result<String, DnsError> {
         for candidate in ancestors(name) {
-            let response = self.ask(candidate, RecordType::Soa).await?;
+            let response = self.send_query(candidate, RecordType::Soa).await?;
             // After a CNAME comes the SOA record of the target's zone.
             if alias_of(&response, candidate).is_some() {
                 continue;
@@ -53,7 +53,7 @@ impl Lookup<'_> {
     /// The names in the zone's NS records, each with the addresses that can be found for it.
     pub(super) async fn name_servers(&self, zone: &str) -> Result<Vec<(String, Vec<IpAddr>)>, DnsError> {
         let mut servers = Vec::new();
-        let response = self.ask(zone, RecordType::Ns).await?;
+        let response = self.send_query(zone, RecordType::Ns).await?;
         for record in response.answers.into_iter().take(SERVERS_MAX) {
             if let Data::Ns(host) = record.data {
                 let mut addresses = self.addresses(&host, RecordType::A).await;
@@ -66,7 +66,7 @@ impl Lookup<'_> {
 
     async fn addresses(&self, host: &str, family: RecordType) -> Vec<IpAddr> {
         let records = self
-            .ask(host, family)
+            .send_query(host, family)
             .await
             .into_iter()
             .flat_map(|response| response.answers);
@@ -77,7 +77,7 @@ impl Lookup<'_> {
         addresses.take(ADDRESSES_MAX).collect()
     }
 
-    async fn ask(&self, name: &str, record_type: RecordType) -> Result<Response, DnsError> {
+    async fn send_query(&self, name: &str, record_type: RecordType) -> Result<Response, DnsError> {
         let query = query(name, record_type)?;
         if let Some(primary) = self.primary {
             let response = primary.exchange(query.clone()).await?;

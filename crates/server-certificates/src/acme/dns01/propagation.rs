@@ -63,7 +63,7 @@ impl<'a> Propagation<'a> {
     /// Asks the pending servers once; true if none is left.
     pub(super) async fn poll(&mut self) -> Result<bool, DnsError> {
         let query = query(self.name, RecordType::Txt)?;
-        let responses = join_all(self.pending.iter().map(|one| one.source.ask(&query))).await;
+        let responses = join_all(self.pending.iter().map(|one| one.source.send_query(&query))).await;
         let is_unanswered = responses.iter().all(Option::is_none);
         let mut responses = responses.into_iter();
         let record = Data::Txt(self.text.into());
@@ -104,7 +104,7 @@ impl<'a> Pending<'a> {
 
 impl Source<'_> {
     /// `None` if it does not answer for the zone.
-    async fn ask(&self, query: &Message) -> Option<Response> {
+    async fn send_query(&self, query: &Message) -> Option<Response> {
         let counts = |response: &Response| {
             response.is_conclusive() && (response.is_authoritative || matches!(self, Self::Resolvers(_)))
         };

@@ -1,4 +1,4 @@
-//! One call of a webhook: an AdmissionReview there, a verdict back.
+//! One call of a webhook: an AdmissionReview there, its response back.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ const WARNING_CHARS_MAX: usize = 256;
 
 /// A webhook's answer.
 #[derive(Default)]
-pub(crate) struct Verdict {
+pub(crate) struct WebhookResponse {
     /// The `Status` of a refusal.
     denial: Option<Value>,
     patch: Option<Value>,
@@ -43,7 +43,7 @@ pub(crate) async fn call(
     request: &Request<'_>,
     object: &Value,
     old: &Value,
-) -> Result<Verdict, String> {
+) -> Result<WebhookResponse, String> {
     let mut review = admission_review(hook, request, object, old);
     let state = streams.replica.view();
     let Some(converter) = Converter::of(streams, &state, request.kind) else {
@@ -63,19 +63,19 @@ pub(crate) async fn call(
         .await
         .map_err(why)?;
     [review["request"]["object"], review["request"]["oldObject"]] = shown;
-    let mut verdict = post(streams, hook, &review).await?;
-    let mut patched = Vec::from_iter(verdict.patched(&review["request"]["object"])?);
+    let mut response = post(streams, hook, &review).await?;
+    let mut patched = Vec::from_iter(response.patched(&review["request"]["object"])?);
     converter
         .documents(request.version, &mut patched)
         .await
         .map_err(why)?;
-    verdict.patch = patched
+    response.patch = patched
         .pop()
         .map(|whole| json!([{ "op": "replace", "path": "", "value": whole }]));
-    Ok(verdict)
+    Ok(response)
 }
 
-async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Verdict, String> {
+async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<WebhookResponse, String> {
     let (url, route, options) = address(&hook.webhook);
     let url = format!("{url}?timeout={}s", hook.webhook.timeout_seconds);
     let post = http::Request::post(&url)
@@ -98,7 +98,9 @@ async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Ver
     let uid_is_optional = hook.webhook.review_version() == Some("v1beta1");
     match &answer["response"] {
         Value::Null => Err("its answer has no `response`".to_owned()),
-        response if uid_is_optional || response["uid"] == review["request"]["uid"] => Verdict::of(response),
+        response if uid_is_optional || response["uid"] == review["request"]["uid"] => {
+            WebhookResponse::of(response)
+        }
         _ => Err("`response.uid` must repeat `request.uid`".to_owned()),
     }
 }
@@ -123,7 +125,7 @@ fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Va
     review
 }
 
-impl Verdict {
+impl WebhookResponse {
     fn of(response: &Value) -> Result<Self, String> {
         if response["allowed"] != true {
             return Ok(Self {
@@ -176,7 +178,7 @@ impl Verdict {
         })
     }
 
-    /// The object after the verdict's patch; `None` if that changes nothing.
+    /// The object after the response's patch; `None` if that changes nothing.
     pub(crate) fn patched(&self, object: &Value) -> Result<Option<Value>, String> {
         let Some(patch) = &self.patch else {
             return Ok(None);

@@ -3,5 +3,5 @@
 mod call;
 mod hook;
 
-pub(super) use call::{Verdict, call};
+pub(super) use call::{WebhookResponse, call};
 pub(crate) use hook::{Hook, hooks};

@@ -11,7 +11,7 @@ use skep_state::State;
 
 use super::{
     references::{Reference as Name, needed_on},
-    wakes::{News, differs},
+    wakes::{Dirty, differs},
 };
 use crate::join;
 
@@ -42,10 +42,10 @@ impl Assignments {
 
     /// The message that brings the agent up to `state`, given the objects that have changed since the last call; `None`
     /// if the agent is up to date. The first message is always a snapshot.
-    pub(crate) fn next(&mut self, state: &State, news: News) -> Option<skep_proto::Assignments> {
+    pub(crate) fn next(&mut self, state: &State, dirty: Dirty) -> Option<skep_proto::Assignments> {
         let snapshot = self.sent.is_none();
-        let names = match news {
-            News::Of(names) if !snapshot && !self.may_change_withheld(state, &names) => names,
+        let names = match dirty {
+            Dirty::Of(names) if !snapshot && !self.may_change_withheld(state, &names) => names,
             _ => self.all(state),
         };
         let mut touched = self.follow(state, names, Kind::Pod);
@@ -81,8 +81,8 @@ impl Assignments {
                 message.removals.push(removal(&name, &before));
             }
         }
-        let is_news = snapshot || !message.upserts.is_empty() || !message.removals.is_empty();
-        is_news.then_some(message)
+        let has_changed = snapshot || !message.upserts.is_empty() || !message.removals.is_empty();
+        has_changed.then_some(message)
     }
 
     /// The config maps and secrets that pods of the node name, where they are others than when this was last asked.

@@ -42,7 +42,7 @@ fn pod_on(node: &str) -> Object {
     pod.into()
 }
 
-fn told(message: Option<skep_proto::Assignments>) -> String {
+fn summary(message: Option<skep_proto::Assignments>) -> String {
     let Some(message) = message else {
         return "nothing".to_owned();
     };
@@ -75,11 +75,11 @@ fn an_image_policy_goes_to_new_agents_and_withholds_pods_from_older_ones() {
         .annotations
         .insert(older_agents::ANNOTATION.to_owned(), "5".to_owned());
     apply(&mut state, Change::update(older));
-    let mut told_a = Assignments::new("a");
-    let mut told_b = Assignments::new("b");
+    let mut of_a = Assignments::new("a");
+    let mut of_b = Assignments::new("b");
     let without = state.clone();
-    told_a.next(&state, News::All);
-    told_b.next(&state, News::All);
+    of_a.next(&state, Dirty::All);
+    of_b.next(&state, Dirty::All);
 
     let policy = json!({"metadata": {"name": "release", "uid": "1"}, "spec": {"denyLatest": true}});
     apply(
@@ -87,27 +87,27 @@ fn an_image_policy_goes_to_new_agents_and_withholds_pods_from_older_ones() {
         Change::create(serde_json::from_value::<skep_api::ImagePolicy>(policy).unwrap()),
     );
     assert_eq!(
-        told(told_a.next(&state, News::All)),
+        summary(of_a.next(&state, Dirty::All)),
         "news: Namespace/default ImagePolicy/release"
     );
-    let sent = told_b.next(&state, News::All).unwrap().upserts.into_iter();
+    let sent = of_b.next(&state, Dirty::All).unwrap().upserts.into_iter();
     let specs = Vec::from_iter(sent.map(|document| convert::value_from_struct(document)["spec"].take()));
     assert_eq!(
         specs,
         ["ImagePolicy release needs a newer agent: upgrade skep on this node"]
     );
-    assert_eq!(told(told_b.next(&without, News::All)), "news: Pod/web-b");
+    assert_eq!(summary(of_b.next(&without, Dirty::All)), "news: Pod/web-b");
 }
 
 #[test]
-fn a_node_is_told_its_own_pods_and_the_secrets_they_name_and_no_others() {
-    let mut told_a = Assignments::new("a");
+fn a_node_receives_its_own_pods_and_the_secrets_they_name_and_no_others() {
+    let mut of_a = Assignments::new("a");
     let state = state();
     assert_eq!(
-        told(told_a.next(&state, News::All)),
+        summary(of_a.next(&state, Dirty::All)),
         "all: Node/a Secret/secret-of-a Pod/web-a"
     );
-    assert_eq!(told(told_a.next(&state, News::All)), "nothing");
+    assert_eq!(summary(of_a.next(&state, Dirty::All)), "nothing");
 }
 
 #[test]
@@ -118,16 +118,16 @@ fn a_pod_that_names_a_secret_of_the_clusters_trust_does_not_bring_it_to_its_node
         let mut changed = state.get::<Secret>(&key).unwrap().clone();
         r#type.clone_into(&mut changed.r#type);
         apply(&mut state, Change::new(Verb::Update(Box::new(changed.into()))));
-        let told = told(Assignments::new("a").next(&state, News::All));
-        assert_eq!(told.contains("Secret"), r#type == "Opaque", "{told}");
+        let summary = summary(Assignments::new("a").next(&state, Dirty::All));
+        assert_eq!(summary.contains("Secret"), r#type == "Opaque", "{summary}");
     }
 }
 
 /// The state of an agent that applies all messages.
 #[derive(Default)]
-struct Told(BTreeMap<String, Object>);
+struct AgentState(BTreeMap<String, Object>);
 
-impl Told {
+impl AgentState {
     fn take(&mut self, message: Option<skep_proto::Assignments>) {
         let Some(message) = message else { return };
         if message.snapshot {
@@ -146,11 +146,11 @@ impl Told {
 }
 
 /// One of a few objects comes, changes or goes.
-fn happening() -> impl Strategy<Value = (usize, usize, u8)> {
+fn operation() -> impl Strategy<Value = (usize, usize, u8)> {
     (0..4_usize, 0..3_usize, 0..6_u8)
 }
 
-fn happens(state: &mut State, (what, number, how): (usize, usize, u8), step: usize) {
+fn apply_operation(state: &mut State, (what, number, how): (usize, usize, u8), step: usize) {
     let name = format!("n{number}");
     let mut object: Object = match what {
         0 => secret(&name).build().into(),
@@ -191,29 +191,29 @@ fn happens(state: &mut State, (what, number, how): (usize, usize, u8), step: usi
 
 proptest! {
     #[test]
-    fn an_agent_that_is_told_bit_by_bit_has_what_one_has_that_is_told_all_at_once(
-        happenings in prop::collection::vec((happening(), any::<bool>()), 1..60),
+    fn incremental_assignments_add_up_to_the_snapshot(
+        happenings in prop::collection::vec((operation(), any::<bool>()), 1..60),
     ) {
         let mut state = state();
         let wakes = Wakes::default();
-        let mut sleeper = wakes.enter("a");
+        let mut subscriber = wakes.enter("a");
         let mut assignments = Assignments::new("a");
-        let mut agent = Told::default();
-        for (step, (happening, looks)) in happenings.into_iter().enumerate() {
+        let mut agent = AgentState::default();
+        for (step, (operation, syncs)) in happenings.into_iter().enumerate() {
             let before = state.revision();
-            happens(&mut state, happening, step);
-            wakes.ring(state.changes_since(before).unwrap());
-            if !looks {
+            apply_operation(&mut state, operation, step);
+            wakes.notify(state.changes_since(before).unwrap());
+            if !syncs {
                 continue;
             }
-            let mut news = sleeper.news();
-            while !news.is_none() {
-                agent.take(assignments.next(&state, news));
+            let mut dirty = subscriber.dirty();
+            while !dirty.is_none() {
+                agent.take(assignments.next(&state, dirty));
                 let named = assignments.take_named();
-                news = named.map_or_else(News::none, |named| sleeper.listen_for(named));
+                dirty = named.map_or_else(Dirty::none, |named| subscriber.listen_for(named));
             }
-            let mut fresh = Told::default();
-            fresh.take(Assignments::new("a").next(&state, News::All));
+            let mut fresh = AgentState::default();
+            fresh.take(Assignments::new("a").next(&state, Dirty::All));
             prop_assert_eq!(&agent.0, &fresh.0);
         }
     }
@@ -223,22 +223,22 @@ proptest! {
 fn a_status_is_not_sent_back_to_the_one_who_wrote_it() {
     let mut assignments = Assignments::new("a");
     let mut state = state();
-    assignments.next(&state, News::All);
+    assignments.next(&state, Dirty::All);
     let key = ObjectKey::new("default", "web-a");
     let mut running = state.get::<skep_api::Pod>(&key).unwrap().clone();
     running.status.phase = skep_api::PodPhase::Running;
     apply(&mut state, Change::update_status(running.clone()));
-    assert_eq!(told(assignments.next(&state, News::All)), "nothing");
+    assert_eq!(summary(assignments.next(&state, Dirty::All)), "nothing");
     running.metadata.labels.insert("tier".into(), "front".into());
     apply(&mut state, Change::new(Verb::Update(Box::new(running.into()))));
-    assert_eq!(told(assignments.next(&state, News::All)), "news: Pod/web-a");
+    assert_eq!(summary(assignments.next(&state, Dirty::All)), "news: Pod/web-a");
 }
 
 #[test]
 fn a_pod_that_is_gone_is_removed_with_the_secret_only_it_named() {
     let mut assignments = Assignments::new("a");
     let mut state = state();
-    assignments.next(&state, News::All);
+    assignments.next(&state, Dirty::All);
     let object = state
         .object(Kind::Pod, &ObjectKey::new("default", "web-a"))
         .unwrap()
@@ -249,7 +249,7 @@ fn a_pod_that_is_gone_is_removed_with_the_secret_only_it_named() {
     };
     apply(&mut state, Change::delete(&object, options));
     assert_eq!(
-        told(assignments.next(&state, News::All)),
+        summary(assignments.next(&state, Dirty::All)),
         "news: -Secret/secret-of-a -Pod/web-a"
     );
 }
@@ -262,12 +262,12 @@ fn what_a_pod_names_is_sent_once_it_is_made() {
     pod.spec.volumes =
         serde_json::from_value(json!([{ "name": "v", "configMap": { "name": "settings" } }])).unwrap();
     apply(&mut state, Change::create(pod));
-    assignments.next(&state, News::All);
+    assignments.next(&state, Dirty::All);
     apply(&mut state, Change::create(config_map("other").build()));
-    assert_eq!(told(assignments.next(&state, News::All)), "nothing");
+    assert_eq!(summary(assignments.next(&state, Dirty::All)), "nothing");
     apply(&mut state, Change::create(config_map("settings").build()));
     assert_eq!(
-        told(assignments.next(&state, News::All)),
+        summary(assignments.next(&state, Dirty::All)),
         "news: ConfigMap/settings"
     );
 }
@@ -276,7 +276,7 @@ fn what_a_pod_names_is_sent_once_it_is_made() {
 fn the_secrets_of_a_csi_volume_go_only_to_a_node_whose_pod_claims_it() {
     let mut state = state();
     let mut assignments = Assignments::new("a");
-    assignments.next(&state, News::All);
+    assignments.next(&state, Dirty::All);
     let reference = |name| json!({ "namespace": "default", "name": name });
     let csi = json!({ "driver": "d.example.com", "volumeHandle": "h", "nodeStageSecretRef": reference("secret-of-b"), "controllerPublishSecretRef": reference("other") });
     let volume = json!({ "apiVersion": "v1", "kind": "PersistentVolume", "metadata": { "name": "v", "uid": "v" }, "spec": { "claimRef": reference("c"), "csi": csi } });
@@ -290,19 +290,19 @@ fn the_secrets_of_a_csi_volume_go_only_to_a_node_whose_pod_claims_it() {
     ] {
         apply(&mut state, Change::create(object));
     }
-    assert_eq!(told(assignments.next(&state, News::All)), "nothing");
+    assert_eq!(summary(assignments.next(&state, Dirty::All)), "nothing");
 
     let before = state.clone();
     let mut user = pod("user").node("a").build();
     user.spec.volumes =
         serde_json::from_value(json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "c" } }]))
             .unwrap();
-    let news = || News::Of([(Kind::Pod, ObjectKey::new("default", "user"))].into());
+    let dirty = || Dirty::Of([(Kind::Pod, ObjectKey::new("default", "user"))].into());
     apply(&mut state, Change::create(user));
-    let sent = told(assignments.next(&state, news()));
+    let sent = summary(assignments.next(&state, dirty()));
     assert!(
         sent.contains(" Secret/secret-of-b") && !sent.contains("other"),
         "{sent}"
     );
-    assert!(told(assignments.next(&before, news())).contains("-Secret/secret-of-b"));
+    assert!(summary(assignments.next(&before, dirty())).contains("-Secret/secret-of-b"));
 }

@@ -13,7 +13,7 @@ use super::{
     process, spec,
     status::write_verdict,
 };
-use crate::{clock::now, failure::Failure, stamp::stamp_new, tasks::queue::Again};
+use crate::{clock::now, failure::Failure, stamp::stamp_new, tasks::queue};
 
 /// The source of events.
 const COMPONENT: &str = "application-puller";
@@ -34,7 +34,7 @@ pub(super) struct Tracked {
 }
 
 impl Executor<'_> {
-    pub(super) async fn run(&self, tracked: &mut Tracked) -> Result<Again, Failure> {
+    pub(super) async fn run(&self, tracked: &mut Tracked) -> Result<queue::Requeue, Failure> {
         let mut reconcile = Reconcile::new(self.app, self.source, now());
         let mut observation = Observation::Started;
         loop {
@@ -72,9 +72,9 @@ impl Executor<'_> {
                     write_verdict(&self.puller.replica, self.app, &status, verdict).await?;
                     Observation::StatusWritten
                 }
-                Action::Requeue(Requeue::OnChange) => return Ok(Again::OnChange),
-                Action::Requeue(Requeue::After(pause)) => return Ok(Again::After(pause)),
-                Action::Requeue(Requeue::At(time)) => return Ok(Again::At(time)),
+                Action::Requeue(Requeue::OnChange) => return Ok(queue::Requeue::OnChange),
+                Action::Requeue(Requeue::After(pause)) => return Ok(queue::Requeue::After(pause)),
+                Action::Requeue(Requeue::At(time)) => return Ok(queue::Requeue::At(time)),
             };
         }
     }

@@ -29,7 +29,7 @@ use self::{
     wakes::{Touched, Wakes},
 };
 use super::{
-    queue::{Again, KeyedQueue},
+    queue::{KeyedQueue, Requeue},
     runner::{Runner, Task},
 };
 use crate::{failure::Failure, replica::Replica};
@@ -90,14 +90,14 @@ impl Task for Pulls {
         })
     }
 
-    async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Again, Failure> {
+    async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Requeue, Failure> {
         let _slot = self.slots.take(&key.namespace).await;
         Box::pin(self.reconcile_application(key)).await
     }
 }
 
 impl Pulls {
-    async fn reconcile_application(&self, key: ObjectKey) -> Result<Again, Failure> {
+    async fn reconcile_application(&self, key: ObjectKey) -> Result<Requeue, Failure> {
         let state = self.puller.replica.view();
         let tracked = self.tracked.locked().remove(&key);
         let app = state.get::<Application>(&key).cloned();
@@ -128,7 +128,7 @@ impl Pulls {
                 }
                 _ => {}
             }
-            return Ok(Again::OnChange);
+            return Ok(Requeue::OnChange);
         };
         let executor = Executor {
             puller: &self.puller,

@@ -80,7 +80,7 @@ fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
     let health = app.health();
     let synced = Condition::find(&app.status.conditions, Application::SYNCED);
     let omitted = [Reason::Synced, Reason::Absent, Reason::Unreachable];
-    let trouble = synced.filter(|synced| !omitted.iter().any(|reason| reason.is_in(synced)));
+    let problem = synced.filter(|synced| !omitted.iter().any(|reason| reason.is_in(synced)));
     let is_undone = pulled.failure.is_empty() && is_rolled_back(app, &pulled.revision);
     let rejection = if is_undone {
         "somebody at the site has rolled it back".to_owned()
@@ -94,7 +94,7 @@ fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
         rejection,
         health: String::from_iter(health.map(|health| &*health.reason)),
         problem: String::from_iter(
-            trouble
+            problem
                 .or(health.filter(|health| health.reason != "Empty"))
                 .map(|one| &*one.message),
         ),

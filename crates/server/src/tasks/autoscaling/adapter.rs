@@ -14,7 +14,7 @@ use skep_state::State;
 use crate::{outbound::extension::connect, streams::Streams};
 
 /// The values of a metric, or why there are none.
-pub(super) type Answer = Result<Vec<Series>, String>;
+pub(super) type MetricResult = Result<Vec<Series>, String>;
 
 const USER: &str = "system:serviceaccount:kube-system:horizontal-pod-autoscaler";
 
@@ -30,12 +30,12 @@ pub(super) fn of(state: &State, metric: &Metric<'_>) -> Option<APIService> {
     services.find(|service| service.spec.service.is_some()).cloned()
 }
 
-pub(super) async fn ask(
+pub(super) async fn query_metric(
     streams: &Arc<Streams>,
     service: &APIService,
     autoscaler: &HorizontalPodAutoscaler,
     metric: &Metric<'_>,
-) -> Answer {
+) -> MetricResult {
     let path = path(&streams.replica.view(), autoscaler, metric)?;
     let list = extension::get(connect(streams, service).await?, service, USER, &path).await?;
     list["items"]
@@ -128,7 +128,7 @@ mod tests {
 
     use super::*;
 
-    fn asked(metric: &Value) -> Result<String, String> {
+    fn path_of(metric: &Value) -> Result<String, String> {
         let mut autoscaler = HorizontalPodAutoscaler::default();
         "shop".clone_into(&mut autoscaler.metadata.namespace);
         let spec: MetricSpec = serde_json::from_value(metric.clone()).unwrap();
@@ -136,20 +136,20 @@ mod tests {
     }
 
     #[test]
-    fn a_metric_is_asked_for_within_the_namespace_of_its_autoscaler() {
+    fn a_metric_is_queried_within_the_namespace_of_its_autoscaler() {
         let named = |name| json!({ "name": name, "selector": { "matchLabels": { "queue": "mail" } } });
         let external = |name| json!({ "type": "External", "external": { "metric": named(name) } });
         assert_eq!(
-            asked(&external("s0|size")).unwrap(),
+            path_of(&external("s0|size")).unwrap(),
             "/namespaces/shop/s0%7Csize?labelSelector=queue%3Dmail"
         );
-        asked(&external("../other/size")).unwrap_err();
+        path_of(&external("../other/size")).unwrap_err();
 
         let web = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "web" });
         let object =
             json!({ "type": "Object", "object": { "describedObject": web, "metric": named("hits") } });
         assert_eq!(
-            asked(&object).unwrap(),
+            path_of(&object).unwrap(),
             "/namespaces/shop/deployments.apps/web/hits?metricLabelSelector=queue%3Dmail"
         );
     }

@@ -13,7 +13,7 @@ use skep_controllers::autoscaler::{Series, query};
 use skep_http::{Options, Trust};
 use tokio::{sync::Semaphore, time::timeout};
 
-use super::adapter::{self, Answer};
+use super::adapter::{self, MetricResult};
 use crate::{
     outbound::{self, Route},
     tasks::autoscaling::Autoscaling,
@@ -41,7 +41,10 @@ struct Fetch<'a> {
 }
 
 /// One answer for each of the autoscaler's metrics; an empty one for resources.
-pub(super) async fn all(autoscaling: &Arc<Autoscaling>, autoscaler: &HorizontalPodAutoscaler) -> Vec<Answer> {
+pub(super) async fn all(
+    autoscaling: &Arc<Autoscaling>,
+    autoscaler: &HorizontalPodAutoscaler,
+) -> Vec<MetricResult> {
     let sources = Extensions::of(autoscaler).sources;
     let permits = &Semaphore::new(REQUESTS_MAX);
     let mut answers = Vec::new();
@@ -64,23 +67,24 @@ pub(super) async fn all(autoscaling: &Arc<Autoscaling>, autoscaler: &HorizontalP
 }
 
 impl Fetch<'_> {
-    async fn answer(self) -> Answer {
+    async fn answer(self) -> MetricResult {
         if self.metric.custom.is_none() {
             return Ok(Vec::new());
         }
         if let Some(service) = &self.adapter {
-            let asking = adapter::ask(&self.autoscaling.streams, service, self.autoscaler, &self.metric);
-            return self.within_limits(asking).await;
+            let pending =
+                adapter::query_metric(&self.autoscaling.streams, service, self.autoscaler, &self.metric);
+            return self.within_limits(pending).await;
         }
         if let Origin::Configured(name) = &self.source.origin {
-            return self.ask_configured(name).await;
+            return self.query_configured(name).await;
         }
         let pods = query::pods_to_ask(
             &self.autoscaling.replica.view(),
             self.autoscaler,
             &self.source.origin,
         )?;
-        let answers = join_all(pods.into_iter().map(|(pod, port)| self.ask_pod(pod, port))).await;
+        let answers = join_all(pods.into_iter().map(|(pod, port)| self.scrape_pod(pod, port))).await;
         // Single pods that do not answer count as pods without a sample.
         match answers.first() {
             Some(first) if answers.iter().all(Result::is_err) => first.clone(),
@@ -88,7 +92,7 @@ impl Fetch<'_> {
         }
     }
 
-    async fn ask_pod(&self, pod: ObjectKey, port: u16) -> Answer {
+    async fn scrape_pod(&self, pod: ObjectKey, port: u16) -> MetricResult {
         let base = format!("http://localhost:{port}");
         let name = pod.name.clone();
         let peer = (Route::Pod(pod, port), Trust::Machine);
@@ -98,7 +102,7 @@ impl Fetch<'_> {
         }
     }
 
-    async fn ask_configured(&self, name: &str) -> Answer {
+    async fn query_configured(&self, name: &str) -> MetricResult {
         let namespace = &self.autoscaler.metadata.namespace;
         let configured = self
             .autoscaling
@@ -129,7 +133,7 @@ impl Fetch<'_> {
         }
     }
 
-    async fn query(&self, request: Builder, base: &str, peer: Peer) -> Answer {
+    async fn query(&self, request: Builder, base: &str, peer: Peer) -> MetricResult {
         let promql = query::promql(&self.metric, &self.source, &self.autoscaler.metadata.namespace)?;
         let mut url = format!("{}/api/v1/query?query=", base.trim_end_matches('/'));
         url.extend(form_urlencoded::byte_serialize(promql.as_bytes()));
@@ -137,7 +141,7 @@ impl Fetch<'_> {
         query::series(status, &body)
     }
 
-    async fn number(&self, request: Builder, peer: Peer, pod: Option<String>) -> Answer {
+    async fn number(&self, request: Builder, peer: Peer, pod: Option<String>) -> MetricResult {
         let (status, body) = self.send(request, peer).await?;
         Ok(vec![Series {
             pod,

@@ -21,7 +21,7 @@ use crate::{
     stamp::stamp_new,
     streams::Streams,
     tasks::{
-        queue::{Again, KeyedQueue, WakeFilter, When},
+        queue::{KeyedQueue, Requeue, WakeFilter, When},
         runner::Task,
     },
     usage::Usage,
@@ -61,9 +61,9 @@ impl Task for PodAutoscaling {
         KeyedQueue::new(Uids(Kind::HorizontalPodAutoscaler))
     }
 
-    async fn reconcile(&self, uid: String) -> Result<Again, Failure> {
+    async fn reconcile(&self, uid: String) -> Result<Requeue, Failure> {
         pods::run(self.0.clone(), uid).await;
-        Ok(Again::OnChange)
+        Ok(Requeue::OnChange)
     }
 }
 
@@ -79,17 +79,17 @@ impl Task for Provisioning {
         KeyedQueue::new(Uids(Kind::NodePool))
     }
 
-    async fn reconcile(&self, uid: String) -> Result<Again, Failure> {
+    async fn reconcile(&self, uid: String) -> Result<Requeue, Failure> {
         let pool = self.0.replica.view().by_uid(&uid).cloned();
         let settings = pool
             .as_deref()
             .and_then(|pool| NodePool::from_object(pool)?.spec.autoscaling.as_ref());
         let Some(provider) = settings.map(|settings| settings.provider.clone()) else {
-            return Ok(Again::OnChange);
+            return Ok(Requeue::OnChange);
         };
         provision::run(self.0.clone(), uid, provider).await;
         // The pool may have another provider.
-        Ok(Again::After(DEBOUNCE))
+        Ok(Requeue::After(DEBOUNCE))
     }
 }
 
@@ -104,9 +104,9 @@ impl Task for NodeAutoscaling {
         KeyedQueue::new(When(|event| event.kind == Kind::NodePool))
     }
 
-    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+    async fn reconcile(&self, (): ()) -> Result<Requeue, Failure> {
         nodes::run(&self.0).await;
-        Ok(Again::OnChange)
+        Ok(Requeue::OnChange)
     }
 }
 

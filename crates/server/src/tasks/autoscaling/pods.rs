@@ -9,7 +9,7 @@ use skep_controllers::{
 };
 use tokio::time::{Instant, sleep_until};
 
-use super::{adapter::Answer, commit, fetch};
+use super::{adapter::MetricResult, commit, fetch};
 use crate::{clock::now, tasks::autoscaling::Autoscaling};
 
 /// Attempts of a decision whose write conflicts, as with the status updates of a busy workload.
@@ -26,12 +26,12 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) {
             .by_uid(&uid)
             .and_then(|object| HorizontalPodAutoscaler::from_object(object).cloned())
     };
-    while let Some(asked) = load() {
+    while let Some(observed) = load() {
         let tick = Instant::now();
-        let answers = fetch::all(&autoscaling, &asked).await;
+        let answers = fetch::all(&autoscaling, &observed).await;
         for _ in 0..ATTEMPTS {
             let Some(current) =
-                load().filter(|current| current.spec == asked.spec && !current.metadata.is_deleting())
+                load().filter(|current| current.spec == observed.spec && !current.metadata.is_deleting())
             else {
                 break;
             };
@@ -46,14 +46,14 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) {
                 break;
             }
         }
-        sleep_until(tick + autoscaler::interval(&asked)).await;
+        sleep_until(tick + autoscaler::interval(&observed)).await;
     }
 }
 
 fn evaluate(
     measured: &crate::usage::Usage,
     autoscaler: &HorizontalPodAutoscaler,
-    custom: &[Answer],
+    custom: &[MetricResult],
     at: Duration,
     history: &mut History,
 ) -> Transaction {

@@ -1,4 +1,4 @@
-//! Saves the claims and paths of one moment: each as a whole archive, or as the changes since a base.
+//! Saves the claims and paths of one consistency group: each as a whole archive, or as the changes since a base.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ use tonic::{Code, Status};
 
 use super::{
     hooks::{self, message},
-    plan::Moment,
+    plan::ConsistencyGroup,
     transfer::{Base, Member, Outputs, file, inputs, next, start},
     writer::Writer,
 };
@@ -56,9 +56,9 @@ pub(super) struct Tally {
 }
 
 impl Saver<'_> {
-    pub(super) async fn save(&self, moment: &Moment, tally: &mut Tally) {
+    pub(super) async fn save(&self, group: &ConsistencyGroup, tally: &mut Tally) {
         let mut by_node: BTreeMap<String, Vec<Member>> = BTreeMap::new();
-        for source in &moment.sources {
+        for source in &group.sources {
             match self.prepare(source, tally).await {
                 Ok(Some((node, member))) => by_node.entry(node).or_default().push(member),
                 Ok(None) => {}
@@ -67,7 +67,7 @@ impl Saver<'_> {
         }
         for (node, mut members) in by_node {
             if self.format_of(&node) >= NODE_DATA_SINCE {
-                let Err(why) = self.save_together(moment, &node, &mut members, tally).await else {
+                let Err(why) = self.save_together(group, &node, &mut members, tally).await else {
                     continue;
                 };
                 let names = Vec::from_iter(members.iter().map(|member| member.source.to_string()));
@@ -82,7 +82,7 @@ impl Saver<'_> {
             members.retain(|member| !tally.saved.contains(&member.source));
             for member in &members {
                 if let Err(status) = self
-                    .copy_and_upload(moment, &node, slice::from_ref(member), tally)
+                    .copy_and_upload(group, &node, slice::from_ref(member), tally)
                     .await
                 {
                     tally
@@ -152,7 +152,7 @@ impl Saver<'_> {
     /// Without room for the copies, all members get a base, and then a new one: the fewer changes, the less is copied.
     async fn save_together(
         &self,
-        moment: &Moment,
+        group: &ConsistencyGroup,
         node: &str,
         members: &mut [Member],
         tally: &mut Tally,
@@ -164,7 +164,7 @@ impl Saver<'_> {
                     .as_ref()
                     .is_some_and(|base| base.name == self.writer.label.name)
             };
-            match self.copy_and_upload(moment, node, members, tally).await {
+            match self.copy_and_upload(group, node, members, tally).await {
                 Err(status)
                     if status.code() == Code::ResourceExhausted && !members.iter().all(has_new_base) => {}
                 saved => return saved.map_err(message),
@@ -182,13 +182,13 @@ impl Saver<'_> {
 
     async fn copy_and_upload(
         &self,
-        moment: &Moment,
+        group: &ConsistencyGroup,
         node: &str,
         members: &[Member],
         tally: &mut Tally,
     ) -> Result<(), Status> {
         self.writer.check_writable().await.map_err(Status::unknown)?;
-        let pods = self.pods(moment, node);
+        let pods = self.pods(group, node);
         // The first answer comes when the node has made its copy, so the pods' commands need not wait for the upload.
         let copied = async {
             hooks::run(self.streams, &pods, BackupSchedule::BEFORE)
@@ -222,8 +222,8 @@ impl Saver<'_> {
         Ok(())
     }
 
-    /// The pods of the moment on this node, also those that have come since the backup began.
-    fn pods(&self, moment: &Moment, node: &str) -> Vec<Pod> {
+    /// The pods of the consistency group on this node, also those that have come since the backup began.
+    fn pods(&self, group: &ConsistencyGroup, node: &str) -> Vec<Pod> {
         let state = self.streams.replica.view();
         let has = |pod: &Pod, source: &Source| match source {
             Source::Claim(key) => pod.claims().any(|own| own == *key),
@@ -232,9 +232,9 @@ impl Saver<'_> {
                     && pod.spec.data_paths().any(|own| own.path == path.path)
             }
         };
-        let known = BTreeSet::from_iter(&moment.pods);
+        let known = BTreeSet::from_iter(&group.pods);
         let is_user =
-            |pod: &&Pod| known.contains(&pod.key()) || moment.sources.iter().any(|source| has(pod, source));
+            |pod: &&Pod| known.contains(&pod.key()) || group.sources.iter().any(|source| has(pod, source));
         state.pods_on(node).filter(is_user).cloned().collect()
     }
 

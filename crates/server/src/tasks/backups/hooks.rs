@@ -57,17 +57,17 @@ pub(super) async fn open(
 
 async fn exec(streams: &Arc<Streams>, start: ExecStart) -> Result<(), String> {
     let mut outputs = open(streams, vec![Input::Start(start)]).await.map_err(message)?;
-    let mut said = Vec::new();
+    let mut captured = Vec::new();
     while let Some(output) = outputs.next().await {
         match output.map_err(message)? {
             Output::ExitCode(0) => return Ok(()),
             Output::ExitCode(code) => {
-                let said = String::from_utf8_lossy(&said).replace(char::is_control, " ");
-                return Err(format!("exit code {code}: {}", said.trim()));
+                let captured = String::from_utf8_lossy(&captured).replace(char::is_control, " ");
+                return Err(format!("exit code {code}: {}", captured.trim()));
             }
             Output::Stderr(text) => {
-                said.extend(text);
-                said.drain(..said.len().saturating_sub(OUTPUT_BYTES_MAX));
+                captured.extend(text);
+                captured.drain(..captured.len().saturating_sub(OUTPUT_BYTES_MAX));
             }
             _ => {}
         }

@@ -21,7 +21,7 @@ use skep_sys::Locked;
 
 use self::run::Run;
 use super::{
-    queue::{Again, KeyedQueue, WakeFilter},
+    queue::{KeyedQueue, Requeue, WakeFilter},
     runner::{Runner, Task},
 };
 use crate::{clock::now, failure::Failure, images::Images, replica::Replica, streams::Streams};
@@ -95,18 +95,18 @@ impl Task for Backups {
         KeyedQueue::new(Wakes)
     }
 
-    async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Again, Failure> {
+    async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Requeue, Failure> {
         let replica = &self.streams.replica;
         let schedule = replica.read(false).await?.get::<BackupSchedule>(&key).cloned();
         let Some(schedule) = schedule.filter(|schedule| self.is_own(schedule)) else {
-            return Ok(Again::OnChange);
+            return Ok(Requeue::OnChange);
         };
         match due::at(&schedule, now()) {
             Some(time) if time <= now() => {}
             later => {
                 // An attempt may have been interrupted.
                 write_status(replica, &schedule, |status| set_progress(status, "")).await?;
-                return Ok(later.map_or(Again::OnChange, Again::At));
+                return Ok(later.map_or(Requeue::OnChange, Requeue::At));
             }
         }
         let Some(_repository) = self.reserve(&schedule.spec.repository) else {
@@ -114,7 +114,7 @@ impl Task for Backups {
                 set_progress(status, "waiting for another schedule's backup to this repository");
             })
             .await?;
-            return Ok(Again::After(BUSY_INTERVAL));
+            return Ok(Requeue::After(BUSY_INTERVAL));
         };
         // A cluster that cannot record a backup would make one after the other.
         write_status(replica, &schedule, |status| set_progress(status, "beginning")).await?;
@@ -140,7 +140,7 @@ impl Task for Backups {
             status.last_attempt = Some(report.attempt);
         })
         .await?;
-        Ok(Again::After(Duration::ZERO))
+        Ok(Requeue::After(Duration::ZERO))
     }
 }
 

@@ -8,7 +8,7 @@ use skep_volume_backup::{
 };
 
 pub(super) struct Plan {
-    pub moments: Vec<Moment>,
+    pub groups: Vec<ConsistencyGroup>,
     /// By name.
     pub images: Vec<String>,
     pub left_out: Vec<String>,
@@ -18,7 +18,7 @@ pub(super) struct Plan {
 }
 
 /// Data that is copied in one pause.
-pub(super) struct Moment {
+pub(super) struct ConsistencyGroup {
     pub sources: Vec<Source>,
     /// The pods that used it when the backup began.
     pub pods: Vec<ObjectKey>,
@@ -57,12 +57,15 @@ impl Plan {
         if images.is_empty() && last_good.is_some_and(Backup::has_images) {
             dropped.push("the images".to_owned());
         }
-        let moments = inventory.moments(&sources).into_iter().map(|sources| Moment {
-            pods: inventory.users(&sources).into_iter().map(Resource::key).collect(),
-            sources,
-        });
+        let groups = inventory
+            .moments(&sources)
+            .into_iter()
+            .map(|sources| ConsistencyGroup {
+                pods: inventory.users(&sources).into_iter().map(Resource::key).collect(),
+                sources,
+            });
         Self {
-            moments: moments.collect(),
+            groups: groups.collect(),
             images,
             left_out,
             dropped,

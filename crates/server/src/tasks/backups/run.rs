@@ -182,19 +182,19 @@ impl<'a> Run<'a> {
         };
         self.progress("saving the cluster's state").await;
         let save_data = async {
-            for (index, moment) in plan.moments.iter().enumerate() {
+            for (index, group) in plan.groups.iter().enumerate() {
                 let names = shortened(
-                    moment.sources.iter().map(Source::to_string).collect(),
+                    group.sources.iter().map(Source::to_string).collect(),
                     ERRORS_SHOWN,
                 )
                 .join(", ");
                 self.progress(&format!(
                     "saving {names} ({} of {})",
                     index + 1,
-                    plan.moments.len()
+                    plan.groups.len()
                 ))
                 .await;
-                saver.save(moment, &mut tally).await;
+                saver.save(group, &mut tally).await;
                 writer.check_writable().await?;
             }
             Ok(())

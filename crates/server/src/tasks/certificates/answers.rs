@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use async_trait::async_trait;
 use skep_api::{ConfigMap, Kind, Object, ObjectMeta};
 use skep_net_plan::facts::ACME_CHALLENGE;
-use skep_server_certificates::acme::{Answer, Answers};
+use skep_server_certificates::acme::{ChallengeResponse, Http01Solver};
 use skep_state::{Change, DeleteOptions};
 use skep_sys::Locked;
 use tonic::Status;
@@ -38,7 +38,7 @@ impl OnNodes {
         remove(&self.network.replica, deletions(made.iter())).await;
     }
 
-    async fn try_publish(&self, answers: &[Answer]) -> Result<(), Failure> {
+    async fn try_publish(&self, answers: &[ChallengeResponse]) -> Result<(), Failure> {
         let changes = answers.iter().map(|answer| Change::create(map(answer))).collect();
         let mut revision = 0;
         for outcome in record::write(&self.network.replica, changes, &[]).await? {
@@ -52,8 +52,8 @@ impl OnNodes {
 }
 
 #[async_trait]
-impl Answers for OnNodes {
-    async fn publish(&self, answers: &[Answer]) -> Result<(), String> {
+impl Http01Solver for OnNodes {
+    async fn publish(&self, answers: &[ChallengeResponse]) -> Result<(), String> {
         let published = self.try_publish(answers).await;
         published.map_err(|failure| Status::from(failure).message().to_owned())
     }
@@ -85,7 +85,7 @@ async fn remove(replica: &Replica, deletions: Vec<Change>) {
     }
 }
 
-fn map(answer: &Answer) -> ConfigMap {
+fn map(answer: &ChallengeResponse) -> ConfigMap {
     let data = [("token", &answer.token), ("answer", &answer.text)];
     ConfigMap {
         metadata: ObjectMeta {

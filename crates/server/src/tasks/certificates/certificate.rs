@@ -29,7 +29,7 @@ use crate::{blocking::long, clock::now, failure::Failure, network::Network, repl
 const ATTEMPTS: u32 = 8;
 
 /// Reconciles a Certificate; returns when to requeue it.
-pub(super) async fn look(
+pub(super) async fn reconcile(
     network: &Arc<Network>,
     orders: &Orders,
     key: &ObjectKey,
@@ -257,9 +257,9 @@ async fn store(
     entries: BTreeMap<String, String>,
 ) -> Result<(), String> {
     let key = ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name);
-    let told = |failure: Failure| Status::from(failure).message().to_owned();
+    let message_of = |failure: Failure| Status::from(failure).message().to_owned();
     for _ in 0..ATTEMPTS {
-        let state = replica.read(false).await.map_err(told)?;
+        let state = replica.read(false).await.map_err(message_of)?;
         let present = state.get::<Secret>(&key);
         if present.is_some_and(|present| present.r#type != TLS_SECRET) {
             break;
@@ -272,7 +272,7 @@ async fn store(
         };
         let outcome = record::write(replica, vec![change], &[])
             .await
-            .map_err(told)?
+            .map_err(message_of)?
             .pop();
         match outcome {
             Some(Err(

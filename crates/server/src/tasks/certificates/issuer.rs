@@ -20,7 +20,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_secs(30), Duration::from_se
 const ID_CHARS: usize = 8;
 
 /// Checks whether an issuer can sign, and records that in its status; returns when to requeue it.
-pub(super) async fn look(
+pub(super) async fn reconcile(
     replica: &Arc<Replica>,
     kind: Kind,
     key: &ObjectKey,
@@ -54,8 +54,8 @@ pub(super) async fn look(
     } else {
         Ok("certificates are signed with their own keys".to_owned())
     };
-    let told = outcome.as_ref().map(String::as_str).map_err(String::as_str);
-    let mut status = issuer_status(issuer.status(), told, now());
+    let readiness = outcome.as_ref().map(String::as_str).map_err(String::as_str);
+    let mut status = issuer_status(issuer.status(), readiness, now());
     if account.is_some() {
         status.acme = account;
     }

@@ -21,7 +21,7 @@ use crate::{
     failure::Failure,
     network::Network,
     tasks::{
-        queue::{Again, KeyedQueue},
+        queue::{KeyedQueue, Requeue},
         runner::Task,
     },
 };
@@ -55,14 +55,14 @@ impl Task for Certificates {
         KeyedQueue::new(self.changed.clone())
     }
 
-    async fn reconcile(&self, name: (Kind, ObjectKey)) -> Result<Again, Failure> {
+    async fn reconcile(&self, name: (Kind, ObjectKey)) -> Result<Requeue, Failure> {
         let is_changed = self.changed.take(&name);
         let again_at = match name {
             (Kind::Certificate, key) => {
-                certificate::look(&self.network, &self.orders, &key, is_changed).await?
+                certificate::reconcile(&self.network, &self.orders, &key, is_changed).await?
             }
-            (kind, key) => issuer::look(&self.network.replica, kind, &key).await?,
+            (kind, key) => issuer::reconcile(&self.network.replica, kind, &key).await?,
         };
-        Ok(again_at.map_or(Again::OnChange, Again::At))
+        Ok(again_at.map_or(Requeue::OnChange, Requeue::At))
     }
 }

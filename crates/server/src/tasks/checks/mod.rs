@@ -18,7 +18,7 @@ use crate::{
     failure::Failure,
     streams::Streams,
     tasks::{
-        queue::{Again, KeyedQueue, WakeFilter},
+        queue::{KeyedQueue, Requeue, WakeFilter},
         runner::Task,
     },
 };
@@ -58,9 +58,9 @@ impl Task for Checks {
         KeyedQueue::new(Checked)
     }
 
-    async fn reconcile(&self, uid: String) -> Result<Again, Failure> {
+    async fn reconcile(&self, uid: String) -> Result<Requeue, Failure> {
         follow(&self.streams, &uid, &self.permits).await;
-        Ok(Again::OnChange)
+        Ok(Requeue::OnChange)
     }
 }
 
@@ -84,23 +84,23 @@ fn checked(workload: &Object) -> Option<String> {
 /// Measures until the workload's check is over.
 async fn follow(streams: &Arc<Streams>, uid: &str, permits: &Semaphore) {
     /// The step may be promoted or aborted during a long interval.
-    const LOOK_AGAIN: Duration = Duration::from_secs(1);
+    const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
     let workload = || streams.replica.view().by_uid(uid).cloned();
-    while let Some(asked) = workload()
-        && let Some(due) = Due::of(&asked)
+    while let Some(observed) = workload()
+        && let Some(due) = Due::of(&observed)
     {
         let wait = due.wait(now());
         if !wait.is_zero() {
-            sleep(wait.min(LOOK_AGAIN)).await;
+            sleep(wait.min(RECHECK_INTERVAL)).await;
             continue;
         }
         let permit = permits.acquire().await;
-        let finding = measure(streams, &due, &asked).await;
+        let finding = measure(streams, &due, &observed).await;
         drop(permit);
         // Repeated after conflicts and errors: a failure must not get lost. Once it is counted, there is no change.
         while let Some(change) = workload().and_then(|workload| due.record(&workload, &finding, now())) {
             if let Err(failure) = streams.replica.propose("", vec![change]).await {
-                tracing::warn!(workload = %asked.key(), why = tonic::Status::from(failure).message(), "cannot record a rollout check");
+                tracing::warn!(workload = %observed.key(), why = tonic::Status::from(failure).message(), "cannot record a rollout check");
             }
             sleep(PAUSE).await;
         }

@@ -30,7 +30,7 @@ pub(super) async fn record(replica: &Replica, step: Line, cause: Cause) -> bool 
 }
 
 /// As [`record`], until it succeeds.
-pub(super) async fn record_surely(replica: &Replica, step: Line, cause: Cause) {
+pub(super) async fn record_with_retry(replica: &Replica, step: Line, cause: Cause) {
     while !record(replica, step.clone(), cause).await {
         tokio::time::sleep(RETRY_AFTER).await;
     }

@@ -26,10 +26,10 @@ impl Controllers {
     /// Sets the object aside that ended the process, if there is one. Without a journal, records that no controllers run.
     pub(super) async fn report_start(&self, journal: Option<&Arc<Journal>>) {
         let Some(journal) = journal else {
-            return incident::record_surely(&self.replica, Line::default(), Cause::Disabled).await;
+            return incident::record_with_retry(&self.replica, Line::default(), Cause::Disabled).await;
         };
         if let Some(step) = journal.culprit() {
-            incident::record_surely(&self.replica, step, Cause::Crashed).await;
+            incident::record_with_retry(&self.replica, step, Cause::Crashed).await;
             journal.forget_crashes();
         }
     }

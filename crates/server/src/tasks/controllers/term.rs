@@ -84,8 +84,8 @@ impl Term {
 
     fn follow(&mut self, state: &State) {
         let leases = &self.controllers.agents.leases;
-        let heard = |event: &StateEvent| leases.follow(state, event);
-        self.manager.follow(state, self.began.elapsed(), heard);
+        let on_event = |event: &StateEvent| leases.follow(state, event);
+        self.manager.follow(state, self.began.elapsed(), on_event);
     }
 
     fn decide(&mut self, state: &State) -> Draft {

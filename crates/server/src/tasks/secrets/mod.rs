@@ -9,7 +9,7 @@ use skep_api::{Kind, ObjectKey};
 use skep_server_secrets::{LocalSources, Schedule, Sources};
 use skep_state::State;
 
-use self::sync::{Done, RETRY_MIN};
+use self::sync::{RETRY_MIN, SyncOutcome};
 use crate::{
     clock::now,
     failure::Failure,
@@ -45,15 +45,15 @@ impl Task for SecretSync {
         Schedule::default()
     }
 
-    async fn reconcile(&self, (kind, key): (Kind, ObjectKey)) -> Result<Done, Failure> {
-        sync::turn(&self.replica, &self.sources, kind, &key).await
+    async fn reconcile(&self, (kind, key): (Kind, ObjectKey)) -> Result<SyncOutcome, Failure> {
+        sync::reconcile_secret(&self.replica, &self.sources, kind, &key).await
     }
 }
 
 /// Unlike a `KeyedQueue`, it does not wake an object for the Secret that the object has just written.
 impl Queue for Schedule {
     type Key = (Kind, ObjectKey);
-    type Outcome = Done;
+    type Outcome = SyncOutcome;
 
     fn follow(&mut self, state: &State) {
         Schedule::follow(self, state, now());
@@ -67,8 +67,8 @@ impl Queue for Schedule {
         self.next_at().map(|at| until(at, now()))
     }
 
-    fn done(&mut self, key: Self::Key, outcome: Option<Done>) {
-        let Done { written, again_in } = outcome.unwrap_or(Done {
+    fn done(&mut self, key: Self::Key, outcome: Option<SyncOutcome>) {
+        let SyncOutcome { written, again_in } = outcome.unwrap_or(SyncOutcome {
             written: None,
             again_in: Some(RETRY_MIN),
         });

@@ -19,7 +19,7 @@ const RETRY_MAX: Duration = Duration::from_secs(300);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(7 * 86_400);
 
 #[derive(Default)]
-pub(crate) struct Done {
+pub(crate) struct SyncOutcome {
     /// The revision at which the Secret was written.
     pub written: Option<u64>,
     pub again_in: Option<Duration>,
@@ -34,12 +34,12 @@ trait Generator: Resource {
     fn status_mut(&mut self) -> &mut SecretSyncStatus;
 }
 
-pub(super) async fn turn(
+pub(super) async fn reconcile_secret(
     replica: &Replica,
     sources: &Sources,
     kind: Kind,
     key: &ObjectKey,
-) -> Result<Done, Failure> {
+) -> Result<SyncOutcome, Failure> {
     let state = replica.read(false).await?;
     let object = state
         .object(kind, key)
@@ -64,7 +64,7 @@ pub(super) async fn turn(
             )
             .await
         }
-        _ => Ok(Done::default()),
+        _ => Ok(SyncOutcome::default()),
     }
 }
 
@@ -72,7 +72,7 @@ async fn sync<G: Generator>(
     replica: &Replica,
     owner: &G,
     data: Result<Data, Problem>,
-) -> Result<Done, Failure> {
+) -> Result<SyncOutcome, Failure> {
     let state = replica.state();
     if state.get::<G>(&owner.key()) != Some(owner) {
         return Err(Failure::Stale("it has changed meanwhile".to_owned()));
@@ -100,7 +100,7 @@ async fn sync<G: Generator>(
     {
         return Err(race.into());
     }
-    Ok(Done {
+    Ok(SyncOutcome {
         again_in: stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX)),
         written: stored.ok().flatten(),
     })
@@ -140,9 +140,9 @@ fn report(status: &mut SecretSyncStatus, generation: i64, problem: Option<&Probl
     now().since(since.unwrap_or_default())
 }
 
-async fn remind(replica: &Replica, secret: &Secret) -> Result<Done, Failure> {
+async fn remind(replica: &Replica, secret: &Secret) -> Result<SyncOutcome, Failure> {
     let Some(changed) = secret.changed_at().filter(|_| secret.is_overdue(now())) else {
-        return Ok(Done {
+        return Ok(SyncOutcome {
             written: None,
             again_in: secret.rotation_due().map(|due| due.since(now())),
         });
@@ -158,7 +158,7 @@ async fn remind(replica: &Replica, secret: &Secret) -> Result<Done, Failure> {
         Some(EventNote::warning(secret, COMPONENT, "RotationDue", message)),
     )
     .await?;
-    Ok(Done {
+    Ok(SyncOutcome {
         written: None,
         again_in: Some(REMINDER_INTERVAL),
     })

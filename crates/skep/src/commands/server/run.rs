@@ -5,7 +5,7 @@ use std::{
     process::ExitCode,
 };
 
-use skep_server::{Begin, ClusterConfig, Ready, ServerConfig, ServerError};
+use skep_server::{StartMode, ClusterConfig, Ready, ServerConfig, ServerError};
 
 use super::RunArgs;
 use crate::up::{data_dir, logging, networks, notify, parts::Parts};
@@ -78,12 +78,12 @@ fn config(args: &RunArgs, directory: &Path) -> ServerConfig {
 
 fn cluster(args: &RunArgs, home: PathBuf) -> ClusterConfig {
     let begin = match (&args.token, args.init) {
-        (_, true) => Begin::Init,
-        (Some(token), _) if !args.join.is_empty() => Begin::Join {
+        (_, true) => StartMode::Init,
+        (Some(token), _) if !args.join.is_empty() => StartMode::Join {
             servers: args.join.clone(),
             token: token.clone(),
         },
-        _ => Begin::Resume,
+        _ => StartMode::Resume,
     };
     let advertise = args.advertise.clone().unwrap_or_else(skep_agent::host_name);
     let advertise = with_port(&advertise, args.listen.port());

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use skep_cli::output;
 use skep_deploy::volume::restore::latest;
-use skep_server::{Kept, Successor};
+use skep_server::{SnapshotSummary, Successor};
 
 use super::{OpenArgs, opening};
 use crate::{
@@ -94,7 +94,12 @@ async fn from_file(file: PathBuf, args: &RestoreArgs) -> anyhow::Result<()> {
 }
 
 /// `None` if the restored cluster replaces the old one.
-fn beside(wanted: bool, living: Vec<(String, String)>, saved: &Kept, has_agent: bool) -> Option<Beside> {
+fn beside(
+    wanted: bool,
+    living: Vec<(String, String)>,
+    saved: &SnapshotSummary,
+    has_agent: bool,
+) -> Option<Beside> {
     let has_addresses = saved.servers.iter().any(|(_, address)| !address.is_empty());
     if wanted {
         Some(Beside::Wanted)
@@ -107,7 +112,7 @@ fn beside(wanted: bool, living: Vec<(String, String)>, saved: &Kept, has_agent: 
     }
 }
 
-fn told(kept: &Kept, beside: Option<&Beside>, data_dir: &Path) -> String {
+fn told(kept: &SnapshotSummary, beside: Option<&Beside>, data_dir: &Path) -> String {
     let data_dir = data_dir.display();
     let what_it_is = match beside {
         None => {
@@ -153,8 +158,8 @@ fn list(servers: &[(String, String)]) -> String {
 mod tests {
     use super::*;
 
-    fn saved(servers: &[(&str, &str)]) -> Kept {
-        Kept {
+    fn saved(servers: &[(&str, &str)]) -> SnapshotSummary {
+        SnapshotSummary {
             revision: 42,
             objects: Vec::new(),
             cluster_id: "c0ffee".to_owned(),
