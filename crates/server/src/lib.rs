@@ -1,10 +1,11 @@
 //! The control-plane server: API, admission, agent sessions, and the leader's controllers and scheduler.
 //!
 //! [`run`] starts it, and gives each part the handles that it uses. The modules stand in levels, and import only downwards:
-//! protocols (`listeners`, `grpc`, `rest`, `dashboard`), the leader's `tasks`, services (`sessions`, `write`, `read`, …),
+//! protocols (`listeners`, `grpc`, `rest`, `dashboard`), the leader's `tasks`, services (`agent_sessions`, `write`, `read`, …),
 //! identity, and the `replica` of the state. `tests/tests/layers.rs` has the order.
 
-mod agents;
+mod agent_registry;
+mod agent_sessions;
 mod alerts;
 mod audit;
 mod authorize;
@@ -37,7 +38,6 @@ mod replica;
 mod rest;
 mod run;
 mod seal;
-mod sessions;
 mod shared_settings;
 mod stamp;
 mod streams;

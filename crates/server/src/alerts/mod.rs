@@ -12,7 +12,7 @@ use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_state::State;
 
 pub(crate) use self::webhook::Queues;
-use crate::{agents::Reports, authorize::Authorizer, clock::now, replica::Replica, streams::Streams};
+use crate::{agent_registry::Reports, authorize::Authorizer, clock::now, replica::Replica, streams::Streams};
 
 /// The most bytes of a text that an agent chooses.
 const TEXT_BYTES_MAX: usize = 1024;

@@ -13,10 +13,10 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::RpcResult;
 use crate::{
+    agent_sessions::{self, Sessions},
     authorize::check_own_node,
     failure::Failure,
     grpc::{self, Tunneled},
-    sessions::{self, Sessions},
     streams::{
         Streams,
         tunnels::{TUNNEL_MESSAGES, Tunnel},
@@ -55,7 +55,7 @@ impl node_server::Node for NodeService {
 
     async fn session(&self, request: Request<Streaming<AgentMessage>>) -> RpcResult<Self::SessionStream> {
         let caller = request.extensions().get::<Arc<Certificate>>().cloned();
-        sessions::converse(self.sessions.clone(), caller, request.into_inner())
+        agent_sessions::converse(self.sessions.clone(), caller, request.into_inner())
             .await
             .map(Response::new)
     }

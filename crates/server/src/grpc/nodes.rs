@@ -6,7 +6,7 @@ use skep_grpc::nodes_server::Nodes;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 use tonic::{Request, Response, Status};
 
-use crate::agents::{Agents, remove_node};
+use crate::agent_registry::{Agents, remove_node};
 
 /// `skep.v1.Nodes`.
 #[derive(Clone)]

@@ -13,7 +13,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
-    agents::{self, Agents},
+    agent_registry::{self, Agents},
     grpc::raft::server_id,
     join,
     members::enter,
@@ -62,7 +62,7 @@ impl Peer for PeerService {
 
     async fn heard(&self, request: Request<HeardRequest>) -> Result<Response<HeardResponse>, Status> {
         self.caller(&request)?;
-        agents::receive_heartbeats(&self.agents, request.into_inner().nodes).await?;
+        agent_registry::receive_heartbeats(&self.agents, request.into_inner().nodes).await?;
         Ok(Response::new(HeardResponse {}))
     }
 

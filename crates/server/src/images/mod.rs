@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tower::util::MapRequest;
 
 pub(crate) use self::objects::entries;
-use crate::{agents::Reports, authorize::Authorizer, replica::Replica, streams::Streams};
+use crate::{agent_registry::Reports, authorize::Authorizer, replica::Replica, streams::Streams};
 
 /// The cluster's registry, as this server reaches it.
 pub(crate) struct Images {

@@ -6,7 +6,8 @@ use skep_store::Vault;
 
 use crate::{
     ServerConfig, ServerError,
-    agents::{Agents, Leases, PendingHeartbeats, Registry, ReportQueue, Reports},
+    agent_registry::{Agents, Leases, PendingHeartbeats, Registry, ReportQueue, Reports},
+    agent_sessions::{Greeting, Sessions, Wakes},
     alerts::{Alerts, Queues},
     authorize::Authorizer,
     dashboard::{Dashboard, Links},
@@ -20,7 +21,6 @@ use crate::{
     read::{Pages, Reader},
     replica::Replica,
     rest::Rest,
-    sessions::{Greeting, Sessions, Wakes},
     streams::{Streams, tunnels::Tunnels},
     tasks::{
         Autoscaling, Controllers, Leader, Puller, Runner,

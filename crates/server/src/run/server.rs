@@ -13,7 +13,8 @@ use tokio::{
 use super::{handles::Handles, routes};
 use crate::{
     ServerConfig, ServerError,
-    agents::{ReportQueue, batch_reports, report_heartbeats},
+    agent_registry::{ReportQueue, batch_reports, report_heartbeats},
+    agent_sessions::{follow_policies, refresh_greeting, wake_sessions},
     clock,
     failure::Failure,
     history,
@@ -25,7 +26,6 @@ use crate::{
     metrics,
     network::feed_network,
     seal::SealService,
-    sessions::{follow_policies, refresh_greeting, wake_sessions},
     tasks::{Backups, Journal, bootstrap, upgrade},
     usage::share_usage,
 };

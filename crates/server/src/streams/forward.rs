@@ -16,7 +16,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming, transport::Channel};
 
 use crate::{
-    agents::{Agents, SERVER_ANNOTATION},
+    agent_registry::{Agents, SERVER_ANNOTATION},
     failure::Failure,
     replica::Replica,
     streams::{Inputs, tunnels::TUNNEL_MESSAGES},

@@ -16,7 +16,7 @@ use tonic::{Code, Status};
 
 pub(crate) use self::forward::{exec_elsewhere, logs_elsewhere, ping_elsewhere, session_holder};
 use self::{target::Target, tunnels::Tunnels};
-use crate::{agents::Agents, failure::Failure, replica::Replica, streams::tunnels::Tunnel};
+use crate::{agent_registry::Agents, failure::Failure, replica::Replica, streams::tunnels::Tunnel};
 pub(crate) use blob::blob_here;
 pub(crate) use exec::{exec, exec_here};
 pub(crate) use logs::{logs, logs_here};

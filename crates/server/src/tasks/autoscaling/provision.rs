@@ -13,7 +13,9 @@ use skep_state::{Change, Precondition, State};
 use tokio::time::{Instant, sleep};
 
 use super::commit;
-use crate::{agents::remove_node, clock::now, failure::Failure, join, tasks::autoscaling::Autoscaling};
+use crate::{
+    agent_registry::remove_node, clock::now, failure::Failure, join, tasks::autoscaling::Autoscaling,
+};
 
 /// Interval between syncs while machines come or go or the provider fails, and otherwise.
 const BUSY_INTERVAL: Duration = Duration::from_secs(5);

@@ -13,7 +13,7 @@ use skep_controllers::incidents::Cause;
 pub(crate) use self::pod_admission::PodAdmission;
 pub(super) use self::term::run;
 use super::journal::{Journal, Line};
-use crate::{agents::Agents, replica::Replica, write::Writer};
+use crate::{agent_registry::Agents, replica::Replica, write::Writer};
 
 /// The handles of the controllers' loop: the leases of nodes, and admission for the pods that it creates.
 pub(crate) struct Controllers {

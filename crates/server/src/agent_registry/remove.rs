@@ -5,7 +5,7 @@ use skep_pki::Identity;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 use skep_state::{Change, DeleteOptions, Refusal, State};
 
-use crate::{agents::Agents, failure::Failure, join};
+use crate::{agent_registry::Agents, failure::Failure, join};
 
 /// Pods whose end is written in one entry.
 const PODS_MAX: usize = 512;

@@ -6,7 +6,7 @@ use skep_api::{
 use skep_state::{Change, State};
 
 use super::addresses;
-use crate::{agents::Merge, clock};
+use crate::{agent_registry::Merge, clock};
 
 /// The first format with `status.runtimeHandlers` and `status.daemonEndpoints`.
 const HANDLERS_SINCE: u32 = 8;

@@ -11,7 +11,7 @@ use skep_proto::HeardRequest;
 use skep_sys::Locked;
 use tokio::time::Instant;
 
-use crate::{agents::Agents, failure::Failure};
+use crate::{agent_registry::Agents, failure::Failure};
 
 /// Interval between reports: well within the lease of a node.
 const EVERY: Duration = Duration::from_secs(5);

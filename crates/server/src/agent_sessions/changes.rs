@@ -10,7 +10,7 @@ use skep_proto::{EventReport, PodReport};
 use skep_state::{Change, DeleteOptions, State};
 
 use super::limits;
-use crate::agents::Merge;
+use crate::agent_registry::Merge;
 
 /// The conditions that a report replaces, or removes by leaving them out.
 const REPORTED: [&str; 7] = [

@@ -22,7 +22,7 @@ pub(crate) use wakes::{Wakes, wake_sessions};
 
 pub(crate) use self::greeting::follow_policies;
 use crate::{
-    agents::{Agents, Reports},
+    agent_registry::{Agents, Reports},
     alerts::Alerts,
     authorize::Authorizer,
     membership::Membership,

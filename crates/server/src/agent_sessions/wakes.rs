@@ -11,7 +11,7 @@ use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use super::references::Reference;
-use crate::sessions::Sessions;
+use crate::agent_sessions::Sessions;
 
 /// The most dirty objects that are tracked for a session; beyond that it resyncs fully.
 const DIRTY_MAX: usize = 1024;

@@ -29,16 +29,16 @@ use super::{
     wakes::{Dirty, Subscriber},
 };
 use crate::{
-    agents::{
+    agent_registry::{
         self, Agents, SERVER_ANNOTATION, Writes,
         registry::{Down, LastContact, Registration, SessionConflict},
     },
+    agent_sessions::Sessions,
     alerts,
     authorize::{Authorizer, audit_delivery, check_own_node},
     failure::Failure,
     join,
     network::{Follower, Subscription, subscribe},
-    sessions::Sessions,
     usage,
 };
 
@@ -85,7 +85,7 @@ pub(crate) async fn converse(
     if sessions.membership.peers.is_some() {
         // The leader must not mark the node as lost again before the next regular heartbeat; and a server that
         // is cut off takes no agents.
-        agents::flush_heartbeats(&sessions.agents, vec![node.metadata.name.clone()]).await?;
+        agent_registry::flush_heartbeats(&sessions.agents, vec![node.metadata.name.clone()]).await?;
         let server = sessions.replica.store.server_id().to_string();
         node.metadata
             .annotations

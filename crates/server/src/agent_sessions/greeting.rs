@@ -7,7 +7,7 @@ use skep_controllers::heartbeat;
 use skep_proto::Welcome;
 use tokio::sync::watch;
 
-use crate::{alerts, membership::Membership, sessions::Sessions, telemetry};
+use crate::{agent_sessions::Sessions, alerts, membership::Membership, telemetry};
 
 /// Interval for polling the CAs, which change once in years, and the number of nodes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

@@ -7,7 +7,7 @@ use skep_state::{Change, Entry, Verb};
 use skep_test_kit::{config_map, namespace, node, pod, secret};
 
 use super::*;
-use crate::sessions::wakes::Wakes;
+use crate::agent_sessions::wakes::Wakes;
 
 fn apply(state: &mut State, change: Change) {
     let entry = Entry {
