@@ -1,6 +1,6 @@
 //! Operations on the files of a stopped server: recovery, restore, inspection.
 
-mod living;
+mod probe;
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use skep_api::{Kind, ObjectKey, Service};
 use skep_pki::Keys;
 use skep_store::{Member, StoreConfig, Successor, Summary};
 
-pub use self::living::survey;
+pub use self::probe::survey;
 use crate::{Opener, ServerError, identity, seal};
 
 /// Summary of a snapshot.

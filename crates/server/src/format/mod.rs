@@ -3,10 +3,10 @@
 //! Nothing that a server does not support is written to the log: `skep_api::format` lists the format of each kind and
 //! field.
 
-mod known;
+mod supported;
 mod wait;
 
-pub(crate) use known::{SupportedFormats, known_to_all};
+pub(crate) use supported::{SupportedFormats, known_to_all};
 pub(crate) use wait::check_change;
 
-pub(crate) use self::{known::info_of, wait::check_newcomer};
+pub(crate) use self::{supported::info_of, wait::check_newcomer};

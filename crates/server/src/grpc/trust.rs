@@ -19,7 +19,7 @@ use crate::{
     identity::MACHINE_LIFETIME,
     join::{
         authorities::{self, Authorities},
-        held,
+        certificate_records,
         machines::issue_node,
         revoked, servers_for_clients,
         tokens::{self, bad_request},
@@ -143,8 +143,8 @@ impl Trust for TrustService {
         let authorities = self.authorities().await?;
         Ok(Response::new(CertStatusResponse {
             authorities: listed(&authorities),
-            server: held::own(&self.0),
-            machines: held::all(&self.0).await?,
+            server: certificate_records::own(&self.0),
+            machines: certificate_records::all(&self.0).await?,
         }))
     }
 }

@@ -1,7 +1,7 @@
 //! A server's identity: its number, name, address and certificate, stored in the home directory.
 
-mod begin;
 mod directory;
+mod first_start;
 mod names;
 mod record;
 mod twin;
@@ -65,7 +65,7 @@ impl ServerIdentity {
         let sealed = credentials_in(&directory, sealer.clone());
         let known = match known {
             Some(record) if !record.entered && !skep_store::is_in_use(data_dir)? => {
-                begin::waiting(record, &sealed, config)?
+                first_start::waiting(record, &sealed, config)?
             }
             known => known,
         };
@@ -85,7 +85,7 @@ impl ServerIdentity {
                 record.resume(&directory, &config.name, &address)?
             }
             (None, StartMode::Resume) => return Err(not_initialized(&directory)),
-            (None, StartMode::Init) => begin::init(&directory, &sealer, &config.name, &address)?,
+            (None, StartMode::Init) => first_start::init(&directory, &sealer, &config.name, &address)?,
             (None, StartMode::Join { servers, token }) => {
                 let newcomer = Newcomer {
                     name: &config.name,
@@ -93,7 +93,7 @@ impl ServerIdentity {
                     settings: &settings.0,
                     node_name: config.new_node.as_deref().unwrap_or_default(),
                 };
-                begin::join(wire, &directory, &sealed, newcomer, servers, token).await?
+                first_start::join(wire, &directory, &sealed, newcomer, servers, token).await?
             }
         };
         reseal(&directory, &sealer)?;
@@ -103,7 +103,7 @@ impl ServerIdentity {
                 tracing::info!(
                     "the key that encrypted this server's certificate is gone: issuing another one"
                 );
-                begin::certify(&directory, &sealer, &record)?;
+                first_start::certify(&directory, &sealer, &record)?;
                 sealed.load()
             }
             loaded => loaded,
@@ -188,7 +188,7 @@ impl ServerIdentity {
     /// # Errors
     /// If its file cannot be read.
     pub(crate) fn new_ca(&self) -> Result<Option<Ca>, ServerError> {
-        begin::load_new_ca(&self.directory, &self.sealer)
+        first_start::load_new_ca(&self.directory, &self.sealer)
     }
 
     /// Deletes the file of the new CA, once it is stored in the cluster's state.
@@ -224,7 +224,7 @@ impl ServerIdentity {
 /// # Errors
 /// If a file cannot be read, decrypted or written.
 pub(crate) fn reseal(home: &Path, sealer: &Sealer) -> Result<(), ServerError> {
-    begin::reseal_new_ca(home, sealer)?;
+    first_start::reseal_new_ca(home, sealer)?;
     match credentials_in(home, sealer.clone()).reseal() {
         // Data that can no longer be decrypted needs no key.
         Ok(()) | Err(SealError::OtherKey(_)) => Ok(()),

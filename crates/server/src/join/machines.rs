@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::{
     authorities::{self, Authorities},
-    denied, held, revoked, servers,
+    certificate_records, denied, revoked, servers,
     tokens::{self, bad_request},
 };
 use crate::{
@@ -76,10 +76,10 @@ pub(crate) async fn issue_node(
 /// Checks the name of the node on a server's machine. A node that has never had a certificate keeps its pods: it ran beside a single
 /// server.
 fn check_own_node(state: &State, name: &str, csr_pem: &str) -> Result<(), Failure> {
-    if !held::is_recorded(state, name) {
+    if !certificate_records::is_recorded(state, name) {
         return Ok(());
     }
-    held::check_newcomer(state, name, &key_of_csr(csr_pem).map_err(bad_request)?, now())
+    certificate_records::check_newcomer(state, name, &key_of_csr(csr_pem).map_err(bad_request)?, now())
 }
 
 /// A server's token admits no agents, and vice versa.
@@ -114,7 +114,7 @@ fn newcomer_node(state: &State, request: &JoinRequest) -> Result<Identity, Failu
     let name = &request.name;
     check_name(name)?;
     let key = key_of_csr(&request.csr_pem).map_err(bad_request)?;
-    held::check_newcomer(state, name, &key, now())?;
+    certificate_records::check_newcomer(state, name, &key, now())?;
     Ok(Identity::Node { name: name.clone() })
 }
 
@@ -142,7 +142,7 @@ pub(crate) async fn renew(
         // A node whose object was deleted registers again. One that was removed has a revoked certificate.
         Identity::Node { name } => {
             if let Some(shown) = shown {
-                held::check_own(&membership.replica.read(false).await?, name, shown)?;
+                certificate_records::check_own(&membership.replica.read(false).await?, name, shown)?;
             }
             Vec::new()
         }
@@ -175,7 +175,7 @@ async fn record_issued(
         return Ok(());
     };
     let authorities = Authorities::load(&replica.read(false).await?)?;
-    held::record_issued(replica, name, &issued.certificate_pem, &authorities).await
+    certificate_records::record_issued(replica, name, &issued.certificate_pem, &authorities).await
 }
 
 /// The identity in an expired certificate, if the caller proves possession of its key in time.

@@ -4,7 +4,7 @@
 //! independently.
 
 pub(crate) mod authorities;
-pub(crate) mod held;
+pub(crate) mod certificate_records;
 mod lifetimes;
 pub(crate) mod machines;
 mod own;
@@ -13,7 +13,9 @@ pub(crate) mod tokens;
 pub(crate) mod users;
 
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
-pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
+pub(crate) use certificate_records::{
+    CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node,
+};
 pub(crate) use own::{adopt_ca, found_single, renew_credentials};
 pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, check_issued, revoke_identity};
 use skep_api::Secret;

@@ -20,7 +20,7 @@ use skep_server_certificates::{
 use skep_state::{Change, State};
 use tonic::Status;
 
-use super::{answers::OnNodes, record};
+use super::{http01::OnNodes, record};
 use crate::{network::Network, replica::Replica};
 
 /// Uses the issuer's account, or registers one and keeps its key in the secret named.

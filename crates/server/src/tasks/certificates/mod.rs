@@ -4,8 +4,8 @@
 //! that it depends on changes, and when its time has come; several at once, as an ACME server takes a while.
 
 mod acme;
-mod answers;
 mod certificate;
+mod http01;
 mod issuer;
 mod orders;
 mod record;
@@ -35,7 +35,7 @@ pub(super) struct Certificates {
 impl Certificates {
     /// Removes the answers to ACME challenges that an earlier leader has left.
     pub(super) async fn start(network: Arc<Network>, dns01: Settings) -> Self {
-        answers::clear(&network.replica).await;
+        http01::clear(&network.replica).await;
         Self {
             network,
             orders: Orders::new(Dns01::new(dns01)),
