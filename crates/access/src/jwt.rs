@@ -20,19 +20,19 @@ const CLOCK_SKEW: Duration = Duration::from_secs(300);
 /// Why a token is not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// It is neither a listed token nor a JWT of a trusted issuer.
+    /// The token is neither listed nor a JWT of a trusted issuer.
     #[error("the bearer token is not this server's")]
     Unknown,
     /// No trusted key has signed it.
     #[error("the token is not signed by a current key of its issuer")]
     Signature,
-    /// It expired at this time.
+    /// The token expired at this time.
     #[error("the token expired at {0}: get a new one")]
     Expired(Time),
-    /// It is valid from this time.
+    /// The token is valid from this time.
     #[error("the token is not valid before {0}: check the clocks")]
     Early(Time),
-    /// It is meant for another recipient than this.
+    /// The token is meant for another audience than this.
     #[error("the token is not for the audience {0}")]
     Audience(String),
     /// This claim is unusable.

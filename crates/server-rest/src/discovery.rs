@@ -70,7 +70,7 @@ struct Served<'a> {
 
 enum By<'a> {
     Skep(&'a [Resource]),
-    /// With the entries of its server's list, once that was asked and has answered.
+    /// With its server's resource list, once that has been fetched.
     Extension(&'a APIService, ResourceList),
 }
 

@@ -24,7 +24,7 @@ const HOP_BY_HOP: [HeaderName; 8] = [
     UPGRADE,
 ];
 
-/// Beginnings of the names of headers that say who is asking.
+/// Prefixes of the headers that identify the caller.
 const CREDENTIALS: [&str; 4] = [
     "authorization",
     "proxy-authorization",

@@ -22,7 +22,7 @@ pub struct ServerConfig {
     /// The Unix socket to serve on, mode 0600. A stale socket is replaced.
     pub socket: PathBuf,
     /// An additional loopback address to serve on, port 0 for any; with TLS, and in plaintext for calls with a token.
-    /// It may have the port of [`ClusterConfig::listen`].
+    /// The address may have the port of [`ClusterConfig::listen`].
     pub listen: Option<SocketAddr>,
     /// The bearer token that calls over TCP must carry (`authorization: Bearer TOKEN`).
     pub token: String,

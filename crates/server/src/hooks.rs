@@ -1,4 +1,4 @@
-//! `POST /hooks/applications/NAMESPACE/NAME`: a Git host or a registry says that an application's source has changed.
+//! `POST /hooks/applications/NAMESPACE/NAME`: a Git host or a registry reports that an application's source has changed.
 //!
 //! The body only serves the signature: the cluster polls the source itself, so a forged call can choose no revision.
 

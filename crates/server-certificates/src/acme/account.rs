@@ -10,7 +10,7 @@ use super::{
     signer::{Binding, Signer},
 };
 
-/// The problems with which servers say that a key has no account.
+/// The problem types for a key without an account.
 const UNKNOWN_KEY: [&str; 2] = [
     "urn:ietf:params:acme:error:accountDoesNotExist",
     "urn:ietf:params:acme:error:externalAccountRequired",

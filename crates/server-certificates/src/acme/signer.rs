@@ -25,7 +25,7 @@ pub struct Binding {
     pub key: Vec<u8>,
 }
 
-/// The key of an account, and what a registration of it says.
+/// The key of an account, and the content of its registration.
 pub(super) struct Signer {
     key: Key,
     /// The public key, with its members in the order that its thumbprint needs (RFC 7638).

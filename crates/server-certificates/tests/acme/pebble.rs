@@ -23,7 +23,7 @@ pub(crate) struct Pebble {
 }
 
 impl Pebble {
-    /// It looks up names at `dns_port` of loopback.
+    /// Pebble resolves names at `dns_port` of loopback.
     pub(crate) async fn start(port: u16, dns_port: u16, needs_binding: bool) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let file = |name: &str, text: &str| {

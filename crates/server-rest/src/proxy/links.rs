@@ -35,7 +35,7 @@ const ATTRIBUTES: [&str; 13] = [
 pub(super) struct Links {
     /// The path up to and including `/proxy`.
     prefix: String,
-    /// The host that the pod was asked for.
+    /// The host in the request to the pod.
     host: String,
 }
 

@@ -10,10 +10,10 @@ use crate::{agent_registry::Agents, failure::Failure, join};
 /// Pods whose end is written in one entry.
 const PODS_MAX: usize = 512;
 
-/// Refuses the node's certificates from now on, and removes it with its pods: whoever owns them makes them again elsewhere.
+/// Refuses the node's certificates from now on, and removes it with its pods: their controllers recreate them elsewhere.
 ///
 /// # Errors
-/// Where the node is ready and the request does not say that it goes all the same, or the state cannot be read or written.
+/// If the node is ready and the removal is not forced, or the state cannot be read or written.
 pub(crate) async fn remove(
     agents: &Agents,
     request: &RemoveNodeRequest,
@@ -76,7 +76,7 @@ fn changes(state: &State, node: &ObjectKey) -> Vec<Change> {
     };
     let node_object = state.object(Kind::Node, node);
     let node_object = node_object.filter(|object| !object.meta().is_deleting());
-    // One that a finalizer holds was asked to go before.
+    // An object that a finalizer holds is already being deleted.
     let is_left = |pod: &&Pod| pod.metadata.deletion_grace_period_seconds != Some(0);
     let pods = state.pods_on(&node.name).filter(is_left).take(PODS_MAX);
     let pods = pods.filter_map(|pod| state.object(Kind::Pod, &pod.metadata.key()));

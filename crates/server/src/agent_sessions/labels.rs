@@ -38,7 +38,7 @@ pub(super) fn first_metadata(state: &State, reported: &Node) -> (Labels, Labels)
     (labels, annotations)
 }
 
-/// True where a pool gives its nodes labels that say with what they are trusted: only people put nodes there.
+/// True if a pool gives its nodes labels that confer trust: only people put nodes there.
 pub(super) fn is_guarded(state: &State, pool: &str) -> bool {
     let pool = state.get::<NodePool>(&ObjectKey::cluster(pool));
     let mut labels = pool.into_iter().flat_map(|pool| &pool.spec.labels);
@@ -120,7 +120,7 @@ mod tests {
         assert!(!first_metadata(&state, &greedy).0.contains_key(POOL));
         let change = metadata_change(&state, &node("a").build(), &greedy).unwrap();
         assert!(!change.metadata.labels.contains_key(POOL));
-        // It was put there, or is there since before this was asked.
+        // The node was put into the pool, or was there before that was required.
         assert_eq!(merged(&greedy, &greedy).metadata.labels[POOL], "secure");
         let honest = node("a").label(POOL, "plain").build();
         assert_eq!(first_metadata(&state, &honest).0[POOL], "plain");

@@ -11,7 +11,7 @@ use crate::{agent_registry::Merge, clock};
 /// The first format with `status.runtimeHandlers` and `status.daemonEndpoints`.
 const HANDLERS_SINCE: u32 = 8;
 
-/// `None` if the stored node says the same already.
+/// `None` if the stored node is up to date.
 pub(super) fn status_merge(state: &State, reported: &Node) -> Option<Merge> {
     let change = |state: &State, stored: &Node, reported: &NodeStatus| {
         let status = status_change(
@@ -47,7 +47,7 @@ pub(super) fn in_format(reported: &NodeStatus, format: u32) -> NodeStatus {
     status
 }
 
-/// The status to write in a cluster of this format; `None` where the stored one says the same, apart from the time of the last
+/// The status to write in a cluster of this format; `None` if the stored one is equal, apart from the time of the last
 /// heartbeat. What clients have added to it stays.
 pub(crate) fn status_change(
     node: &Node,

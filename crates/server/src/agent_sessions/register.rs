@@ -29,7 +29,7 @@ const FORMER_LABELS: [(&str, &str); 2] = [
     ("beta.kubernetes.io/arch", node_label::ARCH),
 ];
 
-/// The node as its agent says it is.
+/// The node as its agent reports it.
 pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
     let key = ObjectKey::cluster(&hello.node_name);
     let invalid = |field: &str, message: String| Failure::Invalid {

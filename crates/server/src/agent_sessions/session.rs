@@ -42,7 +42,7 @@ use crate::{
     usage,
 };
 
-/// How long a new session may take to say hello.
+/// Timeout for the `Hello` of a new session.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A heartbeat may be so late.

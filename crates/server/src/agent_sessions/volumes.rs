@@ -107,7 +107,7 @@ fn expanded(
     )
 }
 
-/// An agent completes what it was asked for; it neither asks for an erasure nor takes one back.
+/// An agent completes requested operations; it neither requests an erasure nor cancels one.
 fn merged(
     stored: &PersistentVolumeStatus,
     mut reported: PersistentVolumeStatus,

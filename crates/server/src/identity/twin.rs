@@ -15,7 +15,7 @@ use crate::{ServerError, peers::Channels};
 /// Timeout for the identity of the server at the known address.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// For how long after the start a silent address is asked again, and the pause between two rounds.
+/// For how long after the start a silent address is probed again, and the pause between two rounds.
 const SEARCH_TIME: Duration = Duration::from_secs(120);
 const SEARCH_PAUSE: Duration = Duration::from_secs(2);
 
@@ -43,7 +43,7 @@ pub(crate) async fn check_twin(home: &Path, sealer: &Sealer, wire: &Wire) -> Res
         return Ok(());
     };
     let Ok(Some(credentials)) = credentials_in(home, sealer.clone()).load() else {
-        // Without credentials nobody can be asked; their errors are reported where they are needed.
+        // Without credentials no server can be probed; their errors are reported where they are needed.
         return Ok(());
     };
     let tls = Tls::new(credentials).map_err(trust)?;

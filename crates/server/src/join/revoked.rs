@@ -1,7 +1,7 @@
 //! Revocation of certificates: all that were issued to an identity so far, or a single one.
 //!
 //! Each revocation is a Secret in `kube-system`, so every server knows it, and a look-up does not depend on their number.
-//! It is deleted once all certificates that it covers have expired.
+//! A revocation is deleted once all certificates that it covers have expired.
 
 use std::time::Duration;
 

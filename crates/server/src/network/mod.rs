@@ -63,7 +63,7 @@ impl Network {
         }
     }
 
-    /// Takes in a state, once for all agents.
+    /// Catches up with a state, once for all agents.
     fn follow(&self, state: &State) {
         let mut feed = self.feed();
         if self.updates.receiver_count() == 0 {

@@ -187,7 +187,7 @@ impl Progress {
 }
 
 impl Follower {
-    /// It has the rules of this revision.
+    /// Records that the follower has applied the rules of this revision.
     pub(crate) fn applied(&self, revision: u64) {
         self.progress.change(|tracker| {
             if let Some(entry) = tracker.followers.get_mut(&self.number) {

@@ -5,7 +5,7 @@ use skep_controllers::ServiceRanges;
 
 use crate::{NetworkConfig, ServerConfig, ServerError};
 
-/// Proposed for pods if the machine has the addresses that were asked for.
+/// Proposed for pods if the machine uses the requested addresses.
 const FOR_PODS: [&str; 5] = [
     "10.244.0.0/16",
     "10.200.0.0/16",

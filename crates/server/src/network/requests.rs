@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::{membership::Membership, network::Network};
 
-/// How long another server may take to say what it knows.
+/// Timeout for the response of another server.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sums by Ingress.

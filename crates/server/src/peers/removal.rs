@@ -52,7 +52,7 @@ pub(crate) fn is_refusal(status: &Status, lineage: &str) -> bool {
 pub(crate) struct RemovalHints(Arc<Notify>);
 
 impl RemovalHints {
-    /// Another server says that this one was removed.
+    /// Records another server's hint that this one was removed.
     pub(crate) fn raise(&self) {
         self.0.notify_one();
     }

@@ -111,7 +111,7 @@ fn has_endpoints(state: &State, service: &ObjectKey, port: u16) -> Result<(), Fi
     }
 }
 
-/// `None` if the condition says so already.
+/// `None` if the condition is up to date.
 fn with_condition(mut service: APIService, checked: Result<Finding, Finding>) -> Option<Change> {
     let (status, (reason, message)) = match checked {
         Ok(finding) => (ConditionStatus::True, finding),

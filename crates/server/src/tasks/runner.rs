@@ -52,7 +52,7 @@ pub(super) trait Queue: Send {
     type Key: TaskKey;
     type Outcome: Send + 'static;
 
-    /// Takes in the changes since the last call; everything at the first.
+    /// Processes the changes since the last call; all objects at the first.
     fn follow(&mut self, state: &State);
 
     /// The next key that is due; it counts as running until [`Queue::done`].

@@ -1,4 +1,4 @@
-//! [`Edit`]: the ways in which a client says what an object should become.
+//! [`Edit`]: the forms in which a client states the new version of an object.
 
 use serde_json::{Value, json};
 use skep_api::{

@@ -14,7 +14,7 @@ pub(super) struct Propagation<'a> {
     text: &'a str,
     /// The servers that are not known to have the record.
     pending: Vec<Pending<'a>>,
-    /// Asked if no other server answers; empty from then on.
+    /// Queried if no other server responds; empty from then on.
     resolvers: &'a [NameServer],
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct Assignments {
     sent: Option<BTreeMap<Name, Arc<Object>>>,
     /// The objects that pods and volumes of the node name, whether they exist or not, and how many name each.
     named: BTreeMap<Name, usize>,
-    /// True where others are named than when this was last asked.
+    /// True if the references have changed since the last call of `take_named`.
     named_anew: bool,
     /// Pods that were sent without their spec, as the agent is too old for them.
     withheld: BTreeSet<Name>,
@@ -85,7 +85,7 @@ impl Assignments {
         has_changed.then_some(message)
     }
 
-    /// The config maps and secrets that pods of the node name, where they are others than when this was last asked.
+    /// The config maps and secrets that the node's pods refer to, if they have changed since the last call.
     pub(crate) fn take_named(&mut self) -> Option<BTreeSet<Name>> {
         std::mem::take(&mut self.named_anew).then(|| self.named.keys().cloned().collect())
     }

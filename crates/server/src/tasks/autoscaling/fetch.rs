@@ -35,7 +35,7 @@ struct Fetch<'a> {
     autoscaler: &'a HorizontalPodAutoscaler,
     metric: Metric<'a>,
     source: Source,
-    /// Asked in place of the default source.
+    /// Queried instead of the default source.
     adapter: Option<APIService>,
     permits: &'a Semaphore,
 }

@@ -48,7 +48,7 @@ impl Backups {
         shutdown.run_until_cancelled(runner.run(self)).await;
     }
 
-    /// The leader takes a schedule that names no member, in order to say so.
+    /// The leader takes a schedule that names no member, in order to report that.
     fn is_own(&self, schedule: &BackupSchedule) -> bool {
         let wanted = &schedule.spec.server;
         let is_unknown = || !members(&self.streams.replica).contains(wanted);

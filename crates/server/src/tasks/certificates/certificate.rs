@@ -189,7 +189,7 @@ fn rebased(
     })
 }
 
-/// The entries of the secret, and what its certificate says; `None` while an ACME server has not signed.
+/// The entries of the secret, and the content of its certificate; `None` while an ACME server has not signed.
 async fn make(
     network: &Arc<Network>,
     (orders, waiting): (&Orders, Option<Order>),

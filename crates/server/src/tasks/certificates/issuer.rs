@@ -13,7 +13,7 @@ use skep_state::{Change, Refusal, State};
 use super::{acme, certificate::authority, record};
 use crate::{clock::now, failure::Failure, replica::Replica};
 
-/// The shortest and the longest pause before an ACME server is asked again.
+/// The shortest and the longest backoff before an ACME request is retried.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(3600));
 
 /// The letters of the cluster's id in the name of its CA.

@@ -1,6 +1,6 @@
 //! Takes the measurements of rollouts' HTTP and Prometheus checks while this server leads.
 //!
-//! `skep_controllers::checks` decides what is asked and what the answers mean. Results go into the workload's status, where its
+//! `skep_controllers::checks` builds the queries and evaluates the responses. Results go into the workload's status, where its
 //! controller and the next leader find them.
 
 mod request;
