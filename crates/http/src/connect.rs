@@ -3,25 +3,14 @@
 use std::{io, time::Duration};
 
 use http::{Uri, Version};
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
-    time::timeout,
-};
+use tokio::time::timeout;
 
 use crate::{
-    Trust,
+    Connection, Trust,
     proxy::Proxy,
-    url::{host, is_tls, port},
+    transport::dial,
+    url::{host, is_tls},
 };
-
-/// An open connection of any transport.
-pub type Connection = Box<dyn Stream>;
-
-/// A bidirectional stream of bytes.
-pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
-
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 /// Why there is no connection.
 #[derive(Debug, thiserror::Error)]
@@ -105,12 +94,6 @@ async fn within(
     timeout(limit, attempt)
         .await
         .map_err(|_| ConnectError::Transport(late()))?
-}
-
-pub(crate) async fn dial(url: &Uri) -> io::Result<Connection> {
-    let stream = TcpStream::connect((host(url), port(url))).await?;
-    stream.set_nodelay(true)?;
-    Ok(Box::new(stream))
 }
 
 pub(crate) async fn secure(

@@ -12,10 +12,12 @@ mod server;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod transport;
 pub mod url;
 
 pub use client::{FetchError, Options, fetch, fetch_over};
-pub use connect::{ConnectError, Connection, Stream, connect};
+pub use connect::{ConnectError, connect};
 pub use exchange::{exchange, send};
 pub use server::{Limits, serve, serve_with};
 pub use tls::{ServerTls, Trust, TrustError};
+pub use transport::{Connection, Stream};

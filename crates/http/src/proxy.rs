@@ -14,7 +14,7 @@ use hyper_util::{
 
 use crate::{
     Connection,
-    connect::dial,
+    transport::dial,
     url::{is_loopback, is_tls, port},
 };
 

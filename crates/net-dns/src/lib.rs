@@ -7,6 +7,7 @@
 mod answering;
 pub mod client;
 mod cluster;
+mod framing;
 mod place;
 mod resolver;
 mod tcp;

@@ -1,16 +1,18 @@
 //! DNS over TCP, for answers that are too long for UDP.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     task::JoinSet,
     time::{sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::answering::{Responder, Step, Transport};
+use crate::{
+    answering::{Responder, Step, Transport},
+    framing::{read, write},
+};
 
 /// Connections of one client.
 const CONNECTIONS_MAX: usize = 16;
@@ -54,20 +56,4 @@ async fn converse(desk: Arc<Responder>, mut stream: TcpStream) {
             return;
         }
     }
-}
-
-/// A message behind its length.
-pub(crate) async fn read(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
-    let length = stream.read_u16().await?;
-    let mut message = vec![0; length.into()];
-    stream.read_exact(&mut message).await?;
-    Ok(message)
-}
-
-/// In one piece, as some clients expect.
-pub(crate) async fn write(stream: &mut TcpStream, message: &[u8]) -> io::Result<()> {
-    let length = u16::try_from(message.len()).map_err(io::Error::other)?;
-    let mut framed = length.to_be_bytes().to_vec();
-    framed.extend_from_slice(message);
-    stream.write_all(&framed).await
 }

@@ -1,6 +1,5 @@
 //! The objects whose conditions or plans a change of the state may alter. The answer may name too many, never too few.
 
-use serde_json::Value;
 use skep_api::{CustomObject, EndpointSlice, Kind, Object, ObjectKey};
 use skep_state::{State, StateEvent};
 
@@ -9,7 +8,7 @@ use crate::{
     GatewayKind::{self, BackendTlsPolicy as Policy, GatewayClass, ReferenceGrant},
     Name, chains,
     kind::custom,
-    route::parent_keys,
+    search::{mentions, names, parent_keys, routes_to},
     spec::{self, GrantSpec},
 };
 
@@ -66,18 +65,6 @@ pub fn affected(state: &State, event: &StateEvent) -> Vec<Name> {
     }
 }
 
-/// The routes that may name a Service.
-pub(crate) fn routes_to(state: &State, service: &ObjectKey) -> Vec<Name> {
-    let is_shared = ReferenceGrant
-        .list(state, Some(&service.namespace))
-        .next()
-        .is_some();
-    let namespace = (!is_shared).then_some(service.namespace.as_str());
-    names(state, GatewayKind::ROUTES, namespace, |route| {
-        mentions(route, &service.name)
-    })
-}
-
 fn dependents(state: &State, kind: GatewayKind, object: &CustomObject) -> Vec<Name> {
     let policies = |namespace| names(state, [Policy], namespace, |_| true);
     match kind {
@@ -123,20 +110,6 @@ fn dependents(state: &State, kind: GatewayKind, object: &CustomObject) -> Vec<Na
     }
 }
 
-fn names(
-    state: &State,
-    kinds: impl IntoIterator<Item = GatewayKind>,
-    namespace: Option<&str>,
-    is_chosen: impl Fn(&CustomObject) -> bool,
-) -> Vec<Name> {
-    let mut found = Vec::new();
-    for kind in kinds {
-        let chosen = kind.list(state, namespace).filter(|object| is_chosen(object));
-        found.extend(chosen.map(|object| kind.named(object.metadata.key())));
-    }
-    found
-}
-
 fn backend_facts(object: &Object) -> Option<impl PartialEq + use<'_>> {
     match object {
         Object::Service(service) => Some((
@@ -150,18 +123,4 @@ fn backend_facts(object: &Object) -> Option<impl PartialEq + use<'_>> {
 
 fn differs<'a, T: PartialEq>(event: &'a StateEvent, facts: impl Fn(&'a Object) -> Option<T>) -> bool {
     event.before.as_deref().and_then(&facts) != event.after.as_deref().and_then(&facts)
-}
-
-/// True if any field `name` in the spec has this value.
-fn mentions(object: &CustomObject, name: &str) -> bool {
-    fn search(value: &Value, name: &str) -> bool {
-        match value {
-            Value::Object(fields) => fields
-                .iter()
-                .any(|(key, value)| key == "name" && value == name || search(value, name)),
-            Value::Array(items) => items.iter().any(|item| search(item, name)),
-            _ => false,
-        }
-    }
-    object.fields.get("spec").is_some_and(|spec| search(spec, name))
 }

@@ -4,8 +4,7 @@ use skep_api::{CustomObject, ObjectKey};
 use skep_state::State;
 
 use crate::{
-    Fault, GatewayKind, Route,
-    affected::routes_to,
+    Fault, GatewayKind,
     plan::BackendTls,
     references::Referrer,
     spec::{self, PolicySpec, Reference},
@@ -60,29 +59,6 @@ impl<'a> BackendTlsPolicy<'a> {
                 format!("BackendTLSPolicy {winner} is older, and has the target {service} too: remove one");
             Some(Fault::new("Conflicted", message))
         })
-    }
-
-    /// The Gateways that have accepted a route to one of its Services, in order.
-    pub fn gateways(&self, state: &State) -> Vec<ObjectKey> {
-        let mut gateways = Vec::new();
-        for (service, _) in self.targets() {
-            let routes = routes_to(state, &service).into_iter();
-            let plans = routes.filter_map(|name| Route::of(state, name.get(state)?)?.into_plan());
-            for plan in plans {
-                let mut backends = plan.rules.iter().flat_map(|rule| &rule.backends);
-                if backends.any(|backend| {
-                    backend
-                        .target
-                        .as_ref()
-                        .is_ok_and(|target| target.service == service)
-                }) {
-                    gateways.extend(plan.attachments.into_iter().map(|attachment| attachment.gateway));
-                }
-            }
-        }
-        gateways.sort();
-        gateways.dedup();
-        gateways
     }
 
     /// Its Services, each with the name of a port or none.

@@ -6,7 +6,7 @@ use skep_state::State;
 
 use crate::{
     GatewayKind,
-    route::parent_keys,
+    search::parent_keys,
     spec::{self, RouteRules},
 };
 

@@ -5,6 +5,8 @@
 //! Objects are custom objects, of the bundled definitions or of installed ones. Pure.
 
 mod affected;
+mod ancestors;
+mod backend;
 mod backend_tls;
 mod chains;
 pub mod convert;
@@ -14,10 +16,12 @@ mod kind;
 mod listener;
 pub mod nginx;
 pub mod plan;
+mod planning;
 mod prose;
 mod references;
 mod route;
 mod rules;
+mod search;
 pub mod spec;
 mod table;
 mod trace;

@@ -5,10 +5,9 @@ use std::{sync::LazyLock, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use skep_api::{CustomObject, Kind, Object, ObjectKey, ObjectMeta};
-use skep_state::State;
 
 use crate::{
-    BackendTlsPolicy, Gateway, GatewayKind, Name, Route,
+    Name,
     kind::custom,
     spec::{AltName, Cors, HeaderModifier, Redirect, Rewrite},
 };
@@ -215,18 +214,6 @@ pub struct BackendTls {
 }
 
 impl Plan {
-    /// `None` if the object does not exist, or proxies have nothing to do for it.
-    pub fn of(state: &State, name: &Name) -> Option<Self> {
-        match name.kind {
-            GatewayKind::Gateway => Gateway::get(state, &name.key)?.plan(state).map(Self::Gateway),
-            GatewayKind::BackendTlsPolicy => {
-                let tls = BackendTlsPolicy::of(name.get(state)?)?.check(state);
-                Some(Self::BackendTls(tls.map_err(|fault| fault.message)))
-            }
-            _ => Route::of(state, name.get(state)?)?.into_plan().map(Self::Route),
-        }
-    }
-
     /// The kind of the objects that carry plans. Their keys are those of [`Name::to_key`].
     pub fn kind() -> Kind {
         static KIND: LazyLock<Option<Kind>> =

@@ -1,11 +1,11 @@
-//! Follows references to Services, certificates and authorities; into another namespace only with a ReferenceGrant.
+//! Follows references to certificates and authorities. A reference leads into another namespace only with a ReferenceGrant.
 
-use skep_api::{ConfigMap, ObjectKey, Secret, Service};
+use skep_api::{ConfigMap, ObjectKey, Secret};
 use skep_state::State;
 
 use crate::{
-    GROUP, GatewayKind, backend_tls, chains,
-    plan::{KeyPair, Target},
+    GROUP, GatewayKind,
+    plan::KeyPair,
     spec::{self, GrantSpec, Reference},
 };
 
@@ -43,45 +43,6 @@ pub(crate) struct Referrer<'a> {
 }
 
 impl Referrer<'_> {
-    pub(crate) fn backend(self, reference: &Reference) -> Result<Target, Fault> {
-        if !reference.is("", "Service") {
-            let message = format!(
-                "backend {} is a {}: name a Service",
-                reference.name,
-                reference.kind_name()
-            );
-            return Err(Fault::new("InvalidKind", message));
-        }
-        let key = self.permitted(reference, "Service")?;
-        let missing = |message| Fault::new("BackendNotFound", message);
-        let service = self.state.get::<Service>(&key);
-        let service = service.ok_or_else(|| missing(format!("Service {key} does not exist")))?;
-        if service.external_name().is_some() {
-            let message = format!(
-                "Service {key} is an ExternalName, which could lead anywhere: name a Service with endpoints"
-            );
-            return Err(Fault::new("InvalidKind", message));
-        }
-        chains::check(self.state, service).map_err(|message| Fault::new("InvalidKind", message))?;
-        let (transport, label) = match self.kind {
-            GatewayKind::UdpRoute => (skep_api::Protocol::Udp, "UDP"),
-            _ => (skep_api::Protocol::Tcp, "TCP"),
-        };
-        let number = reference.port.unwrap_or_default();
-        let mut ports = service.spec.ports.iter();
-        let port = ports.find(|port| port.port == i32::from(number) && port.protocol == transport);
-        let port = port.ok_or_else(|| missing(format!("Service {key} has no {label} port {number}")))?;
-        let is_http = matches!(self.kind, GatewayKind::HttpRoute | GatewayKind::GrpcRoute);
-        let tls = is_http
-            .then(|| backend_tls::of_port(self.state, &key, &port.name))
-            .flatten();
-        Ok(Target {
-            service: key,
-            port: number,
-            tls,
-        })
-    }
-
     /// `invalid` is the reason for all faults but a missing grant.
     pub(crate) fn key_pair(self, reference: &Reference, invalid: &'static str) -> Result<KeyPair, Fault> {
         if !reference.is("", "Secret") {
@@ -153,7 +114,7 @@ impl Referrer<'_> {
     }
 
     /// Checked before the object is looked up, so that a status does not tell what another namespace has.
-    fn permitted(self, reference: &Reference, kind: &str) -> Result<ObjectKey, Fault> {
+    pub(crate) fn permitted(self, reference: &Reference, kind: &str) -> Result<ObjectKey, Fault> {
         let key = reference.key(self.namespace);
         let is_from = |from: &Reference| {
             from.is(GROUP, self.kind.as_str()) && from.namespace.as_deref() == Some(self.namespace)

@@ -236,14 +236,6 @@ impl Gateway<'_> {
     }
 }
 
-/// The Gateways that a route names.
-pub(crate) fn parent_keys(route: &CustomObject) -> impl Iterator<Item = ObjectKey> {
-    let parents = spec::of::<RouteHead>(route).unwrap_or_default().parent_refs;
-    parents
-        .into_iter()
-        .map(|parent| parent.key(&route.metadata.namespace))
-}
-
 fn served(listener: &ListenerSpec, hostnames: &[String]) -> Vec<String> {
     if hostnames.is_empty() {
         return vec![String::new()];

@@ -8,7 +8,7 @@ use skep_state::State;
 use crate::{
     Gateway, GatewayKind, Name, Precedence, RequestHead, Route, Table, hostname,
     plan::{RoutePlan, Rule},
-    route::parent_keys,
+    search::parent_keys,
     spec::{self, ListenerSpec, RouteHead},
 };
 

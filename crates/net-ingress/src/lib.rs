@@ -9,6 +9,7 @@ mod certificates;
 mod client_certificates;
 mod cluster;
 mod facts;
+mod header;
 mod passwords;
 mod proxy;
 mod report;

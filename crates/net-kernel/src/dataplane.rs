@@ -13,7 +13,7 @@ use skep_net_plan::{
 };
 use tokio::{net::TcpListener, sync::mpsc};
 
-use crate::{Echoes, Error, node::Tag};
+use crate::{Echoes, Error, tag::Tag};
 
 /// The network of one node. All calls are idempotent.
 #[async_trait]

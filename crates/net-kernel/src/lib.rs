@@ -12,6 +12,7 @@ mod firewalld;
 pub mod gate;
 mod iptables;
 mod ipv6;
+mod ipv6_support;
 mod kernel;
 mod links;
 mod listeners;
@@ -20,7 +21,9 @@ mod namespace;
 mod netlink;
 mod node;
 mod settings;
+mod shared;
 mod sockets;
+mod tag;
 
 pub use connections::{Conntrack, Translated};
 pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, PrivateKey, Stale};

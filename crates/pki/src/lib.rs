@@ -6,6 +6,7 @@
 
 mod bundle;
 mod ca;
+mod ca_hash;
 mod certificate;
 mod channel;
 mod coalescing;
@@ -24,12 +25,14 @@ mod search;
 mod signed;
 mod tls;
 mod token;
+mod validity;
 mod wire;
 mod workload;
 mod yielding;
 
 pub use bundle::Bundle;
-pub use ca::{Ca, Validity, key_of_csr};
+pub use ca::{Ca, key_of_csr};
+pub use ca_hash::CaHash;
 pub use certificate::{Certificate, identity_of, identity_of_csr};
 pub use channel::{Connection, Connector, endpoint};
 pub use coalescing::Gathered;
@@ -38,12 +41,13 @@ pub use enroll::{EnrollError, Joined, Newcomer, Renewed, join, join_as, renew, s
 pub use error::TrustError;
 pub use identity::{ADMINS, Identity};
 pub use key::KeyPairFile;
-pub use pin::{CaHash, anonymous_client_config, pinned_client_config};
+pub use pin::{anonymous_client_config, pinned_client_config};
 pub use proof::{prove, verify_proof};
 pub use renew::renew_at;
 pub use seal::{KeyFile, Keys, LockedKey, PassphraseKey, SealError, Sealer};
 pub use tls::{Tls, TlsChanges, install_crypto};
 pub use token::{JoinRole, Token};
+pub use validity::Validity;
 pub use wire::{Connecting, Io, Listener, Network, Stream, Wire};
 pub use workload::{WorkloadTls, spiffe_id_of};
 pub use yielding::Patient;

@@ -9,11 +9,13 @@ mod exchange;
 mod flows;
 mod handshake;
 mod inbound;
+mod node;
 mod outbound;
 mod proxy;
 mod relay;
 mod workload;
 
 pub(crate) use error::Error;
-pub(crate) use proxy::{Listeners, Node, Proxy};
+pub(crate) use node::Node;
+pub(crate) use proxy::{Listeners, Proxy};
 pub(crate) use workload::Cluster;

@@ -2,12 +2,12 @@
 
 use std::{
     io,
-    net::{IpAddr, SocketAddr},
+    net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use skep_net_kernel::{Conntrack, Namespace, Sockets, tcp_socket};
+use skep_net_kernel::{Namespace, Sockets, tcp_socket};
 use skep_net_plan::{
     IpFamily,
     mesh::{INBOUND_PORT, OUTBOUND_PORT, Peer, Policy},
@@ -16,20 +16,18 @@ use skep_proto::Flow;
 use socket2::SockRef;
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    sync::{OwnedSemaphorePermit, watch},
     task::JoinSet,
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use super::{
-    Cluster, Error,
+    Cluster, Error, Node,
     flows::{Direction, Flows},
     inbound, outbound, relay,
     workload::Workload,
 };
 
-const CONNECTIONS_PER_LISTENER_MAX: usize = 4096;
-const CONNECTIONS_PER_NODE_MAX: usize = 16_384;
 const BACKLOG: u32 = 4096;
 
 /// The pause after a failed accept, as when the process is out of file descriptors.
@@ -40,14 +38,6 @@ pub(crate) struct Proxy {
     workload: Arc<Workload>,
     listeners: Vec<AbortOnDropHandle<()>>,
     stop: CancellationToken,
-}
-
-/// The state that the proxies of a node share.
-pub(crate) struct Node {
-    /// The node's address in the pod CIDR; the proxies carry its family only.
-    pub gateway: IpAddr,
-    pub(super) conntrack: Conntrack,
-    connections: Arc<Semaphore>,
 }
 
 /// The sockets that connections are diverted to.
@@ -109,31 +99,6 @@ impl Proxy {
     /// The traffic that this proxy has counted, with `own` as its end.
     pub(crate) fn flows(&self, own: &Peer) -> Vec<Flow> {
         self.workload.flows.report(own, Instant::now())
-    }
-}
-
-impl Node {
-    /// For the current network namespace.
-    ///
-    /// # Errors
-    /// If connection tracking is not available.
-    pub(crate) fn new(gateway: IpAddr) -> Result<Self, Error> {
-        Ok(Self {
-            gateway,
-            conntrack: Conntrack::open()?,
-            connections: Semaphore::new(CONNECTIONS_PER_NODE_MAX).into(),
-        })
-    }
-
-    fn admit(&self, open_at_listener: usize) -> Result<OwnedSemaphorePermit, Error> {
-        if open_at_listener >= CONNECTIONS_PER_LISTENER_MAX {
-            return Err(Error::TooMany(
-                CONNECTIONS_PER_LISTENER_MAX,
-                "a pod in each direction",
-            ));
-        }
-        let permit = Arc::clone(&self.connections).try_acquire_owned();
-        permit.map_err(|_| Error::TooMany(CONNECTIONS_PER_NODE_MAX, "a node"))
     }
 }
 

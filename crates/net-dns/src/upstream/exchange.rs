@@ -9,7 +9,7 @@ use tokio::net::{TcpStream, UdpSocket};
 
 use super::Question;
 use crate::{
-    tcp,
+    framing,
     wire::{Relayed, answers, is_malformed, is_truncated},
 };
 
@@ -53,8 +53,8 @@ pub(crate) async fn over_udp(server: SocketAddr, asked: &[u8]) -> io::Result<Vec
 
 pub(crate) async fn over_tcp(server: SocketAddr, asked: &[u8]) -> io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(server).await?;
-    tcp::write(&mut stream, asked).await?;
-    let answer = tcp::read(&mut stream).await?;
+    framing::write(&mut stream, asked).await?;
+    let answer = framing::read(&mut stream).await?;
     if answers(asked, &answer) {
         Ok(answer)
     } else {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use skep_api::ObjectKey;
 
 use super::{
-    host::{Warnings, warning},
     rules::Rules,
     secrets::Secrets,
+    warnings::{Warnings, warning},
 };
 use crate::{passwords::Passwords, routes::ClientCheck};
 

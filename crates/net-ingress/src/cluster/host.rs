@@ -14,16 +14,14 @@ use super::{
     rules::Rules,
     secrets::Secrets,
     services::Services,
+    warnings::{Warnings, warning},
 };
 use crate::{
-    annotations::{Options, Template, Warning},
+    annotations::{Options, Template},
     certificates,
     routes::{Counters, Host, Location, Route},
     upstream::{Endpoints, Upstream},
 };
-
-/// Problems by Ingress.
-pub(super) type Warnings = Vec<(ObjectKey, Warning)>;
 
 /// A host under construction.
 pub(super) struct HostBuilder<'a> {
@@ -291,10 +289,6 @@ impl<'a> HostBuilder<'a> {
         let port = &backend.service.as_ref()?.port;
         Some(self.services.upstream(&rules.service(backend)?, port))
     }
-}
-
-pub(super) fn warning(reason: &'static str, message: String) -> Warning {
-    Warning { reason, message }
 }
 
 /// The paths of an Ingress for a host. A rule without paths uses the default backend.

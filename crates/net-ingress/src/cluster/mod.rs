@@ -10,6 +10,7 @@ mod secrets;
 mod services;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -24,10 +25,11 @@ use skep_net_gateway::{Name, Plan};
 use self::{
     classes::Classes,
     gateways::Gateways,
-    host::{HostBuilder, Warnings, warning},
+    host::HostBuilder,
     rules::{Dependency, Rules},
     secrets::Secrets,
     services::Services,
+    warnings::{Warnings, warning},
 };
 use crate::{
     annotations::Warning,

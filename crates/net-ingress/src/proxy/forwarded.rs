@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use skep_api::Cidr;
 
-use crate::{block, server::Client};
+use crate::{block, header::value_of, server::Client};
 
 const FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
@@ -99,11 +99,6 @@ impl Origin {
             headers.entry(name).or_insert(value);
         }
     }
-}
-
-/// An address as the value of a header.
-pub(crate) fn value_of(address: IpAddr) -> HeaderValue {
-    HeaderValue::try_from(address.to_string()).expect("an address is made of digits, letters and signs")
 }
 
 pub(super) fn is_forged(name: &HeaderName) -> bool {

@@ -12,6 +12,7 @@ mod gateway;
 mod hop;
 mod login;
 mod passthrough;
+mod phases;
 mod reply;
 mod send;
 mod upgrade;
@@ -22,16 +23,11 @@ use std::sync::{
     atomic::{AtomicBool, AtomicU16, Ordering::Relaxed},
 };
 
-pub(crate) use datagrams::relay_datagrams;
-pub(crate) use entry::Entry;
-pub(crate) use forwarded::value_of;
 use http::{
     HeaderName, HeaderValue, Request, Response, StatusCode, Version,
     header::{CONNECTION, HOST},
 };
 use hyper::body::Incoming;
-pub(crate) use passthrough::pass_through;
-pub(crate) use reply::Reply;
 use skep_net_gateway::RequestHead;
 use tokio_util::task::TaskTracker;
 
@@ -41,6 +37,10 @@ use crate::{
     routes::{Router, bare, path},
     upstream::{Pool, Spool, Upload},
 };
+pub(crate) use datagrams::relay_datagrams;
+pub(crate) use entry::Entry;
+pub(crate) use passthrough::pass_through;
+pub(crate) use reply::Reply;
 
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
 

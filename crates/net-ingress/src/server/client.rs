@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::Session;
 use crate::{
-    proxy::value_of,
+    header::value_of,
     routes::gateway::{Identity, SocketId},
 };
 

@@ -13,7 +13,6 @@ use std::{
 use skep_api::ServiceBackendPort;
 use skep_sys::RwLocked;
 
-use super::names::Name;
 use crate::annotations::Protocol;
 
 /// How long an unreachable endpoint is avoided while there are others.
@@ -75,6 +74,15 @@ pub(crate) enum EndpointChoice {
     Id(u64),
     /// The same one for each request with this hash (rendezvous hashing).
     Hash(u64),
+}
+
+/// A host name or address, and a port.
+#[derive(Clone, Debug)]
+pub(crate) struct Name {
+    pub(super) host: Arc<str>,
+    pub(super) port: u16,
+    /// `None` before the first look-up.
+    pub(super) valid_until: Option<Instant>,
 }
 
 impl EndpointChoice {

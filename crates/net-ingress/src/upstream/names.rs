@@ -8,22 +8,13 @@ use std::{
 
 use tokio::{net::lookup_host, time::timeout};
 
-use super::{Endpoint, Endpoints};
+use super::{Endpoint, Endpoints, endpoints::Name};
 
 /// How long addresses are used, as in ingress-nginx; and the time until a failed look-up is repeated.
 const VALID: Duration = Duration::from_secs(30);
 const AFTER_FAILURE: Duration = Duration::from_secs(5);
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A host name or address, and a port.
-#[derive(Clone, Debug)]
-pub(crate) struct Name {
-    host: Arc<str>,
-    port: u16,
-    /// `None` before the first look-up.
-    valid_until: Option<Instant>,
-}
 
 impl Endpoints {
     /// Those of a name, which is looked up at the first request.

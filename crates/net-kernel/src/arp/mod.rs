@@ -2,6 +2,7 @@
 
 mod discovery;
 mod ethernet;
+mod frame;
 mod packet;
 mod socket;
 

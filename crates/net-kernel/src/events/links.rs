@@ -6,10 +6,10 @@ use skep_net_plan::links::Slot;
 
 use crate::{
     Notice,
-    kernel::Shared,
     links::{Link, Route},
     netlink::{Answer, find, u32_of},
     node::Node,
+    shared::Shared,
 };
 
 /// Interfaces, routes of both families, settings of both.

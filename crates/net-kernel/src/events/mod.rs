@@ -7,13 +7,13 @@ mod socket;
 
 use std::sync::Arc;
 
-use links::LinkEvents;
 use nix::sys::socket::SockProtocol::{NetlinkNetFilter, NetlinkRoute};
-use rules::RuleEvents;
-use socket::Events;
 use tokio::sync::mpsc::{self, Sender, error::TrySendError};
 
-use crate::{Error, Notice, error::OperationContext, kernel::Shared, netlink::Answer, node::Node};
+use crate::{Error, Notice, error::OperationContext, netlink::Answer, node::Node, shared::Shared};
+use links::LinkEvents;
+use rules::RuleEvents;
+use socket::Events;
 
 /// The capacity of the channel. If it is full, logged packets are dropped.
 const WAITING: usize = 256;

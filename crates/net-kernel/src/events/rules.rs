@@ -3,11 +3,9 @@
 use std::{mem, sync::Arc};
 
 use crate::{
-    Error, Notice,
-    filter::NFTABLES,
-    firewalld, iptables,
-    kernel::Shared,
-    netlink::{Answer, find, text},
+    Error, Notice, firewalld, iptables,
+    netlink::{Answer, NFTABLES, find, text},
+    shared::Shared,
 };
 
 /// All changes of rules.

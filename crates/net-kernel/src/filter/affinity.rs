@@ -5,8 +5,10 @@ use std::time::Duration;
 use nix::errno::Errno;
 use skep_net_plan::IpFamily;
 
-use super::{batch::NFTABLES, family_number};
-use crate::netlink::{DUMP, Messages, Refusal, Socket, attributes, filter_header, filter_kind, find};
+use super::family_number;
+use crate::netlink::{
+    DUMP, Messages, NFTABLES, Refusal, Socket, attributes, filter_header, filter_kind, find,
+};
 
 const GET_ELEMENTS: u16 = filter_kind(NFTABLES, 13);
 

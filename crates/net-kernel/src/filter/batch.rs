@@ -13,10 +13,7 @@ use super::{
     table::Generation,
     values::{family_number, key_bytes, key_length, key_type, target_bytes},
 };
-use crate::netlink::{APPEND, Attributes, CREATE, Messages, filter_header, filter_kind};
-
-/// The netfilter subsystem nftables.
-pub(crate) const NFTABLES: u8 = 10;
+use crate::netlink::{APPEND, Attributes, CREATE, Messages, NFTABLES, filter_header, filter_kind};
 
 const BEGIN: u16 = 16;
 const END: u16 = 17;

@@ -9,22 +9,21 @@ mod values;
 
 use std::{collections::BTreeSet, mem};
 
-use batch::Batch;
-pub(crate) use batch::NFTABLES;
 use nix::{errno::Errno, sys::socket::SockProtocol};
 use skep_net_plan::{
     IpFamily,
     rules::{Change, Name, SetKind},
 };
-pub(crate) use table::has_chain;
-use table::{Generation, Table};
-pub(crate) use values::family_number;
 
 use crate::{
     Error,
     error::OperationContext,
     netlink::{Refusal, Socket},
 };
+use batch::Batch;
+pub(crate) use table::has_chain;
+use table::{Generation, Table};
+pub(crate) use values::family_number;
 
 /// Changes in one transaction of an initial load, which holds the kernel's lock on all rules.
 const PART: usize = 2000;

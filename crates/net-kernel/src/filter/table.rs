@@ -3,8 +3,8 @@
 use nix::errno::Errno;
 use skep_net_plan::IpFamily;
 
-use super::{batch::NFTABLES, family_number};
-use crate::netlink::{Messages, Refusal, Socket, filter_header, filter_kind, find};
+use super::family_number;
+use crate::netlink::{Messages, NFTABLES, Refusal, Socket, filter_header, filter_kind, find};
 
 const GET_TABLE: u16 = filter_kind(NFTABLES, 1);
 const GET_CHAIN: u16 = filter_kind(NFTABLES, 4);

@@ -9,6 +9,7 @@ pub(crate) mod peers;
 pub(crate) mod pods;
 mod requests;
 mod routes;
+mod support;
 mod uplink;
 pub(crate) mod wireguard;
 

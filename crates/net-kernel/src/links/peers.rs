@@ -27,8 +27,9 @@ use crate::{
     error::OperationContext,
     ipv6,
     netlink::{Messages, Refusal, Socket},
-    node::{Node, Tag},
+    node::Node,
     settings,
+    tag::Tag,
 };
 
 /// The prefix of the MAC addresses of VXLAN devices.

@@ -1,5 +1,8 @@
 //! Headers of netfilter messages, shared by nftables, conntrack and NFLOG.
 
+/// The netfilter subsystem nftables.
+pub(crate) const NFTABLES: u8 = 10;
+
 /// The message type for a netfilter subsystem.
 pub(crate) const fn filter_kind(part: u8, message: u8) -> u16 {
     u16::from_be_bytes([part, message])

@@ -4,7 +4,7 @@ use std::io;
 
 use nix::errno::Errno;
 
-use super::answer::{find, text};
+use super::attribute::{find, text};
 
 /// Where the kernel's own words begin: after the code and the header of the refused message.
 const WORDS: usize = 20;

@@ -13,8 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{Candidate, Heartbeat, Watch};
-use crate::links::hash;
+use super::{Candidate, Heartbeat, Rank, Watch};
 
 /// The interval of heartbeats for each address.
 pub const INTERVAL: Duration = Duration::from_millis(400);
@@ -30,42 +29,6 @@ const OFF_LINK_DELAY: Duration = Duration::from_millis(600);
 
 /// For how long a stale node announces an address before one that has a server relieves it: it may be about to reconnect.
 const RELIEF: Duration = Duration::from_secs(10);
-
-/// The order of the nodes for an address: of those that announce it, the lowest one goes on.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Rank {
-    is_off_link: bool,
-    is_stale: bool,
-    hash: u64,
-    /// The node's name.
-    pub(super) node: String,
-}
-
-impl Rank {
-    /// The rank of an on-link node that has a server.
-    pub fn of(node: &str, address: IpAddr) -> Self {
-        Self {
-            is_off_link: false,
-            is_stale: false,
-            hash: mixed(hash(format!("{address} {node}").as_bytes())),
-            node: node.to_owned(),
-        }
-    }
-
-    fn off_link(self, is_off_link: bool) -> Self {
-        Self { is_off_link, ..self }
-    }
-
-    fn stale(self, is_stale: bool) -> Self {
-        Self { is_stale, ..self }
-    }
-}
-
-/// Spreads the last characters of a text over its whole hash.
-fn mixed(hash: u64) -> u64 {
-    let hash = (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
-    hash ^ (hash >> 33)
-}
 
 /// Whether a node can announce addresses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,10 +7,12 @@ mod candidates;
 mod election;
 mod endpoints;
 mod heartbeat;
+mod rank;
 mod runs;
 
 pub use candidates::{Candidate, EXCLUDED, Watch, watches};
-pub use election::{Election, INTERVAL, Rank, Standing};
+pub use election::{Election, INTERVAL, Standing};
 pub use endpoints::local_endpoints;
 pub use heartbeat::{Heartbeat, InvalidHeartbeat};
+pub use rank::Rank;
 pub use runs::Runs;

@@ -1,8 +1,7 @@
 //! Parts of the ruleset, and the difference between two versions of a part.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
-use super::shared::Shared;
 use crate::rules::{Change, Data, Element, Hook, Key, Name, Rule, SetKind, Verdict};
 
 /// The rules of one source: a service, the node's pods, or the policies of a namespace.
@@ -13,6 +12,17 @@ pub(super) struct Part {
     elements: BTreeMap<&'static str, BTreeMap<Key, Option<Data>>>,
     /// Chains and elements shared with other parts, with reference counts.
     pub(super) shared: BTreeMap<Shared, usize>,
+}
+
+/// A shared chain or element.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Shared {
+    /// A chain that picks one of this many endpoints by address, protocol and port.
+    Pick(u32),
+    /// The same for node ports: by protocol and port.
+    PickForNode(u32),
+    /// An endpoint outside the pod CIDR, such as a node.
+    OuterEndpoint(IpAddr),
 }
 
 impl Part {

@@ -9,8 +9,8 @@ use super::{
     base::{ENDPOINTS, NODE_ENDPOINTS, NODE_PORTS, REFUSE, SERVICES, VIRTUAL_IPS, rule, verdict},
     kubelet,
     listeners::{Ports, yields},
-    part::Part,
-    shared::{self, Shared},
+    part::{Part, Shared},
+    shared,
     sticky::{self, Sticky},
 };
 use crate::{

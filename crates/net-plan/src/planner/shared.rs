@@ -1,23 +1,12 @@
 //! Reference-counted chains and elements that services share.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::collections::BTreeMap;
 
 use super::{
     base::{ENDPOINTS, NODE_ENDPOINTS, OUTER_ENDPOINTS, rule},
-    part::{Batch, Part},
+    part::{Batch, Part, Shared},
 };
 use crate::rules::{Field, Name, Step, Target, Value};
-
-/// A shared chain or element.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Shared {
-    /// A chain that picks one of this many endpoints by address, protocol and port.
-    Pick(u32),
-    /// The same for node ports: by protocol and port.
-    PickForNode(u32),
-    /// An endpoint outside the pod CIDR, such as a node.
-    OuterEndpoint(IpAddr),
-}
 
 /// The name of the chain that picks one of this many endpoints.
 pub(super) fn pick(is_for_node: bool, endpoints: u32) -> Name {

@@ -25,7 +25,8 @@ use crate::{
     error::OperationContext,
     ipv6,
     netlink::{Messages, Socket},
-    node::{Node, Tag},
+    node::Node,
+    tag::Tag,
 };
 
 /// WireGuard rejects a session after this long; a peer that is reached renews it before.
