@@ -6,7 +6,7 @@ use bytes::Bytes;
 use h2::{RecvStream, client::SendRequest};
 use prost::Message;
 use rustls::ClientConfig;
-use skep_pki::{Connector, Patient};
+use skep_pki::{Connector, Yielding};
 use tonic::{
     Status,
     codegen::http::{HeaderMap, Request, header},
@@ -34,7 +34,7 @@ impl LeanLine {
             .await
             .map_err(io::Error::other)?;
         // Its end is reported to the calls.
-        tokio::spawn(Patient::new(Box::pin(connection)));
+        tokio::spawn(Yielding::new(Box::pin(connection)));
         Ok(Self(requests))
     }
 

@@ -113,7 +113,7 @@ async fn a_response_beyond_the_limit_is_an_error() {
 async fn a_certificate_needs_a_trusted_issuer_and_the_name_unless_any_is_accepted() {
     let (address, own) = tls_server("127.0.0.1").await;
     let (misnamed, of_misnamed) = tls_server("vault.test").await;
-    let ask = async |address, trust| {
+    let request_status = async |address, trust| {
         fetch(
             get(&format!("https://{address}/")),
             &Options {
@@ -123,10 +123,13 @@ async fn a_certificate_needs_a_trusted_issuer_and_the_name_unless_any_is_accepte
         )
         .await
     };
-    assert!(ask(address, own).await.is_ok());
-    assert!(ask(misnamed, Trust::Any).await.is_ok());
+    assert!(request_status(address, own).await.is_ok());
+    assert!(request_status(misnamed, Trust::Any).await.is_ok());
     for address in [address, misnamed] {
-        let error = ask(address, of_misnamed.clone()).await.unwrap_err().to_string();
+        let error = request_status(address, of_misnamed.clone())
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(
             error.starts_with("TLS failed: invalid peer certificate"),
             "{error}"

@@ -1,6 +1,6 @@
 //! The handover from one netd to the next through a Unix socket, also between releases.
 //!
-//! The predecessor sends a big-endian length of four bytes and a [`Legacy`] as JSON, then one byte for each named group of sockets,
+//! The predecessor sends a big-endian length of four bytes and a [`HandoverState`] as JSON, then one byte for each named group of sockets,
 //! with the descriptors attached. Both serve until the successor confirms with a byte, so a successor that fails costs nothing.
 
 use std::{
@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use skep_sys::file::{self, Durability};
 
 use crate::{
-    Asker, Certificate, MeshPod,
+    Certificate, DnsClient, MeshPod,
     sockets::{GROUP_MAX, Group},
 };
 
@@ -40,8 +40,9 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// What a successor needs before its agent has admitted the pods again, which takes an engine that answers.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Legacy {
-    pub(crate) askers: Vec<Asker>,
+pub(crate) struct HandoverState {
+    #[serde(rename = "askers")]
+    pub(crate) dns_clients: Vec<DnsClient>,
     pub(crate) pods: Vec<MeshPod>,
     /// The gateway of the node's own proxy, if it has one.
     pub(crate) node_proxy: Option<IpAddr>,
@@ -54,7 +55,7 @@ pub(crate) struct Legacy {
 
 /// A handover that the successor has yet to confirm.
 pub(crate) struct Takeover {
-    pub(crate) legacy: Legacy,
+    pub(crate) handover_state: HandoverState,
     pub(crate) sockets: BTreeMap<String, Vec<OwnedFd>>,
     pub(crate) predecessor: Predecessor,
 }
@@ -62,7 +63,7 @@ pub(crate) struct Takeover {
 pub(crate) struct Predecessor(UnixStream);
 
 /// The socket at which a netd waits for its successor.
-pub(crate) struct Succession {
+pub(crate) struct HandoverListener {
     listener: tokio::net::UnixListener,
     path: PathBuf,
     id: Option<(u64, i64, i64)>,
@@ -87,14 +88,14 @@ pub(crate) fn take_over(directory: &Path) -> io::Result<Option<Takeover>> {
     (&stream)
         .take(u32::from_be_bytes(length).into())
         .read_to_end(&mut document)?;
-    let legacy: Legacy = serde_json::from_slice(&document)?;
-    let sockets = legacy
+    let handover_state: HandoverState = serde_json::from_slice(&document)?;
+    let sockets = handover_state
         .sockets
         .iter()
         .map(|name| Ok((name.clone(), receive(&stream)?)));
     Ok(Some(Takeover {
         sockets: sockets.collect::<io::Result<_>>()?,
-        legacy,
+        handover_state,
         predecessor: Predecessor(stream),
     }))
 }
@@ -102,13 +103,13 @@ pub(crate) fn take_over(directory: &Path) -> io::Result<Option<Takeover>> {
 /// Returns once the successor has confirmed. Blocks.
 pub(crate) fn hand_over(
     mut stream: UnixStream,
-    mut legacy: Legacy,
+    mut handover_state: HandoverState,
     sockets: &BTreeMap<String, Group>,
 ) -> io::Result<()> {
     stream.set_nonblocking(false)?;
     stream.set_write_timeout(Some(TIMEOUT))?;
-    legacy.sockets = sockets.keys().cloned().collect();
-    let document = serde_json::to_vec(&legacy)?;
+    handover_state.sockets = sockets.keys().cloned().collect();
+    let document = serde_json::to_vec(&handover_state)?;
     let length = u32::try_from(document.len()).map_err(io::Error::other)?;
     stream.write_all(&length.to_be_bytes())?;
     stream.write_all(&document)?;
@@ -125,7 +126,7 @@ impl Predecessor {
     }
 }
 
-impl Succession {
+impl HandoverListener {
     /// Listens in place of a predecessor. The socket hands out private keys, so it gets its name once only its owner can connect.
     pub(crate) fn listen(directory: &Path) -> io::Result<Self> {
         let name = format!("{SOCKET}.new");
@@ -159,7 +160,7 @@ impl Succession {
     }
 }
 
-impl Drop for Succession {
+impl Drop for HandoverListener {
     fn drop(&mut self) {
         if self.is_reachable() {
             drop(fs::remove_file(&self.path));
@@ -214,12 +215,12 @@ mod tests {
 
     /// The result of the predecessor, and the takeover, which is confirmed or not.
     async fn succeed(directory: &Path, sockets: &Sockets, confirms: bool) -> (io::Result<()>, Sockets) {
-        let succession = Succession::listen(directory).unwrap();
+        let handover_listener = HandoverListener::listen(directory).unwrap();
         let groups = sockets.all();
         let directory = directory.to_owned();
         let predecessor = async {
-            let stream = succession.successor().await.unwrap();
-            blocking(move || hand_over(stream, Legacy::default(), &groups)).await
+            let stream = handover_listener.successor().await.unwrap();
+            blocking(move || hand_over(stream, HandoverState::default(), &groups)).await
         };
         let successor = blocking(move || {
             let taken = take_over(&directory).unwrap().unwrap();

@@ -1,7 +1,7 @@
 //! `skep netd`: the network services of a node that outlive its agent. It answers the DNS queries of pods, runs their proxies for
 //! mutual TLS, and announces the addresses of load balancers.
 //!
-//! The agent starts it and sends it [`Order`]s. Without an agent it goes on with the last facts. The next agent starts a successor,
+//! The agent starts it and sends it [`NetdCommand`]s. Without an agent it goes on with the last facts. The next agent starts a successor,
 //! which takes over pods and listening sockets; the predecessor ends with its last connection.
 
 mod balancer;
@@ -18,6 +18,7 @@ mod sockets;
 pub use handover::socket;
 pub use process::Process;
 pub use protocol::{
-    Asker, Call, Certificate, Config, Event, MeshPod, Order, Report, Standing, Subject, has_balancers, line,
+    Call, Certificate, Config, DnsClient, Event, MeshPod, NetdCommand, NodeReadiness, Report, Subject,
+    has_balancers, line,
 };
 pub use run::run;

@@ -13,13 +13,13 @@ use std::{
 
 use async_trait::async_trait;
 use skep_api::EgressPolicy;
-use skep_net_dns::{Client, Cluster, DomainServers, Place, Resolver, Serving, Settings, Sockets};
+use skep_net_dns::{BindTarget, Client, Cluster, DomainServers, Resolver, Serving, Settings, Sockets};
 use skep_net_plan::names::{self, Answer, NotReady, RecordType, ResolvConf};
 use skep_sys::{Locked, with_causes};
 use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
-    Asker, Process, Report,
+    DnsClient, Process, Report,
     node::{Node, blocking},
     sockets::Group,
 };
@@ -29,7 +29,7 @@ const ALLOW_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The DNS server, and its clients.
 pub(crate) struct Names {
-    cluster: Arc<Known>,
+    cluster: Arc<ResolverView>,
     domains: Vec<DomainServers>,
     /// With its address, which the cluster decides.
     resolver: Mutex<Option<(IpAddr, Resolver)>>,
@@ -40,15 +40,15 @@ pub(crate) struct Names {
 }
 
 struct Served {
-    asker: Asker,
+    dns_client: DnsClient,
     /// The name of the sockets, which differs for each place.
-    place: String,
+    socket_group: String,
     serving: Serving,
     _sockets: Group,
 }
 
 /// The resolver's view of the cluster.
-struct Known {
+struct ResolverView {
     node: Arc<Node>,
     number: AtomicU64,
     /// Answers that wait for the agent, by number.
@@ -58,7 +58,7 @@ struct Known {
 impl Names {
     pub(crate) fn new(node: Arc<Node>, domains: Vec<DomainServers>) -> Self {
         Self {
-            cluster: Arc::new(Known {
+            cluster: Arc::new(ResolverView {
                 node,
                 number: AtomicU64::default(),
                 waiting: Mutex::default(),
@@ -74,22 +74,25 @@ impl Names {
     ///
     /// # Errors
     /// In words, if the server cannot listen for it.
-    pub(crate) async fn serve(&self, asker: Asker) -> Result<(), String> {
+    pub(crate) async fn serve(&self, dns_client: DnsClient) -> Result<(), String> {
         let _opening = self.opening.lock().await;
         let (address, resolver) = self.resolver();
-        let Some(place) = place(&asker, address) else {
+        let Some(socket_group) = socket_group(&dns_client, address) else {
             return Ok(());
         };
-        let is_served = |served: &Served| served.place == place && served.asker.process == asker.process;
-        if self.served.locked().get(&asker.uid).is_some_and(is_served) {
+        let is_served = |served: &Served| {
+            served.socket_group == socket_group && served.dns_client.process == dns_client.process
+        };
+        if self.served.locked().get(&dns_client.uid).is_some_and(is_served) {
             return Ok(());
         }
-        self.end(&asker.uid);
+        self.end(&dns_client.uid);
         let node = Arc::clone(&self.cluster.node);
-        let opened =
-            blocking(move || open(&node, &resolver, asker, place).map_err(|error| with_causes(&*error)));
+        let opened = blocking(move || {
+            open(&node, &resolver, dns_client, socket_group).map_err(|error| with_causes(&*error))
+        });
         if let Some(served) = opened.await? {
-            self.served.locked().insert(served.asker.uid.clone(), served);
+            self.served.locked().insert(served.dns_client.uid.clone(), served);
         }
         Ok(())
     }
@@ -102,12 +105,12 @@ impl Names {
     /// Ends the clients whose process has ended.
     pub(crate) fn prune(&self) {
         let mut served = self.served.locked();
-        served.retain(|_, served| served.asker.process.is_none_or(Process::is_running));
+        served.retain(|_, served| served.dns_client.process.is_none_or(Process::is_running));
     }
 
-    pub(crate) fn askers(&self) -> Vec<Asker> {
+    pub(crate) fn dns_clients(&self) -> Vec<DnsClient> {
         let served = self.served.locked();
-        served.values().map(|served| served.asker.clone()).collect()
+        served.values().map(|served| served.dns_client.clone()).collect()
     }
 
     /// Leaves new queries to a successor; pending ones are still answered.
@@ -142,13 +145,13 @@ impl Names {
 }
 
 /// A socket is bound to the index of an interface, and a recreated interface has another one.
-fn place(asker: &Asker, address: IpAddr) -> Option<String> {
-    Some(match &asker.interface {
+fn socket_group(dns_client: &DnsClient, address: IpAddr) -> Option<String> {
+    Some(match &dns_client.interface {
         Some(name) => {
             let index = nix::net::if_::if_nametoindex(name.as_str()).ok()?;
             format!("dns {address} interface {index}")
         }
-        None => format!("dns {address} namespace {}", asker.process?.namespace),
+        None => format!("dns {address} namespace {}", dns_client.process?.namespace),
     })
 }
 
@@ -156,33 +159,33 @@ fn place(asker: &Asker, address: IpAddr) -> Option<String> {
 fn open(
     node: &Node,
     resolver: &Resolver,
-    asker: Asker,
-    place: String,
+    dns_client: DnsClient,
+    socket_group: String,
 ) -> Result<Option<Served>, Box<dyn std::error::Error>> {
-    let sockets = match (node.sockets.take(&place), &asker.interface) {
+    let sockets = match (node.sockets.take(&socket_group), &dns_client.interface) {
         (Some([udp, tcp]), _) => Sockets {
             udp: udp.into(),
             tcp: tcp.into(),
         },
-        (None, Some(interface)) => resolver.open(Place::Interface(interface))?,
-        (None, None) => match asker.process.map(Process::open).transpose()?.flatten() {
-            Some(namespace) => resolver.open(Place::Namespace(namespace.as_fd()))?,
+        (None, Some(interface)) => resolver.open(BindTarget::Interface(interface))?,
+        (None, None) => match dns_client.process.map(Process::open).transpose()?.flatten() {
+            Some(namespace) => resolver.open(BindTarget::Namespace(namespace.as_fd()))?,
             None => return Ok(None),
         },
     };
     let client = Client {
-        namespace: asker.namespace.clone(),
-        pod: asker.name.clone(),
-        uid: asker.uid.clone(),
-        searches: [asker.searches.clone(), of_machine().searches].concat(),
+        namespace: dns_client.namespace.clone(),
+        pod: dns_client.name.clone(),
+        uid: dns_client.uid.clone(),
+        searches: [dns_client.searches.clone(), of_machine().searches].concat(),
     };
     Ok(Some(Served {
         _sockets: node
             .sockets
-            .keep(place.clone(), &[sockets.udp.as_fd(), sockets.tcp.as_fd()])?,
+            .keep(socket_group.clone(), &[sockets.udp.as_fd(), sockets.tcp.as_fd()])?,
         serving: resolver.serve_at(client, sockets)?,
-        asker,
-        place,
+        dns_client,
+        socket_group,
     }))
 }
 
@@ -190,7 +193,7 @@ fn of_machine() -> ResolvConf {
     ResolvConf::of_machine(|path| std::fs::read_to_string(path).ok())
 }
 
-impl Known {
+impl ResolverView {
     /// Whether connections may depend on the names that pods look up.
     fn has_policies(&self) -> bool {
         self.node
@@ -203,7 +206,7 @@ impl Known {
 }
 
 #[async_trait]
-impl Cluster for Known {
+impl Cluster for ResolverView {
     fn lookup(&self, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady> {
         let known = self.node.known();
         names::Names::new(&known.facts, &known.settings).lookup(name, wanted)
@@ -228,13 +231,13 @@ impl Cluster for Known {
             addresses: addresses.to_vec(),
             keep,
         };
-        let asked = async {
+        let permission = async {
             if self.node.limited.send(resolved).await.is_ok() {
                 drop(allowed.await);
             }
         };
         // If the rules cannot be changed, the connection is refused, and the node says why.
-        drop(timeout(ALLOW_TIMEOUT, asked).await);
+        drop(timeout(ALLOW_TIMEOUT, permission).await);
         self.waiting.locked().remove(&number);
     }
 }

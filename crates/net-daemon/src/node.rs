@@ -14,7 +14,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{Event, Report, Standing, Subject, sockets::Sockets};
+use crate::{Event, NodeReadiness, Report, Subject, sockets::Sockets};
 
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 
@@ -22,7 +22,7 @@ pub(crate) struct Node {
     pub(crate) name: String,
     /// The agent's data directory.
     pub(crate) directory: PathBuf,
-    pub(crate) known: RwLock<Known>,
+    pub(crate) known: RwLock<ClusterView>,
     /// Signals new facts and certificates, and the agent's end.
     pub(crate) changes: watch::Sender<()>,
     pub(crate) state: watch::Sender<State>,
@@ -33,21 +33,21 @@ pub(crate) struct Node {
     pub(crate) limited: mpsc::Sender<Report>,
 }
 
-pub(crate) struct Known {
+pub(crate) struct ClusterView {
     pub(crate) facts: Facts,
     pub(crate) settings: Settings,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct State {
-    pub(crate) standing: Standing,
+    pub(crate) readiness: NodeReadiness,
     pub(crate) agent_lost: Option<Instant>,
     /// A successor has taken over.
     pub(crate) is_replaced: bool,
 }
 
 impl Node {
-    pub(crate) fn known(&self) -> RwLockReadGuard<'_, Known> {
+    pub(crate) fn known(&self) -> RwLockReadGuard<'_, ClusterView> {
         self.known.read_locked()
     }
 
@@ -71,7 +71,7 @@ impl Node {
     }
 }
 
-impl Known {
+impl ClusterView {
     pub(crate) fn resolver(&self) -> IpAddr {
         self.settings.resolver(self.facts.primary())
     }
@@ -79,7 +79,7 @@ impl Known {
 
 impl State {
     pub(crate) fn is_ready(&self) -> bool {
-        self.standing.is_ready == Some(true)
+        self.readiness.is_ready == Some(true)
     }
 
     /// True without an agent for so long that the rules may be wrong, and servers are about to count the node as lost.

@@ -1,6 +1,6 @@
 //! The messages between an agent and its netd: one JSON document a line. Both are of one release.
 //!
-//! [`Asker`], [`MeshPod`] and [`Certificate`] are also handed from one release to another: a new field needs a default.
+//! [`DnsClient`], [`MeshPod`] and [`Certificate`] are also handed from one release to another: a new field needs a default.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -28,7 +28,7 @@ pub struct Config {
 
 /// A message of the agent.
 #[derive(Serialize, Deserialize)]
-pub enum Order {
+pub enum NetdCommand {
     /// Begins a snapshot of the facts: objects that are not put before the next commit are removed.
     Snapshot(Settings),
     /// Inserts or replaces a fact.
@@ -38,7 +38,8 @@ pub enum Order {
     /// Ends a batch of facts.
     Commit,
     /// The node's state.
-    Standing(Standing),
+    #[serde(rename = "Standing")]
+    NodeReadiness(NodeReadiness),
     /// The node's own credentials, which sign its heartbeats.
     Credentials(Certificate),
     /// Replaces the certificates of the proxies for mutual TLS.
@@ -57,7 +58,7 @@ pub enum Order {
 #[derive(Clone, Serialize, Deserialize)]
 pub enum Call {
     /// Answers DNS queries.
-    Answer(Asker),
+    Answer(DnsClient),
     /// Diverts the connections of a pod to a proxy while its namespace is labelled.
     Protect(MeshPod),
     /// Starts the proxy of the node's own processes, and answers with its port on loopback.
@@ -71,7 +72,7 @@ pub enum Call {
 
 /// A client of the resolver.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Asker {
+pub struct DnsClient {
     /// The pod's uid; empty for the node's own network.
     pub uid: String,
     /// The pod's namespace.
@@ -122,7 +123,7 @@ pub struct Certificate {
 
 /// Whether a node can announce addresses, as far as its agent knows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct NodeReadiness {
     /// The node's internal IP.
     pub address: Option<IpAddr>,
     /// Whether its rules stand; `None` while those of the previous agent are in force.
@@ -138,7 +139,7 @@ pub enum Report {
     Done(u64, Result<u16, String>),
     /// A pod is about to receive the addresses of a name, which an EgressPolicy may allow.
     Resolved {
-        /// For [`Order::Allowed`].
+        /// For [`NetdCommand::Allowed`].
         number: u64,
         /// The pod's uid.
         uid: String,
@@ -183,7 +184,7 @@ pub enum Subject {
     Service(String, String),
 }
 
-impl Order {
+impl NetdCommand {
     /// True for the kinds of facts that netd uses. TLS secrets, for example, stay out of it.
     pub fn wants(kind: skep_api::Kind) -> bool {
         use skep_api::Kind::{AddressPool, EgressPolicy, EndpointSlice, Namespace, Node, Pod, Service};

@@ -24,13 +24,13 @@ use tokio::{
 };
 
 use crate::{
-    Call, Config, Order, Report,
+    Call, Config, NetdCommand, Report,
     balancer::Balancer,
-    handover::{self, Legacy, Succession, Takeover},
+    handover::{self, HandoverListener, HandoverState, Takeover},
     line,
     mesh::Mesh,
     names::Names,
-    node::{Known, Node, blocking},
+    node::{ClusterView, Node, blocking},
     sockets::Sockets,
 };
 
@@ -46,7 +46,7 @@ const QUERIES_GRACE: Duration = Duration::from_secs(10);
 /// Reports caused by traffic that wait for the agent.
 const REPORTS_MAX: usize = 1024;
 
-type Orders = Lines<BufReader<OwnedReadHalf>>;
+type Commands = Lines<BufReader<OwnedReadHalf>>;
 
 struct Services {
     node: Arc<Node>,
@@ -61,27 +61,27 @@ struct Services {
 /// If an order cannot be decoded, or the socket for a successor cannot be created.
 pub async fn run(directory: PathBuf, agent: UnixStream) -> io::Result<()> {
     let (input, output) = agent.into_split();
-    let mut orders = BufReader::new(input).lines();
-    let Some(config) = read::<Config>(&mut orders).await? else {
+    let mut commands = BufReader::new(input).lines();
+    let Some(config) = read::<Config>(&mut commands).await? else {
         return Ok(());
     };
     let mut tasks = JoinSet::new();
     let flows_every = config.flows_every;
     let services = Arc::new(Services::new(directory, config, output, &mut tasks));
     loop {
-        match read(&mut orders).await? {
-            Some(Order::Begin) => break,
-            Some(order) => services.apply(order, &mut tasks),
+        match read(&mut commands).await? {
+            Some(NetdCommand::Begin) => break,
+            Some(command) => services.apply(command, &mut tasks),
             None => return Ok(()),
         }
     }
-    let succession = services.begin().await?;
+    let handover_listener = services.begin().await?;
     let is_replaced = tokio::select! {
-        is_replaced = services.serve(orders, &succession, &mut tasks) => is_replaced?,
+        is_replaced = services.serve(commands, &handover_listener, &mut tasks) => is_replaced?,
         () = services.work(flows_every) => false,
     };
     if is_replaced {
-        drop(succession);
+        drop(handover_listener);
         services.drain().await;
     }
     Ok(())
@@ -95,7 +95,7 @@ impl Services {
         let node = Arc::new(Node {
             name: config.node,
             directory,
-            known: RwLock::new(Known {
+            known: RwLock::new(ClusterView {
                 facts: Facts::default(),
                 settings: config.settings,
             }),
@@ -114,7 +114,7 @@ impl Services {
     }
 
     /// Takes over from a predecessor, if there is one.
-    async fn begin(&self) -> io::Result<Succession> {
+    async fn begin(&self) -> io::Result<HandoverListener> {
         let directory = self.node.directory.clone();
         let taken = blocking(move || handover::take_over(&directory)).await;
         let taken = taken.unwrap_or_else(|error| {
@@ -123,34 +123,39 @@ impl Services {
             None
         });
         let Some(Takeover {
-            legacy,
+            handover_state,
             sockets,
             predecessor,
         }) = taken
         else {
-            return Succession::listen(&self.node.directory);
+            return HandoverListener::listen(&self.node.directory);
         };
         self.node.sockets.inherit(sockets);
-        self.adopt(legacy).await;
-        let succession = Succession::listen(&self.node.directory)?;
+        self.adopt(handover_state).await;
+        let handover_listener = HandoverListener::listen(&self.node.directory)?;
         predecessor.confirm();
-        Ok(succession)
+        Ok(handover_listener)
     }
 
-    async fn adopt(&self, legacy: Legacy) {
+    async fn adopt(&self, handover_state: HandoverState) {
         self.node.state.send_modify(|state| {
-            state.standing.is_ready.get_or_insert(legacy.is_ready);
+            state.readiness.is_ready.get_or_insert(handover_state.is_ready);
         });
-        self.balancer.resume(legacy.announced);
+        self.balancer.resume(handover_state.announced);
         // Those of the agent come last, and so replace the others.
-        self.mesh
-            .set_certificates([legacy.certificates, self.mesh.legacy().certificates].concat());
-        let askers = legacy.askers.into_iter().map(Call::Answer);
-        let pods = legacy.pods.into_iter().map(Call::Protect);
-        let own = legacy
+        self.mesh.set_certificates(
+            [
+                handover_state.certificates,
+                self.mesh.handover_state().certificates,
+            ]
+            .concat(),
+        );
+        let dns_clients = handover_state.dns_clients.into_iter().map(Call::Answer);
+        let pods = handover_state.pods.into_iter().map(Call::Protect);
+        let own = handover_state
             .node_proxy
             .map(|gateway| Call::NodeProxy { gateway, port: 0 });
-        let calls = askers.chain(pods).chain(own).map(|call| self.call(call));
+        let calls = dns_clients.chain(pods).chain(own).map(|call| self.call(call));
         for error in join_all(calls).await.into_iter().filter_map(Result::err) {
             tracing::warn!(error, "cannot take over a pod from the previous netd");
         }
@@ -159,24 +164,24 @@ impl Services {
     /// True if a successor has taken over; false if there is no agent and no work.
     async fn serve(
         self: &Arc<Self>,
-        mut orders: Orders,
-        succession: &Succession,
+        mut commands: Commands,
+        handover_listener: &HandoverListener,
         tasks: &mut JoinSet<()>,
     ) -> io::Result<bool> {
         let mut prune = interval_at(Instant::now() + PRUNE_EVERY, PRUNE_EVERY);
         prune.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let has_agent = self.node.state().agent_lost.is_none();
-            if !has_agent && (!succession.is_reachable() || self.is_idle()) {
+            if !has_agent && (!handover_listener.is_reachable() || self.is_idle()) {
                 return Ok(false);
             }
             tokio::select! {
-                order = read(&mut orders), if has_agent => match order? {
-                    Some(order) => self.apply(order, tasks),
+                command = read(&mut commands), if has_agent => match command? {
+                    Some(command) => self.apply(command, tasks),
                     None => self.lose_agent(),
                 },
                 Some(_) = tasks.join_next() => {}
-                Ok(successor) = succession.successor() => match self.hand_over(successor).await {
+                Ok(successor) = handover_listener.successor() => match self.hand_over(successor).await {
                     Ok(()) => return Ok(true),
                     Err(error) => tracing::warn!(%error, "a successor did not take over"),
                 },
@@ -200,46 +205,46 @@ impl Services {
         tokio::join!(self.mesh.follow(), self.balancer.run(), flows);
     }
 
-    fn apply(self: &Arc<Self>, order: Order, tasks: &mut JoinSet<()>) {
+    fn apply(self: &Arc<Self>, command: NetdCommand, tasks: &mut JoinSet<()>) {
         let known = || self.node.known.write_locked();
-        match order {
-            Order::Snapshot(settings) => {
+        match command {
+            NetdCommand::Snapshot(settings) => {
                 let mut known = known();
                 known.settings = settings;
                 known.facts.begin_snapshot();
             }
-            Order::Put(object) => known().facts.set(&object),
-            Order::Remove(kind, namespace, name) => {
+            NetdCommand::Put(object) => known().facts.set(&object),
+            NetdCommand::Remove(kind, namespace, name) => {
                 if let Some(kind) = Kind::from_name(&kind) {
                     known().facts.remove(kind, &ObjectKey::new(namespace, name));
                 }
             }
-            Order::Commit => {
+            NetdCommand::Commit => {
                 known().facts.end_snapshot();
                 self.node.changes.send_replace(());
             }
-            Order::Standing(mut standing) => self.node.state.send_modify(|state| {
-                standing.is_ready = standing.is_ready.or(state.standing.is_ready);
-                state.standing = standing;
+            NetdCommand::NodeReadiness(mut readiness) => self.node.state.send_modify(|state| {
+                readiness.is_ready = readiness.is_ready.or(state.readiness.is_ready);
+                state.readiness = readiness;
             }),
-            Order::Credentials(credentials) => self.balancer.set_credentials(&credentials),
-            Order::Certificates(certificates) => self.mesh.set_certificates(certificates),
-            Order::Begin => {}
-            Order::Call(number, call) => {
+            NetdCommand::Credentials(credentials) => self.balancer.set_credentials(&credentials),
+            NetdCommand::Certificates(certificates) => self.mesh.set_certificates(certificates),
+            NetdCommand::Begin => {}
+            NetdCommand::Call(number, call) => {
                 let this = Arc::clone(self);
                 tasks.spawn(async move { this.node.report(Report::Done(number, this.call(call).await)) });
             }
-            Order::Leave(uid) => {
+            NetdCommand::Leave(uid) => {
                 self.names.end(&uid);
                 self.mesh.leave(&uid);
             }
-            Order::Allowed(number) => self.names.allowed(number),
+            NetdCommand::Allowed(number) => self.names.allowed(number),
         }
     }
 
     async fn call(&self, call: Call) -> Result<u16, String> {
         let done = match call {
-            Call::Answer(asker) => return self.names.serve(asker).await.map(|()| 0),
+            Call::Answer(dns_client) => return self.names.serve(dns_client).await.map(|()| 0),
             Call::Protect(pod) => self.mesh.enter(pod).await.map(|()| 0),
             Call::NodeProxy { gateway, port } => self.mesh.start_node_proxy(gateway, port),
         };
@@ -255,18 +260,18 @@ impl Services {
     }
 
     fn is_idle(&self) -> bool {
-        self.mesh.is_empty() && self.names.askers().is_empty() && self.balancer.is_idle()
+        self.mesh.is_empty() && self.names.dns_clients().is_empty() && self.balancer.is_idle()
     }
 
     async fn hand_over(&self, successor: std::os::unix::net::UnixStream) -> io::Result<()> {
-        let legacy = Legacy {
-            askers: self.names.askers(),
+        let handover_state = HandoverState {
+            dns_clients: self.names.dns_clients(),
             is_ready: self.node.state().is_ready(),
             announced: self.balancer.announced(),
-            ..self.mesh.legacy()
+            ..self.mesh.handover_state()
         };
         let sockets = self.node.sockets.all();
-        blocking(move || handover::hand_over(successor, legacy, &sockets)).await?;
+        blocking(move || handover::hand_over(successor, handover_state, &sockets)).await?;
         self.node.state.send_modify(|state| state.is_replaced = true);
         Ok(())
     }
@@ -281,9 +286,9 @@ impl Services {
             let is_drained = self.mesh.drain();
             if replaced.elapsed() >= QUERIES_GRACE {
                 self.names
-                    .askers()
+                    .dns_clients()
                     .iter()
-                    .for_each(|asker| self.names.end(&asker.uid));
+                    .for_each(|dns_client| self.names.end(&dns_client.uid));
                 if is_drained {
                     return;
                 }
@@ -293,8 +298,8 @@ impl Services {
 }
 
 /// The next message; `None` if the agent has ended, also in the middle of a line.
-async fn read<T: DeserializeOwned>(orders: &mut Orders) -> io::Result<Option<T>> {
-    let Ok(Some(line)) = orders.next_line().await else {
+async fn read<T: DeserializeOwned>(commands: &mut Commands) -> io::Result<Option<T>> {
+    let Ok(Some(line)) = commands.next_line().await else {
         return Ok(None);
     };
     // From bytes: that decoder of objects is compiled in `api` already.

@@ -13,9 +13,9 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use crate::{
-    Client, Cluster, DomainServers, Place,
-    answering::{Core, Responder},
-    place::Sockets,
+    BindTarget, Client, Cluster, DomainServers,
+    responder::{Responder, SharedState},
+    sockets::Sockets,
     tcp, udp,
     upstream::{Forwarder, MachineServers},
 };
@@ -28,7 +28,7 @@ const FORWARDED_MAX: usize = 128;
 /// The DNS resolver of a node's pods. Clones share their state.
 #[derive(Clone)]
 pub struct Resolver {
-    core: Arc<Core>,
+    shared: Arc<SharedState>,
     address: SocketAddr,
 }
 
@@ -79,25 +79,25 @@ impl Resolver {
         let address = SocketAddr::new(settings.address, DNS_PORT);
         let forwarder = Forwarder::new(settings.machine, settings.domains, address);
         Self {
-            core: Arc::new(Core::new(cluster, forwarder)),
+            shared: Arc::new(SharedState::new(cluster, forwarder)),
             address,
         }
     }
 
-    /// Answers the queries that arrive at `place` on behalf of `client`. Requires a Tokio runtime.
+    /// Answers the queries that arrive at `target` on behalf of `client`. Requires a Tokio runtime.
     ///
     /// # Errors
     /// If the sockets cannot be opened.
-    pub fn serve(&self, client: Client, place: Place<'_>) -> Result<Serving, Error> {
-        self.serve_at(client, self.open(place)?)
+    pub fn serve(&self, client: Client, target: BindTarget<'_>) -> Result<Serving, Error> {
+        self.serve_at(client, self.open(target)?)
     }
 
     /// Opens the sockets for a client.
     ///
     /// # Errors
     /// If the sockets cannot be opened.
-    pub fn open(&self, place: Place<'_>) -> Result<Sockets, Error> {
-        Sockets::open(place, self.address).map_err(|source| self.failed(source))
+    pub fn open(&self, target: BindTarget<'_>) -> Result<Sockets, Error> {
+        Sockets::open(target, self.address).map_err(|source| self.failed(source))
     }
 
     /// As [`Self::serve`], with sockets that this process or another one has opened.
@@ -108,14 +108,14 @@ impl Resolver {
         let udp = Arc::new(UdpSocket::from_std(sockets.udp).map_err(|source| self.failed(source))?);
         let tcp = TcpListener::from_std(sockets.tcp).map_err(|source| self.failed(source))?;
         let stop = CancellationToken::new();
-        let desk = Arc::new(Responder {
-            core: self.core.clone(),
+        let responder = Arc::new(Responder {
+            shared: self.shared.clone(),
             client,
             slots: Arc::new(Semaphore::new(FORWARDED_MAX)),
         });
         Ok(Serving {
-            udp: AbortOnDropHandle::new(tokio::spawn(udp::serve(desk.clone(), udp.clone()))),
-            _tcp: AbortOnDropHandle::new(tokio::spawn(tcp::serve(desk, tcp, stop.clone()))),
+            udp: AbortOnDropHandle::new(tokio::spawn(udp::serve(responder.clone(), udp.clone()))),
+            _tcp: AbortOnDropHandle::new(tokio::spawn(tcp::serve(responder, tcp, stop.clone()))),
             _socket: udp,
             stop,
         })

@@ -10,8 +10,8 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    answering::{Responder, Step, Transport},
     framing::{read, write},
+    responder::{Responder, Step, Transport},
 };
 
 /// Connections of one client.
@@ -24,7 +24,7 @@ const IDLE: Duration = Duration::from_secs(10);
 const AFTER_FAILURE: Duration = Duration::from_millis(100);
 
 /// Accepts connections until `stop`, and returns after the last one.
-pub(crate) async fn serve(desk: Arc<Responder>, listener: TcpListener, stop: CancellationToken) {
+pub(crate) async fn serve(responder: Arc<Responder>, listener: TcpListener, stop: CancellationToken) {
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
@@ -36,7 +36,7 @@ pub(crate) async fn serve(desk: Arc<Responder>, listener: TcpListener, stop: Can
         };
         match accepted {
             Ok((stream, _)) => {
-                connections.spawn(converse(desk.clone(), stream));
+                connections.spawn(serve_connection(responder.clone(), stream));
             }
             Err(_) => sleep(AFTER_FAILURE).await,
         }
@@ -44,13 +44,13 @@ pub(crate) async fn serve(desk: Arc<Responder>, listener: TcpListener, stop: Can
     connections.join_all().await;
 }
 
-async fn converse(desk: Arc<Responder>, mut stream: TcpStream) {
+async fn serve_connection(responder: Arc<Responder>, mut stream: TcpStream) {
     let mut answer = Vec::new();
     while let Ok(Ok(question)) = timeout(IDLE, read(&mut stream)).await {
-        match desk.answer(&question, Transport::Tcp, &mut answer) {
+        match responder.answer(&question, Transport::Tcp, &mut answer) {
             Step::Ignored => return,
             Step::Answered => {}
-            Step::Forward(forward) => answer = desk.forward(forward).await,
+            Step::Forward(forward) => answer = responder.forward(forward).await,
         }
         if write(&mut stream, &answer).await.is_err() {
             return;

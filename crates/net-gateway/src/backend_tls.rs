@@ -86,11 +86,11 @@ fn oldest(state: &State, service: &ObjectKey, section: Option<&str>) -> Option<O
     let policies = GatewayKind::BackendTlsPolicy
         .list(state, Some(&service.namespace))
         .filter_map(BackendTlsPolicy::of);
-    let rivals = policies.filter(|policy| {
+    let competing = policies.filter(|policy| {
         policy
             .targets()
             .any(|target| target.0 == *service && target.1 == section)
     });
-    let first = rivals.min_by_key(|policy| policy.object.metadata.creation_timestamp)?;
+    let first = competing.min_by_key(|policy| policy.object.metadata.creation_timestamp)?;
     Some(first.object.metadata.key())
 }

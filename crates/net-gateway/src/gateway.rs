@@ -84,10 +84,10 @@ impl<'a> Gateway<'a> {
 
     /// The listeners, with their conflicts and certificates resolved.
     pub fn listeners(&self, state: &State) -> Vec<Listener<'_>> {
-        let mut room = TLS_BYTES_MAX;
+        let mut bytes_left = TLS_BYTES_MAX;
         let listeners = self.spec.listeners.iter();
         listeners
-            .map(|spec| Listener::check(self.referrer(state), &self.spec, spec, &mut room))
+            .map(|spec| Listener::check(self.referrer(state), &self.spec, spec, &mut bytes_left))
             .collect()
     }
 

@@ -27,12 +27,12 @@ pub struct Listener<'a> {
 }
 
 impl<'a> Listener<'a> {
-    /// `room` is the bytes of certificates that the Gateway may still have.
+    /// `bytes_left` is the bytes of certificates that the Gateway may still have.
     pub(crate) fn check(
         referrer: Referrer<'_>,
         gateway: &GatewaySpec,
         spec: &'a ListenerSpec,
-        room: &mut usize,
+        bytes_left: &mut usize,
     ) -> Self {
         let conflict = gateway
             .listeners
@@ -55,7 +55,7 @@ impl<'a> Listener<'a> {
             suggested_authorities: None,
         };
         if spec.protocol().is_some_and(Protocol::is_terminated) {
-            listener.unresolved = listener.resolve_tls(referrer, gateway, room).err();
+            listener.unresolved = listener.resolve_tls(referrer, gateway, bytes_left).err();
         }
         listener.unresolved = listener.unresolved.or_else(|| spec.invalid_kind());
         listener
@@ -98,12 +98,15 @@ impl<'a> Listener<'a> {
         &mut self,
         referrer: Referrer<'_>,
         gateway: &GatewaySpec,
-        room: &mut usize,
+        bytes_left: &mut usize,
     ) -> Result<(), Fault> {
         const INVALID: &str = "InvalidCertificateRef";
         let mut take = |bytes: usize| {
             let full = || Fault::new(INVALID, "the certificates of the Gateway exceed 1 MiB: divide it");
-            room.checked_sub(bytes).map(|left| *room = left).ok_or_else(full)
+            bytes_left
+                .checked_sub(bytes)
+                .map(|left| *bytes_left = left)
+                .ok_or_else(full)
         };
         let frontend = &gateway.tls.frontend;
         let of_port = frontend.per_port.iter().find(|one| one.port == self.spec.port);

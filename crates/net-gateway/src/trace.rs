@@ -63,8 +63,8 @@ struct Candidate {
 /// One trace for each Gateway of skep that the question is about.
 pub fn trace(state: &State, question: Question<'_>) -> Vec<Trace> {
     let objects = GatewayKind::Gateway.list(state, None);
-    let asked = objects.filter(|object| question.gateway.is_none_or(|key| *key == object.metadata.key()));
-    let gateways = asked.filter_map(|object| Gateway::of(state, object));
+    let selected = objects.filter(|object| question.gateway.is_none_or(|key| *key == object.metadata.key()));
+    let gateways = selected.filter_map(|object| Gateway::of(state, object));
     let mut traces = Vec::from_iter(gateways.filter_map(|gateway| question.at(state, &gateway)));
     if traces.iter().any(|trace| trace.is_listening) {
         traces.retain(|trace| trace.is_listening);

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_certificate_is_named() {
+    fn an_invalid_certificate_is_reported() {
         let made = |host: &str| rcgen::generate_simple_self_signed(vec![host.to_owned()]).unwrap();
         let a = made("a.com");
         let b = made("*.b.com");

@@ -16,7 +16,7 @@ use crate::{cluster::Cluster, report::Notice, routes::Router};
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
 /// The result of a message.
-pub(crate) struct News {
+pub(crate) struct AppliedFacts {
     /// The revision of the routes.
     pub(crate) revision: u64,
     /// New problems.
@@ -44,7 +44,7 @@ impl<R: AsyncRead + Unpin> Facts<R> {
     }
 
     /// Waits until a message was applied; `None` at the end of the input. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Option<News> {
+    pub(crate) async fn next(&mut self) -> Option<AppliedFacts> {
         loop {
             let message = match self.messages.next().await? {
                 Ok(message) => message,
@@ -57,7 +57,7 @@ impl<R: AsyncRead + Unpin> Facts<R> {
                 Ok(facts) => {
                     let revision = facts.revision;
                     if let Some(notices) = self.take(facts) {
-                        return Some(News { revision, notices });
+                        return Some(AppliedFacts { revision, notices });
                     }
                 }
                 Err(error) => tracing::error!("a message is not NetworkFacts: {error}"),

@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_first_what_it_is() {
+    fn a_line_begins_with_its_type() {
         let line = serde_json::to_string(&Report::Lost(3)).unwrap();
         assert_eq!(line, r#"{"lost":3}"#);
         let notice = Report::Notice(Notice {

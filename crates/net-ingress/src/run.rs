@@ -20,7 +20,7 @@ use tokio::{
 };
 
 use crate::{
-    facts::{Facts, News},
+    facts::{AppliedFacts, Facts},
     proxy::Proxy,
     report::{LogFile, Report, Reporter},
     routes::Router,
@@ -94,13 +94,13 @@ pub async fn run(
     let mut facts = Facts::new(input, Arc::clone(&router));
     let mut end = std::pin::pin!(end);
     let first = tokio::select! {
-        news = facts.next() => news,
+        applied = facts.next() => applied,
         () = &mut end => None,
     };
-    let Some(news) = first else { return Ok(()) };
+    let Some(applied) = first else { return Ok(()) };
     let shutdown = Shutdown::default();
     let mut running = RunningProxy::open(options, router, reporter, &shutdown).await?;
-    running.tell(news);
+    running.emit(applied);
     let is_replaced = running.serve(facts, &mut end).await?;
     running.close();
     let leave = |notice| shutdown.leave(&running.proxy, &running.threads.tasks, notice);
@@ -112,7 +112,7 @@ pub async fn run(
     } else {
         leave(ENDING).await;
     }
-    running.tell_traffic();
+    running.report_traffic();
     running.proxy.reporter.flush(Duration::from_secs(1));
     Ok(())
 }
@@ -179,7 +179,7 @@ impl RunningProxy {
             }
         }
         running.follow_ingresses().await;
-        running.tell_listening();
+        running.report_listening();
         Ok(running)
     }
 
@@ -206,10 +206,10 @@ impl RunningProxy {
         let mut has_input = true;
         loop {
             tokio::select! {
-                news = facts.next(), if has_input => match news {
-                    Some(news) => {
+                applied = facts.next(), if has_input => match applied {
+                    Some(applied) => {
                         self.follow().await;
-                        self.tell(news);
+                        self.emit(applied);
                     }
                     None if replaced.is_none() => return Ok(false),
                     // The next agent starts a successor. Until then, the proxy continues.
@@ -221,9 +221,9 @@ impl RunningProxy {
                         return Ok(false);
                     }
                     self.follow().await;
-                    self.tell_traffic();
+                    self.report_traffic();
                     for notice in facts.take_failures() {
-                        self.proxy.reporter.tell(&Report::Notice(notice));
+                        self.proxy.reporter.emit(&Report::Notice(notice));
                     }
                 }
                 () = is_replaced(&mut replaced) => return Ok(true),
@@ -262,7 +262,7 @@ impl RunningProxy {
                     self.threads.open(&listener).await;
                     self.ipv6.locked().add(listener);
                 }
-                Err(error) => self.tell_unavailable(address, &error),
+                Err(error) => self.report_unavailable(address, &error),
             }
         }
     }
@@ -274,7 +274,7 @@ impl RunningProxy {
             listeners.iter().for_each(|listener| listener.closed.cancel());
             *self.listeners.locked() = Listeners::default();
             if listeners.iter().next().is_some() {
-                self.tell_listening();
+                self.report_listening();
             }
             return;
         }
@@ -285,12 +285,12 @@ impl RunningProxy {
         for (_, address, role) in wanted.into_iter().filter(|(listener, _, _)| listener.is_none()) {
             match Listener::open(address, role) {
                 Ok(listener) => self.add(listener).await,
-                Err(error) => self.tell_unavailable(address, &error),
+                Err(error) => self.report_unavailable(address, &error),
             }
         }
     }
 
-    fn tell_unavailable(&self, address: SocketAddr, error: &io::Error) {
+    fn report_unavailable(&self, address: SocketAddr, error: &io::Error) {
         let is_new = self.unavailable.locked().insert(address);
         if is_new {
             let message = match error.kind() {
@@ -301,7 +301,7 @@ impl RunningProxy {
             };
             self.proxy
                 .reporter
-                .tell(&Report::Unavailable { address, message });
+                .emit(&Report::Unavailable { address, message });
         }
     }
 
@@ -311,13 +311,13 @@ impl RunningProxy {
         }
         self.threads.open(&listener).await;
         self.listeners.locked().add(listener);
-        self.tell_listening();
+        self.report_listening();
     }
 
-    fn tell_listening(&self) {
+    fn report_listening(&self) {
         let listeners = self.listeners();
         let address = |listener: Option<Listener>| listener.map(|listener| listener.address);
-        self.proxy.reporter.tell(&Report::Listening {
+        self.proxy.reporter.emit(&Report::Listening {
             http: address(listeners.http),
             https: address(listeners.https),
         });
@@ -327,20 +327,20 @@ impl RunningProxy {
         self.listeners.locked().clone()
     }
 
-    fn tell(&self, news: News) {
-        for notice in news.notices {
-            self.proxy.reporter.tell(&Report::Notice(notice));
+    fn emit(&self, applied: AppliedFacts) {
+        for notice in applied.notices {
+            self.proxy.reporter.emit(&Report::Notice(notice));
         }
-        self.proxy.reporter.tell(&Report::Applied(news.revision));
+        self.proxy.reporter.emit(&Report::Applied(applied.revision));
     }
 
-    fn tell_traffic(&self) {
+    fn report_traffic(&self) {
         for host in self.proxy.router.hosts() {
             for traffic in host.routes().filter_map(|route| route.take_traffic()) {
-                self.proxy.reporter.tell(&Report::Traffic(traffic));
+                self.proxy.reporter.emit(&Report::Traffic(traffic));
             }
             for notice in host.routes().filter_map(|route| route.take_failure()) {
-                self.proxy.reporter.tell(&Report::Notice(notice));
+                self.proxy.reporter.emit(&Report::Notice(notice));
             }
         }
     }

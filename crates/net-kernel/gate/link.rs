@@ -18,10 +18,10 @@ pub(crate) fn wait() -> Result<(), Error> {
     let mut buffer = [0; 16 << 10];
     loop {
         // Asked after listening has begun, and again where events were lost: none is waited for in vain.
-        system::send(socket, &question())?;
+        system::send(socket, &query())?;
         loop {
             match system::receive(socket, &mut buffer) {
-                Ok(length) if tells_ready(buffer.get(..length).unwrap_or_default()) => return Ok(()),
+                Ok(length) if reports_ready(buffer.get(..length).unwrap_or_default()) => return Ok(()),
                 Ok(_) | Err(Error::INTERRUPTED) => {}
                 Err(Error::EVENTS_LOST) => break,
                 Err(error) => return Err(error),
@@ -31,7 +31,7 @@ pub(crate) fn wait() -> Result<(), Error> {
 }
 
 /// A message that asks for the link `eth0`: header, link without an index, name.
-fn question() -> [u8; 44] {
+fn query() -> [u8; 44] {
     const LENGTH: u8 = 44;
     const REQUEST: u8 = 1;
     let mut message = [0; LENGTH as usize];
@@ -50,7 +50,7 @@ fn question() -> [u8; 44] {
     message
 }
 
-fn tells_ready(mut messages: &[u8]) -> bool {
+fn reports_ready(mut messages: &[u8]) -> bool {
     while let Some((message, rest)) = split(messages, u32_at(messages, 0), 16) {
         if u16_at(message, 4) == Some(NEW_LINK) && is_ready(message.get(32..).unwrap_or_default()) {
             return true;

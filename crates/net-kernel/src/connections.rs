@@ -9,8 +9,8 @@ use skep_sys::Locked;
 use crate::{
     Error, Stale,
     error::OperationContext,
-    links::{self, gone_is_fine},
-    netlink::{DUMP, Messages, Refusal, Socket, filter_header, filter_kind, find},
+    links::{self, ignore_not_found},
+    netlink::{DUMP, Messages, NetlinkError, Socket, filter_header, filter_kind, find},
 };
 
 const CONNECTIONS: u8 = 1;
@@ -52,7 +52,7 @@ impl Conntrack {
     pub fn translated(&self, client: SocketAddr, server: SocketAddr) -> Result<Translated, Error> {
         let family = links::family(client.ip());
         let source = if client.is_ipv4() { 1 } else { 3 };
-        let question = || {
+        let query = || {
             Messages::one(GET, 0, &filter_header(family.into(), 0), |attributes| {
                 attributes.nest(ORIGINAL, |tuple| {
                     tuple.nest(ADDRESSES, |addresses| {
@@ -68,7 +68,7 @@ impl Conntrack {
             })
         };
         let mut socket = self.0.locked();
-        let replies = socket.ask(question, |body| ends(find(body.get(4..)?, REPLY)?));
+        let replies = socket.request(query, |body| ends(find(body.get(4..)?, REPLY)?));
         let reply = replies.doing("look up a connection")?.pop();
         let (_, server, client) = reply.ok_or_else(|| Error::Gone(format!("the connection to {server}")))?;
         Ok(Translated { client, server })
@@ -78,13 +78,13 @@ impl Conntrack {
 /// Removes stale entries, and returns their number.
 pub(crate) fn forget(stale: &[Stale]) -> Result<u64, Error> {
     let mut socket = open()?;
-    let question = || Messages::one(GET, DUMP, &filter_header(libc::AF_UNSPEC, 0), |_| {});
+    let query = || Messages::one(GET, DUMP, &filter_header(libc::AF_UNSPEC, 0), |_| {});
     let read = |body: &[u8]| {
         Connection::parse(body)
             .filter(|found| stale.iter().any(|stale| found.is_stale(stale)))
             .map(|found| found.name)
     };
-    let found = socket.ask(question, read).doing("list connections")?;
+    let found = socket.request(query, read).doing("list connections")?;
     for batch in found.chunks(BATCH) {
         let mut messages = Messages::default();
         for (family, original, id) in batch {
@@ -93,7 +93,7 @@ pub(crate) fn forget(stale: &[Stale]) -> Result<u64, Error> {
                 attributes.put(ID, id);
             });
         }
-        gone_is_fine(socket.execute(messages)).doing("end connections")?;
+        ignore_not_found(socket.execute(messages)).doing("end connections")?;
     }
     Ok(found.len() as u64)
 }
@@ -101,10 +101,10 @@ pub(crate) fn forget(stale: &[Stale]) -> Result<u64, Error> {
 /// Loads the kernel module for connection tracking, which provides its sysctls.
 pub(crate) fn load() -> Result<(), Error> {
     const GET_STATISTICS: u16 = filter_kind(CONNECTIONS, 5);
-    let question = || Messages::one(GET_STATISTICS, 0, &filter_header(0, 0), |_| {});
+    let query = || Messages::one(GET_STATISTICS, 0, &filter_header(0, 0), |_| {});
     let answer = open()
         .ok()
-        .and_then(|mut socket| socket.ask(question, |_| Some(())).ok());
+        .and_then(|mut socket| socket.request(query, |_| Some(())).ok());
     answer.map(drop).ok_or(Error::Missing {
         feature: "connection tracking over netlink (CONFIG_NF_CT_NETLINK)",
         without: "the network of pods",
@@ -112,7 +112,7 @@ pub(crate) fn load() -> Result<(), Error> {
 }
 
 fn open() -> Result<Socket, Error> {
-    let opened: Result<Socket, Refusal> = Socket::open(SockProtocol::NetlinkNetFilter);
+    let opened: Result<Socket, NetlinkError> = Socket::open(SockProtocol::NetlinkNetFilter);
     opened.doing("open a netlink socket")
 }
 
@@ -120,7 +120,7 @@ struct Connection {
     protocol: u8,
     client: SocketAddr,
     /// The destination before NAT.
-    asked: SocketAddr,
+    original_destination: SocketAddr,
     /// The destination after NAT.
     server: SocketAddr,
     /// The kernel's key for the entry: its family, the original tuple and its id.
@@ -131,13 +131,13 @@ impl Connection {
     fn parse(body: &[u8]) -> Option<Self> {
         let attributes = body.get(4..)?;
         let original = find(attributes, ORIGINAL)?;
-        let (protocol, client, asked) = ends(original)?;
+        let (protocol, client, original_destination) = ends(original)?;
         let (_, server, _) = ends(find(attributes, REPLY)?)?;
         let name = (body[0], original.to_vec(), find(attributes, ID)?.to_vec());
         Some(Self {
             protocol,
             client,
-            asked,
+            original_destination,
             server,
             name,
         })
@@ -146,7 +146,9 @@ impl Connection {
     fn is_stale(&self, stale: &Stale) -> bool {
         match stale {
             Stale::Udp(is_stale) => {
-                self.protocol == UDP && self.asked != self.server && is_stale(self.asked, self.server)
+                self.protocol == UDP
+                    && self.original_destination != self.server
+                    && is_stale(self.original_destination, self.server)
             }
             Stale::Refused(is_stale) => is_stale(self.client, self.server, self.protocol),
         }

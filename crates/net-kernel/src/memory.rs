@@ -33,7 +33,7 @@ struct State {
     node: Option<NodeNetwork>,
     interfaces: BTreeMap<String, Interface>,
     replaced: u32,
-    refusal: Option<String>,
+    error: Option<String>,
     stall: Option<oneshot::Sender<()>>,
     notices: Option<mpsc::Sender<Notice>>,
 }
@@ -41,7 +41,7 @@ struct State {
 impl Memory {
     /// The node cannot be prepared, in these words; or can again.
     pub fn refuse(&self, words: Option<&str>) {
-        self.lock().refusal = words.map(str::to_owned);
+        self.lock().error = words.map(str::to_owned);
     }
 
     /// The node as it was prepared; `None` before that, and after all was torn down.
@@ -103,7 +103,7 @@ impl Memory {
 impl Dataplane for Memory {
     async fn prepare(&self, node: &NodeNetwork) -> Result<(), Error> {
         let mut state = self.lock();
-        if let Some(words) = &state.refusal {
+        if let Some(words) = &state.error {
             return Err(Error::Kernel {
                 doing: "prepare the node".to_owned(),
                 source: io::Error::other(words.clone()),

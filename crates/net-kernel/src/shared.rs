@@ -145,10 +145,10 @@ impl Shared {
     }
 
     /// True if the tables are unchanged. Waits for a change in progress.
-    pub(crate) fn rules_stand(&self) -> bool {
-        let stands = |family| self.filter(family, Filter::stands).unwrap_or(false);
+    pub(crate) fn rules_are_intact(&self) -> bool {
+        let is_intact = |family| self.filter(family, Filter::is_intact).unwrap_or(false);
         let has_ipv6 = self.node().is_ok_and(|node| node.network.has_ipv6_rules());
-        stands(IpFamily::IPv4) && (!has_ipv6 || stands(IpFamily::IPv6))
+        is_intact(IpFamily::IPv4) && (!has_ipv6 || is_intact(IpFamily::IPv6))
     }
 
     /// True if there should be a route to this pod CIDR. False while routes are being changed, because routes are then removed on

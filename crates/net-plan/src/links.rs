@@ -21,12 +21,12 @@ pub struct Peer {
     /// The node's IP address.
     pub node: IpAddr,
     /// The encapsulation.
-    pub way: Way,
+    pub transport: Transport,
 }
 
 /// How packets are sent to another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Transport {
     /// Encapsulated in VXLAN, to the device with this MAC address.
     Vxlan(Mac),
     /// Without encapsulation: both nodes are on one link.

@@ -36,7 +36,7 @@ pub struct Liveness {
     /// By the first address of their pod CIDRs.
     nodes: BTreeMap<Ipv4Addr, Probed>,
     /// The place of the first node whose turn is next.
-    turn: usize,
+    cursor: usize,
 }
 
 #[derive(Debug, Default)]
@@ -81,21 +81,21 @@ impl Liveness {
     /// Ends a round and begins the next; returns the addresses to probe.
     pub fn round(&mut self) -> Vec<Ipv4Addr> {
         let count = self.nodes.len().max(1);
-        let first = self.turn % count;
-        self.turn = first + ROUTINE_MAX;
+        let first = self.cursor % count;
+        self.cursor = first + ROUTINE_MAX;
         let mut targets = Vec::new();
-        for (place, (address, node)) in self.nodes.iter_mut().enumerate() {
+        for (index, (address, node)) in self.nodes.iter_mut().enumerate() {
             if node.is_awaited {
                 node.miss();
             }
-            node.is_awaited = node.is_in_doubt() || (place + count - first) % count < ROUTINE_MAX;
+            node.is_awaited = node.is_in_doubt() || (index + count - first) % count < ROUTINE_MAX;
             targets.extend(node.is_awaited.then_some(*address));
         }
         targets
     }
 
     /// Takes in an answer, also a late one.
-    pub fn hear(&mut self, from: Ipv4Addr) {
+    pub fn on_reply(&mut self, from: Ipv4Addr) {
         if let Some(node) = self.nodes.get_mut(&from) {
             (node.has_answered, node.is_awaited, node.misses) = (true, false, 0);
             node.answers = node.answers.saturating_add(1);
@@ -160,7 +160,7 @@ mod tests {
         let play = |letter| {
             let targets = liveness.round();
             if letter == '+' {
-                liveness.hear(targets[0]);
+                liveness.on_reply(targets[0]);
             }
             if liveness.unreachable().is_empty() {
                 '.'
@@ -183,14 +183,14 @@ mod tests {
     }
 
     #[test]
-    fn a_large_cluster_is_probed_in_turns_and_a_suspect_in_every_round() {
+    fn a_large_cluster_is_probed_round_robin_and_a_suspect_in_every_round() {
         let mut liveness = of_nodes(1000);
         let dead = Ipv4Addr::from_bits(950);
         for round in 0..24 {
             let targets = liveness.round();
             assert!(targets.len() <= ROUTINE_MAX + 1);
             let answering = targets.into_iter().filter(|target| round < 10 || *target != dead);
-            answering.for_each(|target| liveness.hear(target));
+            answering.for_each(|target| liveness.on_reply(target));
         }
         assert_eq!(liveness.unreachable(), BTreeSet::from(["n950".to_owned()]));
     }

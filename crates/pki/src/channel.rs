@@ -15,7 +15,7 @@ use rustls::{ClientConfig, pki_types::ServerName};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::transport::Endpoint;
 
-use crate::{Gathered, Stream, Wire, yielding::PatientTasks};
+use crate::{Coalescing, Stream, Wire, yielding::YieldingExecutor};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
@@ -34,7 +34,7 @@ pub fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Error> {
     // `http`, as tonic would otherwise do TLS itself.
     let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
     Ok(endpoint
-        .executor(PatientTasks)
+        .executor(YieldingExecutor)
         .connect_timeout(CONNECT_TIMEOUT)
         .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
@@ -43,7 +43,7 @@ pub fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Error> {
 }
 
 /// A connection to a server.
-pub type Connection = Gathered<TlsStream<Stream>>;
+pub type Connection = Coalescing<TlsStream<Stream>>;
 
 /// Connects tonic's endpoints by TCP and TLS.
 #[derive(Clone)]
@@ -78,7 +78,7 @@ impl Connector {
     pub async fn connect(&self, address: &str) -> io::Result<Connection> {
         let stream = self.wire.connect(address).await?;
         let connected = self.tls.connect(server_name(address), stream).await;
-        connected.map(Gathered::new).map_err(|error| {
+        connected.map(Coalescing::new).map_err(|error| {
             if is_about_time(&error) {
                 with_hint(&error)
             } else {

@@ -19,14 +19,14 @@ const KEPT_BYTES: usize = 1024;
 
 /// Buffers writes until they are flushed or fill a TLS record.
 #[derive(Debug)]
-pub struct Gathered<S> {
+pub struct Coalescing<S> {
     stream: S,
     waiting: Vec<u8>,
     /// Number of buffered bytes that are written already.
     written: usize,
 }
 
-impl<S> Gathered<S> {
+impl<S> Coalescing<S> {
     /// Wraps a stream.
     pub fn new(stream: S) -> Self {
         Self {
@@ -42,7 +42,7 @@ impl<S> Gathered<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> Gathered<S> {
+impl<S: AsyncWrite + Unpin> Coalescing<S> {
     /// Writes the buffered bytes.
     fn poll_waiting(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.written < self.waiting.len() {
@@ -63,7 +63,7 @@ impl<S: AsyncWrite + Unpin> Gathered<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Gathered<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for Coalescing<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         if this.waiting.len() >= TOGETHER_BYTES {
@@ -90,7 +90,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Gathered<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Gathered<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for Coalescing<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_read(cx, buf)
     }
@@ -104,13 +104,13 @@ mod tests {
 
     /// Records the size of each write, and accepts at most `most` bytes at once.
     #[derive(Default)]
-    struct Taken {
+    struct RecordingWriter {
         most: usize,
         writes: Vec<usize>,
         bytes: Vec<u8>,
     }
 
-    impl AsyncWrite for Taken {
+    impl AsyncWrite for RecordingWriter {
         fn poll_write(
             mut self: Pin<&mut Self>,
             _: &mut Context<'_>,
@@ -131,10 +131,10 @@ mod tests {
         }
     }
 
-    fn taking(most: usize) -> Gathered<Taken> {
-        Gathered::new(Taken {
+    fn taking(most: usize) -> Coalescing<RecordingWriter> {
+        Coalescing::new(RecordingWriter {
             most,
-            ..Taken::default()
+            ..RecordingWriter::default()
         })
     }
 
@@ -173,7 +173,7 @@ mod tests {
         let (near, mut far) = tokio::io::duplex(64);
         far.write_all(b"word").await.unwrap();
         let mut word = [0; 4];
-        Gathered::new(near).read_exact(&mut word).await.unwrap();
+        Coalescing::new(near).read_exact(&mut word).await.unwrap();
         assert_eq!(&word, b"word");
     }
 }

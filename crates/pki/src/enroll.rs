@@ -49,7 +49,7 @@ pub enum EnrollError {
         "{0} has no certificate of the CA that the token was made under: see whether the address is right, or make \
          another token on a server of that cluster"
     )]
-    Stranger(String),
+    WrongCluster(String),
     /// A server refused the request; a retry does not help.
     #[error("{0}")]
     Refused(String),
@@ -63,7 +63,7 @@ pub enum EnrollError {
 
 /// The name, address and settings in a join request.
 #[derive(Clone, Copy, Debug)]
-pub struct Newcomer<'a> {
+pub struct Joiner<'a> {
     /// Of the node or server.
     pub name: &'a str,
     /// A server's address for the others (`host:port`); empty for an agent. The token's role has to match.
@@ -92,7 +92,7 @@ pub async fn join(
         servers,
         token,
         key,
-        Newcomer {
+        Joiner {
             name,
             address,
             settings,
@@ -114,12 +114,12 @@ pub async fn join_as(
     servers: &[String],
     token: &Token,
     key: &KeyPairFile,
-    Newcomer {
+    Joiner {
         name,
         address,
         settings,
         node_name,
-    }: Newcomer<'_>,
+    }: Joiner<'_>,
 ) -> Result<Joined, EnrollError> {
     let role = if address.is_empty() {
         JoinRole::Agent
@@ -136,7 +136,7 @@ pub async fn join_as(
         settings: settings.clone().into_iter().collect(),
     };
     let config = pin::pinned_client_config(token.ca());
-    let answer: JoinResponse = ask(wire, servers, &config, |mut client| {
+    let answer: JoinResponse = call_any(wire, servers, &config, |mut client| {
         let request = request.clone();
         Box::pin(async move { client.join(request).await })
     })
@@ -187,7 +187,7 @@ pub async fn renew(
         csr_pem,
         address: address.to_owned(),
     };
-    let answer: RenewResponse = ask(wire, servers, &config, |mut client| {
+    let answer: RenewResponse = call_any(wire, servers, &config, |mut client| {
         let rejoin = rejoin.clone();
         let request = request.clone();
         Box::pin(async move {
@@ -210,7 +210,7 @@ pub async fn renew(
 /// # Errors
 /// See [`EnrollError`]; servers before format 6 refuse.
 pub async fn server_time(wire: &Wire, servers: &[String], tls: &Tls) -> Result<Time, EnrollError> {
-    let answer = ask(wire, servers, &anonymous(tls), |mut client| {
+    let answer = call_any(wire, servers, &anonymous(tls), |mut client| {
         Box::pin(async move { client.clock(ClockRequest {}).await })
     })
     .await?;
@@ -225,29 +225,29 @@ fn anonymous(tls: &Tls) -> Arc<ClientConfig> {
 }
 
 /// Boxed, so that the calling future is `Send`.
-type Answer<T> = Pin<Box<dyn Future<Output = Result<Response<T>, Status>> + Send>>;
+type ResponseFuture<T> = Pin<Box<dyn Future<Output = Result<Response<T>, Status>> + Send>>;
 
 /// Calls the servers in turn, skipping those that cannot answer at the moment.
-async fn ask<T>(
+async fn call_any<T>(
     wire: &Wire,
     servers: &[String],
     config: &Arc<ClientConfig>,
-    call: impl Fn(JoinClient<Channel>) -> Answer<T>,
+    call: impl Fn(JoinClient<Channel>) -> ResponseFuture<T>,
 ) -> Result<T, EnrollError> {
     let mut tried = Vec::new();
-    let mut strangers = Vec::new();
+    let mut foreign_servers = Vec::new();
     for server in servers {
-        let asked = tokio::time::timeout(ANSWER_TIMEOUT, async {
+        let attempt = tokio::time::timeout(ANSWER_TIMEOUT, async {
             let channel = match connect(wire, server, config).await {
                 Ok(channel) => channel,
-                Err(Unconnected::Stranger) => return Ok(None),
+                Err(Unconnected::WrongCluster) => return Ok(None),
                 Err(Unconnected::Away(why)) => return Err(Status::unavailable(why)),
             };
             call(JoinClient::new(channel)).await.map(Some)
         });
-        match asked.await {
+        match attempt.await {
             Ok(Ok(Some(answer))) => return Ok(answer.into_inner()),
-            Ok(Ok(None)) => strangers.push(server.as_str()),
+            Ok(Ok(None)) => foreign_servers.push(server.as_str()),
             Ok(Err(status)) if is_refusal(status.code()) => {
                 return Err(EnrollError::Refused(status.message().to_owned()));
             }
@@ -255,11 +255,11 @@ async fn ask<T>(
             Err(_) => tried.push(format!("{server}: no answer in time")),
         }
     }
-    if tried.is_empty() && !strangers.is_empty() {
-        return Err(EnrollError::Stranger(strangers.join(", ")));
+    if tried.is_empty() && !foreign_servers.is_empty() {
+        return Err(EnrollError::WrongCluster(foreign_servers.join(", ")));
     }
     tried.extend(
-        strangers
+        foreign_servers
             .iter()
             .map(|server| format!("{server}: a server of another cluster")),
     );
@@ -296,7 +296,7 @@ fn words(status: &Status) -> String {
 /// Why a server could not be connected.
 enum Unconnected {
     /// Its certificate is not signed by a trusted CA.
-    Stranger,
+    WrongCluster,
     /// It is unreachable; a retry may succeed.
     Away(String),
 }
@@ -310,7 +310,7 @@ async fn connect(wire: &Wire, server: &str, config: &Arc<ClientConfig>) -> Resul
         // tonic's own message does not name the cause.
         let cause = innermost(&error);
         if is_unknown_issuer(cause) {
-            Unconnected::Stranger
+            Unconnected::WrongCluster
         } else {
             Unconnected::Away(cause.to_string())
         }

@@ -25,7 +25,7 @@ const FOUND_MAX: usize = 16;
 const ERROR_PAUSE: Duration = Duration::from_millis(100);
 
 /// Both are equally long, so that a forged sender gains nothing.
-const QUESTION: &str = "skep?";
+const QUERY: &str = "skep?";
 const ANSWER: &str = "skep!";
 
 impl Wire {
@@ -46,7 +46,13 @@ impl Wire {
             let from = from.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
             let targets = ports.into_iter().map(|port| whole_link(from, port));
             // Without a link nobody is found.
-            drop(timeout(ANSWER_TIME, ask(cluster_id, from, targets.collect(), &mut found)).await);
+            drop(
+                timeout(
+                    ANSWER_TIME,
+                    query(cluster_id, from, targets.collect(), &mut found),
+                )
+                .await,
+            );
         }
         found
     }
@@ -82,7 +88,7 @@ fn whole_link(from: IpAddr, port: u16) -> SocketAddr {
     SocketAddrV6::new(ALL_NODES, port, 0, index.unwrap_or(0)).into()
 }
 
-async fn ask(
+async fn query(
     cluster_id: &str,
     from: IpAddr,
     targets: Vec<SocketAddr>,
@@ -91,7 +97,7 @@ async fn ask(
     let socket = UdpSocket::bind((from, 0)).await?;
     socket.set_broadcast(true)?;
     for target in targets {
-        socket.send_to(&datagram(QUESTION, cluster_id), target).await?;
+        socket.send_to(&datagram(QUERY, cluster_id), target).await?;
     }
     let expected = datagram(ANSWER, cluster_id);
     let mut buffer = [0; 64];
@@ -105,7 +111,7 @@ async fn ask(
 }
 
 async fn answer(cluster_id: &str, socket: UdpSocket) -> Infallible {
-    let question = datagram(QUESTION, cluster_id);
+    let question = datagram(QUERY, cluster_id);
     let answer = datagram(ANSWER, cluster_id);
     let mut buffer = [0; 64];
     loop {
@@ -134,8 +140,8 @@ mod tests {
             tokio::spawn(answer(cluster_id, socket));
         }
         let mut found = BTreeSet::new();
-        let asked = ask("ours", Ipv4Addr::LOCALHOST.into(), servers.clone(), &mut found);
-        assert!(timeout(ANSWER_TIME, asked).await.is_err());
+        let querying = query("ours", Ipv4Addr::LOCALHOST.into(), servers.clone(), &mut found);
+        assert!(timeout(ANSWER_TIME, querying).await.is_err());
         assert_eq!(found, BTreeSet::from([servers[1].to_string()]));
     }
 }

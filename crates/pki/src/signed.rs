@@ -85,7 +85,7 @@ mod tests {
         let other = Ca::create(now());
         let a = node(&ca, "a");
         let b = node(&ca, "b");
-        let stranger = node(&other, "a");
+        let foreign = node(&other, "a");
         let signed = a.sign(b"hello").unwrap();
         let (sender, message) = b.verify(&signed, now()).unwrap();
         assert_eq!(
@@ -93,7 +93,7 @@ mod tests {
             ("node a".to_owned(), &b"hello"[..])
         );
         assert!(b.verify(&signed, Time::from_secs(0)).is_ok());
-        assert!(stranger.verify(&signed, now()).is_err());
+        assert!(foreign.verify(&signed, now()).is_err());
         assert!(b.verify(&signed, now().plus(Duration::from_secs(7200))).is_err());
         for index in (0..7).chain(signed.len() - 8..signed.len()) {
             let mut forged = signed.clone();

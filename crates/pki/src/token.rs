@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_token_says_what_is_wrong_with_it() {
+    fn the_error_for_a_damaged_token_names_the_fault() {
         let text = token().to_string();
         let problem = |text: &str| text.parse::<Token>().unwrap_err().to_string();
         assert!(problem(&text[..text.len() - 1]).contains("cut off"));

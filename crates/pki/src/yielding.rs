@@ -14,43 +14,43 @@ type Task<T = ()> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// A future that, whenever it is woken, lets all other ready tasks run first.
 #[derive(Debug)]
-pub struct Patient<F> {
+pub struct Yielding<F> {
     future: F,
-    others_had_their_turn: bool,
+    has_yielded: bool,
 }
 
-impl<F> Patient<F> {
+impl<F> Yielding<F> {
     /// Wraps a future.
     pub fn new(future: F) -> Self {
         Self {
             future,
-            others_had_their_turn: false,
+            has_yielded: false,
         }
     }
 }
 
-impl<F: Future + Unpin> Future for Patient<F> {
+impl<F: Future + Unpin> Future for Yielding<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-        if !self.others_had_their_turn {
-            self.others_had_their_turn = true;
+        if !self.has_yielded {
+            self.has_yielded = true;
             // A task that wakes itself is queued behind the others.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
-        self.others_had_their_turn = false;
+        self.has_yielded = false;
         Pin::new(&mut self.future).poll(cx)
     }
 }
 
-/// An executor that wraps the tasks of connections in [`Patient`].
+/// An executor that wraps the tasks of connections in [`Yielding`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PatientTasks;
+pub(crate) struct YieldingExecutor;
 
-impl Executor<Task> for PatientTasks {
+impl Executor<Task> for YieldingExecutor {
     fn execute(&self, task: Task) {
-        tokio::spawn(Patient::new(task));
+        tokio::spawn(Yielding::new(task));
     }
 }
 
@@ -91,13 +91,13 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn what_others_leave_meanwhile_is_taken_along() {
-        let patient = tokio::spawn(seen(|future| Box::pin(Patient::new(future))));
-        assert_eq!(patient.await.unwrap(), 3);
+    async fn yielding_batches_the_output_of_other_tasks() {
+        let yielding = tokio::spawn(seen(|future| Box::pin(Yielding::new(future))));
+        assert_eq!(yielding.await.unwrap(), 3);
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn without_patience_each_is_taken_by_itself() {
+    async fn without_yielding_nothing_is_batched() {
         let hasty = tokio::spawn(seen(|future| future));
         assert_eq!(hasty.await.unwrap(), 1);
     }

@@ -71,7 +71,7 @@ fn addresses(network: &Network, nodes: &BTreeSet<String>) -> BTreeSet<IpAddr> {
 async fn listen(echoes: &Echoes, liveness: &mut Liveness) {
     let replies = async {
         loop {
-            liveness.hear(echoes.reply().await);
+            liveness.on_reply(echoes.reply().await);
         }
     };
     // The replies are polled first, so a process that was held up reads them before it judges.

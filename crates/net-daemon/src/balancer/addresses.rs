@@ -45,16 +45,16 @@ impl Conflict {
 }
 
 /// The index of an interface, and a family.
-type Place = (usize, IpFamily);
+type SocketKey = (usize, IpFamily);
 
 pub(super) struct Addresses {
     node: IpAddr,
-    sockets: BTreeMap<Place, Arp>,
+    sockets: BTreeMap<SocketKey, Arp>,
     /// The interface for each watched address.
-    watched: BTreeMap<IpAddr, Place>,
+    watched: BTreeMap<IpAddr, SocketKey>,
     announced: BTreeMap<IpAddr, Announced>,
     received: u64,
-    heard: Instant,
+    last_received: Instant,
     has_warned: bool,
 }
 
@@ -73,7 +73,7 @@ impl Addresses {
             watched: BTreeMap::new(),
             announced: BTreeMap::new(),
             received: 0,
-            heard: Instant::now(),
+            last_received: Instant::now(),
             has_warned: false,
         }
     }
@@ -101,8 +101,8 @@ impl Addresses {
                 _ => {}
             }
         }
-        for (place, socket) in &mut self.sockets {
-            let own = self.watched.iter().filter(|(_, other)| *other == place);
+        for (key, socket) in &mut self.sockets {
+            let own = self.watched.iter().filter(|(_, other)| *other == key);
             if let Err(error) = socket.listen_for(own.map(|(address, _)| *address))
                 && !std::mem::replace(&mut self.has_warned, true)
             {
@@ -126,9 +126,9 @@ impl Addresses {
             .filter_map(|arp| arp.ethernet.received().ok());
         let received = received.sum();
         if self.received != received {
-            (self.received, self.heard) = (received, Instant::now());
+            (self.received, self.last_received) = (received, Instant::now());
         }
-        if self.heard.elapsed() >= PROBE_AFTER {
+        if self.last_received.elapsed() >= PROBE_AFTER {
             for address in others.chain(gateways()) {
                 for arp in self.sockets.values() {
                     let mut own = [arp.ethernet.address, self.node].into_iter();
@@ -138,7 +138,7 @@ impl Addresses {
                 }
             }
         }
-        self.heard.elapsed() < CUT_OFF_AFTER
+        self.last_received.elapsed() < CUT_OFF_AFTER
     }
 
     pub(super) fn announced(&self) -> impl Iterator<Item = IpAddr> {
@@ -216,7 +216,7 @@ impl Addresses {
         }
     }
 
-    async fn next(&self) -> (Place, io::Result<Packet>) {
+    async fn next(&self) -> (SocketKey, io::Result<Packet>) {
         if self.sockets.is_empty() {
             return std::future::pending().await;
         }

@@ -8,7 +8,7 @@ use std::{
 
 use skep_api::{ObjectKey, Service};
 use skep_net_kernel::arp::connected_subnets;
-use skep_net_plan::balancer::{Election, INTERVAL, Standing, watches};
+use skep_net_plan::balancer::{Election, Eligibility, INTERVAL, watches};
 use skep_sys::Locked;
 use tokio::{
     sync::watch,
@@ -56,8 +56,8 @@ impl<'a> Announcer<'a> {
     pub(super) async fn run(mut self) {
         let mut tick = interval(INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut looked = Instant::now();
-        self.look();
+        let mut last_refresh = Instant::now();
+        self.refresh_watches();
         self.tick();
         self.election
             .resume(&std::mem::take(&mut *self.balancer.announced.locked()));
@@ -65,15 +65,15 @@ impl<'a> Announcer<'a> {
         loop {
             let due = self.election.due();
             tokio::select! {
-                () = change(&mut self.known, looked) => {
-                    looked = Instant::now();
-                    self.look();
+                () = change(&mut self.known, last_refresh) => {
+                    last_refresh = Instant::now();
+                    self.refresh_watches();
                 }
                 _ = tick.tick(), if self.election.is_candidate() => self.tick(),
                 () = reached(due) => {}
                 (from, heartbeat) = self.heartbeats.next() => {
-                    if self.election.hear(&from, &heartbeat, Instant::now().into_std()) {
-                        self.tell();
+                    if self.election.on_heartbeat(&from, &heartbeat, Instant::now().into_std()) {
+                        self.send_heartbeats();
                     }
                 }
                 conflict = self.addresses.answer() => self.report(&conflict),
@@ -83,7 +83,7 @@ impl<'a> Announcer<'a> {
     }
 
     /// Looks at who watches which address.
-    fn look(&mut self) {
+    fn refresh_watches(&mut self) {
         let mut watches = watches(&self.node.known().facts);
         if self.node.state().agent_lost.is_some() {
             // The agent itself relays connections to the API.
@@ -128,32 +128,33 @@ impl<'a> Announcer<'a> {
     fn tick(&mut self) {
         let has_other_links = self.links_read.elapsed() >= LINKS_EVERY && self.read_links();
         if has_other_links || self.addresses.has_lost_interface() {
-            self.look();
+            self.refresh_watches();
         }
-        let standing = self.standing();
-        self.election.stand(standing, Instant::now().into_std());
+        let eligibility = self.eligibility();
+        self.election
+            .set_eligibility(eligibility, Instant::now().into_std());
         self.addresses.repeat();
-        self.tell();
+        self.send_heartbeats();
     }
 
-    fn standing(&mut self) -> Standing {
+    fn eligibility(&mut self) -> Eligibility {
         let is_connected = self.addresses.is_connected(self.heartbeats.peers());
         let state = self.node.state();
         if !state.is_ready() {
-            return Standing::NotReady;
+            return Eligibility::NotReady;
         }
         if !self.heartbeats.open() || !is_connected || state.is_abandoned() {
-            return Standing::CutOff;
+            return Eligibility::CutOff;
         }
-        if state.standing.offline_seconds >= STALE_AFTER_SECONDS {
-            return Standing::Stale;
+        if state.readiness.offline_seconds >= STALE_AFTER_SECONDS {
+            return Eligibility::Stale;
         }
-        Standing::Ready
+        Eligibility::Ready
     }
 
     /// Tells the nodes that watch the announced addresses.
-    fn tell(&mut self) {
-        self.heartbeats.is_stale = self.election.standing() == Standing::Stale;
+    fn send_heartbeats(&mut self) {
+        self.heartbeats.is_stale = self.election.eligibility() == Eligibility::Stale;
         let announced: Vec<IpAddr> = self.election.announced().map(|(address, _)| address).collect();
         self.heartbeats.send(&self.election, &announced, false);
     }
@@ -194,7 +195,7 @@ impl<'a> Announcer<'a> {
             }
         }
         let announced = announced.keys().copied().collect();
-        self.tell();
+        self.send_heartbeats();
         self.balancer.set_announced(announced);
     }
 

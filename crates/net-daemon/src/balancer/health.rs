@@ -30,15 +30,15 @@ const LIMITS: Limits = Limits {
 const RETRY_EVERY: Duration = Duration::from_secs(5);
 
 /// A Service, and IPv6 if it has that family; such a socket takes IPv4 too.
-type Checked = (ObjectKey, IpFamily);
+type HealthCheckKey = (ObjectKey, IpFamily);
 
 /// Serves the health check ports of all Services, for ever.
 pub(super) async fn serve(node: &Arc<Node>) {
     let mut known = node.changes.subscribe();
-    let mut ports: BTreeMap<u16, (Checked, JoinSet<()>)> = BTreeMap::new();
-    let mut refused: BTreeMap<u16, Checked> = BTreeMap::new();
+    let mut ports: BTreeMap<u16, (HealthCheckKey, JoinSet<()>)> = BTreeMap::new();
+    let mut refused: BTreeMap<u16, HealthCheckKey> = BTreeMap::new();
     loop {
-        let looked = Instant::now();
+        let last_refresh = Instant::now();
         let wanted = wanted(&node.known().facts);
         // A socket is closed before another one takes its port.
         let gone = ports.extract_if(.., |port, (service, _)| wanted.get(port) != Some(service));
@@ -62,7 +62,7 @@ pub(super) async fn serve(node: &Arc<Node>) {
                 }
             }
         }
-        let changed = change(&mut known, looked);
+        let changed = change(&mut known, last_refresh);
         if refused.is_empty() {
             changed.await;
         } else {
@@ -73,7 +73,7 @@ pub(super) async fn serve(node: &Arc<Node>) {
 }
 
 /// The Services that have a port for health checks.
-pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, Checked> {
+pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, HealthCheckKey> {
     let services = facts.list::<Service>(None);
     let checked = services.filter(|(_, service)| service.needs_health_check_port());
     checked
@@ -85,7 +85,7 @@ pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, Checked> {
         .collect()
 }
 
-async fn open(node: &Arc<Node>, port: u16, (service, family): &Checked) -> io::Result<JoinSet<()>> {
+async fn open(node: &Arc<Node>, port: u16, (service, family): &HealthCheckKey) -> io::Result<JoinSet<()>> {
     let name = format!("health {port}{}", ["", " IPv6"][*family as usize]);
     let listener = match node.sockets.take(&name) {
         Some([socket]) => TcpListener::from_std(socket.into())?,

@@ -23,7 +23,7 @@ use self::announcer::Announcer;
 use crate::{Certificate, Report, node::Node};
 
 /// The interval at which changes of the network's facts are looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct Balancer {
     node: Arc<Node>,
@@ -81,10 +81,10 @@ impl Balancer {
     async fn announce(&self) {
         let mut state = self.node.state.subscribe();
         loop {
-            let own = self.node.state().standing.address;
+            let own = self.node.state().readiness.address;
             let differs = async {
                 state
-                    .wait_for(|state| state.standing.address != own)
+                    .wait_for(|state| state.readiness.address != own)
                     .await
                     .is_ok()
             };
@@ -98,8 +98,8 @@ impl Balancer {
 }
 
 /// Waits until the network's facts have changed since they were looked at.
-async fn change(known: &mut watch::Receiver<()>, looked: Instant) {
-    tokio::time::sleep_until(looked + LOOK_EVERY).await;
+async fn change(known: &mut watch::Receiver<()>, last_refresh: Instant) {
+    tokio::time::sleep_until(last_refresh + REFRESH_INTERVAL).await;
     // The sender lives as long as the process.
     drop(known.changed().await);
 }

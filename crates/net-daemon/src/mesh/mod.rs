@@ -23,7 +23,7 @@ use tokio::{net::TcpListener, time::timeout};
 use self::{context::Context, pod::PodProxy, strict::Strict};
 use crate::{
     Certificate, MeshPod, Report,
-    handover::Legacy,
+    handover::HandoverState,
     mtls::{Error, Listeners, Proxy},
     node::{Node, blocking},
     sockets::Group,
@@ -221,7 +221,7 @@ impl Mesh {
     }
 
     /// The state for a successor.
-    pub(crate) fn legacy(&self) -> Legacy {
+    pub(crate) fn handover_state(&self) -> HandoverState {
         let certificates = self
             .context
             .certificates
@@ -229,11 +229,11 @@ impl Mesh {
             .values()
             .map(|(pem, _)| pem.clone())
             .collect();
-        Legacy {
+        HandoverState {
             pods: self.pods().iter().map(|proxy| proxy.pod.clone()).collect(),
             node_proxy: self.node_proxy.locked().as_ref().map(|running| running.gateway),
             certificates,
-            ..Legacy::default()
+            ..HandoverState::default()
         }
     }
 

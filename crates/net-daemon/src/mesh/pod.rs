@@ -73,7 +73,7 @@ impl PodProxy {
     fn apply(&self, context: &Arc<Context>, policy: Policy) -> Result<(), Error> {
         let is_meshed = policy.mode.is_some();
         // The connections that a predecessor still carries need the rules of a released proxy.
-        if self.proxy().is_none() && (is_meshed || context.node.sockets.is_inherited(&self.place())) {
+        if self.proxy().is_none() && (is_meshed || context.node.sockets.is_inherited(&self.socket_group())) {
             self.start(context, policy)?;
         }
         Ok(match self.running.get() {
@@ -89,17 +89,17 @@ impl PodProxy {
         IpFamily::of(self.pod.address)
     }
 
-    fn place(&self) -> String {
+    fn socket_group(&self) -> String {
         format!("mesh namespace {}", self.pod.process.namespace)
     }
 
     fn start(&self, context: &Arc<Context>, policy: Policy) -> Result<(), Error> {
         let sockets = &context.node.sockets;
-        let [inbound, outbound] = match sockets.take(&self.place()) {
+        let [inbound, outbound] = match sockets.take(&self.socket_group()) {
             Some([inbound, outbound]) => [listener(inbound)?, listener(outbound)?],
             None => Listeners::of_pod(&self.namespace, self.family(), &self.pod.ports)?,
         };
-        let group = sockets.keep(self.place(), &[inbound.as_fd(), outbound.as_fd()])?;
+        let group = sockets.keep(self.socket_group(), &[inbound.as_fd(), outbound.as_fd()])?;
         let destinations = {
             let known = context.node.known();
             [known.settings.pods, known.settings.services].map(|block| known.facts.primary().block(block))

@@ -25,7 +25,7 @@ pub(super) struct Exchanges {
     /// Decided by the client's first bytes.
     is_http2: Option<bool>,
     /// In other protocols, the sides take turns: a response is the server's first data after the client's last.
-    asked: Option<Instant>,
+    requested_at: Option<Instant>,
     /// By [`Sender`].
     frames: [Frames; 2],
     streams: BTreeMap<u32, Instant>,
@@ -52,7 +52,7 @@ impl Exchanges {
             bytes = bytes.strip_prefix(PREFACE).unwrap_or(bytes);
         }
         if self.is_http2 == Some(false) {
-            return self.turn(sender, bytes, now, counters);
+            return self.observe_alternating(sender, bytes, now, counters);
         }
         // A server may send its settings before the client's preface.
         while let Some((kind, stream)) = self.frames[sender as usize].next(&mut bytes) {
@@ -64,8 +64,8 @@ impl Exchanges {
                     self.streams.insert(stream, now);
                 }
                 (HEADERS, Sender::Server) | (RST_STREAM, _) => {
-                    if let Some(asked) = self.streams.remove(&stream).filter(|_| kind == HEADERS) {
-                        counters.observe(now - asked);
+                    if let Some(requested_at) = self.streams.remove(&stream).filter(|_| kind == HEADERS) {
+                        counters.observe(now - requested_at);
                     }
                 }
                 _ => {}
@@ -73,11 +73,17 @@ impl Exchanges {
         }
     }
 
-    fn turn(&mut self, sender: Sender, bytes: &[u8], now: Instant, counters: &mut FlowCounters) {
+    fn observe_alternating(
+        &mut self,
+        sender: Sender,
+        bytes: &[u8],
+        now: Instant,
+        counters: &mut FlowCounters,
+    ) {
         if sender == Sender::Client {
-            self.asked = Some(now);
-        } else if let Some(asked) = self.asked.take() {
-            counters.observe(now - asked);
+            self.requested_at = Some(now);
+        } else if let Some(requested_at) = self.requested_at.take() {
+            counters.observe(now - requested_at);
             let is_error = matches!(bytes.strip_prefix(b"HTTP/1."), Some([_, b' ', b'5', ..]));
             counters.server_errors += u64::from(is_error);
         }

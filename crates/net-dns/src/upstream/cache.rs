@@ -16,25 +16,25 @@ const ENTRY: usize = 128;
 /// A cache with two generations: entries that are not used while the young generation fills up are dropped.
 #[derive(Default)]
 pub(super) struct Cache {
-    young: HashMap<Question, Kept>,
-    old: HashMap<Question, Kept>,
+    young: HashMap<Question, CacheEntry>,
+    old: HashMap<Question, CacheEntry>,
     young_bytes: usize,
 }
 
-struct Kept {
+struct CacheEntry {
     answer: Arc<Relayed>,
     since: Instant,
 }
 
 /// A cached answer and its age.
-pub(crate) struct Found {
+pub(crate) struct CachedAnswer {
     pub(crate) answer: Arc<Relayed>,
     /// In seconds.
     pub(crate) age: u32,
 }
 
 impl Cache {
-    pub(super) fn get(&mut self, question: &Question) -> Option<Found> {
+    pub(super) fn get(&mut self, question: &Question) -> Option<CachedAnswer> {
         if let Some((question, kept)) = self.old.remove_entry(question) {
             self.insert(question, kept);
         }
@@ -44,7 +44,7 @@ impl Cache {
             self.young.remove(question);
             return None;
         }
-        Some(Found {
+        Some(CachedAnswer {
             answer: kept.answer.clone(),
             age,
         })
@@ -53,11 +53,11 @@ impl Cache {
     pub(super) fn keep(&mut self, question: Question, answer: Arc<Relayed>) {
         if Duration::from_secs(answer.keep.into()) > Duration::ZERO {
             let since = Instant::now();
-            self.insert(question, Kept { answer, since });
+            self.insert(question, CacheEntry { answer, since });
         }
     }
 
-    fn insert(&mut self, question: Question, kept: Kept) {
+    fn insert(&mut self, question: Question, kept: CacheEntry) {
         self.young_bytes += ENTRY + question.len() + kept.answer.len();
         self.young.insert(question, kept);
         if self.young_bytes > GENERATION_MAX {

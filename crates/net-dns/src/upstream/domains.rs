@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn parse_errors_name_the_fault() {
         for (text, expected) in [
             (
                 "corp.example",

@@ -15,7 +15,7 @@ use tokio::{
 
 use super::{
     DomainServers, Question,
-    cache::{Cache, Found},
+    cache::{Cache, CachedAnswer},
     routes::Routes,
     server::Server,
 };
@@ -25,7 +25,7 @@ use crate::wire::Relayed;
 pub type MachineServers = Box<dyn Fn() -> Vec<SocketAddr> + Send + Sync>;
 
 /// Concurrent queries, each with a socket.
-const ASKED_MAX: usize = 512;
+const IN_FLIGHT_MAX: usize = 512;
 
 /// Shorter than the usual client timeout of 5 s.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(4500);
@@ -51,14 +51,14 @@ pub(crate) struct Forwarder {
     domains: Vec<DomainServers>,
     /// The resolver's own address, which the machine's `resolv.conf` may contain.
     own: SocketAddr,
-    known: Mutex<Known>,
+    upstreams: Mutex<Upstreams>,
     cache: Mutex<Cache>,
     slots: Arc<Semaphore>,
     /// Distinguishes our probe names from those of other nodes.
     token: u64,
 }
 
-struct Known {
+struct Upstreams {
     machine: Vec<SocketAddr>,
     machine_read: Instant,
     routes: Arc<Routes>,
@@ -70,7 +70,7 @@ impl Forwarder {
         let now = Instant::now();
         let mut first = machine();
         first.retain(|server| *server != own);
-        let known = Known {
+        let upstreams = Upstreams {
             routes: Arc::new(Routes::new(&domains, &first)),
             machine: first,
             machine_read: now,
@@ -80,15 +80,15 @@ impl Forwarder {
             machine,
             domains,
             own,
-            known: Mutex::new(known),
+            upstreams: Mutex::new(upstreams),
             cache: Mutex::default(),
-            slots: Arc::new(Semaphore::new(ASKED_MAX)),
+            slots: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
             token: rand::random(),
         }
     }
 
     /// The first successful answer; `None` after a timeout.
-    pub(crate) async fn ask(&self, question: Question) -> Option<Found> {
+    pub(crate) async fn query(&self, question: Question) -> Option<CachedAnswer> {
         let routes = self.routes();
         if let Some(found) = self.cache().get(&question) {
             return Some(found);
@@ -98,28 +98,28 @@ impl Forwarder {
         let answer = if servers.iter().all(|server| server.is_silent()) {
             let slot = self.slots.clone().try_acquire_owned().ok()?;
             let question = question.clone();
-            let asked = tokio::spawn(async move {
+            let task = tokio::spawn(async move {
                 let _slot = slot;
-                timeout(ANSWER_TIMEOUT, ask_in_turn(&servers, &question))
+                timeout(ANSWER_TIMEOUT, query_staggered(&servers, &question))
                     .await
                     .ok()?
             });
-            timeout(SILENT_TIMEOUT, asked).await.ok()?.ok()?
+            timeout(SILENT_TIMEOUT, task).await.ok()?.ok()?
         } else {
-            self.ask_patiently(&servers, &question).await
+            self.query_with_timeout(&servers, &question).await
         };
         let answer = Arc::new(answer?);
         self.cache().keep(question, answer.clone());
-        Some(Found { answer, age: 0 })
+        Some(CachedAnswer { answer, age: 0 })
     }
 
-    async fn ask_patiently(&self, servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
+    async fn query_with_timeout(&self, servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
         let before: Vec<u64> = servers.iter().map(|server| server.exchanges()).collect();
-        let asked = timeout(ANSWER_TIMEOUT, async {
+        let task = timeout(ANSWER_TIMEOUT, async {
             let _slot = self.slots.acquire().await.ok()?;
-            ask_in_turn(servers, question).await
+            query_staggered(servers, question).await
         });
-        asked.await.unwrap_or_else(|_| {
+        task.await.unwrap_or_else(|_| {
             servers
                 .iter()
                 .zip(before)
@@ -135,28 +135,28 @@ impl Forwarder {
     /// The current name servers. If they have changed, for example because the machine has moved to another network, the cache is
     /// cleared.
     fn routes(&self) -> Arc<Routes> {
-        let mut known = self.known.locked();
+        let mut upstreams = self.upstreams.locked();
         let now = Instant::now();
-        if now - known.machine_read < MACHINE_FOR {
-            return known.routes.clone();
+        if now - upstreams.machine_read < MACHINE_FOR {
+            return upstreams.routes.clone();
         }
-        known.machine_read = now;
+        upstreams.machine_read = now;
         let mut machine = (self.machine)();
         machine.retain(|server| *server != self.own);
         if machine.is_empty() {
             // The file is just being written.
-            machine.clone_from(&known.machine);
+            machine.clone_from(&upstreams.machine);
         }
-        let moved = machine != known.machine;
+        let moved = machine != upstreams.machine;
         if moved {
             *self.cache() = Cache::default();
         }
-        if moved || now - known.routes_made > ROUTES_FOR {
-            known.routes = Arc::new(Routes::new(&self.domains, &machine));
-            known.routes_made = now;
-            known.machine = machine;
+        if moved || now - upstreams.routes_made > ROUTES_FOR {
+            upstreams.routes = Arc::new(Routes::new(&self.domains, &machine));
+            upstreams.routes_made = now;
+            upstreams.machine = machine;
         }
-        known.routes.clone()
+        upstreams.routes.clone()
     }
 
     /// Detects forwarding loops: sends a unique probe name to each name server before its first query. If a client asks for that
@@ -169,7 +169,7 @@ impl Forwarder {
             );
             if let Some(question) = question {
                 let server = server.clone();
-                tokio::spawn(async move { drop(timeout(ANSWER_TIMEOUT, server.ask(&question)).await) });
+                tokio::spawn(async move { drop(timeout(ANSWER_TIMEOUT, server.query(&question)).await) });
             }
         }
     }
@@ -202,29 +202,29 @@ impl Forwarder {
     }
 
     /// Repeats the probes of all name servers, as a loop may have appeared since.
-    pub(crate) fn look_for_loops(&self) {
+    pub(crate) fn detect_loops(&self) {
         self.routes().all().for_each(|server| server.probe_again());
     }
 }
 
 /// Asks the servers in turn: each after the previous one has failed or exceeded its time.
-async fn ask_in_turn(servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
-    let mut asked = FuturesUnordered::new();
+async fn query_staggered(servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
+    let mut task = FuturesUnordered::new();
     let mut next = servers.iter().cycle().take(servers.len().max(TRIES_MIN));
     let mut failed = 0;
     loop {
         let last = next.next();
         if let Some(server) = last {
-            asked.push(server.ask(question));
+            task.push(server.query(question));
         }
-        let patience = last.map_or(ANSWER_TIMEOUT, |server| server.patience());
-        match timeout(patience, asked.next()).await {
+        let failover_delay = last.map_or(ANSWER_TIMEOUT, |server| server.failover_delay());
+        match timeout(failover_delay, task.next()).await {
             Ok(Some(Ok(answer))) => return Some(answer),
             Ok(Some(Err(_))) => failed += 1,
             Ok(None) => return None,
             Err(_) => last?.set_slow(),
         }
-        if failed >= servers.len() && asked.is_empty() {
+        if failed >= servers.len() && task.is_empty() {
             return None;
         }
     }

@@ -39,8 +39,8 @@ impl Server {
         }
     }
 
-    pub(super) async fn ask(&self, question: &Question) -> io::Result<Relayed> {
-        let answer = exchange::ask(self.address, question).await;
+    pub(super) async fn query(&self, question: &Question) -> io::Result<Relayed> {
+        let answer = exchange::query(self.address, question).await;
         self.exchanges.fetch_add(1, Relaxed);
         self.silent.store(false, Relaxed);
         let answer = answer?;
@@ -48,7 +48,7 @@ impl Server {
         Ok(answer)
     }
 
-    pub(super) fn patience(&self) -> Duration {
+    pub(super) fn failover_delay(&self) -> Duration {
         if self.slow.load(Relaxed) {
             HEDGE_DELAY_ONCE_SLOW
         } else {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use super::{
     CLASS_IN, HEADER, flags, more_flags, name, number,
-    record::{self, Place, Section},
+    record::{self, RecordSpan, Section},
 };
 
 /// The class that deletes one record in an update (RFC 2136, 2.5.4).
@@ -153,21 +153,21 @@ impl Response {
             0 => HEADER,
             _ => record::end_of_question(message)?,
         };
-        let places = record::places(message, start)?;
+        let spans = record::spans(message, start)?;
         let records = |section| {
-            let places = places.iter().filter(|place| place.section == section);
-            places.filter_map(|place| read(message, place)).collect()
+            let spans = spans.iter().filter(|span| span.section == section);
+            spans.filter_map(|span| read(message, span)).collect()
         };
-        let tsig = places
+        let tsig = spans
             .last()
-            .filter(|place| place.record_type == RecordType::Tsig as u16);
+            .filter(|span| span.record_type == RecordType::Tsig as u16);
         Some(Self {
             code: header[3] & more_flags::CODE,
             is_authoritative: header[2] & flags::AUTHORITATIVE != 0,
             answers: records(Section::Answer),
             authority: records(Section::Authority),
             tsig_error: tsig
-                .and_then(|place| tsig_error(message, place))
+                .and_then(|span| tsig_error(message, span))
                 .unwrap_or_default(),
         })
     }
@@ -194,24 +194,24 @@ pub fn encode_name(name: &str) -> Option<Vec<u8>> {
 }
 
 /// `None` for other types, and malformed records.
-fn read(message: &[u8], place: &Place) -> Option<Record> {
+fn read(message: &[u8], span: &RecordSpan) -> Option<Record> {
     let name_at = |at| name::read(message, at).map(|name| name.to_ascii_lowercase());
-    let bytes = &message[place.data.clone()];
-    let is = |record_type: RecordType| place.record_type == record_type as u16;
+    let bytes = &message[span.data.clone()];
+    let is = |record_type: RecordType| span.record_type == record_type as u16;
     let data = if is(RecordType::A) {
         Data::Address(<[u8; 4]>::try_from(bytes).ok()?.into())
     } else if is(RecordType::Aaaa) {
         Data::Address(<[u8; 16]>::try_from(bytes).ok()?.into())
     } else if is(RecordType::Ns) {
-        Data::Ns(name_at(place.data.start)?)
+        Data::Ns(name_at(span.data.start)?)
     } else if is(RecordType::Cname) {
-        Data::Cname(name_at(place.data.start)?)
+        Data::Cname(name_at(span.data.start)?)
     } else if is(RecordType::Txt) {
         Data::Txt(joined(bytes)?)
     } else {
         is(RecordType::Soa).then_some(Data::Soa)?
     };
-    let name = name_at(place.start)?;
+    let name = name_at(span.start)?;
     Some(Record { name, data })
 }
 
@@ -226,8 +226,8 @@ fn joined(mut strings: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// The error follows the algorithm, time, fudge, MAC and original id (RFC 8945, 4.2).
-fn tsig_error(message: &[u8], place: &Place) -> Option<u16> {
-    let mac_size_at = name::end(message, place.data.start)? + 8;
+fn tsig_error(message: &[u8], span: &RecordSpan) -> Option<u16> {
+    let mac_size_at = name::end(message, span.data.start)? + 8;
     let mac_size = usize::from(number(message, mac_size_at)?);
     number(message, mac_size_at + 2 + mac_size + 2)
 }

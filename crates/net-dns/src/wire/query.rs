@@ -47,14 +47,14 @@ impl<'a> Query<'a> {
 
     fn read(message: &'a [u8]) -> Option<Self> {
         let end = record::end_of_question(message)?;
-        let records = record::places(message, end)?;
+        let records = record::spans(message, end)?;
         let edns = records
             .iter()
-            .find(|place| place.record_type == OPT)
-            .map(|place| Edns {
-                size: place.class,
-                version: message[place.ttl_at + 1],
-                dnssec: message[place.ttl_at + 2] & DNSSEC != 0,
+            .find(|span| span.record_type == OPT)
+            .map(|span| Edns {
+                size: span.class,
+                version: message[span.ttl_at + 1],
+                dnssec: message[span.ttl_at + 2] & DNSSEC != 0,
             });
         Some(Self { message, end, edns })
     }

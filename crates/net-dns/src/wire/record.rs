@@ -17,7 +17,7 @@ pub(super) enum Section {
 
 /// Where a record stands, and its fixed parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct RecordSpan {
     pub(super) section: Section,
     pub(super) start: usize,
     pub(super) record_type: u16,
@@ -29,8 +29,8 @@ pub(super) struct Place {
 }
 
 /// The records from `at` on, where the question ends; `None` where the message is malformed.
-pub(super) fn places(message: &[u8], mut at: usize) -> Option<Vec<Place>> {
-    let mut places = Vec::new();
+pub(super) fn spans(message: &[u8], mut at: usize) -> Option<Vec<RecordSpan>> {
+    let mut spans = Vec::new();
     for section in [Section::Answer, Section::Authority, Section::Additional] {
         for _ in 0..number(message, COUNTS + 2 * section as usize)? {
             let fixed = name::end(message, at)?;
@@ -39,7 +39,7 @@ pub(super) fn places(message: &[u8], mut at: usize) -> Option<Vec<Place>> {
             if end > message.len() {
                 return None;
             }
-            places.push(Place {
+            spans.push(RecordSpan {
                 section,
                 start: at,
                 record_type: number(message, fixed)?,
@@ -50,13 +50,13 @@ pub(super) fn places(message: &[u8], mut at: usize) -> Option<Vec<Place>> {
             at = end;
         }
     }
-    Some(places)
+    Some(spans)
 }
 
 /// Writes the counts of records into the header.
 pub(super) fn set_counts(message: &mut [u8], counts: [u16; 3]) {
-    for (place, count) in counts.into_iter().enumerate() {
-        let at = COUNTS + 2 * place;
+    for (index, count) in counts.into_iter().enumerate() {
+        let at = COUNTS + 2 * index;
         message[at..at + 2].copy_from_slice(&count.to_be_bytes());
     }
 }
@@ -69,9 +69,9 @@ pub(super) fn add_additional(message: &mut [u8]) {
 }
 
 /// The TTL of a record, in seconds.
-pub(super) fn ttl(message: &[u8], place: &Place) -> u32 {
-    let high = number(message, place.ttl_at).unwrap_or(0);
-    let low = number(message, place.ttl_at + 2).unwrap_or(0);
+pub(super) fn ttl(message: &[u8], index: &RecordSpan) -> u32 {
+    let high = number(message, index.ttl_at).unwrap_or(0);
+    let low = number(message, index.ttl_at + 2).unwrap_or(0);
     u32::from(high) << 16 | u32::from(low)
 }
 

@@ -6,7 +6,7 @@ use skep_net_plan::names::{Data, Record, RecordType};
 
 use super::{
     Code, HEADER, OPT, OPT_LENGTH, Query, flags, more_flags, name, number,
-    record::{self, Place, Section},
+    record::{self, RecordSpan, Section},
     reply,
 };
 
@@ -25,16 +25,16 @@ pub(crate) struct Relayed {
     pub(crate) keep: u32,
 }
 
-/// True if `message` answers the query `asked`.
-pub(crate) fn answers(asked: &[u8], message: &[u8]) -> bool {
-    if message.len() < HEADER || message[..2] != asked[..2] || message[2] & flags::RESPONSE == 0 {
+/// True if `message` answers the query `request`.
+pub(crate) fn answers(request: &[u8], message: &[u8]) -> bool {
+    if message.len() < HEADER || message[..2] != request[..2] || message[2] & flags::RESPONSE == 0 {
         return false;
     }
     // A server that does not understand the message need not repeat the question, nor any server the zone of an update.
     is_malformed(message)
-        || asked[2] & flags::OPCODE == flags::UPDATE
+        || request[2] & flags::OPCODE == flags::UPDATE
         || record::end_of_question(message).is_some_and(|end| {
-            let question = asked.get(HEADER..end).unwrap_or_default();
+            let question = request.get(HEADER..end).unwrap_or_default();
             message[HEADER..end].eq_ignore_ascii_case(question)
         })
 }
@@ -53,15 +53,15 @@ impl Relayed {
     /// `None` where the server could not answer, or in a malformed message.
     pub(crate) fn parse(mut message: Vec<u8>) -> Option<Self> {
         let question_end = record::end_of_question(&message)?;
-        let mut places = record::places(&message, question_end)?;
+        let mut spans = record::spans(&message, question_end)?;
         let code = message[3] & more_flags::CODE;
         if code != Code::Ok as u8 && code != Code::Missing as u8 {
             return None;
         }
-        let edns = places.iter().position(|place| place.record_type == OPT);
-        places.truncate(edns.unwrap_or(places.len()));
-        let keep = keep(&message, &places);
-        cut(&mut message, question_end, &places);
+        let edns = spans.iter().position(|span| span.record_type == OPT);
+        spans.truncate(edns.unwrap_or(spans.len()));
+        let keep = keep(&message, &spans);
+        cut(&mut message, question_end, &spans);
         Some(Self {
             message,
             question_end,
@@ -81,22 +81,22 @@ impl Relayed {
 
     /// Addresses and aliases, `age` seconds after the answer has come.
     pub(crate) fn records(&self, age: u32) -> Vec<Record> {
-        let places = record::places(&self.message, self.question_end).unwrap_or_default();
-        let answers = places.iter().filter(|place| place.section == Section::Answer);
-        answers.filter_map(|place| self.record(place, age)).collect()
+        let spans = record::spans(&self.message, self.question_end).unwrap_or_default();
+        let answers = spans.iter().filter(|span| span.section == Section::Answer);
+        answers.filter_map(|span| self.record(span, age)).collect()
     }
 
-    fn record(&self, place: &Place, age: u32) -> Option<Record> {
-        let bytes = &self.message[place.data.clone()];
-        let data = match RecordType::from(place.record_type) {
+    fn record(&self, span: &RecordSpan, age: u32) -> Option<Record> {
+        let bytes = &self.message[span.data.clone()];
+        let data = match RecordType::from(span.record_type) {
             RecordType::A => Data::Address(IpAddr::from(<[u8; 4]>::try_from(bytes).ok()?)),
             RecordType::Aaaa => Data::Address(IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?)),
-            RecordType::Cname => Data::Alias(name::read(&self.message, place.data.start)?),
+            RecordType::Cname => Data::Alias(name::read(&self.message, span.data.start)?),
             _ => return None,
         };
         Some(Record {
-            name: name::read(&self.message, place.start)?,
-            ttl: record::ttl(&self.message, place).saturating_sub(age),
+            name: name::read(&self.message, span.start)?,
+            ttl: record::ttl(&self.message, span).saturating_sub(age),
             data,
         })
     }
@@ -112,49 +112,49 @@ impl Relayed {
             // Some clients compare upper and lower case.
             out[HEADER..self.question_end].copy_from_slice(query.question());
         }
-        let mut places = record::places(out, self.question_end).unwrap_or_default();
-        for place in &places {
-            let ttl = record::ttl(out, place).saturating_sub(age);
-            out[place.ttl_at..place.ttl_at + 4].copy_from_slice(&ttl.to_be_bytes());
+        let mut spans = record::spans(out, self.question_end).unwrap_or_default();
+        for span in &spans {
+            let ttl = record::ttl(out, span).saturating_sub(age);
+            out[span.ttl_at..span.ttl_at + 4].copy_from_slice(&ttl.to_be_bytes());
         }
-        let room = limit - if query.has_edns() { OPT_LENGTH } else { 0 };
-        if let Some(first) = places.iter().position(|place| place.data.end > room) {
-            if places[first].section == Section::Answer {
+        let capacity = limit - if query.has_edns() { OPT_LENGTH } else { 0 };
+        if let Some(first) = spans.iter().position(|span| span.data.end > capacity) {
+            if spans[first].section == Section::Answer {
                 out[2] |= flags::TRUNCATED;
             }
-            places.truncate(first);
-            cut(out, self.question_end, &places);
+            spans.truncate(first);
+            cut(out, self.question_end, &spans);
         }
         reply::end(query, Code::Ok, out);
     }
 }
 
 /// Truncates the message after these records.
-fn cut(message: &mut Vec<u8>, question_end: usize, places: &[Place]) {
-    message.truncate(places.last().map_or(question_end, |place| place.data.end));
+fn cut(message: &mut Vec<u8>, question_end: usize, spans: &[RecordSpan]) {
+    message.truncate(spans.last().map_or(question_end, |span| span.data.end));
     let mut counts = [0; 3];
-    for place in places {
-        counts[place.section as usize] += 1;
+    for span in spans {
+        counts[span.section as usize] += 1;
     }
     record::set_counts(message, counts);
 }
 
 /// Seconds for which an answer may be kept.
-fn keep(message: &[u8], places: &[Place]) -> u32 {
+fn keep(message: &[u8], spans: &[RecordSpan]) -> u32 {
     if is_truncated(message) {
         return 0;
     }
-    let answers = places.iter().filter(|place| place.section == Section::Answer);
-    let found = answers.map(|place| record::ttl(message, place)).min();
+    let answers = spans.iter().filter(|span| span.section == Section::Answer);
+    let found = answers.map(|span| record::ttl(message, span)).min();
     // Absence is kept as the zone's SOA record says, by its own TTL and by its last field (RFC 2308).
-    let soa = places
+    let soa = spans
         .iter()
-        .find(|place| place.section == Section::Authority && place.record_type == SOA);
-    let absent = soa.map(|place| {
-        let last = place.data.end.saturating_sub(4);
+        .find(|span| span.section == Section::Authority && span.record_type == SOA);
+    let absent = soa.map(|span| {
+        let last = span.data.end.saturating_sub(4);
         let high = number(message, last).unwrap_or(0);
         let low = number(message, last + 2).unwrap_or(0);
-        record::ttl(message, place).min(u32::from(high) << 16 | u32::from(low))
+        record::ttl(message, span).min(u32::from(high) << 16 | u32::from(low))
     });
     let is_missing = message[3] & more_flags::CODE == Code::Missing as u8;
     match (found, absent) {

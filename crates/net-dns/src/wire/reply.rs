@@ -35,12 +35,12 @@ pub(crate) fn refuse(message: &[u8], code: Code, out: &mut Vec<u8>) {
 pub(crate) fn answer(query: &Query<'_>, name: &str, answer: &Answer, limit: usize, out: &mut Vec<u8>) {
     let outcome = if answer.exists { Code::Ok } else { Code::Missing };
     begin(query, outcome, flags::AUTHORITATIVE, out);
-    let room = limit - if query.has_edns() { OPT_LENGTH } else { 0 };
+    let capacity = limit - if query.has_edns() { OPT_LENGTH } else { 0 };
     let mut writer = Writer {
         out,
         question: name,
         hosts: HashMap::new(),
-        room,
+        capacity,
     };
     let written = writer.records(&answer.records);
     let complete = usize::from(written) == answer.records.len();
@@ -84,7 +84,7 @@ struct Writer<'a, 'o> {
     /// Names that stand in the data of earlier records, and where.
     hosts: HashMap<&'a str, u16>,
     /// Bytes that the message may have.
-    room: usize,
+    capacity: usize,
 }
 
 impl<'a> Writer<'a, '_> {
@@ -93,7 +93,7 @@ impl<'a> Writer<'a, '_> {
         let mut written = 0;
         for record in records {
             let before = self.out.len();
-            if self.record(record).is_none() || self.out.len() > self.room || written == u16::MAX {
+            if self.record(record).is_none() || self.out.len() > self.capacity || written == u16::MAX {
                 self.out.truncate(before);
                 break;
             }

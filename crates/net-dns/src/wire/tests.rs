@@ -33,7 +33,7 @@ fn answer(limit: usize) -> Vec<u8> {
 }
 
 #[test]
-fn an_answer_that_is_passed_on_says_the_same() {
+fn a_relayed_answer_keeps_its_records() {
     let relayed = Relayed::parse(answer(65535)).unwrap();
     assert_eq!((relayed.keep, relayed.records(0).len()), (30, 41));
     let query = Query::parse(QUESTION).ok().unwrap();
@@ -65,8 +65,8 @@ proptest! {
     #[test]
     fn a_damaged_answer_is_read_without_a_fault(at in 0_usize..700, byte: u8, limit in 512_usize..800) {
         let mut message = answer(65535);
-        if let Some(place) = message.get_mut(at) {
-            *place = byte;
+        if let Some(slot) = message.get_mut(at) {
+            *slot = byte;
         }
         if let Some(relayed) = Relayed::parse(message) {
             let mut out = Vec::new();

@@ -34,20 +34,20 @@ impl Reply {
     }
 }
 
-pub(crate) fn ask(name: &str, record_type: u8) -> Reply {
+pub(crate) fn query(name: &str, record_type: u8) -> Reply {
     let question = question(name, record_type);
     read(&question, &exchange(&question))
 }
 
 /// Says that it takes 4096 bytes.
-pub(crate) fn ask_with_edns(name: &str, record_type: u8) -> Reply {
+pub(crate) fn query_with_edns(name: &str, record_type: u8) -> Reply {
     let mut question = question(name, record_type);
     question[11] = 1;
     question.extend([0, 0, 41, 16, 0, 0, 0, 0, 0, 0, 0]);
     read(&question, &exchange(&question))
 }
 
-pub(crate) fn ask_over_tcp(name: &str, record_type: u8) -> Reply {
+pub(crate) fn query_over_tcp(name: &str, record_type: u8) -> Reply {
     let question = question(name, record_type);
     let mut stream = TcpStream::connect(RESOLVER).unwrap();
     stream.set_read_timeout(Some(TIMEOUT)).unwrap();

@@ -8,7 +8,7 @@ use std::{
 
 use serde_json::{Value, json};
 use skep_api::Object;
-use skep_net_dns::{Client, Cluster, Error, Place, Resolver, Serving, Settings};
+use skep_net_dns::{BindTarget, Client, Cluster, Error, Resolver, Serving, Settings};
 use skep_net_plan::{
     facts::Facts,
     names::{Answer, Names, NotReady, RecordType},
@@ -17,7 +17,7 @@ use skep_net_plan::{
 use tokio::runtime::Runtime;
 
 /// Pod, name and addresses.
-type Told = (String, String, Vec<String>);
+type Resolution = (String, String, Vec<String>);
 
 /// What is known of the namespace `shop`.
 #[derive(Clone, Copy)]
@@ -36,7 +36,7 @@ pub(crate) struct TestCluster {
 struct TestNames {
     facts: Facts,
     settings: NetworkSettings,
-    told: Mutex<Vec<Told>>,
+    resolutions: Mutex<Vec<Resolution>>,
 }
 
 impl TestCluster {
@@ -52,7 +52,7 @@ impl TestCluster {
                 domain: "cluster.local".to_owned(),
                 direct_routes: false,
             },
-            told: Mutex::default(),
+            resolutions: Mutex::default(),
         });
         let machine = machine.to_vec();
         let settings = Settings {
@@ -67,7 +67,7 @@ impl TestCluster {
         }
     }
 
-    pub(crate) fn serve(&self, place: Place<'_>) -> Result<Serving, Error> {
+    pub(crate) fn serve(&self, target: BindTarget<'_>) -> Result<Serving, Error> {
         let _inside = self.runtime.enter();
         let client = Client {
             searches: vec!["plant.example".to_owned()],
@@ -75,12 +75,12 @@ impl TestCluster {
             pod: "web-1".to_owned(),
             uid: "1".to_owned(),
         };
-        self.resolver.serve(client, place)
+        self.resolver.serve(client, target)
     }
 
     /// What pods were told of names outside.
-    pub(crate) fn told(&self) -> Vec<Told> {
-        self.names.told.lock().unwrap().clone()
+    pub(crate) fn resolutions(&self) -> Vec<Resolution> {
+        self.names.resolutions.lock().unwrap().clone()
     }
 }
 
@@ -96,7 +96,7 @@ impl Cluster for TestNames {
 
     async fn answered(&self, client: &Client, name: &str, addresses: &[IpAddr], _keep: Duration) {
         let addresses = addresses.iter().map(ToString::to_string).collect();
-        self.told
+        self.resolutions
             .lock()
             .unwrap()
             .push((client.pod.clone(), name.to_owned(), addresses));

@@ -11,10 +11,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{A, AAAA, Reply, SRV, ask, ask_over_tcp, ask_with_edns};
+use client::{A, AAAA, Reply, SRV, query, query_over_tcp, query_with_edns};
 use cluster::{Shop, TestCluster};
 use namespace::Namespace;
-use skep_net_dns::{Error, Place};
+use skep_net_dns::{BindTarget, Error};
 use upstream::Upstream;
 
 const OK: u8 = 0;
@@ -25,44 +25,47 @@ const MISSING: u8 = 3;
 fn pods_find_services() {
     let cluster = TestCluster::new(Shop::Known, &[]);
     let pod = Namespace::new();
-    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    let _serving = cluster.serve(BindTarget::Namespace(pod.fd())).unwrap();
     pod.enter(|| {
         assert_eq!(
-            ask("web.shop.svc.cluster.local", A),
+            query("web.shop.svc.cluster.local", A),
             Reply::new(OK, &["10.96.1.2"])
         );
-        // Some clients compare the question letter by letter: `ask` does.
+        // Some clients compare the question letter by letter: `query` does.
         assert_eq!(
-            ask("Web.SHOP.svc.cluster.local", A),
+            query("Web.SHOP.svc.cluster.local", A),
             Reply::new(OK, &["10.96.1.2"])
         );
-        assert_eq!(ask("web.shop.svc.cluster.local", AAAA), Reply::new(OK, &[]));
-        assert_eq!(ask("nobody.shop.svc.cluster.local", A), Reply::new(MISSING, &[]));
+        assert_eq!(query("web.shop.svc.cluster.local", AAAA), Reply::new(OK, &[]));
         assert_eq!(
-            ask("_http._tcp.web.shop.svc.cluster.local", SRV),
+            query("nobody.shop.svc.cluster.local", A),
+            Reply::new(MISSING, &[])
+        );
+        assert_eq!(
+            query("_http._tcp.web.shop.svc.cluster.local", SRV),
             Reply::new(OK, &["80 web.shop.svc.cluster.local", "10.96.1.2"])
         );
     });
 }
 
 #[test]
-fn what_does_not_fit_into_a_packet_comes_over_tcp() {
+fn an_answer_too_long_for_udp_comes_over_tcp() {
     let cluster = TestCluster::new(Shop::Known, &[]);
     let pod = Namespace::new();
-    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    let _serving = cluster.serve(BindTarget::Namespace(pod.fd())).unwrap();
     pod.enter(|| {
-        let short = ask("many.shop.svc.cluster.local", A);
+        let short = query("many.shop.svc.cluster.local", A);
         // A client that does not know TCP has a few addresses at least.
         assert!(short.truncated && short.records.len() > 20, "{short:?}");
-        let long = ask_with_edns("many.shop.svc.cluster.local", A);
+        let long = query_with_edns("many.shop.svc.cluster.local", A);
         assert_eq!((long.truncated, long.records.len()), (false, 200));
-        let long = ask_over_tcp("many.shop.svc.cluster.local", A);
+        let long = query_over_tcp("many.shop.svc.cluster.local", A);
         assert_eq!((long.truncated, long.records.len()), (false, 200));
     });
 }
 
 #[test]
-fn other_names_are_asked_of_the_first_name_server_that_answers() {
+fn other_names_are_forwarded_to_the_first_name_server_that_answers() {
     let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
     let live = Upstream::start(|name| match name {
         "api.example.com" => vec![Ipv4Addr::new(192, 0, 2, 1)],
@@ -71,26 +74,29 @@ fn other_names_are_asked_of_the_first_name_server_that_answers() {
     });
     let cluster = TestCluster::new(Shop::Known, &[silent.local_addr().unwrap(), live.address]);
     let pod = Namespace::new();
-    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    let _serving = cluster.serve(BindTarget::Namespace(pod.fd())).unwrap();
     pod.enter(|| {
         for _ in 0..2 {
-            assert_eq!(ask("api.example.com", A), Reply::new(OK, &["192.0.2.1"]));
+            assert_eq!(query("api.example.com", A), Reply::new(OK, &["192.0.2.1"]));
         }
-        assert_eq!(ask_over_tcp("many.example.com", A).records.len(), 100);
-        let alias = ask("docs.shop.svc.cluster.local", A);
+        assert_eq!(query_over_tcp("many.example.com", A).records.len(), 100);
+        let alias = query("docs.shop.svc.cluster.local", A);
         assert_eq!(alias, Reply::new(OK, &["api.example.com", "192.0.2.1"]));
     });
     assert_eq!(live.count("api.example.com"), 1, "the answer was kept");
-    let told = cluster.told();
+    let resolutions = cluster.resolutions();
     let expected = (
         "web-1".to_owned(),
         "api.example.com".to_owned(),
         vec!["192.0.2.1".to_owned()],
     );
     assert_eq!(
-        told.iter().filter(|told| **told == expected).count(),
+        resolutions
+            .iter()
+            .filter(|resolutions| **resolutions == expected)
+            .count(),
         3,
-        "{told:?}"
+        "{resolutions:?}"
     );
 }
 
@@ -98,8 +104,8 @@ fn other_names_are_asked_of_the_first_name_server_that_answers() {
 fn no_name_of_the_cluster_is_denied_before_its_services_are_known() {
     let cluster = TestCluster::new(Shop::Unknown, &[]);
     let pod = Namespace::new();
-    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
-    pod.enter(|| assert_eq!(ask("web.shop.svc.cluster.local", A), Reply::new(FAILED, &[])));
+    let _serving = cluster.serve(BindTarget::Namespace(pod.fd())).unwrap();
+    pod.enter(|| assert_eq!(query("web.shop.svc.cluster.local", A), Reply::new(FAILED, &[])));
 }
 
 #[test]
@@ -110,36 +116,38 @@ fn pods_that_listen_on_port_53_are_answered_on_the_nodes_side() {
     node.connect(&pod);
     pod.enter(|| {
         let _own = UdpSocket::bind("0.0.0.0:53").unwrap();
-        let _serving = node.enter(|| cluster.serve(Place::Interface("sktest"))).unwrap();
+        let _serving = node
+            .enter(|| cluster.serve(BindTarget::Interface("sktest")))
+            .unwrap();
         assert_eq!(
-            ask("web.shop.svc.cluster.local", A),
+            query("web.shop.svc.cluster.local", A),
             Reply::new(OK, &["10.96.1.2"])
         );
         assert_eq!(
-            ask_over_tcp("web.shop.svc.cluster.local", A),
+            query_over_tcp("web.shop.svc.cluster.local", A),
             Reply::new(OK, &["10.96.1.2"])
         );
         // Linux refuses both in one namespace.
-        let refused = cluster.serve(Place::Namespace(pod.fd()));
+        let refused = cluster.serve(BindTarget::Namespace(pod.fd()));
         assert!(matches!(refused, Err(Error::Taken { .. })));
     });
 }
 
 #[test]
-fn a_name_server_that_asks_us_in_turn_is_no_longer_asked() {
+fn a_name_server_in_a_forwarding_loop_is_skipped() {
     let pod = std::sync::Arc::new(Namespace::new());
     let inside = pod.clone();
     // A pod that serves DNS to its node, and forwards what it does not know to the cluster.
     let circular = Upstream::forward(move |question| inside.enter(|| client::exchange(question)));
     let cluster = TestCluster::new(Shop::Known, &[circular.address]);
-    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    let _serving = cluster.serve(BindTarget::Namespace(pod.fd())).unwrap();
     pod.enter(|| {
         let deadline = Instant::now() + Duration::from_secs(20);
-        while ask("example.com", A) != Reply::new(FAILED, &[]) {
+        while query("example.com", A) != Reply::new(FAILED, &[]) {
             assert!(Instant::now() < deadline, "the loop is not noticed");
         }
         let before = circular.count("example.com");
-        assert_eq!(ask("example.com", A), Reply::new(FAILED, &[]));
+        assert_eq!(query("example.com", A), Reply::new(FAILED, &[]));
         assert_eq!(circular.count("example.com"), before);
     });
 }
@@ -149,19 +157,19 @@ fn a_cluster_name_with_a_search_domain_is_not_forwarded() {
     let outside = Upstream::start(|_| vec![Ipv4Addr::new(192, 0, 2, 1)]);
     let cluster = TestCluster::new(Shop::Known, &[outside.address]);
     let pod = Namespace::new();
-    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    let _serving = cluster.serve(BindTarget::Namespace(pod.fd())).unwrap();
     pod.enter(|| {
         for name in [
             "web.shop.svc.cluster.local.plant.example",
             "No.shop.svc.cluster.local.Plant.example",
         ] {
-            assert_eq!(ask(name, A), Reply::new(MISSING, &[]), "{name}");
+            assert_eq!(query(name, A), Reply::new(MISSING, &[]), "{name}");
         }
         for name in [
             "web.shop.svc.cluster.local.other.example",
             "web.svc.east.plant.example",
         ] {
-            assert_eq!(ask(name, A), Reply::new(OK, &["192.0.2.1"]), "{name}");
+            assert_eq!(query(name, A), Reply::new(OK, &["192.0.2.1"]), "{name}");
         }
     });
 }
@@ -172,11 +180,11 @@ fn a_silent_name_server_is_waited_for_once_and_used_when_it_is_back() {
     let relay = UdpSocket::bind("127.0.0.1:0").unwrap();
     let cluster = TestCluster::new(Shop::Known, &[relay.local_addr().unwrap()]);
     let pod = Namespace::new();
-    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    let _serving = cluster.serve(BindTarget::Namespace(pod.fd())).unwrap();
     pod.enter(|| {
-        assert_eq!(ask("first.example.com", A), Reply::new(FAILED, &[]));
+        assert_eq!(query("first.example.com", A), Reply::new(FAILED, &[]));
         let begin = Instant::now();
-        assert_eq!(ask("second.example.com", A), Reply::new(FAILED, &[]));
+        assert_eq!(query("second.example.com", A), Reply::new(FAILED, &[]));
         assert!(begin.elapsed() < Duration::from_secs(4), "{:?}", begin.elapsed());
     });
     std::thread::spawn(move || {
@@ -190,7 +198,7 @@ fn a_silent_name_server_is_waited_for_once_and_used_when_it_is_back() {
     });
     pod.enter(|| {
         let deadline = Instant::now() + Duration::from_secs(20);
-        while ask("third.example.com", A) != Reply::new(OK, &["192.0.2.1"]) {
+        while query("third.example.com", A) != Reply::new(OK, &["192.0.2.1"]) {
             assert!(Instant::now() < deadline, "its return is not noticed");
         }
     });

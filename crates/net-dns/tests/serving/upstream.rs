@@ -15,7 +15,7 @@ const UDP_MAX: usize = 1232;
 /// A name server on this machine's loopback interface.
 pub(crate) struct Upstream {
     pub(crate) address: SocketAddr,
-    asked: Arc<Mutex<Vec<String>>>,
+    queries: Arc<Mutex<Vec<String>>>,
 }
 
 impl Upstream {
@@ -51,14 +51,14 @@ impl Upstream {
     }
 
     /// Lets another one answer.
-    pub(crate) fn forward(ask: impl Fn(&[u8]) -> Vec<u8> + Clone + Send + 'static) -> Self {
-        Self::over_udp(UdpSocket::bind("127.0.0.1:0").unwrap(), ask)
+    pub(crate) fn forward(query: impl Fn(&[u8]) -> Vec<u8> + Clone + Send + 'static) -> Self {
+        Self::over_udp(UdpSocket::bind("127.0.0.1:0").unwrap(), query)
     }
 
     fn over_udp(socket: UdpSocket, answer: impl Fn(&[u8]) -> Vec<u8> + Clone + Send + 'static) -> Self {
         let address = socket.local_addr().unwrap();
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let names = asked.clone();
+        let queries = Arc::new(Mutex::new(Vec::new()));
+        let names = queries.clone();
         thread::spawn(move || {
             let mut question = [0; UDP_MAX];
             while let Ok((length, from)) = socket.recv_from(&mut question) {
@@ -69,16 +69,16 @@ impl Upstream {
                 thread::spawn(move || socket.send_to(&answer(&question), from));
             }
         });
-        Self { address, asked }
+        Self { address, queries }
     }
 
     /// How often a name was asked for.
     pub(crate) fn count(&self, name: &str) -> usize {
-        self.asked
+        self.queries
             .lock()
             .unwrap()
             .iter()
-            .filter(|asked| *asked == name)
+            .filter(|queries| *queries == name)
             .count()
     }
 }

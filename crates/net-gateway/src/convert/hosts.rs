@@ -26,7 +26,7 @@ struct Host {
     aliases: BTreeSet<String>,
     has_rules: bool,
     is_passed_through: bool,
-    asks_for_certificates: bool,
+    requests_client_certificates: bool,
 }
 
 /// The hosts of its rules; the empty one for a default backend alone.
@@ -52,7 +52,7 @@ impl Hosts {
             let host = all.entry(name).or_default();
             host.has_rules = true;
             host.is_passed_through |= is_passed_through;
-            host.asks_for_certificates |= ingress.option("auth-tls-secret").is_some();
+            host.requests_client_certificates |= ingress.option("auth-tls-secret").is_some();
             host.namespaces.insert(ingress.metadata.namespace.clone());
         }
         for alias in ingresses.iter().flat_map(|ingress| ingress.aliases()) {
@@ -108,8 +108,8 @@ impl Hosts {
     }
 
     /// True if one Ingress of the host guards all its paths with client certificates.
-    pub(super) fn asks_for_certificates(&self, host: &str) -> bool {
-        self.all[host].asks_for_certificates
+    pub(super) fn requests_client_certificates(&self, host: &str) -> bool {
+        self.all[host].requests_client_certificates
     }
 
     /// Those of its listeners.

@@ -17,7 +17,7 @@ use skep_api::{
     format,
 };
 
-use self::{hosts::Hosts, options::Options, rules::Site};
+use self::{hosts::Hosts, options::Options, rules::VirtualHost};
 use crate::{GROUP, GatewayKind};
 
 /// The most rules that the schema allows in a route.
@@ -74,12 +74,14 @@ pub fn ingresses(ingresses: &[Ingress], services: &[Service], gateway: &ObjectKe
         merged: BTreeSet::new(),
         notes,
     };
-    let mut sites = Vec::from_iter(all.iter().flat_map(|options| writer.sites(options)));
+    let mut virtual_hosts = Vec::from_iter(all.iter().flat_map(|options| writer.virtual_hosts(options)));
     // A default backend gets only what no Ingress has a path for.
-    for site in &mut sites {
-        writer.add_default(site);
+    for virtual_host in &mut virtual_hosts {
+        writer.add_default(virtual_host);
     }
-    sites.iter().for_each(|site| writer.write(site));
+    virtual_hosts
+        .iter()
+        .for_each(|virtual_host| writer.write(virtual_host));
     mains
         .iter()
         .for_each(|ingress| writer.write_www_redirects(ingress));
@@ -123,9 +125,9 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    fn sites(&mut self, options: &'a Options<'a>) -> Vec<Site<'a>> {
+    fn virtual_hosts(&mut self, options: &'a Options<'a>) -> Vec<VirtualHost<'a>> {
         let ingress = options.ingress;
-        let mut sites = Vec::new();
+        let mut virtual_hosts = Vec::new();
         for host in hosts::of_rules(ingress) {
             if host.starts_with('*') {
                 self.notes
@@ -148,13 +150,13 @@ impl<'a> Writer<'a> {
                 }
                 None => true,
             });
-            sites.push(Site { options, host, paths });
+            virtual_hosts.push(VirtualHost { options, host, paths });
         }
-        sites
+        virtual_hosts
     }
 
-    fn add_default(&mut self, site: &mut Site<'_>) {
-        let ingress = site.options.ingress;
+    fn add_default(&mut self, virtual_host: &mut VirtualHost<'_>) {
+        let ingress = virtual_host.options.ingress;
         let root = ingress
             .spec
             .default_backend
@@ -164,8 +166,9 @@ impl<'a> Writer<'a> {
                 path_type: PathType::Prefix,
                 backend,
             });
-        site.paths
-            .extend(root.filter(|root| self.claim(ingress, &site.host, root).is_none()));
+        virtual_host
+            .paths
+            .extend(root.filter(|root| self.claim(ingress, &virtual_host.host, root).is_none()));
     }
 
     /// Returns the Ingress that has the path already.
@@ -176,25 +179,27 @@ impl<'a> Writer<'a> {
         } else {
             path.path.trim_end_matches('/')
         };
-        let place = (host.to_owned(), is_exact, text.to_owned());
-        let owner = self.taken.get(&place).cloned();
-        self.taken.entry(place).or_insert_with(|| ingress.metadata.key());
+        let location = (host.to_owned(), is_exact, text.to_owned());
+        let owner = self.taken.get(&location).cloned();
+        self.taken
+            .entry(location)
+            .or_insert_with(|| ingress.metadata.key());
         owner
     }
 
-    fn write(&mut self, site: &Site<'_>) {
-        let ingress = site.options.ingress;
+    fn write(&mut self, virtual_host: &VirtualHost<'_>) {
+        let ingress = virtual_host.options.ingress;
         let hosts = self.hosts;
-        for host in hosts.names_of(&site.host) {
+        for host in hosts.names_of(&virtual_host.host) {
             if hosts.is_passed_through(host) {
-                self.write_passthrough(site, host);
+                self.write_passthrough(virtual_host, host);
                 continue;
             }
-            let rules = self.rules(site);
+            let rules = self.rules(virtual_host);
             let mut schemes = hosts.schemes(host);
-            if hosts.has_certificate(host) && site.options.redirects_to_https() {
+            if hosts.has_certificate(host) && virtual_host.options.redirects_to_https() {
                 schemes = &["https"];
-                let filters = site
+                let filters = virtual_host
                     .options
                     .around(options::redirect(json!({ "scheme": "https", "statusCode": 308 })));
                 let upgrade = |rule: &Value| json!({ "matches": rule["matches"], "filters": filters });
@@ -210,17 +215,17 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn write_passthrough(&mut self, site: &Site<'_>, host: &str) {
-        let ingress = site.options.ingress;
-        let path = site
+    fn write_passthrough(&mut self, virtual_host: &VirtualHost<'_>, host: &str) {
+        let ingress = virtual_host.options.ingress;
+        let path = virtual_host
             .paths
             .iter()
             .find(|path| path.path == "/")
-            .or(site.paths.first());
+            .or(virtual_host.paths.first());
         let backend = path.and_then(|path| self.backend(ingress, &path.backend));
-        match backend
-            .filter(|_| options::is_on(ingress, "ssl-passthrough") && site.options.lost_guards.is_empty())
-        {
+        match backend.filter(|_| {
+            options::is_on(ingress, "ssl-passthrough") && virtual_host.options.lost_guards.is_empty()
+        }) {
             Some(backend) => {
                 self.route(
                     GatewayKind::TlsRoute,
@@ -295,8 +300,13 @@ impl<'a> Writer<'a> {
         catalog.add_bundled(format::NEWEST);
         for object in &self.objects {
             let errors = admit::decode_in(&catalog, object.clone(), None, Validation::Strict).err();
-            let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"]
-                .map(|place| object.pointer(place).and_then(Value::as_str).unwrap_or_default());
+            let [kind, namespace, name] =
+                ["/kind", "/metadata/namespace", "/metadata/name"].map(|location| {
+                    object
+                        .pointer(location)
+                        .and_then(Value::as_str)
+                        .unwrap_or_default()
+                });
             let lines = errors.into_iter().flatten().map(|error| {
                 format!("{kind} {namespace}/{name} has to be edited before it is applied: {error}")
             });

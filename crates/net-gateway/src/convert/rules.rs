@@ -13,7 +13,7 @@ use crate::table;
 const PREFIX_IDIOMS: [(&str, &str); 3] = [("(/|$)(.*)", "$2"), ("/?(.*)", "$1"), ("/(.*)", "$1")];
 
 /// The paths of an Ingress at one host.
-pub(super) struct Site<'a> {
+pub(super) struct VirtualHost<'a> {
     pub(super) options: &'a Options<'a>,
     pub(super) host: String,
     pub(super) paths: Vec<HttpIngressPath>,
@@ -29,24 +29,25 @@ pub(super) fn paths<'a>(ingress: &'a Ingress, host: &'a str) -> impl Iterator<It
 }
 
 impl Writer<'_> {
-    pub(super) fn rules(&mut self, site: &Site<'_>) -> Vec<Value> {
-        let ingress = site.options.ingress;
+    pub(super) fn rules(&mut self, virtual_host: &VirtualHost<'_>) -> Vec<Value> {
+        let ingress = virtual_host.options.ingress;
         let mut rules = Vec::new();
         if let Some(root) = ingress.option("app-root") {
             match options::redirect_to(root, 302) {
-                Some(filter) => rules.push(json!({ "matches": [{ "path": { "type": "Exact", "value": "/" } }], "filters": site.options.around(filter) })),
+                Some(filter) => rules.push(json!({ "matches": [{ "path": { "type": "Exact", "value": "/" } }], "filters": virtual_host.options.around(filter) })),
                 None => self.notes.add(ingress, "app-root does not carry over: a redirect has no variables, query or fragment"),
             }
         }
-        let guard = self.guard(site);
-        for path in &site.paths {
+        let guard = self.guard(virtual_host);
+        for path in &virtual_host.paths {
             let Some((matched, rewrite)) = self.path(ingress, path) else {
                 continue;
             };
-            let mut filters = Vec::from_iter(guard.iter().chain(&site.options.filters).cloned());
+            let mut filters = Vec::from_iter(guard.iter().chain(&virtual_host.options.filters).cloned());
             let mut rule = json!({ "matches": [{ "path": matched }] });
             filters.extend(
-                site.options
+                virtual_host
+                    .options
                     .redirect
                     .clone()
                     .or_else(|| self.rewrite(ingress, rewrite)),
@@ -54,14 +55,14 @@ impl Writer<'_> {
             if !filters.is_empty() {
                 rule["filters"] = filters.into();
             }
-            match site
+            match virtual_host
                 .options
                 .redirect
                 .is_none()
                 .then(|| self.backend(ingress, &path.backend))
                 .flatten()
             {
-                Some(backend) => rules.extend(self.with_canary(site, path, rule, backend)),
+                Some(backend) => rules.extend(self.with_canary(virtual_host, path, rule, backend)),
                 None => rules.push(rule),
             }
         }
@@ -69,16 +70,16 @@ impl Writer<'_> {
     }
 
     /// The filter that closes the rules of a site that has lost a guard. Every implementation has to refuse their requests.
-    fn guard(&mut self, site: &Site<'_>) -> Option<Value> {
-        let ingress = site.options.ingress;
-        let mut lost = site.options.lost_guards.clone();
-        if lost.is_empty() && self.hosts.asks_for_certificates(&site.host) {
+    fn guard(&mut self, virtual_host: &VirtualHost<'_>) -> Option<Value> {
+        let ingress = virtual_host.options.ingress;
+        let mut lost = virtual_host.options.lost_guards.clone();
+        if lost.is_empty() && self.hosts.requests_client_certificates(&virtual_host.host) {
             lost.push("auth-tls-secret of its host");
         }
-        if lost.is_empty() && self.closed.contains(&site.host) {
+        if lost.is_empty() && self.closed.contains(&virtual_host.host) {
             lost.push("those of another Ingress of its host, whose paths could fall to these rules");
         }
-        if options::is_on(ingress, "force-ssl-redirect") && !self.hosts.has_certificate(&site.host) {
+        if options::is_on(ingress, "force-ssl-redirect") && !self.hosts.has_certificate(&virtual_host.host) {
             lost.push("force-ssl-redirect without a certificate");
         }
         let name = lost.first()?.rsplit('/').next()?.split(' ').next()?;
@@ -188,7 +189,7 @@ impl Writer<'_> {
     /// The rule with its backend; with a canary, also the rules for its header.
     fn with_canary(
         &mut self,
-        site: &Site<'_>,
+        virtual_host: &VirtualHost<'_>,
         path: &HttpIngressPath,
         mut rule: Value,
         mut main: Value,
@@ -197,19 +198,22 @@ impl Writer<'_> {
         let own = self
             .canaries
             .iter()
-            .filter(|canary| canary.metadata.namespace == site.options.ingress.metadata.namespace);
+            .filter(|canary| canary.metadata.namespace == virtual_host.options.ingress.metadata.namespace);
         let is_same =
             |other: &&HttpIngressPath| (&other.path, other.path_type) == (&path.path, path.path_type);
         let found = own
-            .filter_map(|canary| Some((*canary, paths(canary, &site.host).find(is_same)?)))
+            .filter_map(|canary| Some((*canary, paths(canary, &virtual_host.host).find(is_same)?)))
             .next();
         let Some((canary, mut other)) =
             found.and_then(|(canary, path)| Some((canary, self.backend(canary, &path.backend)?)))
         else {
             return vec![rule];
         };
-        self.merged
-            .insert((canary.metadata.key(), site.host.clone(), path.path.clone()));
+        self.merged.insert((
+            canary.metadata.key(),
+            virtual_host.host.clone(),
+            path.path.clone(),
+        ));
         for name in ["canary-by-cookie", "canary-by-header-pattern"]
             .into_iter()
             .filter(|name| canary.option(name).is_some())

@@ -94,7 +94,7 @@ fn listed() -> impl Iterator<Item = (&'static str, OptionSupport)> {
 }
 
 #[test]
-fn the_list_of_options_says_what_is_implemented() {
+fn the_list_of_options_matches_the_implementation() {
     for (name, support) in listed() {
         let error = Options::default().set(name, "1", &Ingress::default()).err();
         let is_implemented = matches!(support, OptionSupport::Honoured | OptionSupport::Guard);

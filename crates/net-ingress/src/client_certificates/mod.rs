@@ -32,7 +32,7 @@ pub(crate) struct Authorities {
 
 /// The result of verifying a client certificate, with its names for the request headers.
 #[derive(Debug)]
-pub(crate) struct Verdict {
+pub(crate) struct Verification {
     pub(crate) result: Result<(), Error>,
     /// Names as RFC 2253 writes them.
     pub(crate) subject: String,
@@ -81,7 +81,7 @@ impl Authorities {
     }
 
     /// Checks a chain, of which at most `depth` intermediate certificates count; `None` if it is empty.
-    pub(crate) fn check(&self, chain: &[CertificateDer<'_>], depth: usize) -> Option<Verdict> {
+    pub(crate) fn check(&self, chain: &[CertificateDer<'_>], depth: usize) -> Option<Verification> {
         let (leaf, others) = chain.split_first()?;
         let result = match version_1::parse(leaf) {
             Some(leaf) => version_1::verify(&leaf, &self.certificates, &self.revoked),
@@ -98,7 +98,7 @@ impl Authorities {
             "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
             lines.join("\n")
         );
-        Some(Verdict {
+        Some(Verification {
             result,
             subject,
             issuer,
@@ -107,9 +107,9 @@ impl Authorities {
     }
 }
 
-impl Verdict {
+impl Verification {
     /// True if the only fault is that no known authority has signed it.
-    pub(crate) fn is_of_stranger(&self) -> bool {
+    pub(crate) fn has_unknown_issuer(&self) -> bool {
         self.result == Err(CertificateError::UnknownIssuer.into())
     }
 }

@@ -29,21 +29,23 @@ impl<'a> Guards<'a> {
                 .iter()
                 .filter(|rules| rules.spec.rules.iter().any(|rule| rule.host == host))
         };
-        let client_check = ruling().find(|rules| rules.asks_for_certificates).map(|rules| {
-            let invalid = || {
-                format!(
-                    "Ingress {} asks for client certificates, and has an invalid guard",
-                    rules.key
-                )
-            };
-            let options = rules.options.auth.certificates.clone().ok_or_else(invalid)?;
-            let authorities = secrets.authorities(&options.secret)?;
-            Ok(Arc::new(ClientCheck {
-                host: host.into(),
-                options,
-                authorities,
-            }))
-        });
+        let client_check = ruling()
+            .find(|rules| rules.requests_client_certificates)
+            .map(|rules| {
+                let invalid = || {
+                    format!(
+                        "Ingress {} asks for client certificates, and has an invalid guard",
+                        rules.key
+                    )
+                };
+                let options = rules.options.auth.certificates.clone().ok_or_else(invalid)?;
+                let authorities = secrets.authorities(&options.secret)?;
+                Ok(Arc::new(ClientCheck {
+                    host: host.into(),
+                    options,
+                    authorities,
+                }))
+            });
         let guarded = ruling().filter(|rules| rules.options.is_guarded());
         Self {
             host,

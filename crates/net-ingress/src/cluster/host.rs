@@ -82,7 +82,7 @@ impl<'a> HostBuilder<'a> {
         }
         let is_regex_host = others
             .iter()
-            .any(|rules| paths(rules, self.name).any(|(path, ..)| locations::asks_for_regex(rules, path)));
+            .any(|rules| paths(rules, self.name).any(|(path, ..)| locations::uses_regex(rules, path)));
         self.guards = Guards::new(self.name, self.secrets, &others);
         self.host.client_check = self.guards.client_check();
         for rules in &others {

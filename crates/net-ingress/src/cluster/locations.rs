@@ -29,7 +29,7 @@ impl Locations {
         path_type: PathType,
         is_regex_host: bool,
     ) -> Result<Self, String> {
-        let is_regex = asks_for_regex(rules, path);
+        let is_regex = uses_regex(rules, path);
         let stem = path.trim_end_matches('/');
         let is_by_segment = path_type == PathType::Prefix && !is_regex;
         let text = if is_by_segment {
@@ -71,7 +71,7 @@ impl Locations {
 }
 
 /// True if the path makes regular expressions of all paths of its host.
-pub(super) fn asks_for_regex(rules: &Rules, path: &str) -> bool {
+pub(super) fn uses_regex(rules: &Rules, path: &str) -> bool {
     rules.options.regex
         || rules
             .options

@@ -60,7 +60,7 @@ pub(crate) struct Cluster {
     default_certificate: Option<ObjectKey>,
     /// Conflicts between Ingresses, by host.
     conflicts: HashMap<String, Warnings>,
-    told: BTreeMap<ObjectKey, BTreeSet<Notice>>,
+    reported: BTreeMap<ObjectKey, BTreeSet<Notice>>,
     /// The fallback certificate.
     self_signed: Arc<CertifiedKey>,
 }
@@ -82,7 +82,7 @@ impl Cluster {
             general_touched: true,
             default_certificate: None,
             conflicts: HashMap::new(),
-            told: BTreeMap::new(),
+            reported: BTreeMap::new(),
         }
     }
 
@@ -90,7 +90,7 @@ impl Cluster {
     pub(crate) fn successor(&self) -> Self {
         Self {
             touched: self.users.keys().cloned().collect(),
-            told: self.told.clone(),
+            reported: self.reported.clone(),
             self_signed: Arc::clone(&self.self_signed),
             ..Self::new(Arc::clone(&self.router))
         }
@@ -190,8 +190,8 @@ impl Cluster {
                 self.services.refresh(service);
             }
         }
-        self.told.retain(|key, _| self.ingresses.contains_key(key));
-        notices.extend(affected.into_iter().flat_map(|key| self.news(&key)));
+        self.reported.retain(|key, _| self.ingresses.contains_key(key));
+        notices.extend(affected.into_iter().flat_map(|key| self.new_notices(&key)));
         notices
     }
 
@@ -294,7 +294,7 @@ impl Cluster {
     }
 
     /// The problems of an Ingress that were not reported yet.
-    fn news(&mut self, key: &ObjectKey) -> Vec<Notice> {
+    fn new_notices(&mut self, key: &ObjectKey) -> Vec<Notice> {
         let Some(rules) = self.ingresses.get(key).cloned() else {
             return Vec::new();
         };
@@ -303,8 +303,11 @@ impl Cluster {
             .into_iter()
             .map(|warning| Notice::about(None, key, &rules.uid, warning.reason, warning.message))
             .collect();
-        let told = self.told.insert(key.clone(), notices.clone()).unwrap_or_default();
-        notices.difference(&told).cloned().collect()
+        let reported = self
+            .reported
+            .insert(key.clone(), notices.clone())
+            .unwrap_or_default();
+        notices.difference(&reported).cloned().collect()
     }
 
     fn warnings(&self, rules: &Rules) -> Vec<Warning> {

@@ -16,7 +16,7 @@ pub(super) struct Rules {
     pub(super) spec: IngressSpec,
     pub(super) aliases: Vec<IngressAlias>,
     /// True if it has an option for client certificates, valid or not.
-    pub(super) asks_for_certificates: bool,
+    pub(super) requests_client_certificates: bool,
     /// The Services of its backends and options.
     services: BTreeSet<ObjectKey>,
     pub(super) compiler: PathCompiler,
@@ -41,7 +41,7 @@ impl Rules {
         let aliases = ingress.aliases();
         let services = ingress.services();
         let is_off = ingress.option("auth-tls-verify-client").map(str::trim) == Some("off");
-        let asks_for_certificates = !is_off
+        let requests_client_certificates = !is_off
             && ingress
                 .option("auth-tls-secret")
                 .is_some_and(|name| !name.trim().is_empty());
@@ -57,7 +57,7 @@ impl Rules {
             uid: ingress.metadata.uid,
             class,
             aliases,
-            asks_for_certificates,
+            requests_client_certificates,
             services,
             compiler: PathCompiler::of(&spec),
             key,
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wildcard_stands_for_one_label() {
+    fn a_wildcard_matches_one_label() {
         assert!(covers("a.com", "a.com"));
         assert!(covers("*.a.com", "x.a.com"));
         assert!(covers("*.a.com", "*.a.com"));

@@ -264,7 +264,7 @@ fn patterns_are_regular_expressions_among_plain_paths() {
 }
 
 #[test]
-fn of_two_ingresses_for_one_path_the_older_has_it_and_the_other_is_told_once() {
+fn the_older_ingress_wins_a_path_and_the_conflict_is_reported_once() {
     let mut table = Table::new();
     table.ingress("new", &[], rules("a.com", &[("/", "Prefix", 2)]));
     table.created = 10;
@@ -327,7 +327,7 @@ fn endpoints_that_end_take_requests_only_while_there_are_no_others() {
 }
 
 #[test]
-fn what_a_backend_lacks_is_told() {
+fn an_unusable_backend_is_reported() {
     let mut table = Table::new();
     table.ingress("a", &[], rules("a.com", &[("/", "Prefix", 12)]));
     assert_eq!(table.settle(), ["a: Backend: service shop/s12 does not exist"]);

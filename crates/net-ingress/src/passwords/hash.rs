@@ -126,7 +126,7 @@ fn md5_crypt(password: &[u8], magic: &[u8], salt: &[u8]) -> Vec<u8> {
         let number = group
             .iter()
             .fold(0, |number, index| number << 8 | usize::from(sum[*index]));
-        (0..=group.len()).map(move |place| DIGITS[(number >> (6 * place)) & 63])
+        (0..=group.len()).map(move |position| DIGITS[(number >> (6 * position)) & 63])
     };
     GROUPS.into_iter().flat_map(digits).collect()
 }

@@ -101,7 +101,7 @@ impl Passwords {
         if is_accepted() {
             return true;
         }
-        let turn = Arc::clone(&self.computing).acquire_owned().await;
+        let permit = Arc::clone(&self.computing).acquire_owned().await;
         // A page's first requests come together.
         if is_accepted() {
             return true;
@@ -109,7 +109,7 @@ impl Passwords {
         let user = Arc::clone(user);
         let tag = hmac::sign(&self.key, &password);
         let computed = spawn_blocking(move || {
-            let _turn = turn;
+            let _permit = permit;
             let is_right = user.hash.verifies(&password);
             if is_right {
                 *user.accepted.locked() = Some(tag);

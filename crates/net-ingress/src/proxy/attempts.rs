@@ -41,7 +41,7 @@ pub(super) struct Upgrade {
 }
 
 /// An endpoint's response.
-pub(super) struct Passed {
+pub(super) struct Proxied {
     response: Response<Incoming>,
     /// `None` for a connection with a task of its own.
     source: Option<Source>,
@@ -52,7 +52,7 @@ impl Attempts<'_> {
     pub(super) async fn send(
         &self,
         mut request: Request<Upload>,
-    ) -> (Option<Arc<Endpoint>>, Result<Passed, Direct>) {
+    ) -> (Option<Arc<Endpoint>>, Result<Proxied, Direct>) {
         let endpoints = self.upstream.current().await;
         let retries = &self.options.retries;
         let mut tried = Vec::new();
@@ -99,14 +99,14 @@ impl Attempts<'_> {
             match again.and_then(|again| Some((again, self.upstream.choose(self.choice, &tried).or(same)?))) {
                 Some(next) => (request, endpoint) = next,
                 None => {
-                    let place = format!(
+                    let location = format!(
                         "endpoint {}, asked with backend-protocol {}",
                         endpoint.address,
                         self.protocol.name()
                     );
                     return (
                         Some(endpoint),
-                        result.map_err(|cause| Direct::from(cause).at(place)),
+                        result.map_err(|cause| Direct::from(cause).at(location)),
                     );
                 }
             }
@@ -128,7 +128,7 @@ impl Attempts<'_> {
         endpoint: &Endpoint,
         mut request: Request<Upload>,
         limits: Limits,
-    ) -> Result<Passed, Failure> {
+    ) -> Result<Proxied, Failure> {
         let target = &Target::new(endpoint, self.protocol, self.options.backend_tls.as_ref());
         let Some(wanted) = &self.upgrade else {
             let answer = self
@@ -136,7 +136,7 @@ impl Attempts<'_> {
                 .pool
                 .send(target, self.protocol, request, limits)
                 .await?;
-            return Ok(Passed {
+            return Ok(Proxied {
                 response: answer.response,
                 source: Some(answer.source),
             });
@@ -145,14 +145,14 @@ impl Attempts<'_> {
         headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
         headers.insert(UPGRADE, wanted.protocol.clone());
         let sending = upgrade::send(self.worker, wanted.client.clone(), target, request, limits);
-        Ok(Passed {
+        Ok(Proxied {
             response: Box::pin(sending).await?,
             source: None,
         })
     }
 }
 
-impl Passed {
+impl Proxied {
     pub(super) fn status(&self) -> StatusCode {
         self.response.status()
     }
@@ -160,8 +160,8 @@ impl Passed {
     /// Status and headers. The connection is kept if there is no body.
     pub(super) fn into_head(self, worker: &Worker) -> (StatusCode, HeaderMap) {
         let (head, body) = self.response.into_parts();
-        if let Some(Source::Http1(wire)) = self.source.filter(|_| body.is_end_stream()) {
-            worker.pool.idle.keep(wire);
+        if let Some(Source::Http1(pooled)) = self.source.filter(|_| body.is_end_stream()) {
+            worker.pool.idle.keep(pooled);
         }
         (head.status, head.headers)
     }

@@ -4,30 +4,34 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 
-use super::{direct::Direct, visit::Visit};
+use super::{context::RequestContext, direct::Direct};
 use crate::{
     annotations::Requirement,
-    client_certificates::Verdict,
+    client_certificates::Verification,
     routes::{ClientCheck, path},
 };
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     /// The response if the host asks for a certificate, and the client has none that will do.
     pub(super) fn certificate_refusal(self, headers: &HeaderMap) -> Option<Direct> {
         let check = self.route.client_check.as_ref()?;
         let options = &check.options;
-        let verdict = self.verdict(check);
-        let is_asked = self.client.tls.as_ref().map(|tls| tls.is_asked_by(check));
-        let why = match (&verdict, options.requirement) {
+        let verification = self.verification(check);
+        let is_requested = self
+            .client
+            .tls
+            .as_ref()
+            .map(|tls| tls.requested_certificate_for(check));
+        let why = match (&verification, options.requirement) {
             // A browser reuses a connection for all hosts of its certificate; this status has it open another one.
-            _ if is_asked == Some(false) => {
+            _ if is_requested == Some(false) => {
                 let why =
                     "This connection was opened for another host, or before this one asked for certificates.";
                 return Some(Direct::refuse(StatusCode::MISDIRECTED_REQUEST, why));
             }
             (None, Requirement::Always) => Some("This address needs a client certificate."),
-            (Some(verdict), Requirement::OfAnyAuthority) if verdict.is_of_stranger() => None,
-            (Some(verdict), _) if verdict.result.is_err() => {
+            (Some(verification), Requirement::OfAnyAuthority) if verification.has_unknown_issuer() => None,
+            (Some(verification), _) if verification.result.is_err() => {
                 Some("The client certificate is expired, revoked, or of another authority.")
             }
             _ => None,
@@ -41,7 +45,9 @@ impl Visit<'_> {
                 Direct::Redirect(StatusCode::FOUND, page)
             }));
         }
-        let subject = verdict.as_ref().map_or("", |verdict| &verdict.subject);
+        let subject = verification
+            .as_ref()
+            .map_or("", |verification| &verification.subject);
         let is_other = options
             .subject
             .as_ref()
@@ -59,25 +65,25 @@ impl Visit<'_> {
         let Some(check) = &self.route.client_check else {
             return Vec::new();
         };
-        let texts = self
-            .verdict(check)
-            .map_or(["NONE", "", "", ""].map(str::to_owned), |verdict| {
-                let result = verdict
-                    .result
-                    .as_ref()
-                    .map_or_else(|error| format!("FAILED:{error}"), |()| "SUCCESS".to_owned());
-                let pem = if check.options.is_passed_on {
-                    &verdict.pem
-                } else {
-                    ""
-                };
-                [
-                    result,
-                    verdict.subject.clone(),
-                    verdict.issuer.clone(),
-                    path::escape_all(pem),
-                ]
-            });
+        let texts =
+            self.verification(check)
+                .map_or(["NONE", "", "", ""].map(str::to_owned), |verification| {
+                    let result = verification
+                        .result
+                        .as_ref()
+                        .map_or_else(|error| format!("FAILED:{error}"), |()| "SUCCESS".to_owned());
+                    let pem = if check.options.is_passed_on {
+                        &verification.pem
+                    } else {
+                        ""
+                    };
+                    [
+                        result,
+                        verification.subject.clone(),
+                        verification.issuer.clone(),
+                        path::escape_all(pem),
+                    ]
+                });
         let names = [
             "ssl-client-verify",
             "ssl-client-subject-dn",
@@ -92,7 +98,7 @@ impl Visit<'_> {
             .collect()
     }
 
-    fn verdict(self, check: &ClientCheck) -> Option<Arc<Verdict>> {
-        self.client.tls.as_ref()?.verdict(check)
+    fn verification(self, check: &ClientCheck) -> Option<Arc<Verification>> {
+        self.client.tls.as_ref()?.verification(check)
     }
 }

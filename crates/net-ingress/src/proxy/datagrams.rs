@@ -31,7 +31,7 @@ struct Flow {
     socket: Arc<UdpSocket>,
     endpoint: SocketAddr,
     route: Arc<Route>,
-    heard: Arc<Mutex<Instant>>,
+    last_active: Arc<Mutex<Instant>>,
     _answers: AbortOnDropHandle<()>,
 }
 
@@ -54,7 +54,7 @@ pub(crate) async fn relay_datagrams(socket: UdpSocket, id: SocketId, router: Arc
             }
         };
         if !flows.contains_key(&client) {
-            make_room(&mut flows);
+            evict(&mut flows);
             let route = router
                 .port(id)
                 .and_then(|port| port.listener("")?.backend_for(""));
@@ -66,17 +66,17 @@ pub(crate) async fn relay_datagrams(socket: UdpSocket, id: SocketId, router: Arc
             );
         }
         if let Some(flow) = flows.get(&client) {
-            *flow.heard.locked() = Instant::now();
+            *flow.last_active.locked() = Instant::now();
             drop(flow.socket.send(&buffer[..length]).await);
         }
     }
 }
 
-fn make_room(flows: &mut HashMap<SocketAddr, Flow>) {
+fn evict(flows: &mut HashMap<SocketAddr, Flow>) {
     if flows.len() >= FLOWS_MAX {
-        let mut times = Vec::from_iter(flows.values().map(|flow| *flow.heard.locked()));
+        let mut times = Vec::from_iter(flows.values().map(|flow| *flow.last_active.locked()));
         let median = *times.select_nth_unstable(FLOWS_MAX / 2).1;
-        flows.retain(|_, flow| *flow.heard.locked() > median);
+        flows.retain(|_, flow| *flow.last_active.locked() > median);
     }
 }
 
@@ -90,25 +90,25 @@ impl Flow {
         };
         let socket = Arc::new(UdpSocket::bind(any).await.ok()?);
         socket.connect(endpoint).await.ok()?;
-        let heard = Arc::new(Mutex::new(Instant::now()));
+        let last_active = Arc::new(Mutex::new(Instant::now()));
         let answers = pass_answers(
             Arc::clone(&socket),
             Arc::clone(listener),
             client,
-            Arc::clone(&heard),
+            Arc::clone(&last_active),
         );
         Some(Self {
             socket,
             endpoint,
             route,
-            heard,
+            last_active,
             _answers: AbortOnDropHandle::new(tokio::spawn(answers)),
         })
     }
 
     fn is_alive(&self) -> bool {
         let endpoints = self.route.upstream.endpoints();
-        self.heard.locked().elapsed() < QUIET_MAX
+        self.last_active.locked().elapsed() < QUIET_MAX
             && endpoints.list.iter().any(|one| one.address == self.endpoint)
     }
 }
@@ -118,12 +118,12 @@ async fn pass_answers(
     socket: Arc<UdpSocket>,
     listener: Arc<UdpSocket>,
     client: SocketAddr,
-    heard: Arc<Mutex<Instant>>,
+    last_active: Arc<Mutex<Instant>>,
 ) {
     while socket.ready(Interest::READABLE).await.is_ok() {
         let mut buffer = Vec::with_capacity(DATAGRAM_BYTES_MAX);
         if socket.try_recv_buf(&mut buffer).is_ok() {
-            *heard.locked() = Instant::now();
+            *last_active.locked() = Instant::now();
             drop(listener.send_to(&buffer, client).await);
         }
     }

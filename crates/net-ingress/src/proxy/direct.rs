@@ -38,9 +38,9 @@ impl Direct {
     }
 
     /// Says where a failure happened.
-    pub(super) fn at(self, place: impl std::fmt::Display) -> Self {
+    pub(super) fn at(self, location: impl std::fmt::Display) -> Self {
         match self {
-            Self::Failed(status, why, details) => Self::Failed(status, why, format!("{place}: {details}")),
+            Self::Failed(status, why, details) => Self::Failed(status, why, format!("{location}: {details}")),
             other => other,
         }
     }

@@ -109,8 +109,8 @@ impl Drop for Entry {
                 };
             }
             match &self.proxy.access_log {
-                Some(file) => file.tell(&access),
-                None => self.proxy.reporter.tell(&Report::Request(access)),
+                Some(file) => file.emit(&access),
+                None => self.proxy.reporter.emit(&Report::Request(access)),
             }
         }
     }

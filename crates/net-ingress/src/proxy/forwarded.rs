@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_cannot_forge_where_they_are() {
+    fn untrusted_clients_cannot_forge_their_address() {
         let forged = headers(&[
             ("x-forwarded-for", "10.0.0.1"),
             ("x-forwarded-proto", "https"),
@@ -181,13 +181,13 @@ mod tests {
     }
 
     #[test]
-    fn trusted_proxies_are_believed_up_to_the_first_stranger() {
-        let said = headers(&[
+    fn forwarded_addresses_count_up_to_the_first_untrusted_hop() {
+        let claimed = headers(&[
             ("x-forwarded-for", "1.1.1.1, 198.51.100.7, 10.0.0.2"),
             ("x-forwarded-proto", "https"),
             ("x-forwarded-host", "b.com"),
         ]);
-        let (origin, lines) = seen(&client("10.0.0.1"), &said, "10.0.0.0/8");
+        let (origin, lines) = seen(&client("10.0.0.1"), &claimed, "10.0.0.0/8");
         assert_eq!(origin.client, client("198.51.100.7").address);
         assert!(origin.is_https);
         assert_eq!(

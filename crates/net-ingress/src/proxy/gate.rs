@@ -4,39 +4,39 @@ use std::{sync::atomic::Ordering::Relaxed, time::Instant};
 
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header::ACCESS_CONTROL_REQUEST_METHOD};
 
-use super::{CHALLENGES, direct::Direct, forwarded::Origin, visit::Visit};
+use super::{CHALLENGES, context::RequestContext, direct::Direct, forwarded::Origin};
 use crate::{annotations::Options, block};
 
 /// The proxy's own response for this route; `None` if the request goes on. As in nginx, redirects and preflight requests need
 /// no login.
-pub(super) fn check(visit: Visit<'_>, headers: &HeaderMap) -> Option<Direct> {
-    let options = &*visit.route.options;
+pub(super) fn check(context: RequestContext<'_>, headers: &HeaderMap) -> Option<Direct> {
+    let options = &*context.route.options;
     // ACME http-01 challenges use plain HTTP.
-    let is_plain = !visit.origin.is_https && !visit.path.starts_with(CHALLENGES);
-    if visit.route.redirects_to_https && is_plain && options.refused.is_none() {
-        return Some(to_https(visit));
+    let is_plain = !context.origin.is_https && !context.path.starts_with(CHALLENGES);
+    if context.route.redirects_to_https && is_plain && options.refused.is_none() {
+        return Some(to_https(context));
     }
-    if let Some(refusal) = refusal(visit)
-        .or_else(|| visit.certificate_refusal(headers))
-        .or_else(|| too_many(options, visit.origin))
+    if let Some(refusal) = refusal(context)
+        .or_else(|| context.certificate_refusal(headers))
+        .or_else(|| too_many(options, context.origin))
     {
         return Some(refusal);
     }
-    if let Some(redirect) = redirect(visit, headers).transpose() {
+    if let Some(redirect) = redirect(context, headers).transpose() {
         return Some(redirect.map_or_else(
             |refusal| refusal,
             |(status, target)| Direct::Redirect(status, target),
         ));
     }
     let is_preflight =
-        *visit.method == Method::OPTIONS && headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD);
+        *context.method == Method::OPTIONS && headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD);
     (options.cors.enabled && is_preflight).then_some(Direct::Preflight)
 }
 
 /// The response if the route is closed, to all or to this client.
-pub(super) fn refusal(visit: Visit<'_>) -> Option<Direct> {
-    let options = &*visit.route.options;
-    let client = visit.origin.client;
+pub(super) fn refusal(context: RequestContext<'_>) -> Option<Direct> {
+    let options = &*context.route.options;
+    let client = context.origin.client;
     if options.refused.is_some() {
         let why = "This Ingress has a guard that skep cannot apply; its events name it.";
         return Some(Direct::refuse(StatusCode::SERVICE_UNAVAILABLE, why));
@@ -65,20 +65,23 @@ fn too_many(options: &Options, origin: Origin) -> Option<Direct> {
     (!admits).then(|| Direct::refuse(StatusCode::SERVICE_UNAVAILABLE, why))
 }
 
-fn redirect(visit: Visit<'_>, headers: &HeaderMap) -> Result<Option<(StatusCode, HeaderValue)>, Direct> {
-    let options = &*visit.route.options;
+fn redirect(
+    context: RequestContext<'_>,
+    headers: &HeaderMap,
+) -> Result<Option<(StatusCode, HeaderValue)>, Direct> {
+    let options = &*context.route.options;
     if let Some(root) = options
         .app_root
         .as_ref()
-        .filter(|_| visit.path == "/" && options.redirect.is_none())
+        .filter(|_| context.path == "/" && options.redirect.is_none())
     {
-        return Ok(Some((StatusCode::FOUND, visit.header(root, headers)?)));
+        return Ok(Some((StatusCode::FOUND, context.header(root, headers)?)));
     }
     if let Some((status, target)) = &options.redirect {
-        return Ok(Some((*status, visit.header(target, headers)?)));
+        return Ok(Some((*status, context.header(target, headers)?)));
     }
     if options.rewrite.as_ref().is_some_and(|rewrite| rewrite.redirects) {
-        let target = visit
+        let target = context
             .rewritten(headers)?
             .and_then(|target| HeaderValue::try_from(target).ok());
         return Ok(Some((StatusCode::FOUND, target.ok_or_else(unfit)?)));
@@ -86,12 +89,12 @@ fn redirect(visit: Visit<'_>, headers: &HeaderMap) -> Result<Option<(StatusCode,
     Ok(None)
 }
 
-fn to_https(visit: Visit<'_>) -> Direct {
-    let port = match visit.worker.proxy.https_port.load(Relaxed) {
+fn to_https(context: RequestContext<'_>) -> Direct {
+    let port = match context.worker.proxy.https_port.load(Relaxed) {
         443 => String::new(),
         port => format!(":{port}"),
     };
-    HeaderValue::try_from(format!("https://{}{port}{}", visit.host, visit.target())).map_or_else(
+    HeaderValue::try_from(format!("https://{}{port}{}", context.host, context.target())).map_or_else(
         |_| unfit(),
         |target| Direct::Redirect(StatusCode::PERMANENT_REDIRECT, target),
     )

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_connection_names_stays_behind() {
+    fn headers_named_by_connection_are_stripped() {
         let mut headers: HeaderMap = [
             ("connection", "keep-alive, X-Secret"),
             ("keep-alive", "timeout=5"),

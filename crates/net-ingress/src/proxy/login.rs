@@ -9,11 +9,11 @@ use http::{
 use skep_net_gateway::nginx::HeaderEffect;
 
 use super::{
-    attempts::Passed,
+    attempts::Proxied,
+    context::RequestContext,
     direct::Direct,
     edits::{self, Edits},
     gate, hop,
-    visit::Visit,
 };
 use crate::{
     annotations::{External, Protocol, Variable},
@@ -24,7 +24,7 @@ use crate::{
 /// Headers for the backend; an empty value removes one.
 type Identity = Vec<(HeaderName, HeaderValue)>;
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     /// Admits a request, with the headers that say who has sent it.
     pub(super) async fn log_in(self, headers: &HeaderMap, edits: &mut Edits) -> Result<Identity, Direct> {
         let auth = &self.route.options.auth;
@@ -54,7 +54,7 @@ impl Visit<'_> {
             challenge.is_some()
         };
         let refusal = match auth.external.as_ref().filter(|_| !is_decided) {
-            Some(external) => match self.ask_service(external, headers, edits).await {
+            Some(external) => match self.query_auth_service(external, headers, edits).await {
                 Err(Direct::Refused(..)) if challenge.is_some() => None,
                 Err(refusal) => Some(refusal),
                 identity => return identity,
@@ -84,7 +84,7 @@ impl Visit<'_> {
         }
     }
 
-    async fn ask_service(
+    async fn query_auth_service(
         self,
         external: &External,
         headers: &HeaderMap,
@@ -97,8 +97,8 @@ impl Visit<'_> {
             Protocol::Http
         };
         let answer = match &self.route.login_upstream {
-            Some(upstream) => self.ask(upstream, protocol, request).await,
-            None => self.ask_own_host(request).await,
+            Some(upstream) => self.subrequest(upstream, protocol, request).await,
+            None => self.subrequest_to_own_host(request).await,
         };
         let (status, answer) = answer.map_err(|answer| unusable(&answer))?.into_head(self.worker);
         let effect = if external.always_sets_cookie {
@@ -175,7 +175,7 @@ impl Visit<'_> {
     }
 
     /// Passes the question to the route of its path on the request's host. nginx would find its own address by that name.
-    async fn ask_own_host(self, request: Request<Upload>) -> Result<Passed, Direct> {
+    async fn subrequest_to_own_host(self, request: Request<Upload>) -> Result<Proxied, Direct> {
         let method = request.method().clone();
         let uri = request.uri().clone();
         let path = path::normal(uri.path()).unwrap_or_default();
@@ -183,7 +183,7 @@ impl Visit<'_> {
         let route = route.filter(|route| route.options.auth.external.is_none() && route.passwords.is_none());
         let route = route
             .ok_or_else(|| failure("no Ingress of this host serves its path without a login: add one"))?;
-        let visit = Visit {
+        let context = RequestContext {
             route: &route,
             method: &method,
             uri: &uri,
@@ -191,11 +191,11 @@ impl Visit<'_> {
             groups: &OnceLock::new(),
             ..self
         };
-        if let Some(refusal) = gate::refusal(visit) {
+        if let Some(refusal) = gate::refusal(context) {
             return Err(refusal);
         }
-        let changes = visit.request_changes(&route.options.headers, request.headers());
-        Box::pin(visit.forward(request, changes, &mut Edits::default(), None)).await
+        let changes = context.request_changes(&route.options.headers, request.headers());
+        Box::pin(context.forward(request, changes, &mut Edits::default(), None)).await
     }
 }
 

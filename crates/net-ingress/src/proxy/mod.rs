@@ -2,6 +2,7 @@
 
 mod attempts;
 mod client_certificate;
+mod context;
 mod datagrams;
 mod direct;
 mod edits;
@@ -16,7 +17,6 @@ mod phases;
 mod reply;
 mod send;
 mod upgrade;
-mod visit;
 
 use std::sync::{
     Arc, OnceLock,
@@ -31,7 +31,7 @@ use hyper::body::Incoming;
 use skep_net_gateway::RequestHead;
 use tokio_util::task::TaskTracker;
 
-use self::{direct::Direct, forwarded::Origin, gateway::Chosen, visit::Visit};
+use self::{context::RequestContext, direct::Direct, forwarded::Origin, gateway::Chosen};
 use crate::{
     report::Reporter,
     routes::{Router, bare, path},
@@ -135,7 +135,7 @@ pub(crate) async fn answer(
     if let Some(access) = &mut entry.access {
         id.to_str().unwrap_or_default().clone_into(&mut access.request_id);
     }
-    let visit = Visit {
+    let context = RequestContext {
         worker: &worker,
         client: &client,
         origin,
@@ -149,8 +149,8 @@ pub(crate) async fn answer(
         groups: &OnceLock::new(),
     };
     let mut response = match chosen {
-        Some(chosen) => visit.answer_by_rule(chosen, request, entry).await,
-        None => visit.answer(request, entry).await,
+        Some(chosen) => context.answer_by_rule(chosen, request, entry).await,
+        None => context.answer(request, entry).await,
     };
     if worker.proxy.is_leaving.load(Relaxed) {
         close_after(&mut response, version);

@@ -6,10 +6,12 @@ use http::{
 };
 use hyper::body::Body;
 
-use super::{Reply, attempts::Passed, direct::Direct, edits::Edits, entry::Entry, gate, visit::Visit};
+use super::{
+    Reply, attempts::Proxied, context::RequestContext, direct::Direct, edits::Edits, entry::Entry, gate,
+};
 use crate::upstream::{Cause, Upload};
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     pub(super) async fn answer(self, request: Request<Upload>, mut entry: Entry) -> Response<Reply> {
         let options = &*self.route.options;
         let cors_origin = request
@@ -43,7 +45,7 @@ impl Visit<'_> {
         mut request: Request<Upload>,
         edits: &mut Edits,
         entry: &mut Entry,
-    ) -> Result<Passed, Direct> {
+    ) -> Result<Proxied, Direct> {
         let options = &*self.route.options;
         if let Some(answer) = gate::check(self, request.headers()) {
             return Err(answer);

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::{Worker, entry::Entry};
-use crate::upstream::{Slot, Source, StepTimeout, Wire};
+use crate::upstream::{PooledConnection, Slot, Source, StepTimeout};
 
 /// A response body.
 pub(crate) struct Reply {
@@ -24,7 +24,7 @@ enum Content {
     Http1 {
         body: Incoming,
         /// `None` once the body is complete.
-        wire: Option<Box<Wire>>,
+        pooled: Option<Box<PooledConnection>>,
         worker: Arc<Worker>,
         limit: Duration,
     },
@@ -67,18 +67,18 @@ impl Reply {
         entry: Entry,
     ) -> Self {
         let content = match source {
-            Source::Http1(wire) => {
+            Source::Http1(pooled) => {
                 let is_complete = body.is_end_stream();
-                let wire = if is_complete {
-                    worker.pool.idle.keep(wire);
+                let pooled = if is_complete {
+                    worker.pool.idle.keep(pooled);
                     None
                 } else {
-                    Some(wire)
+                    Some(pooled)
                 };
                 let worker = Arc::clone(worker);
                 Content::Http1 {
                     body,
-                    wire,
+                    pooled,
                     worker,
                     limit,
                 }
@@ -103,17 +103,17 @@ impl Content {
             }
             Self::Http1 {
                 body,
-                wire,
+                pooled,
                 worker,
                 limit,
             } => {
-                let frame = ready!(poll_http1(body, wire, cx))?;
+                let frame = ready!(poll_http1(body, pooled, cx))?;
                 if frame.is_none() || body.is_end_stream() {
-                    if let Some(wire) = wire.take() {
-                        worker.pool.idle.keep(wire);
+                    if let Some(pooled) = pooled.take() {
+                        worker.pool.idle.keep(pooled);
                     }
-                } else if let Some(wire) = wire {
-                    wire.renew(*limit);
+                } else if let Some(pooled) = pooled {
+                    pooled.renew(*limit);
                 }
                 Poll::Ready(frame.map(Ok))
             }
@@ -144,14 +144,16 @@ impl Content {
 /// Frames come while the connection is driven, which happens here: no waking is needed for them.
 fn poll_http1(
     body: &mut Incoming,
-    wire: &mut Option<Box<Wire>>,
+    pooled: &mut Option<Box<PooledConnection>>,
     cx: &mut Context<'_>,
 ) -> Poll<Result<Option<Frame<Bytes>>, ReplyError>> {
     let mut asleep = Context::from_waker(Waker::noop());
     if let Poll::Ready(frame) = Pin::new(&mut *body).poll_frame(&mut asleep) {
         return Poll::Ready(Ok(frame.transpose()?));
     }
-    let is_over = wire.as_mut().is_none_or(|wire| wire.poll_over(cx).is_ready());
+    let is_over = pooled
+        .as_mut()
+        .is_none_or(|pooled| pooled.poll_over(cx).is_ready());
     match Pin::new(body).poll_frame(&mut asleep) {
         Poll::Ready(frame) => Poll::Ready(Ok(frame.transpose()?)),
         Poll::Pending if is_over => Poll::Ready(Err(ReplyError::Silent)),

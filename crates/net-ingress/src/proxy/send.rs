@@ -10,12 +10,12 @@ use skep_net_gateway::nginx::HeaderEffect;
 
 use super::{
     REQUEST_ID,
-    attempts::{Attempts, Passed, Upgrade},
+    attempts::{Attempts, Proxied, Upgrade},
+    context::RequestContext,
     direct::Direct,
     edits::{self, Edits},
     entry::Entry,
     forwarded, hop, upgrade,
-    visit::Visit,
 };
 use crate::{
     annotations::{Protocol, Variable},
@@ -27,7 +27,7 @@ use crate::{
 const PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
 const CODE: HeaderName = HeaderName::from_static("x-code");
 
-impl<'a> Visit<'a> {
+impl<'a> RequestContext<'a> {
     /// Sends the request to the route's service. `changes` replace headers, after those that the proxy sets.
     pub(super) async fn forward(
         self,
@@ -35,7 +35,7 @@ impl<'a> Visit<'a> {
         mut changes: Vec<(HeaderName, HeaderValue)>,
         edits: &mut Edits,
         access: Option<&mut Access>,
-    ) -> Result<Passed, Direct> {
+    ) -> Result<Proxied, Direct> {
         let options = &*self.route.options;
         let mut upstream = self.upstream(request.headers());
         let mut endpoints = upstream.current().await;
@@ -109,12 +109,12 @@ impl<'a> Visit<'a> {
     /// Replaces a response whose status is one of `custom-http-errors` by the page of the default backend, if that has one.
     pub(super) async fn with_error_page(
         self,
-        outcome: Result<Passed, Direct>,
+        outcome: Result<Proxied, Direct>,
         headers: HeaderMap,
         entry: &mut Entry,
-    ) -> Result<Passed, Direct> {
+    ) -> Result<Proxied, Direct> {
         let options = &*self.route.options;
-        let status = outcome.as_ref().map_or_else(Direct::status, Passed::status);
+        let status = outcome.as_ref().map_or_else(Direct::status, Proxied::status);
         let is_wanted =
             options.error_pages.contains(&status) && (outcome.is_err() || options.intercepts_errors);
         let upstream = if is_wanted {
@@ -133,7 +133,7 @@ impl<'a> Visit<'a> {
         let mut request = self.own_request(method, headers);
         self.describe_error(status, request.headers_mut());
         self.set_variables(request.headers_mut(), &[("x-original-uri", Variable::Target)]);
-        let Ok(page) = self.ask(upstream, Protocol::Http, request).await else {
+        let Ok(page) = self.subrequest(upstream, Protocol::Http, request).await else {
             return outcome;
         };
         if let Err(answer) = &outcome {
@@ -157,12 +157,12 @@ impl<'a> Visit<'a> {
     }
 
     /// Sends a request of the proxy's own.
-    pub(super) async fn ask(
+    pub(super) async fn subrequest(
         self,
         upstream: &Upstream,
         protocol: Protocol,
         request: Request<Upload>,
-    ) -> Result<Passed, Direct> {
+    ) -> Result<Proxied, Direct> {
         let options = &*self.route.options;
         let choice = EndpointChoice::Any;
         let attempts = Attempts {

@@ -77,14 +77,14 @@ pub(super) async fn relay(
     mut endpoint: impl AsyncRead + AsyncWrite + Unpin,
     quiet_max: Duration,
 ) -> io::Result<()> {
-    let heard = Arc::new(Mutex::new(Instant::now()));
+    let last_active = Arc::new(Mutex::new(Instant::now()));
     let mut client = ActivityTracked {
         io: client,
-        last: Arc::clone(&heard),
+        last: Arc::clone(&last_active),
     };
     let mut copying = pin!(copy_bidirectional(&mut client, &mut endpoint));
     loop {
-        let until = *heard.locked() + quiet_max;
+        let until = *last_active.locked() + quiet_max;
         if until <= Instant::now() {
             return Ok(());
         }

@@ -48,7 +48,7 @@ impl Reporter {
     }
 
     /// Queues a line, or drops it if the queue is full.
-    pub(crate) fn tell(&self, report: &impl Serialize) {
+    pub(crate) fn emit(&self, report: &impl Serialize) {
         if self.items.try_send(Item::Line(line(report))).is_err() {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
@@ -124,11 +124,11 @@ mod tests {
     fn lines_that_are_not_read_are_counted_and_dropped() {
         let output = Output::default();
         let reporter = Reporter::start(output.clone()).unwrap();
-        let told = 3 * WAITING_MAX as u64;
+        let emitted = 3 * WAITING_MAX as u64;
         {
             let _held = output.hold();
-            for _ in 0..told {
-                reporter.tell(&Report::Lost(0));
+            for _ in 0..emitted {
+                reporter.emit(&Report::Lost(0));
             }
         }
         reporter.flush(Duration::from_secs(60));
@@ -142,6 +142,6 @@ mod tests {
             })
             .sum();
         assert!(written >= WAITING_MAX as u64 && lost > 0, "{written} {lost}");
-        assert_eq!(written + lost, told);
+        assert_eq!(written + lost, emitted);
     }
 }

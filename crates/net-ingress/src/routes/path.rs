@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_an_endpoint_takes_for_the_same_path_is_the_same() {
+    fn equivalent_paths_have_one_normal_form() {
         for (path, expected) in [
             ("/", "/"),
             ("/a/b/", "/a/b/"),

@@ -52,7 +52,7 @@ pub(super) async fn serve(
             client.tls = Some(session);
             *stream
         }
-        Ok(Ok(Opened::Passed(stream, first, route))) => {
+        Ok(Ok(Opened::Passthrough(stream, first, route))) => {
             let passed = Box::pin(pass_through(&route, &client, stream.into(), &first)).await;
             return passed.unwrap_or_else(|error| tracing::debug!("{}: {error}", client.address));
         }

@@ -52,7 +52,7 @@ impl GatewaySockets {
                         "PortTaken",
                         message,
                     );
-                    proxy.reporter.tell(&Report::Notice(notice));
+                    proxy.reporter.emit(&Report::Notice(notice));
                 }
                 Err(_) => {}
             }

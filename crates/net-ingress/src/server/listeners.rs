@@ -99,12 +99,12 @@ impl Listeners {
     }
 
     pub(crate) fn add(&mut self, listener: Listener) {
-        let place = if listener.role == Role::Https {
+        let slot = if listener.role == Role::Https {
             &mut self.https
         } else {
             &mut self.http
         };
-        *place = Some(listener);
+        *slot = Some(listener);
     }
 }
 
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn accepted_connections_have_the_options_of_their_door() {
+    async fn accepted_connections_inherit_the_options_of_their_listener() {
         let listener = Listener::open((Ipv4Addr::LOCALHOST, 0).into(), Role::Http).unwrap();
         listener.socket.set_nonblocking(false).unwrap();
         let _client = TcpStream::connect(listener.address).unwrap();

@@ -124,7 +124,7 @@ impl Threads {
 impl Server {
     async fn run(self: Arc<Self>, mut given: mpsc::Receiver<Assignment>) {
         let worker = Arc::clone(&self.worker);
-        tokio::spawn(async move { worker.pool.tidy().await });
+        tokio::spawn(async move { worker.pool.reap_idle().await });
         loop {
             let assignment = tokio::select! {
                 assignment = given.recv() => assignment,
@@ -159,7 +159,7 @@ impl Server {
                 accepted = socket.accept() => accepted,
             };
             match accepted {
-                Ok((stream, peer)) => self.place(stream, peer, &listener),
+                Ok((stream, peer)) => self.dispatch(stream, peer, &listener),
                 Err(error) if is_about_connection(&error) => {}
                 Err(error) => {
                     tracing::warn!("cannot accept a connection: {error}");
@@ -178,15 +178,15 @@ impl Server {
     }
 
     /// Serves a connection, or passes it on to the thread with the fewest.
-    fn place(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, listener: &Listener) {
+    fn dispatch(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, listener: &Listener) {
         let load = |inbox: &Inbox| inbox.connections.load(Relaxed);
         let idlest = self.inboxes.iter().min_by_key(|inbox| load(inbox));
         let better = idlest.filter(|idlest| load(idlest) + SLACK < load(&self.inboxes[self.index]));
-        let Some(place) = better.and_then(|better| better.assignments.try_reserve().ok()) else {
+        let Some(dispatch) = better.and_then(|better| better.assignments.try_reserve().ok()) else {
             return self.serve(stream, peer, listener);
         };
         match stream.into_std() {
-            Ok(stream) => place.send(Assignment::Connection(stream, peer, listener.clone())),
+            Ok(stream) => dispatch.send(Assignment::Connection(stream, peer, listener.clone())),
             Err(error) => tracing::warn!("{peer}: {error}"),
         }
     }

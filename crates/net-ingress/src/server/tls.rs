@@ -21,7 +21,7 @@ use tokio_rustls::server::{StartHandshake, TlsStream};
 
 use crate::{
     certificates::server_config,
-    client_certificates::{Authorities, Verdict},
+    client_certificates::{Authorities, Verification},
     routes::{ClientCheck, Route, Router, bare},
 };
 
@@ -39,20 +39,20 @@ pub(super) struct Tls {
 pub(super) enum Opened {
     Terminated(Box<TlsStream<TcpStream>>, Session),
     /// With the bytes that were read from it.
-    Passed(TcpStream, Vec<u8>, Arc<Route>),
+    Passthrough(TcpStream, Vec<u8>, Arc<Route>),
 }
 
 /// The client's certificate chain from the TLS handshake, and its cached verification.
 #[derive(Debug)]
 pub(crate) struct Session {
     /// The host for which the client was asked for a certificate.
-    asked_for: Option<Box<str>>,
+    certificate_requested_for: Option<Box<str>>,
     chain: Vec<CertificateDer<'static>>,
     /// The last check of the chain. It is repeated when the authorities or the depth change.
-    checked: Mutex<Option<Checked>>,
+    checked: Mutex<Option<CachedVerification>>,
 }
 
-type Checked = (Arc<Authorities>, usize, Arc<Verdict>);
+type CachedVerification = (Arc<Authorities>, usize, Arc<Verification>);
 
 impl Tls {
     pub(super) fn new(router: Arc<Router>) -> Self {
@@ -73,21 +73,21 @@ impl Tls {
             .router
             .serving(&bare(hello.client_hello().server_name().unwrap_or_default()));
         if let Some(route) = host.as_ref().and_then(|host| host.passthrough.clone()) {
-            return Ok(Opened::Passed(stream, bytes, route));
+            return Ok(Opened::Passthrough(stream, bytes, route));
         }
         drop(bytes);
         let check = host.and_then(|host| host.client_check.clone());
         let config = check.as_ref().map_or(Arc::clone(&self.usual), |check| {
-            let mut asking =
+            let mut with_client_auth =
                 server_config(Arc::clone(&self.router) as _, Arc::clone(&check.authorities) as _);
-            asking.session_storage = Arc::new(NoServerSessionStorage {});
-            Arc::new(asking)
+            with_client_auth.session_storage = Arc::new(NoServerSessionStorage {});
+            Arc::new(with_client_auth)
         });
         let stream = StartHandshake::from_parts(hello, stream)
             .into_stream(config)
             .await?;
         let session = Session {
-            asked_for: check.map(|check| check.host.clone()),
+            certificate_requested_for: check.map(|check| check.host.clone()),
             chain: stream
                 .get_ref()
                 .1
@@ -128,20 +128,23 @@ pub(super) async fn read_hello(stream: &mut TcpStream) -> io::Result<(Accepted, 
 
 impl Session {
     /// True if the handshake has asked for a certificate for the host of this check.
-    pub(crate) fn is_asked_by(&self, check: &ClientCheck) -> bool {
-        self.asked_for.as_ref() == Some(&check.host)
+    pub(crate) fn requested_certificate_for(&self, check: &ClientCheck) -> bool {
+        self.certificate_requested_for.as_ref() == Some(&check.host)
     }
 
     /// `None` if the client has sent no certificate.
-    pub(crate) fn verdict(&self, check: &ClientCheck) -> Option<Arc<Verdict>> {
+    pub(crate) fn verification(&self, check: &ClientCheck) -> Option<Arc<Verification>> {
         let mut checked = self.checked.locked();
         let depth = check.options.depth;
-        let is_current =
-            |(authorities, old, _): &Checked| Arc::ptr_eq(authorities, &check.authorities) && *old == depth;
+        let is_current = |(authorities, old, _): &CachedVerification| {
+            Arc::ptr_eq(authorities, &check.authorities) && *old == depth
+        };
         if !checked.as_ref().is_some_and(is_current) {
-            let verdict = check.authorities.check(&self.chain, depth)?;
-            *checked = Some((Arc::clone(&check.authorities), depth, Arc::new(verdict)));
+            let verification = check.authorities.check(&self.chain, depth)?;
+            *checked = Some((Arc::clone(&check.authorities), depth, Arc::new(verification)));
         }
-        checked.as_ref().map(|(.., verdict)| Arc::clone(verdict))
+        checked
+            .as_ref()
+            .map(|(.., verification)| Arc::clone(verification))
     }
 }

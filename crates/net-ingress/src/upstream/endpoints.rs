@@ -24,7 +24,7 @@ pub(crate) struct Upstream {
     pub(crate) port: ServiceBackendPort,
     pub(crate) transport: skep_api::Protocol,
     endpoints: RwLock<Arc<Endpoints>>,
-    turn: AtomicUsize,
+    cursor: AtomicUsize,
     /// Held while its name is looked up.
     looking_up: tokio::sync::Mutex<()>,
 }
@@ -97,7 +97,7 @@ impl Upstream {
             port,
             transport: skep_api::Protocol::Tcp,
             endpoints: RwLock::default(),
-            turn: AtomicUsize::new(0),
+            cursor: AtomicUsize::new(0),
             looking_up: tokio::sync::Mutex::default(),
         }
     }
@@ -171,14 +171,14 @@ impl Upstream {
                 .max_by_key(|endpoint| (!endpoint.is_avoided(), hash(&(key, endpoint.id)))),
             EndpointChoice::Any => None,
         };
-        let by_turn = || {
-            let start = self.turn.fetch_add(1, Relaxed) % list.len().max(1);
+        let round_robin = || {
+            let start = self.cursor.fetch_add(1, Relaxed) % list.len().max(1);
             let from_start = || list[start..].iter().chain(&list[..start]).filter(is_left);
             from_start()
                 .find(|endpoint| !endpoint.is_avoided())
                 .or_else(|| from_start().next())
         };
-        chosen.or_else(by_turn).cloned()
+        chosen.or_else(round_robin).cloned()
     }
 }
 
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn endpoints_take_turns() {
+    fn endpoints_are_chosen_round_robin() {
         let upstream = upstream(&[1, 2, 3]);
         assert_eq!(ports(&upstream, EndpointChoice::Any, 6), [1, 2, 3, 1, 2, 3]);
     }

@@ -17,7 +17,7 @@ use skep_sys::Locked;
 use tokio::{sync::Notify, task::coop::unconstrained, time::sleep};
 
 use super::{
-    Answer, Cause, Failure, HEADER_COUNT_MAX, Limits, Source, StepTimeout, Target, Upload, connect,
+    Cause, Failure, HEADER_COUNT_MAX, Limits, Source, StepTimeout, Target, Upload, UpstreamResponse, connect,
     upload::Watched,
 };
 use crate::socket::Socket;
@@ -29,7 +29,7 @@ const IDLE_MAX: Duration = Duration::from_millis(1500);
 const KEPT_MAX: usize = 256;
 
 /// A connection that serves one request at a time.
-pub(crate) struct Wire {
+pub(crate) struct PooledConnection {
     target: Target,
     sender: SendRequest<Upload>,
     /// `None` once it has ended.
@@ -39,16 +39,16 @@ pub(crate) struct Wire {
 }
 
 /// Boxed: a connection stays in its place for all its requests.
-type Kept = HashMap<Target, Vec<Box<Wire>>>;
+type IdleByTarget = HashMap<Target, Vec<Box<PooledConnection>>>;
 
 /// Idle connections.
 #[derive(Default)]
 pub(crate) struct Idle {
-    wires: Mutex<Kept>,
+    connections: Mutex<IdleByTarget>,
     first: Notify,
 }
 
-impl Wire {
+impl PooledConnection {
     /// Opens a connection.
     ///
     /// # Errors
@@ -74,7 +74,7 @@ impl Wire {
         mut self: Box<Self>,
         request: Request<Upload>,
         limits: Limits,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<UpstreamResponse, Failure> {
         let mut upload = Watched::new(&request, limits);
         self.step_timeout.renew(upload.limit());
         // The answer comes while the connection is driven, which the task does itself: it needs no waking for it.
@@ -96,7 +96,7 @@ impl Wire {
             Ok(Ok(response)) => {
                 self.step_timeout.renew(limits.read);
                 let source = Source::Http1(self);
-                Ok(Answer { response, source })
+                Ok(UpstreamResponse { response, source })
             }
             Ok(Err(mut error)) => match error.take_message() {
                 Some(unsent) => Err(Failure::Unsent(
@@ -139,15 +139,15 @@ fn drive(connection: &mut Option<Connection<TokioIo<Socket>, Upload>>, cx: &mut 
 
 impl Idle {
     /// An idle connection that is still open.
-    pub(super) async fn take(&self, target: &Target) -> Option<Box<Wire>> {
+    pub(super) async fn take(&self, target: &Target) -> Option<Box<PooledConnection>> {
         poll_fn(|cx| {
             loop {
-                let wire = self.wires().get_mut(target).and_then(Vec::pop);
-                let Some(mut wire) = wire else {
+                let pooled = self.connections().get_mut(target).and_then(Vec::pop);
+                let Some(mut pooled) = pooled else {
                     return Poll::Ready(None);
                 };
-                if wire.idle_since.elapsed() < IDLE_MAX && wire.poll_idle(cx) {
-                    return Poll::Ready(Some(wire));
+                if pooled.idle_since.elapsed() < IDLE_MAX && pooled.poll_idle(cx) {
+                    return Poll::Ready(Some(pooled));
                 }
             }
         })
@@ -155,37 +155,37 @@ impl Idle {
     }
 
     /// Returns a connection to the pool, if it is reusable.
-    pub(crate) fn keep(&self, mut wire: Box<Wire>) {
+    pub(crate) fn keep(&self, mut pooled: Box<PooledConnection>) {
         // Nobody waits for an idle connection.
         let mut cx = Context::from_waker(Waker::noop());
-        if !wire.sender.is_ready() && !wire.poll_idle(&mut cx) {
+        if !pooled.sender.is_ready() && !pooled.poll_idle(&mut cx) {
             return;
         }
-        wire.idle_since = Instant::now();
-        let mut wires = self.wires();
-        if wires.is_empty() {
+        pooled.idle_since = Instant::now();
+        let mut connections = self.connections();
+        if connections.is_empty() {
             self.first.notify_one();
         }
-        let kept = wires.entry(wire.target.clone()).or_default();
+        let kept = connections.entry(pooled.target.clone()).or_default();
         if kept.len() < KEPT_MAX {
-            kept.push(wire);
+            kept.push(pooled);
         }
     }
 
-    pub(super) async fn tidy(&self) {
+    pub(super) async fn reap_idle(&self) {
         loop {
             self.first.notified().await;
-            while !self.wires().is_empty() {
+            while !self.connections().is_empty() {
                 sleep(IDLE_MAX).await;
-                self.wires().retain(|_, kept| {
-                    kept.retain(|wire| wire.idle_since.elapsed() < IDLE_MAX);
+                self.connections().retain(|_, kept| {
+                    kept.retain(|pooled| pooled.idle_since.elapsed() < IDLE_MAX);
                     !kept.is_empty()
                 });
             }
         }
     }
 
-    fn wires(&self) -> MutexGuard<'_, Kept> {
-        self.wires.locked()
+    fn connections(&self) -> MutexGuard<'_, IdleByTarget> {
+        self.connections.locked()
     }
 }

@@ -19,7 +19,9 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Answer, Cause, Failure, Limits, Source, StepTimeout, Target, Upload, connect, upload::Watched};
+use super::{
+    Cause, Failure, Limits, Source, StepTimeout, Target, Upload, UpstreamResponse, connect, upload::Watched,
+};
 
 /// Concurrent requests on a connection. Many servers accept 100, and delay further ones.
 const REQUESTS_MAX: usize = 100;
@@ -28,13 +30,13 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// Shared connections by target.
 #[derive(Default)]
-pub(crate) struct Lanes {
-    lanes: Mutex<HashMap<Target, Lane>>,
+pub(crate) struct Http2Pool {
+    by_target: Mutex<HashMap<Target, TargetConnections>>,
     first: Notify,
 }
 
 /// The connections to a target. The lock is held while a connection is opened, so that concurrent requests share it.
-type Lane = Arc<AsyncMutex<Vec<Shared>>>;
+type TargetConnections = Arc<AsyncMutex<Vec<Shared>>>;
 
 struct Shared {
     sender: SendRequest<Upload>,
@@ -45,16 +47,16 @@ struct Shared {
 /// A stream of a connection.
 #[derive(Debug)]
 pub(crate) struct Slot {
-    _place: Arc<()>,
+    _lease: Arc<()>,
 }
 
-impl Lanes {
+impl Http2Pool {
     pub(super) async fn send(
         &self,
         target: &Target,
         request: Request<Upload>,
         limits: Limits,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<UpstreamResponse, Failure> {
         let (mut sender, slot) = match self.sender(target, limits.connect).await {
             Ok(found) => found,
             Err(error) => return Err(Failure::Unsent(Box::new(request), Cause::Connect(error))),
@@ -78,7 +80,7 @@ impl Lanes {
             Ok(Ok(response)) => {
                 step_timeout.renew(limits.read);
                 let source = Source::Http2(slot, step_timeout);
-                Ok(Answer { response, source })
+                Ok(UpstreamResponse { response, source })
             }
             Ok(Err(mut error)) => match error.take_message() {
                 Some(unsent) => Err(Failure::Unsent(
@@ -93,11 +95,11 @@ impl Lanes {
 
     /// A connection with capacity for a request.
     async fn sender(&self, target: &Target, limit: Duration) -> io::Result<(SendRequest<Upload>, Slot)> {
-        let lane = self.lane(target);
+        let entry = self.of_target(target);
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, "others wait for a connection as well");
-        let mut connections = timeout(limit, lane.lock()).await.map_err(late)?;
+        let mut connections = timeout(limit, entry.lock()).await.map_err(late)?;
         connections.retain(|shared| !shared.sender.is_closed());
-        let free = connections.iter().position(Shared::has_room);
+        let free = connections.iter().position(Shared::has_capacity);
         let index = match free {
             Some(index) => index,
             None => {
@@ -108,20 +110,20 @@ impl Lanes {
         let shared = &mut connections[index];
         shared.last_used = Instant::now();
         let slot = Slot {
-            _place: Arc::clone(&shared.requests),
+            _lease: Arc::clone(&shared.requests),
         };
         Ok((shared.sender.clone(), slot))
     }
 
-    fn lane(&self, target: &Target) -> Lane {
-        let mut lanes = self.lanes.locked();
-        if lanes.is_empty() {
+    fn of_target(&self, target: &Target) -> TargetConnections {
+        let mut by_target = self.by_target.locked();
+        if by_target.is_empty() {
             self.first.notify_one();
         }
-        Arc::clone(lanes.entry(target.clone()).or_default())
+        Arc::clone(by_target.entry(target.clone()).or_default())
     }
 
-    pub(super) async fn tidy(&self) {
+    pub(super) async fn reap_idle(&self) {
         loop {
             self.first.notified().await;
             while self.close_idle() {
@@ -132,16 +134,16 @@ impl Lanes {
 
     /// Closes unused connections; returns false if none are left.
     fn close_idle(&self) -> bool {
-        let mut lanes = self.lanes.locked();
-        lanes.retain(|_, lane| {
-            let Ok(mut connections) = lane.try_lock() else {
+        let mut by_target = self.by_target.locked();
+        by_target.retain(|_, entry| {
+            let Ok(mut connections) = entry.try_lock() else {
                 return true;
             };
             connections.retain(|shared| !shared.is_idle());
             // Somebody may be about to open one in a lane that was just taken.
-            !connections.is_empty() || Arc::strong_count(lane) > 1
+            !connections.is_empty() || Arc::strong_count(entry) > 1
         });
-        !lanes.is_empty()
+        !by_target.is_empty()
     }
 }
 
@@ -167,7 +169,7 @@ impl Shared {
         })
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         Arc::strong_count(&self.requests) <= REQUESTS_MAX
     }
 

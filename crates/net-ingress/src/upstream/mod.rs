@@ -15,8 +15,8 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 pub(crate) use connect::connect;
 pub(crate) use endpoints::{Canary, Endpoint, EndpointChoice, Endpoints, Upstream};
 use http::Request;
-pub(crate) use http1::{Idle, Wire};
-pub(crate) use http2::{Lanes, Slot};
+pub(crate) use http1::{Idle, PooledConnection};
+pub(crate) use http2::{Http2Pool, Slot};
 use hyper::body::Incoming;
 pub(crate) use spool::Spool;
 pub(crate) use step_timeout::StepTimeout;
@@ -84,14 +84,14 @@ pub(crate) enum Cause {
 }
 
 /// A response, and the connection of its body.
-pub(crate) struct Answer {
+pub(crate) struct UpstreamResponse {
     pub(crate) response: http::Response<Incoming>,
     pub(crate) source: Source,
 }
 
 /// The connection, held until the body is complete.
 pub(crate) enum Source {
-    Http1(Box<Wire>),
+    Http1(Box<PooledConnection>),
     Http2(Slot, StepTimeout),
 }
 
@@ -99,7 +99,7 @@ pub(crate) enum Source {
 #[derive(Default)]
 pub(crate) struct Pool {
     pub(crate) idle: Idle,
-    lanes: Lanes,
+    http2: Http2Pool,
 }
 
 impl Pool {
@@ -113,33 +113,33 @@ impl Pool {
         protocol: Protocol,
         request: Request<Upload>,
         limits: Limits,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<UpstreamResponse, Failure> {
         if protocol.is_http2() {
-            return match Box::pin(self.lanes.send(target, request, limits)).await {
+            return match Box::pin(self.http2.send(target, request, limits)).await {
                 // The endpoint has closed the connection meanwhile.
                 Err(Failure::Unsent(unsent, Cause::Broken(_))) => {
-                    Box::pin(self.lanes.send(target, *unsent, limits)).await
+                    Box::pin(self.http2.send(target, *unsent, limits)).await
                 }
                 other => other,
             };
         }
         let mut request = request;
-        while let Some(wire) = self.idle.take(target).await {
-            match wire.send(request, limits).await {
+        while let Some(pooled) = self.idle.take(target).await {
+            match pooled.send(request, limits).await {
                 // The endpoint has closed the connection meanwhile.
                 Err(Failure::Unsent(unsent, _)) => request = *unsent,
                 other => return other,
             }
         }
-        match Box::pin(Wire::connect(target, limits)).await {
-            Ok(wire) => wire.send(request, limits).await,
+        match Box::pin(PooledConnection::connect(target, limits)).await {
+            Ok(pooled) => pooled.send(request, limits).await,
             Err(error) => Err(Failure::Unsent(Box::new(request), Cause::Connect(error))),
         }
     }
 
     /// Closes idle connections periodically.
-    pub(crate) async fn tidy(&self) {
-        tokio::join!(self.idle.tidy(), self.lanes.tidy());
+    pub(crate) async fn reap_idle(&self) {
+        tokio::join!(self.idle.reap_idle(), self.http2.reap_idle());
     }
 }
 

@@ -16,10 +16,10 @@ use http_body_util::{BodyExt, Empty};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use crate::harness::{Place, Proxy, ask, echo, ingress, service};
+use crate::harness::{ListenConfig, Proxy, echo, fetch, ingress, service};
 
 /// Asks on one connection until it is told to stop, and returns how often. Every answer has to be a good one.
-async fn keep_asking(address: std::net::SocketAddr, stop: Arc<AtomicBool>) -> usize {
+async fn keep_fetching(address: std::net::SocketAddr, stop: Arc<AtomicBool>) -> usize {
     let stream = TcpStream::connect(address).await.unwrap();
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
         .await
@@ -48,7 +48,7 @@ async fn no_request_and_no_connection_is_lost_while_rules_and_endpoints_change()
     let mut proxy = Proxy::start(&objects.concat()).await;
     let stop = Arc::new(AtomicBool::new(false));
     let clients: Vec<_> = (0..8)
-        .map(|_| tokio::spawn(keep_asking(proxy.http, Arc::clone(&stop))))
+        .map(|_| tokio::spawn(keep_fetching(proxy.http, Arc::clone(&stop))))
         .collect();
     for round in 0..50 {
         let (only, name) = if round % 2 == 0 { (b, "b\n") } else { (a, "a\n") };
@@ -57,7 +57,7 @@ async fn no_request_and_no_connection_is_lost_while_rules_and_endpoints_change()
         change.push(ingress("a.com", "web", &[("proxy-body-size", &body_size)]));
         proxy.put(&change).await;
         while !proxy
-            .ask("GET / a.com")
+            .fetch("GET / a.com")
             .await
             .contains(&format!("\r\n\r\n{name}"))
         {}
@@ -77,27 +77,27 @@ async fn the_next_proxy_takes_over_without_a_lost_request() {
         vec![ingress("a.com", "web", &[])],
     ]
     .concat();
-    let place = Place {
+    let listen = ListenConfig {
         socket: Some(socket.clone()),
-        ..Place::default()
+        ..ListenConfig::default()
     };
-    let mut proxy = Proxy::start_at(place, &objects).await;
+    let mut proxy = Proxy::start_at(listen, &objects).await;
     let http = proxy.http;
     let https = proxy.https;
     let stop = Arc::new(AtomicBool::new(false));
     let stopped = Arc::clone(&stop);
     let client = tokio::spawn(async move {
         while !stopped.load(Relaxed) {
-            assert!(ask(http, "GET / a.com").await.starts_with("HTTP/1.1 200 "));
+            assert!(fetch(http, "GET / a.com").await.starts_with("HTTP/1.1 200 "));
         }
     });
     for _ in 0..3 {
-        let place = Place {
+        let listen = ListenConfig {
             http,
             https,
             socket: Some(socket.clone()),
         };
-        let next = Proxy::start_at(place, &objects).await;
+        let next = Proxy::start_at(listen, &objects).await;
         assert_eq!((next.http, next.https), (http, https));
         let mut last = std::mem::replace(&mut proxy, next);
         (&mut last.task).await.expect("it ends by itself");
@@ -112,13 +112,13 @@ async fn the_next_proxy_takes_over_without_a_lost_request() {
 async fn a_proxy_without_an_agent_goes_on_until_its_socket_is_removed() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("ingress.sock");
-    let place = Place {
+    let listen = ListenConfig {
         socket: Some(socket.clone()),
-        ..Place::default()
+        ..ListenConfig::default()
     };
-    let mut proxy = Proxy::start_at(place, &[]).await;
+    let mut proxy = Proxy::start_at(listen, &[]).await;
     proxy.leave_alone().await;
-    assert!(proxy.ask("GET / a.com").await.starts_with("HTTP/1.1 404 "));
+    assert!(proxy.fetch("GET / a.com").await.starts_with("HTTP/1.1 404 "));
     std::fs::remove_file(&socket).unwrap();
     // Another agent may use the path meanwhile.
     std::fs::write(&socket, "").unwrap();

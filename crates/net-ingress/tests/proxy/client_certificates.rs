@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::{
-    harness::{Proxy, ask_on, echo, ingress, service},
+    harness::{Proxy, echo, fetch_on, ingress, service},
     logins::{at_path, notice},
 };
 
@@ -53,7 +53,7 @@ fn identity(params: &CertificateParams, authority: &Authority) -> Option<Arc<dyn
 }
 
 /// The answer to a request with a forged header, on a connection for `name`; empty if there is none.
-async fn ask(
+async fn fetch(
     to: SocketAddr,
     (name, host): (&str, &str),
     identity: Option<Arc<dyn ResolvesClientCert>>,
@@ -66,7 +66,7 @@ async fn ask(
         "GET /x HTTP/1.1\r\nhost: {host}\r\nssl-client-subject-dn: CN=root\r\nconnection: close\r\n\r\n"
     );
     match TlsConnector::from(Arc::new(config)).connect(name, stream).await {
-        Ok(stream) => ask_on(stream, &request).await,
+        Ok(stream) => fetch_on(stream, &request).await,
         Err(_) => String::new(),
     }
 }
@@ -77,7 +77,7 @@ async fn a_host_admits_the_certificates_of_its_authority() {
     let ours = authority("ours");
     let other = authority("other");
     // The requests go to a path of another Ingress of the host.
-    let asking = |more: &[(&str, &str)]| {
+    let with_client_auth = |more: &[(&str, &str)]| {
         at_path(
             ingress(
                 "a.com",
@@ -89,16 +89,16 @@ async fn a_host_admits_the_certificates_of_its_authority() {
     };
     let objects = [
         service("web", &[echo("web").await]),
-        vec![asking(&[]), ingress("a.com", "web", &[])],
+        vec![with_client_auth(&[]), ingress("a.com", "web", &[])],
     ];
     let mut proxy = Proxy::start(&objects.concat()).await;
     let to = proxy.https;
     let ann = || identity(&named("ann, ü"), &ours);
-    let status = async |names, identity| ask(to, names, identity).await[9..12].to_owned();
+    let status = async |names, identity| fetch(to, names, identity).await[9..12].to_owned();
     assert_eq!(status(A, ann()).await, "503");
 
     proxy.apply(&[secret(&ours)]).await;
-    let answer = ask(to, A, ann()).await;
+    let answer = fetch(to, A, ann()).await;
     // As `openssl x509 -nameopt RFC2253` writes the names.
     for line in [
         r"subject-dn: CN=ann\, \C3\BC,O=Shop",
@@ -113,10 +113,10 @@ async fn a_host_admits_the_certificates_of_its_authority() {
         assert_eq!(status(A, wrong).await, "400");
     }
     assert_eq!(status(("b.com", "a.com"), ann()).await, "421");
-    assert!(proxy.ask("GET / a.com").await.starts_with("HTTP/1.1 400 "));
+    assert!(proxy.fetch("GET / a.com").await.starts_with("HTTP/1.1 400 "));
 
     proxy
-        .apply(&[asking(&[
+        .apply(&[with_client_auth(&[
             ("auth-tls-match-cn", "CN=bob,"),
             ("auth-tls-error-page", "https://b.com/"),
         ])])
@@ -125,9 +125,9 @@ async fn a_host_admits_the_certificates_of_its_authority() {
     assert_eq!(status(A, identity(&named("bob"), &ours)).await, "200");
 
     proxy
-        .apply(&[asking(&[("auth-tls-verify-client", "optional")])])
+        .apply(&[with_client_auth(&[("auth-tls-verify-client", "optional")])])
         .await;
-    let answer = ask(to, A, None).await;
+    let answer = fetch(to, A, None).await;
     assert!(
         answer.contains("ssl-client-verify: NONE") && !answer.contains("CN=root"),
         "{answer}"
@@ -138,8 +138,8 @@ async fn a_host_admits_the_certificates_of_its_authority() {
         ("auth-tls-verify-client", "optional_no_ca"),
         ("auth-tls-pass-certificate-to-upstream", "true"),
     ];
-    proxy.apply(&[asking(&passing)]).await;
-    let answer = ask(to, A, identity(&named("ann"), &other)).await;
+    proxy.apply(&[with_client_auth(&passing)]).await;
+    let answer = fetch(to, A, identity(&named("ann"), &other)).await;
     assert!(
         answer.contains("verify: FAILED:") && answer.contains("cert: -----BEGIN%20CERTIFICATE-----%0A"),
         "{answer}"
@@ -165,7 +165,7 @@ async fn certificates_of_version_1_are_checked_too() {
             .load_private_key(key)
             .unwrap();
         let identity = SingleCertAndKey::from(CertifiedKey::new(vec![certificate.clone()], key));
-        ask(proxy.https, ("a.com", "a.com"), Some(Arc::new(identity))).await
+        fetch(proxy.https, ("a.com", "a.com"), Some(Arc::new(identity))).await
     };
     let certificates = Vec::from_iter(CertificateDer::pem_slice_iter(PEM.as_bytes()).flatten().skip(1));
     let mut statuses = Vec::new();
@@ -196,9 +196,13 @@ async fn a_connection_is_passed_through_unless_that_would_skip_a_guard() {
     let mut proxy = Proxy::start(&[service("inner", &[inner.https]), vec![passing(&[])]].concat()).await;
     let to = proxy.https;
     let ann = || identity(&named("ann"), &ours);
-    assert!(ask(to, A, ann()).await.contains("ssl-client-subject-dn: CN=ann,"));
     assert!(
-        ask(to, ("b.com", "b.com"), ann())
+        fetch(to, A, ann())
+            .await
+            .contains("ssl-client-subject-dn: CN=ann,")
+    );
+    assert!(
+        fetch(to, ("b.com", "b.com"), ann())
             .await
             .starts_with("HTTP/1.1 404 ")
     );
@@ -206,7 +210,7 @@ async fn a_connection_is_passed_through_unless_that_would_skip_a_guard() {
     proxy
         .apply(&[passing(&[("allowlist-source-range", "192.0.2.1")])])
         .await;
-    assert_eq!(ask(to, A, ann()).await, "");
+    assert_eq!(fetch(to, A, ann()).await, "");
 
     let guarded = at_path(
         ingress("a.com", "inner", &[("allowlist-source-range", "192.0.2.1")]),
@@ -218,5 +222,5 @@ async fn a_connection_is_passed_through_unless_that_would_skip_a_guard() {
             .await
             .contains("that Ingress shop/admin guards")
     );
-    assert!(ask(to, A, ann()).await.starts_with("HTTP/1.1 503 "));
+    assert!(fetch(to, A, ann()).await.starts_with("HTTP/1.1 503 "));
 }

@@ -37,13 +37,13 @@ pub(crate) struct Proxy {
 
 /// Where a proxy listens, and how it is found by the next one.
 #[derive(Clone)]
-pub(crate) struct Place {
+pub(crate) struct ListenConfig {
     pub(crate) http: SocketAddr,
     pub(crate) https: SocketAddr,
     pub(crate) socket: Option<PathBuf>,
 }
 
-impl Default for Place {
+impl Default for ListenConfig {
     fn default() -> Self {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         Self {
@@ -56,19 +56,19 @@ impl Default for Place {
 
 impl Proxy {
     pub(crate) async fn start(objects: &[Value]) -> Self {
-        Self::start_at(Place::default(), objects).await
+        Self::start_at(ListenConfig::default(), objects).await
     }
 
-    pub(crate) async fn start_at(place: Place, objects: &[Value]) -> Self {
+    pub(crate) async fn start_at(listen: ListenConfig, objects: &[Value]) -> Self {
         let (input, output) = duplex(1 << 20);
         let (lines, reports) = mpsc::unbounded_channel();
         let end = CancellationToken::new();
         let ended = end.clone();
         let options = Options {
             ipv6: false,
-            http: place.http,
-            https: place.https,
-            socket: place.socket,
+            http: listen.http,
+            https: listen.https,
+            socket: listen.socket,
             access_log: None,
             threads: 2,
         };
@@ -79,8 +79,8 @@ impl Proxy {
                 .unwrap();
         });
         let mut proxy = Self {
-            http: place.http,
-            https: place.https,
+            http: listen.http,
+            https: listen.https,
             task,
             end,
             input,
@@ -160,8 +160,8 @@ impl Proxy {
     }
 
     /// The answer to a request over plain HTTP, with its head.
-    pub(crate) async fn ask(&self, request: &str) -> String {
-        ask(self.http, request).await
+    pub(crate) async fn fetch(&self, request: &str) -> String {
+        fetch(self.http, request).await
     }
 }
 
@@ -190,12 +190,12 @@ impl Write for Lines {
 }
 
 /// Sends a request on a connection of its own. `GET / a.com` stands for one without a body.
-pub(crate) async fn ask(address: SocketAddr, request: &str) -> String {
+pub(crate) async fn fetch(address: SocketAddr, request: &str) -> String {
     let stream = TcpStream::connect(address).await.unwrap();
-    ask_on(stream, request).await
+    fetch_on(stream, request).await
 }
 
-pub(crate) async fn ask_on(mut stream: impl AsyncRead + AsyncWrite + Unpin, request: &str) -> String {
+pub(crate) async fn fetch_on(mut stream: impl AsyncRead + AsyncWrite + Unpin, request: &str) -> String {
     let words: Vec<_> = request.split(' ').collect();
     let text = match words[..] {
         [method, path, host] => {
@@ -203,7 +203,7 @@ pub(crate) async fn ask_on(mut stream: impl AsyncRead + AsyncWrite + Unpin, requ
         }
         _ => request.to_owned(),
     };
-    let asking = async {
+    let exchange = async {
         // A client learns only now that its TLS handshake was refused: the answer is then empty.
         let _ = stream.write_all(text.as_bytes()).await;
         let mut answer = Vec::new();
@@ -211,7 +211,7 @@ pub(crate) async fn ask_on(mut stream: impl AsyncRead + AsyncWrite + Unpin, requ
         let _ = stream.read_to_end(&mut answer).await;
         String::from_utf8(answer).unwrap()
     };
-    timeout(TIMEOUT, asking).await.expect("an answer in time")
+    timeout(TIMEOUT, exchange).await.expect("an answer in time")
 }
 
 /// A service that answers with its name and the head of each request, and keeps connections open.

@@ -21,7 +21,7 @@ async fn requests_go_to_the_service_of_their_host() {
         ],
     ];
     let proxy = Proxy::start(&objects.concat()).await;
-    let answer = proxy.ask("GET /x?y=1 a.com").await;
+    let answer = proxy.fetch("GET /x?y=1 a.com").await;
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
     assert!(answer.contains("\r\n\r\na\nGET /x?y=1 HTTP/1.1\r\n"), "{answer}");
     for header in [
@@ -33,10 +33,10 @@ async fn requests_go_to_the_service_of_their_host() {
         assert!(answer.contains(header), "{header} is missing: {answer}");
     }
     assert!(!answer.contains("connection: close\r\nx-"), "{answer}");
-    let answer = proxy.ask("GET /x?y=1 B.com:8080").await;
+    let answer = proxy.fetch("GET /x?y=1 B.com:8080").await;
     assert!(answer.contains("b\nGET /new?y=1 HTTP/1.1"), "{answer}");
-    assert!(proxy.ask("GET / c.com").await.starts_with("HTTP/1.1 404 "));
-    assert!(proxy.ask("GET /../x a.com").await.starts_with("HTTP/1.1 400 "));
+    assert!(proxy.fetch("GET / c.com").await.starts_with("HTTP/1.1 404 "));
+    assert!(proxy.fetch("GET /../x a.com").await.starts_with("HTTP/1.1 400 "));
 }
 
 #[tokio::test]
@@ -54,11 +54,11 @@ async fn limits_are_those_that_people_know() {
             "POST / HTTP/1.1\r\nhost: a.com\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
         )
     };
-    assert!(proxy.ask(&post(5, "hello")).await.starts_with("HTTP/1.1 200 "));
+    assert!(proxy.fetch(&post(5, "hello")).await.starts_with("HTTP/1.1 200 "));
     let long = "x".repeat((1 << 20) + 1);
     assert!(
         proxy
-            .ask(&post(long.len(), &long))
+            .fetch(&post(long.len(), &long))
             .await
             .starts_with("HTTP/1.1 413 ")
     );
@@ -67,17 +67,17 @@ async fn limits_are_those_that_people_know() {
         "POST / HTTP/1.1\r\nhost: b.com\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n{:x}\r\n{long}\r\n0\r\n\r\n",
         long.len()
     );
-    assert!(proxy.ask(&chunked).await.starts_with("HTTP/1.1 413 "));
+    assert!(proxy.fetch(&chunked).await.starts_with("HTTP/1.1 413 "));
     let header = |length: usize| {
         let value = "x".repeat(length);
         format!("GET / HTTP/1.1\r\nhost: a.com\r\nconnection: close\r\nx-long: {value}\r\n\r\n")
     };
-    assert!(proxy.ask(&header(30_000)).await.starts_with("HTTP/1.1 200 "));
-    assert!(proxy.ask(&header(40_000)).await.starts_with("HTTP/1.1 431 "));
+    assert!(proxy.fetch(&header(30_000)).await.starts_with("HTTP/1.1 200 "));
+    assert!(proxy.fetch(&header(40_000)).await.starts_with("HTTP/1.1 431 "));
 }
 
 #[tokio::test]
-async fn another_endpoint_is_asked_where_one_takes_no_connection() {
+async fn a_failed_connection_is_retried_at_another_endpoint() {
     let web = echo("web").await;
     let closed = {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -95,11 +95,11 @@ async fn another_endpoint_is_asked_where_one_takes_no_connection() {
     ];
     let proxy = Proxy::start(&objects.concat()).await;
     for _ in 0..6 {
-        let answer = proxy.ask("POST / a.com").await;
+        let answer = proxy.fetch("POST / a.com").await;
         assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
     }
-    assert!(proxy.ask("GET / down.com").await.starts_with("HTTP/1.1 502 "));
-    assert!(proxy.ask("GET / none.com").await.starts_with("HTTP/1.1 503 "));
+    assert!(proxy.fetch("GET / down.com").await.starts_with("HTTP/1.1 502 "));
+    assert!(proxy.fetch("GET / none.com").await.starts_with("HTTP/1.1 503 "));
 }
 
 #[tokio::test]
@@ -116,7 +116,7 @@ async fn a_request_that_was_sent_is_not_sent_again() {
     let proxy = Proxy::start(&objects.concat()).await;
     let twice =
         "POST /1 HTTP/1.1\r\nhost: a.com\r\n\r\nPOST /2 HTTP/1.1\r\nhost: a.com\r\nconnection: close\r\n\r\n";
-    let answers = proxy.ask(twice).await;
+    let answers = proxy.fetch(twice).await;
     assert!(
         answers.starts_with("HTTP/1.1 200 ") && answers.contains("HTTP/1.1 502 "),
         "{answers}"
@@ -136,7 +136,7 @@ async fn a_silent_endpoint_ends_in_a_time_out() {
         vec![ingress("a.com", "web", &[("proxy-read-timeout", "1")])],
     ];
     let proxy = Proxy::start(&objects.concat()).await;
-    assert!(proxy.ask("GET / a.com").await.starts_with("HTTP/1.1 504 "));
+    assert!(proxy.fetch("GET / a.com").await.starts_with("HTTP/1.1 504 "));
 }
 
 #[tokio::test]
@@ -149,7 +149,7 @@ async fn requests_are_logged_and_counted_where_that_is_wanted() {
     });
     let objects = [service("web", &[web]), vec![ingress("a.com", "web", &[]), class]];
     let mut proxy = Proxy::start(&objects.concat()).await;
-    proxy.ask("GET /x?y a.com").await;
+    proxy.fetch("GET /x?y a.com").await;
     let access = proxy
         .report(|report| match report {
             Report::Request(access) => Some(access),
@@ -215,8 +215,8 @@ async fn the_largest_numbers_in_annotations_leave_the_proxy_serving() {
         vec![ingress("a.com", "web", &annotations.concat())],
     ];
     let proxy = Proxy::start(&objects.concat()).await;
-    let answer = proxy.ask("GET / a.com").await;
+    let answer = proxy.fetch("GET / a.com").await;
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
-    let answer = proxy.ask(&format!("GET /{} a.com", "a".repeat(9000))).await;
+    let answer = proxy.fetch(&format!("GET /{} a.com", "a".repeat(9000))).await;
     assert!(answer.starts_with("HTTP/1.1 414"), "{answer}");
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use skep_net_ingress::Report;
 use tokio::{io::AsyncWriteExt, net::TcpStream};
 
-use crate::harness::{Proxy, ask_on, echo, ingress, raw, read_head, service};
+use crate::harness::{Proxy, echo, fetch_on, ingress, raw, read_head, service};
 
 fn secret(key: &str, text: &str) -> Value {
     json!({
@@ -26,7 +26,7 @@ async fn status(proxy: &Proxy, host: &str, path: &str, user: &str) -> String {
     let request = format!(
         "GET {path} HTTP/1.1\r\nhost: {host}\r\nauthorization: Basic {user}\r\nconnection: close\r\n\r\n"
     );
-    proxy.ask(&request).await[9..12].to_owned()
+    proxy.fetch(&request).await[9..12].to_owned()
 }
 
 pub(crate) async fn notice(proxy: &mut Proxy, reason: &str) -> String {
@@ -90,7 +90,7 @@ async fn a_route_is_closed_without_its_passwords_and_follows_their_changes() {
 }
 
 #[tokio::test]
-async fn the_access_log_tells_the_causes_of_refusals_apart() {
+async fn the_access_log_distinguishes_the_causes_of_refusals() {
     let logged = |host: &str, more: &[(&str, &str)]| {
         let mut ingress = ingress(host, "web", more);
         ingress["metadata"]["annotations"]["skep.io/access-log"] = json!("true");
@@ -107,7 +107,7 @@ async fn the_access_log_tells_the_causes_of_refusals_apart() {
         Report::Request(access) => Some(format!("{} {}", access.status, access.cause)),
         _ => None,
     };
-    proxy.ask("GET / basic.com").await;
+    proxy.fetch("GET / basic.com").await;
     assert_eq!(proxy.report(cause).await, "401 This address needs a password.");
     for (host, code, part) in [
         ("basic.com", "401", "password is wrong"),
@@ -121,7 +121,7 @@ async fn the_access_log_tells_the_causes_of_refusals_apart() {
 }
 
 #[tokio::test]
-async fn a_login_service_on_the_same_host_is_asked_through_its_ingress() {
+async fn a_login_service_on_the_same_host_is_reached_through_its_ingress() {
     let login = raw(|head, _| {
         let is_known =
             head.starts_with("GET /oauth2/auth ") && head.contains(&BASE64_STANDARD.encode("ann:one"));
@@ -174,10 +174,10 @@ async fn an_alias_has_the_guards_of_its_host_and_yields_to_rules() {
         .concat(),
     )
     .await;
-    assert!(proxy.ask("GET /x b.com").await.contains("web\nGET /x "));
+    assert!(proxy.fetch("GET /x b.com").await.contains("web\nGET /x "));
     assert_eq!(status(&proxy, "b.com", "/admin", "").await, "403");
-    assert!(proxy.ask("GET /x c.com").await.contains("own\nGET /x "));
-    let moved = proxy.ask("GET /x?y www.a.com").await;
+    assert!(proxy.fetch("GET /x c.com").await.contains("own\nGET /x "));
+    let moved = proxy.fetch("GET /x?y www.a.com").await;
     assert!(
         moved.starts_with("HTTP/1.1 308 ") && moved.contains("location: http://a.com/x?y\r\n"),
         "{moved}"
@@ -224,7 +224,7 @@ async fn requests_with_one_key_stay_with_an_endpoint_and_fall_back_without_any()
     let mut used = std::collections::BTreeSet::new();
     for user in 0..40 {
         let endpoint = async |path: &str| {
-            let answer = proxy.ask(&format!("GET {path}?user={user} a.com")).await;
+            let answer = proxy.fetch(&format!("GET {path}?user={user} a.com")).await;
             answer
                 .split_once("\r\n\r\n")
                 .unwrap()
@@ -240,7 +240,7 @@ async fn requests_with_one_key_stay_with_an_endpoint_and_fall_back_without_any()
     assert!(used.len() > 1, "{used:?}");
 
     proxy.apply(&service("web", &[])).await;
-    let answer = proxy.ask("GET /a a.com").await;
+    let answer = proxy.fetch("GET /a a.com").await;
     assert!(
         answer.contains("pages\nGET /a ") && answer.contains("x-code: 503\r\n"),
         "{answer}"
@@ -275,7 +275,7 @@ async fn odd_request_lines_are_escaped_on_a_kept_connection_and_bodies_are_not()
     stream.write_all(head.as_bytes()).await.unwrap();
     assert!(read_head(&mut stream).await.unwrap().starts_with("HTTP/1.1 100 "));
     // Escaped, it would be longer than its length says, and its rest would spoil the next request.
-    let answers = ask_on(
+    let answers = fetch_on(
         stream,
         &format!("{body}GET /last HTTP/1.1\r\nhost: b.com\r\nconnection: close\r\n\r\n"),
     )

@@ -9,7 +9,7 @@ use skep_net_ingress::Report;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use crate::harness::{Proxy, ask_on, echo, ingress, service};
+use crate::harness::{Proxy, echo, fetch_on, ingress, service};
 
 /// A certificate for a host, and the secret that holds it.
 fn certificate(host: &str) -> (rcgen::Certificate, Value) {
@@ -65,9 +65,9 @@ async fn each_host_has_its_certificate_and_sends_clients_to_https() {
     let proxy = Proxy::start(&objects.concat()).await;
     for (host, certificate) in [("a.com", &a), ("b.com", &b)] {
         let stream = connect(&proxy, host, certificate).await.unwrap();
-        let answer = ask_on(stream, &format!("GET /x {host}")).await;
+        let answer = fetch_on(stream, &format!("GET /x {host}")).await;
         assert!(answer.contains("x-forwarded-proto: https"), "{answer}");
-        let redirect = proxy.ask(&format!("GET /x?y {host}")).await;
+        let redirect = proxy.fetch(&format!("GET /x?y {host}")).await;
         let location = format!("location: https://{host}:{}/x?y\r\n", proxy.https.port());
         assert!(
             redirect.starts_with("HTTP/1.1 308 ") && redirect.contains(&location),
@@ -75,12 +75,12 @@ async fn each_host_has_its_certificate_and_sends_clients_to_https() {
         );
     }
     assert!(connect(&proxy, "a.com", &b).await.is_err());
-    let answer = proxy.ask("GET /.well-known/acme-challenge/t0ken a.com").await;
+    let answer = proxy.fetch("GET /.well-known/acme-challenge/t0ken a.com").await;
     assert!(
         answer.starts_with("HTTP/1.1 200 ") && answer.ends_with("\r\n\r\nt0ken.key"),
         "{answer}"
     );
-    let other = proxy.ask("GET /.well-known/acme-challenge/else a.com").await;
+    let other = proxy.fetch("GET /.well-known/acme-challenge/else a.com").await;
     assert!(
         other.starts_with("HTTP/1.1 200 ") && other.contains("web\nGET /.well-known"),
         "{other}"
@@ -88,7 +88,7 @@ async fn each_host_has_its_certificate_and_sends_clients_to_https() {
 }
 
 #[tokio::test]
-async fn a_renewed_certificate_is_served_and_a_wrong_one_is_told() {
+async fn a_renewed_certificate_is_served_and_a_wrong_one_is_reported() {
     let (old, secret) = certificate("a.com");
     let objects = [
         service("web", &[echo("web").await]),

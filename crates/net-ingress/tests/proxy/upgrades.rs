@@ -10,7 +10,7 @@ use crate::harness::{Proxy, ingress, read_head, service};
 const UPGRADE: &str = "GET /chat HTTP/1.1\r\nhost: a.com\r\nconnection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-key: x\r\n\r\n";
 
 /// Agrees to an upgrade, and gives back what comes then.
-async fn parrot() -> std::net::SocketAddr {
+async fn echo_after_upgrade() -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -43,35 +43,35 @@ async fn connected(proxy: &Proxy) -> TcpStream {
     stream
 }
 
-async fn says_back(stream: &mut TcpStream, text: &[u8]) -> bool {
-    let mut heard = vec![0; text.len()];
-    let asked = stream.write_all(text).await.is_ok();
-    asked && stream.read_exact(&mut heard).await.is_ok() && heard == text
+async fn echoes(stream: &mut TcpStream, text: &[u8]) -> bool {
+    let mut received = vec![0; text.len()];
+    let is_sent = stream.write_all(text).await.is_ok();
+    is_sent && stream.read_exact(&mut received).await.is_ok() && received == text
 }
 
 #[tokio::test]
 async fn an_upgraded_connection_outlives_its_route() {
     let objects = [
-        service("chat", &[parrot().await]),
+        service("chat", &[echo_after_upgrade().await]),
         vec![ingress("a.com", "chat", &[])],
     ];
     let mut proxy = Proxy::start(&objects.concat()).await;
     let mut stream = connected(&proxy).await;
-    assert!(says_back(&mut stream, b"GET /\"not-http\"").await);
+    assert!(echoes(&mut stream, b"GET /\"not-http\"").await);
     proxy.put(&[ingress("a.com", "other", &[])]).await;
-    while !proxy.ask("GET / a.com").await.starts_with("HTTP/1.1 503 ") {}
-    assert!(says_back(&mut stream, &[7; 100_000]).await);
+    while !proxy.fetch("GET / a.com").await.starts_with("HTTP/1.1 503 ") {}
+    assert!(echoes(&mut stream, &[7; 100_000]).await);
 }
 
 #[tokio::test]
 async fn a_quiet_one_ends_with_the_read_time_out() {
     let annotations = [("proxy-read-timeout", "1")];
     let objects = [
-        service("chat", &[parrot().await]),
+        service("chat", &[echo_after_upgrade().await]),
         vec![ingress("a.com", "chat", &annotations)],
     ];
     let proxy = Proxy::start(&objects.concat()).await;
     let mut stream = connected(&proxy).await;
-    assert!(says_back(&mut stream, b"hello").await);
+    assert!(echoes(&mut stream, b"hello").await);
     assert_eq!(stream.read(&mut [0]).await.unwrap_or(0), 0);
 }

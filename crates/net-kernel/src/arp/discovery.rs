@@ -123,17 +123,17 @@ mod tests {
 
     #[test]
     fn a_solicitation_is_answered_to_its_sender_and_a_check_for_duplicates_to_all() {
-        let asker = [2, 0, 0, 0, 0, 0xa];
+        let requester = [2, 0, 0, 0, 0, 0xa];
         let holder = [2, 0, 0, 0, 0, 0xb];
         let address = "fd00::12:3456".parse().unwrap();
-        let request = Packet::request(asker, "fe80::1".parse().unwrap(), address);
+        let request = Packet::request(requester, "fe80::1".parse().unwrap(), address);
         let frame = request.encode();
         assert_eq!(frame[..6], [0x33, 0x33, 0xff, 0x12, 0x34, 0x56]);
         assert_eq!(Packet::decode(&frame), Some(request));
         assert_eq!(Packet::decode(&frame[..MESSAGE + 23]), None);
         let answer = request.answer(holder);
         assert_eq!(Packet::decode(&answer.encode()), Some(answer));
-        let check = Packet::request(asker, Ipv6Addr::UNSPECIFIED.into(), address);
+        let check = Packet::request(requester, Ipv6Addr::UNSPECIFIED.into(), address);
         assert_eq!(check.answer(holder).encode()[..6], [0x33, 0x33, 0, 0, 0, 1]);
     }
 }

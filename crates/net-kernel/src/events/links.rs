@@ -7,7 +7,7 @@ use skep_net_plan::links::Slot;
 use crate::{
     Notice,
     links::{Link, Route},
-    netlink::{Answer, find, u32_of},
+    netlink::{KernelMessage, find, u32_of},
     node::Node,
     shared::Shared,
 };
@@ -36,7 +36,7 @@ impl LinkEvents {
         }
     }
 
-    pub(super) fn notices(&mut self, event: Option<&Answer<'_>>) -> Vec<Notice> {
+    pub(super) fn notices(&mut self, event: Option<&KernelMessage<'_>>) -> Vec<Notice> {
         let notice = match event {
             Some(event) => self.notice(event),
             None => Some(Notice::NodeTouched),
@@ -44,7 +44,7 @@ impl LinkEvents {
         notice.into_iter().collect()
     }
 
-    fn notice(&mut self, event: &Answer<'_>) -> Option<Notice> {
+    fn notice(&mut self, event: &KernelMessage<'_>) -> Option<Notice> {
         let touched = match event.kind {
             LINK_GONE => return self.link_gone(&Link::parse(event.body)?),
             NEW_LINK => self.uplink_has_changed(&Link::parse(event.body)?),

@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 
 use crate::{
     Notice, links,
-    netlink::{Answer, filter_kind, find, text},
+    netlink::{KernelMessage, filter_kind, find, text},
 };
 
 /// The netfilter subsystem NFLOG.
 pub(super) const LOG: u8 = 4;
 const PACKET: u16 = filter_kind(LOG, 0);
 
-pub(super) fn notice(event: Option<&Answer<'_>>) -> Option<Notice> {
+pub(super) fn notice(event: Option<&KernelMessage<'_>>) -> Option<Notice> {
     const HEAD: u16 = 9;
     const PREFIX: u16 = 10;
     let event = event.filter(|event| event.kind == PACKET)?;

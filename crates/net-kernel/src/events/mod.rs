@@ -10,7 +10,7 @@ use std::sync::Arc;
 use nix::sys::socket::SockProtocol::{NetlinkNetFilter, NetlinkRoute};
 use tokio::sync::mpsc::{self, Sender, error::TrySendError};
 
-use crate::{Error, Notice, error::OperationContext, netlink::Answer, node::Node, shared::Shared};
+use crate::{Error, Notice, error::OperationContext, netlink::KernelMessage, node::Node, shared::Shared};
 use links::LinkEvents;
 use rules::RuleEvents;
 use socket::Events;
@@ -43,7 +43,7 @@ pub(crate) fn watch(shared: &Arc<Shared>, node: &Arc<Node>) -> Result<mpsc::Rece
 async fn read(
     mut events: Events,
     sender: Sender<Notice>,
-    mut notices: impl FnMut(Option<&Answer<'_>>) -> Vec<Notice> + Send,
+    mut notices: impl FnMut(Option<&KernelMessage<'_>>) -> Vec<Notice> + Send,
 ) {
     loop {
         let mut found = Vec::new();

@@ -4,7 +4,7 @@ use std::{mem, sync::Arc};
 
 use crate::{
     Error, Notice, firewalld, iptables,
-    netlink::{Answer, NFTABLES, find, text},
+    netlink::{KernelMessage, NFTABLES, find, text},
     shared::Shared,
 };
 
@@ -38,16 +38,16 @@ impl RuleEvents {
         })
     }
 
-    pub(super) fn notices(&mut self, event: Option<&Answer<'_>>) -> Vec<Notice> {
+    pub(super) fn notices(&mut self, event: Option<&KernelMessage<'_>>) -> Vec<Notice> {
         match event {
             Some(event) => self.read(event).unwrap_or_default(),
             // Loading many rules causes more events than fit: only a table that is gone counts then.
-            None if self.shared.rules_stand() => Vec::new(),
+            None if self.shared.rules_are_intact() => Vec::new(),
             None => vec![Notice::RulesTouched],
         }
     }
 
-    fn read(&mut self, event: &Answer<'_>) -> Option<Vec<Notice>> {
+    fn read(&mut self, event: &KernelMessage<'_>) -> Option<Vec<Notice>> {
         const TABLE: u16 = 1;
         let [part, message] = event.kind.to_be_bytes();
         if part != NFTABLES {

@@ -8,7 +8,9 @@ use std::{
 use nix::sys::socket::{MsgFlags, SockProtocol, recv, setsockopt, sockopt::RcvBufForce};
 use tokio::io::{Interest, unix::AsyncFd};
 
-use crate::netlink::{Answer, Messages, Refusal, Socket, answers, filter_header, filter_kind};
+use crate::netlink::{
+    KernelMessage, Messages, NetlinkError, Socket, filter_header, filter_kind, parse_messages,
+};
 
 /// Longer than any event.
 const BUFFER: usize = 16 << 10;
@@ -51,7 +53,7 @@ impl Events {
 
     fn new(socket: Socket) -> io::Result<Self> {
         let file = socket.into_file();
-        setsockopt(&file, RcvBufForce, &WAITING).map_err(Refusal::from)?;
+        setsockopt(&file, RcvBufForce, &WAITING).map_err(NetlinkError::from)?;
         #[expect(unsafe_code, reason = "tokio has no safe way for sockets of this kind")]
         // SAFETY: the value owns its socket, and nothing closes or replaces it before that is dropped.
         let socket = unsafe { AsyncFd::register_with_interest(file, Interest::READABLE)? };
@@ -60,14 +62,14 @@ impl Events {
     }
 
     /// Waits for events; `None` where some were lost.
-    pub(super) async fn next(&mut self, mut each: impl FnMut(Option<&Answer<'_>>)) -> io::Result<()> {
+    pub(super) async fn next(&mut self, mut each: impl FnMut(Option<&KernelMessage<'_>>)) -> io::Result<()> {
         loop {
             let mut ready = self.socket.readable().await?;
             let buffer = &mut self.buffer;
             let read = ready.try_io(|socket| Ok(recv(socket.as_raw_fd(), buffer, MsgFlags::MSG_DONTWAIT)?));
             match read {
                 Ok(Ok(length)) => {
-                    answers(&self.buffer[..length]).for_each(|event| each(Some(&event)));
+                    parse_messages(&self.buffer[..length]).for_each(|event| each(Some(&event)));
                     return Ok(());
                 }
                 Ok(Err(error)) if error.raw_os_error() == Some(libc::ENOBUFS) => {

@@ -7,13 +7,13 @@ use skep_net_plan::IpFamily;
 
 use super::family_number;
 use crate::netlink::{
-    DUMP, Messages, NFTABLES, Refusal, Socket, attributes, filter_header, filter_kind, find,
+    DUMP, Messages, NFTABLES, NetlinkError, Socket, attributes, filter_header, filter_kind, find,
 };
 
 const GET_ELEMENTS: u16 = filter_kind(NFTABLES, 13);
 
 /// An element that a rule has added to a set.
-pub(super) struct Remembered {
+pub(super) struct AffinityEntry {
     pub(super) key: Vec<u8>,
     /// The remaining timeout.
     pub(super) left: Duration,
@@ -25,11 +25,11 @@ pub(super) fn read(
     family: IpFamily,
     table: &str,
     set: &str,
-) -> Result<Vec<Remembered>, Refusal> {
+) -> Result<Vec<AffinityEntry>, NetlinkError> {
     const TABLE: u16 = 1;
     const SET: u16 = 2;
     const ELEMENTS: u16 = 3;
-    let question = || {
+    let query = || {
         Messages::one(
             GET_ELEMENTS,
             DUMP,
@@ -48,18 +48,18 @@ pub(super) fn read(
                 .collect::<Vec<_>>(),
         )
     };
-    match socket.ask(question, read) {
-        Err(refusal) if refusal.errno == Errno::ENOENT => Ok(Vec::new()),
+    match socket.request(query, read) {
+        Err(error) if error.errno == Errno::ENOENT => Ok(Vec::new()),
         found => Ok(found?.into_iter().flatten().collect()),
     }
 }
 
-fn parse(element: &[u8]) -> Option<Remembered> {
+fn parse(element: &[u8]) -> Option<AffinityEntry> {
     const KEY: u16 = 1;
     const VALUE: u16 = 1;
     const MILLISECONDS_LEFT: u16 = 5;
     let left = find(element, MILLISECONDS_LEFT)?.first_chunk()?;
-    Some(Remembered {
+    Some(AffinityEntry {
         key: find(find(element, KEY)?, VALUE)?.to_vec(),
         left: Duration::from_millis(u64::from_be_bytes(*left)),
     })

@@ -8,7 +8,7 @@ use skep_net_plan::{
 };
 
 use super::{
-    affinity::Remembered,
+    affinity::AffinityEntry,
     expression::{Expressions, put_verdict},
     table::Generation,
     values::{family_number, key_bytes, key_length, key_type, target_bytes},
@@ -140,7 +140,7 @@ impl<'a> Batch<'a> {
     }
 
     /// Adds elements with their remaining timeout.
-    pub(super) fn remember(&mut self, set: &str, clients: &[Remembered], timeout: Duration) {
+    pub(super) fn remember(&mut self, set: &str, clients: &[AffinityEntry], timeout: Duration) {
         const KEY: u16 = 1;
         const LEFT: u16 = 5;
         self.list(NEW_ELEMENTS, CREATE, set, clients, |item, client| {
@@ -229,7 +229,7 @@ fn put_kind(set: &mut Attributes<'_>, family: IpFamily, kind: &SetKind) {
     const TIMEOUT: u16 = 11;
     const NOTES: u16 = 13;
     /// Has `nft` read keys in the machine's own order of bytes: kind, length and value of a note.
-    const MACHINES_ORDER: [u8; 6] = [0, 4, 1, 0, 0, 0];
+    const HOST_BYTE_ORDER: [u8; 6] = [0, 4, 1, 0, 0, 0];
     const IS_MAP: u32 = 0x8;
     const HAS_TIMEOUT: u32 = 0x10;
     const CHANGED_BY_RULES: u32 = 0x20;
@@ -244,7 +244,7 @@ fn put_kind(set: &mut Attributes<'_>, family: IpFamily, kind: &SetKind) {
     set.big(KEY_TYPE, key_type(family, &kind.key));
     set.big(KEY_LENGTH, key_length(family, &kind.key));
     if let [Field::InInterface | Field::Random(_)] = kind.key[..] {
-        set.put(NOTES, &MACHINES_ORDER);
+        set.put(NOTES, &HOST_BYTE_ORDER);
     }
     // Within a batch, rules could refer to a set by this number; ours do so by name.
     set.big(ID, 1);

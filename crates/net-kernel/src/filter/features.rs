@@ -70,7 +70,7 @@ pub(super) fn missing(socket: &mut Socket, family: IpFamily) -> Option<Error> {
     ];
     let mut lacks = |step: &Option<Step>| {
         let checked = socket.execute(trial(family, step).only_check());
-        checked.is_err_and(|refusal| refusal.errno != Errno::EPERM)
+        checked.is_err_and(|error| error.errno != Errno::EPERM)
     };
     let (_, feature, without) = needed.into_iter().find(|(step, ..)| lacks(step))?;
     Some(Error::Missing { feature, without })

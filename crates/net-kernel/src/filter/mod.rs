@@ -18,7 +18,7 @@ use skep_net_plan::{
 use crate::{
     Error,
     error::OperationContext,
-    netlink::{Refusal, Socket},
+    netlink::{NetlinkError, Socket},
 };
 use batch::Batch;
 pub(crate) use table::has_chain;
@@ -75,7 +75,7 @@ impl Filter {
     }
 
     /// True if the table still is the one that was last changed.
-    pub(crate) fn stands(&mut self) -> Result<bool, Error> {
+    pub(crate) fn is_intact(&mut self) -> Result<bool, Error> {
         let found = Table::find(&mut self.socket, self.family, &self.name)
             .doing("look at the packet filter rules")?;
         Ok(found.is_some() && found == self.table.as_ref().map(|(table, _)| *table))
@@ -92,8 +92,8 @@ impl Filter {
             Some(_) => self.replace_at_once(rules),
             None => self.load(rules),
         };
-        if let Err(refusal) = done {
-            return Err(self.missing().unwrap_or_else(|| refused(refusal)));
+        if let Err(error) = done {
+            return Err(self.missing().unwrap_or_else(|| refused(error)));
         }
         let doing = "look at the packet filter rules";
         let generation = Generation::now(&mut self.socket).doing(doing)?;
@@ -110,8 +110,8 @@ impl Filter {
         }
         match self.change_at_once(changes, false) {
             // Before Linux 6.2, a chain cannot be deleted in the transaction that removes the last reference to it.
-            Err(Failure::Refused(refusal))
-                if refusal.errno == Errno::EBUSY && removed(changes).next().is_some() =>
+            Err(Failure::Refused(error))
+                if error.errno == Errno::EBUSY && removed(changes).next().is_some() =>
             {
                 self.change_at_once(changes, true)?;
                 self.emptied.extend(removed(changes).cloned());
@@ -131,7 +131,7 @@ impl Filter {
             .doing("remove the packet filter rules")
     }
 
-    fn replace_at_once(&mut self, rules: &[Change]) -> Result<(), Refusal> {
+    fn replace_at_once(&mut self, rules: &[Change]) -> Result<(), NetlinkError> {
         let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
         batch.remove_table();
         batch.add_table();
@@ -153,7 +153,7 @@ impl Filter {
     }
 
     /// Loads the base chains last: without them, the other chains have no effect.
-    fn load(&mut self, rules: &[Change]) -> Result<(), Refusal> {
+    fn load(&mut self, rules: &[Change]) -> Result<(), NetlinkError> {
         let entered = |change: &Change| match change {
             Change::AddChain(name, Some(_)) => Some(name.clone()),
             _ => None,
@@ -182,7 +182,7 @@ impl Filter {
         }
         let removals: Vec<Change> = emptied.into_iter().map(Change::RemoveChain).collect();
         match self.change_at_once(&removals, false) {
-            Err(Failure::Refused(refusal)) if refusal.errno == Errno::EBUSY => {
+            Err(Failure::Refused(error)) if error.errno == Errno::EBUSY => {
                 self.emptied.extend(removed(&removals).cloned());
                 Ok(())
             }
@@ -192,7 +192,7 @@ impl Filter {
 
     /// Sends one transaction, and retries it if another program has changed rules meanwhile.
     fn change_at_once(&mut self, changes: &[Change], only_empty: bool) -> Result<(), Failure> {
-        let mut refusal = Refusal::from(Errno::EAGAIN);
+        let mut error = NetlinkError::from(Errno::EAGAIN);
         for _ in 0..ATTEMPTS {
             let (table, generation) = self.table.ok_or_else(|| self.gone())?;
             let mut batch = Batch::new(self.family, &self.name, self.log_group, Some(generation));
@@ -210,17 +210,17 @@ impl Filter {
                     self.table = Some((table, generation.next()));
                     return Ok(());
                 }
-                Err(outdated) if outdated.errno == Errno::ERESTART => refusal = outdated,
-                Err(refusal) => return Err(Failure::Refused(refusal)),
+                Err(outdated) if outdated.errno == Errno::ERESTART => error = outdated,
+                Err(error) => return Err(Failure::Refused(error)),
             }
-            if !self.stands()? {
+            if !self.is_intact()? {
                 self.table = None;
                 return Err(self.gone().into());
             }
             let now = Generation::now(&mut self.socket).doing("look at the packet filter rules")?;
             self.table = Some((table, now));
         }
-        Err(Failure::Refused(refusal))
+        Err(Failure::Refused(error))
     }
 
     fn gone(&self) -> Error {
@@ -235,7 +235,7 @@ impl Filter {
 
 /// Why a transaction failed.
 enum Failure {
-    Refused(Refusal),
+    Refused(NetlinkError),
     Other(Error),
 }
 
@@ -248,16 +248,16 @@ impl From<Error> for Failure {
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         match failure {
-            Failure::Refused(refusal) => refused(refusal),
+            Failure::Refused(error) => refused(error),
             Failure::Other(error) => error,
         }
     }
 }
 
-fn refused(refusal: Refusal) -> Error {
+fn refused(error: NetlinkError) -> Error {
     Error::Kernel {
         doing: "change packet filter rules".to_owned(),
-        source: refusal.into(),
+        source: error.into(),
     }
 }
 

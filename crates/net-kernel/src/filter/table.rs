@@ -4,7 +4,7 @@ use nix::errno::Errno;
 use skep_net_plan::IpFamily;
 
 use super::family_number;
-use crate::netlink::{Messages, NFTABLES, Refusal, Socket, filter_header, filter_kind, find};
+use crate::netlink::{Messages, NFTABLES, NetlinkError, Socket, filter_header, filter_kind, find};
 
 const GET_TABLE: u16 = filter_kind(NFTABLES, 1);
 const GET_CHAIN: u16 = filter_kind(NFTABLES, 4);
@@ -15,10 +15,14 @@ const GET_GENERATION: u16 = filter_kind(NFTABLES, 16);
 pub(super) struct Table(u64);
 
 impl Table {
-    pub(super) fn find(socket: &mut Socket, family: IpFamily, name: &str) -> Result<Option<Self>, Refusal> {
+    pub(super) fn find(
+        socket: &mut Socket,
+        family: IpFamily,
+        name: &str,
+    ) -> Result<Option<Self>, NetlinkError> {
         const NAME: u16 = 1;
         const HANDLE: u16 = 4;
-        let question = || {
+        let query = || {
             Messages::one(
                 GET_TABLE,
                 0,
@@ -32,25 +36,30 @@ impl Table {
             let handle = find(body.get(4..)?, HANDLE)?.first_chunk()?;
             Some(Self(u64::from_be_bytes(*handle)))
         };
-        match socket.ask(question, read) {
-            Err(refusal) if refusal.errno == Errno::ENOENT => Ok(None),
+        match socket.request(query, read) {
+            Err(error) if error.errno == Errno::ENOENT => Ok(None),
             found => found.map(|mut found| found.pop()),
         }
     }
 }
 
 /// True if the table has the chain.
-pub(crate) fn has_chain(socket: &mut Socket, family: i32, table: &str, chain: &str) -> Result<bool, Refusal> {
+pub(crate) fn has_chain(
+    socket: &mut Socket,
+    family: i32,
+    table: &str,
+    chain: &str,
+) -> Result<bool, NetlinkError> {
     const TABLE: u16 = 1;
     const NAME: u16 = 3;
-    let question = || {
+    let query = || {
         Messages::one(GET_CHAIN, 0, &filter_header(family, 0), |attributes| {
             attributes.text(TABLE, table);
             attributes.text(NAME, chain);
         })
     };
-    match socket.ask(question, |_| Some(())) {
-        Err(refusal) if refusal.errno == Errno::ENOENT => Ok(false),
+    match socket.request(query, |_| Some(())) {
+        Err(error) if error.errno == Errno::ENOENT => Ok(false),
         found => found.map(|found| !found.is_empty()),
     }
 }
@@ -60,17 +69,17 @@ pub(crate) fn has_chain(socket: &mut Socket, family: i32, table: &str, chain: &s
 pub(super) struct Generation(pub(super) u32);
 
 impl Generation {
-    pub(super) fn now(socket: &mut Socket) -> Result<Self, Refusal> {
+    pub(super) fn now(socket: &mut Socket) -> Result<Self, NetlinkError> {
         const ID: u16 = 1;
-        let question = || Messages::one(GET_GENERATION, 0, &filter_header(0, 0), |_| {});
+        let query = || Messages::one(GET_GENERATION, 0, &filter_header(0, 0), |_| {});
         let read = |body: &[u8]| {
             let id = find(body.get(4..)?, ID)?.first_chunk()?;
             Some(Self(u32::from_be_bytes(*id)))
         };
         socket
-            .ask(question, read)?
+            .request(query, read)?
             .pop()
-            .ok_or(Refusal::from(Errno::ENODATA))
+            .ok_or(NetlinkError::from(Errno::ENODATA))
     }
 
     /// The next generation. The kernel skips 0.

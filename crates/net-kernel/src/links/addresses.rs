@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use skep_net_plan::Cidr;
 
-use super::{LOOPBACK, address, gone_is_fine, requests::unset_address};
-use crate::netlink::{DUMP, Messages, Refusal, Socket, find, u32_of};
+use super::{LOOPBACK, address, ignore_not_found, requests::unset_address};
+use crate::netlink::{DUMP, Messages, NetlinkError, Socket, find, u32_of};
 
 const GET_ADDRESS: u16 = 22;
 /// Stands for the local address unless the interface has a peer; IPv6 states no other.
@@ -13,7 +13,7 @@ const ADDRESS: u16 = 1;
 const LOCAL: u16 = 2;
 
 /// All addresses, each with the index of its interface.
-pub(super) fn all(socket: &mut Socket) -> Result<Vec<(u32, IpAddr)>, Refusal> {
+pub(super) fn all(socket: &mut Socket) -> Result<Vec<(u32, IpAddr)>, NetlinkError> {
     let read = |body: &[u8]| {
         let (fixed, attributes) = body.split_at_checked(8)?;
         Some((
@@ -21,17 +21,17 @@ pub(super) fn all(socket: &mut Socket) -> Result<Vec<(u32, IpAddr)>, Refusal> {
             address(find(attributes, LOCAL).or_else(|| find(attributes, ADDRESS))?)?,
         ))
     };
-    socket.ask(|| Messages::one(GET_ADDRESS, DUMP, &[0; 8], |_| {}), read)
+    socket.request(|| Messages::one(GET_ADDRESS, DUMP, &[0; 8], |_| {}), read)
 }
 
 /// Removes loopback addresses within `blocks`, except those within `others`.
-pub(super) fn remove(socket: &mut Socket, blocks: &[Cidr], others: &[Cidr]) -> Result<(), Refusal> {
+pub(super) fn remove(socket: &mut Socket, blocks: &[Cidr], others: &[Cidr]) -> Result<(), NetlinkError> {
     let within = |blocks: &[Cidr], address| blocks.iter().any(|block| block.contains(address));
     for (device, address) in all(socket)? {
         if device == LOOPBACK && within(blocks, address) && !within(others, address) {
             let mut messages = Messages::default();
             unset_address(&mut messages, LOOPBACK, address);
-            gone_is_fine(socket.execute(messages))?;
+            ignore_not_found(socket.execute(messages))?;
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 use nix::errno::Errno;
 
 use super::requests::link;
-use crate::netlink::{Attributes, DUMP, Messages, Refusal, Socket, find, text, u32_of};
+use crate::netlink::{Attributes, DUMP, Messages, NetlinkError, Socket, find, text, u32_of};
 
 const GET_LINK: u16 = 18;
 const NAME: u16 = 3;
@@ -28,33 +28,33 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn find(socket: &mut Socket, name: &str) -> Result<Option<Self>, Refusal> {
+    pub(crate) fn find(socket: &mut Socket, name: &str) -> Result<Option<Self>, NetlinkError> {
         Self::one(socket, 0, |attributes| attributes.text(NAME, name))
     }
 
-    pub(crate) fn at(socket: &mut Socket, index: u32) -> Result<Option<Self>, Refusal> {
+    pub(crate) fn at(socket: &mut Socket, index: u32) -> Result<Option<Self>, NetlinkError> {
         Self::one(socket, index, |_| {})
     }
 
-    pub(crate) fn all(socket: &mut Socket) -> Result<Vec<Self>, Refusal> {
-        let question = || {
+    pub(crate) fn all(socket: &mut Socket) -> Result<Vec<Self>, NetlinkError> {
+        let query = || {
             Messages::one(GET_LINK, DUMP, &link(0, 0), |attributes| {
                 attributes.number(FILTER, WITHOUT_STATISTICS);
             })
         };
-        socket.ask(question, Self::parse)
+        socket.request(query, Self::parse)
     }
 
     fn one(
         socket: &mut Socket,
         index: u32,
         which: impl Fn(&mut Attributes<'_>),
-    ) -> Result<Option<Self>, Refusal> {
-        match socket.ask(
+    ) -> Result<Option<Self>, NetlinkError> {
+        match socket.request(
             || Messages::one(GET_LINK, 0, &link(index, 0), &which),
             Self::parse,
         ) {
-            Err(refusal) if refusal.errno == Errno::ENODEV => Ok(None),
+            Err(error) if error.errno == Errno::ENODEV => Ok(None),
             found => found.map(|mut found| found.pop()),
         }
     }

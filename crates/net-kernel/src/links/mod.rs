@@ -26,7 +26,7 @@ pub(crate) use uplink::Uplink;
 use crate::{
     Error,
     error::OperationContext,
-    netlink::{Refusal, Socket},
+    netlink::{NetlinkError, Socket},
 };
 
 /// The loopback interface of every network namespace.
@@ -81,10 +81,10 @@ pub(crate) fn address(bytes: &[u8]) -> Option<IpAddr> {
 }
 
 /// Treats errors that say that an object does not exist as success.
-pub(crate) fn gone_is_fine(result: Result<(), Refusal>) -> Result<(), Refusal> {
+pub(crate) fn ignore_not_found(result: Result<(), NetlinkError>) -> Result<(), NetlinkError> {
     use nix::errno::Errno::{EADDRNOTAVAIL, ENODEV, ENOENT, ESRCH};
     match result {
-        Err(refusal) if [EADDRNOTAVAIL, ENODEV, ENOENT, ESRCH].contains(&refusal.errno) => Ok(()),
+        Err(error) if [EADDRNOTAVAIL, ENODEV, ENOENT, ESRCH].contains(&error.errno) => Ok(()),
         result => result,
     }
 }

@@ -8,16 +8,16 @@ use std::{
 use nix::errno::Errno;
 use skep_net_plan::{
     Cidr, IpFamily, Ipv6Prefix,
-    links::{Mac, Peer, Slot, VXLAN_PORT, Way},
+    links::{Mac, Peer, Slot, Transport, VXLAN_PORT},
 };
 
 use super::{
-    Kind, Route, addresses, bytes, gone_is_fine,
+    Kind, Route, addresses, bytes, ignore_not_found,
     link::Link,
     mac, offload,
     requests::{
-        NewLink, accept_any_way, bring_up, change_device, remove_link, set_forwarding_entry, set_mtu,
-        set_neighbour, unset_forwarding_entry, unset_neighbour,
+        NewLink, allow_asymmetric_routing, bring_up, change_device, remove_link, set_forwarding_entry,
+        set_mtu, set_neighbour, unset_forwarding_entry, unset_neighbour,
     },
     routes::{self, unset_route, with_metric},
     set_route, socket,
@@ -26,7 +26,7 @@ use crate::{
     Error,
     error::OperationContext,
     ipv6,
-    netlink::{Messages, Refusal, Socket},
+    netlink::{Messages, NetlinkError, Socket},
     node::Node,
     settings,
     tag::Tag,
@@ -69,18 +69,18 @@ impl Peers {
         if known.is_none() {
             follow_address(&mut socket, node)?;
         }
-        let ways = PeerInterfaces::open(&mut socket, node, &wanted)?;
+        let interfaces = PeerInterfaces::open(&mut socket, node, &wanted)?;
         match &known {
             Some(known) => {
                 for peer in known.values().filter(|peer| !wanted.contains_key(&peer.pods)) {
-                    ways.remove(&mut socket, peer).doing(doing)?;
+                    interfaces.remove(&mut socket, peer).doing(doing)?;
                 }
             }
             None => {
                 // Routes left by a previous agent process.
-                let left = ways.found(&mut socket).doing(doing)?;
+                let left = interfaces.found(&mut socket).doing(doing)?;
                 for peer in left.iter().filter(|peer| !wanted.contains_key(&peer.pods)) {
-                    ways.remove(&mut socket, peer).doing(doing)?;
+                    interfaces.remove(&mut socket, peer).doing(doing)?;
                 }
             }
         }
@@ -91,13 +91,15 @@ impl Peers {
             .collect();
         for batch in new.chunks(BATCH) {
             let mut messages = Messages::default();
-            batch.iter().for_each(|peer| ways.add(&mut messages, peer));
+            batch.iter().for_each(|peer| interfaces.add(&mut messages, peer));
             socket.execute(messages).doing(doing)?;
         }
         // A route is replaced in one step, and its VXLAN entries go after it: no packet finds a gap.
-        let moved = new.iter().filter(|peer| !matches!(peer.way, Way::Vxlan(_)));
+        let moved = new
+            .iter()
+            .filter(|peer| !matches!(peer.transport, Transport::Vxlan(_)));
         for before in moved.filter_map(|peer| known.get(&peer.pods)) {
-            ways.remove_entries(&mut socket, before).doing(doing)?;
+            interfaces.remove_entries(&mut socket, before).doing(doing)?;
         }
         self.known = Some(wanted);
         Ok(())
@@ -109,7 +111,7 @@ pub(crate) fn remove_all(tag: &Tag) -> Result<(), Error> {
     let mut socket = socket()?;
     let doing = "remove the routes to other nodes";
     if let Some(device) = Link::find(&mut socket, &tag.name).doing(doing)? {
-        gone_is_fine(socket.execute(remove_link(device.index))).doing(doing)?;
+        ignore_not_found(socket.execute(remove_link(device.index))).doing(doing)?;
     }
     IpFamily::ALL
         .into_iter()
@@ -185,8 +187,8 @@ impl PeerInterfaces {
                 .try_for_each(|slot| ipv6::enable(&node.tag.wireguard(*slot)))?;
             route_services(socket, node, prefix, device).doing("set the route to Services of IPv6")?;
         }
-        let mac = |peer: &Peer| match peer.way {
-            Way::Vxlan(mac) => Some(mac),
+        let mac = |peer: &Peer| match peer.transport {
+            Transport::Vxlan(mac) => Some(mac),
             _ => None,
         };
         Ok(Self {
@@ -201,22 +203,26 @@ impl PeerInterfaces {
     }
 
     /// The other nodes that the kernel has routes to.
-    fn found(&self, socket: &mut Socket) -> Result<Vec<Peer>, Refusal> {
+    fn found(&self, socket: &mut Socket) -> Result<Vec<Peer>, NetlinkError> {
         let peer = |route: Route| {
             let slot = self
                 .wireguard
                 .iter()
                 .find(|(_, index)| route.device == Some(**index));
-            let way = if route.device == self.vxlan {
-                Way::Vxlan(mac(MACS, route.to.address))
+            let transport = if route.device == self.vxlan {
+                Transport::Vxlan(mac(MACS, route.to.address))
             } else if let Some((slot, _)) = slot {
-                Way::Wireguard(*slot)
+                Transport::Wireguard(*slot)
             } else {
-                Way::Direct
+                Transport::Direct
             };
             let node = route.via?;
             let pods = route.to;
-            Some(Peer { pods, node, way })
+            Some(Peer {
+                pods,
+                node,
+                transport,
+            })
         };
         Ok(with_metric(socket, self.metric)?
             .into_iter()
@@ -225,14 +231,14 @@ impl PeerInterfaces {
     }
 
     fn add(&self, messages: &mut Messages, peer: &Peer) {
-        if let (Way::Vxlan(mac), Some(device)) = (peer.way, self.vxlan) {
+        if let (Transport::Vxlan(mac), Some(device)) = (peer.transport, self.vxlan) {
             set_forwarding_entry(messages, device, mac, peer.node);
             set_neighbour(messages, device, next_hop(peer), mac);
         }
         set_route(messages, &self.route(peer));
     }
 
-    fn remove(&self, socket: &mut Socket, peer: &Peer) -> Result<(), Refusal> {
+    fn remove(&self, socket: &mut Socket, peer: &Peer) -> Result<(), NetlinkError> {
         // A route goes with its device.
         let route = self.route(peer);
         if route.device.is_some() {
@@ -241,27 +247,27 @@ impl PeerInterfaces {
         self.remove_entries(socket, peer)
     }
 
-    fn remove_entries(&self, socket: &mut Socket, peer: &Peer) -> Result<(), Refusal> {
-        if let (Way::Vxlan(mac), Some(device)) = (peer.way, self.vxlan) {
-            gone_is_fine(socket.execute(unset_neighbour(device, next_hop(peer), mac)))?;
+    fn remove_entries(&self, socket: &mut Socket, peer: &Peer) -> Result<(), NetlinkError> {
+        if let (Transport::Vxlan(mac), Some(device)) = (peer.transport, self.vxlan) {
+            ignore_not_found(socket.execute(unset_neighbour(device, next_hop(peer), mac)))?;
             if !self.macs.contains(&mac) {
-                gone_is_fine(socket.execute(unset_forwarding_entry(device, mac)))?;
+                ignore_not_found(socket.execute(unset_forwarding_entry(device, mac)))?;
             }
         }
         Ok(())
     }
 
     fn route(&self, peer: &Peer) -> Route {
-        let (via, device) = match peer.way {
-            Way::Vxlan(_) => (next_hop(peer), self.vxlan),
-            Way::Direct => (peer.node, self.uplink),
-            Way::Wireguard(slot) => (next_hop(peer), self.wireguard.get(&slot).copied()),
+        let (via, device) = match peer.transport {
+            Transport::Vxlan(_) => (next_hop(peer), self.vxlan),
+            Transport::Direct => (peer.node, self.uplink),
+            Transport::Wireguard(slot) => (next_hop(peer), self.wireguard.get(&slot).copied()),
         };
         Route {
             to: peer.pods,
             via: Some(via),
             device,
-            on_link: peer.way != Way::Direct && via.is_ipv4(),
+            on_link: peer.transport != Transport::Direct && via.is_ipv4(),
             source: if via.is_ipv4() {
                 Some(self.source)
             } else {
@@ -285,7 +291,12 @@ fn next_hop(peer: &Peer) -> IpAddr {
 }
 
 /// Lets processes of the node reach Services without a default route. An IPv6 route through loopback would reject them.
-fn route_services(socket: &mut Socket, node: &Node, prefix: Ipv6Prefix, device: u32) -> Result<(), Refusal> {
+fn route_services(
+    socket: &mut Socket,
+    node: &Node,
+    prefix: Ipv6Prefix,
+    device: u32,
+) -> Result<(), NetlinkError> {
     let route = Route {
         to: prefix.block(node.network.services),
         via: None,
@@ -312,8 +323,8 @@ fn follow_address(socket: &mut Socket, node: &Node) -> Result<(), Error> {
         settings.put(attribute, &source);
     });
     match socket.execute(change) {
-        Err(refusal) if refusal.errno == Errno::EOPNOTSUPP => {
-            gone_is_fine(socket.execute(remove_link(device.index))).doing(doing)
+        Err(error) if error.errno == Errno::EOPNOTSUPP => {
+            ignore_not_found(socket.execute(remove_link(device.index))).doing(doing)
         }
         changed => changed
             .doing(doing)
@@ -323,7 +334,7 @@ fn follow_address(socket: &mut Socket, node: &Node) -> Result<(), Error> {
 
 /// The attribute that has the VXLAN device send from the node's address, the only one that other nodes accept. The kernel would
 /// take that of the route, which differs on a machine with several.
-fn source(socket: &mut Socket, node: &Node) -> Result<(u16, Vec<u8>), Refusal> {
+fn source(socket: &mut Socket, node: &Node) -> Result<(u16, Vec<u8>), NetlinkError> {
     const LOCAL: u16 = 4;
     const LOCAL6: u16 = 17;
     let wanted = node.network.address;
@@ -341,7 +352,7 @@ fn source(socket: &mut Socket, node: &Node) -> Result<(u16, Vec<u8>), Refusal> {
 
 fn accept_packets(socket: &mut Socket, node: &Node, device: u32) -> Result<(), Error> {
     let mut messages = Messages::default();
-    accept_any_way(&mut messages, device, node.network.pods.address);
+    allow_asymmetric_routing(&mut messages, device, node.network.pods.address);
     socket
         .execute(messages)
         .doing("set the address of the VXLAN device")?;

@@ -6,7 +6,7 @@ use std::{net::IpAddr, os::fd::AsFd};
 use skep_net_plan::{Cidr, links::Mac};
 
 use super::{
-    LOOPBACK, Route, addresses, gone_is_fine, host,
+    LOOPBACK, Route, addresses, host, ignore_not_found,
     link::Link,
     mac,
     requests::{
@@ -20,7 +20,7 @@ use crate::{
     Error, Interface, Namespace,
     error::OperationContext,
     ipv6,
-    netlink::{Messages, Refusal, Socket},
+    netlink::{Messages, NetlinkError, Socket},
     node::Node,
     settings,
 };
@@ -80,8 +80,8 @@ pub(crate) fn fit(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error> {
         return Ok(());
     };
     if outer.mtu != mtu {
-        gone_is_fine(in_pod.execute(set_mtu(inner.index, mtu))).doing(&doing)?;
-        gone_is_fine(on_node.execute(set_mtu(outer.index, mtu))).doing(&doing)?;
+        ignore_not_found(in_pod.execute(set_mtu(inner.index, mtu))).doing(&doing)?;
+        ignore_not_found(on_node.execute(set_mtu(outer.index, mtu))).doing(&doing)?;
     }
     let wanted = ipv6_of(node, pod);
     remove_stale_ipv6(&mut in_pod, pod, inner.index, wanted.map(|(address, _)| address)).doing(&doing)?;
@@ -99,12 +99,12 @@ pub(crate) fn fit(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error> {
     let mut inside = Messages::default();
     let mut outside = Messages::default();
     route_to_pod(&mut outside, address, outer.index, source);
-    gone_is_fine(on_node.execute(outside)).doing(&doing)?;
+    ignore_not_found(on_node.execute(outside)).doing(&doing)?;
     route_from_pod(&mut inside, address, inner.index);
     if let Some(resolver) = pod.resolver.filter(IpAddr::is_ipv6) {
         set_address(&mut inside, LOOPBACK, resolver, false);
     }
-    gone_is_fine(in_pod.execute(inside)).doing(&doing)
+    ignore_not_found(in_pod.execute(inside)).doing(&doing)
 }
 
 /// The pod's IPv6 address, and the node's.
@@ -122,7 +122,7 @@ fn remove_stale_ipv6(
     pod: &Interface,
     eth0: u32,
     wanted: Option<IpAddr>,
-) -> Result<(), Refusal> {
+) -> Result<(), NetlinkError> {
     for (device, address) in addresses::all(in_pod)? {
         let is_counterpart = matches!(address, IpAddr::V6(own) if !own.is_unicast_link_local())
             && mac(POD_MACS, address) == mac(POD_MACS, pod.address);
@@ -130,7 +130,7 @@ fn remove_stale_ipv6(
             unset_route(in_pod, &default_route(address, eth0))?;
             let mut messages = Messages::default();
             unset_address(&mut messages, eth0, address);
-            gone_is_fine(in_pod.execute(messages))?;
+            ignore_not_found(in_pod.execute(messages))?;
         }
     }
     Ok(())
@@ -140,7 +140,7 @@ pub(crate) fn detach(name: &str) -> Result<(), Error> {
     let mut socket = socket()?;
     let doing = format!("remove interface {name}");
     match Link::find(&mut socket, name).doing(&doing)? {
-        Some(link) => gone_is_fine(socket.execute(remove_link(link.index))).doing(doing),
+        Some(link) => ignore_not_found(socket.execute(remove_link(link.index))).doing(doing),
         None => Ok(()),
     }
 }
@@ -178,7 +178,7 @@ fn pair(
             )));
         }
         // Left over from a container that has ended: the kernel removes it asynchronously.
-        (Some(left), None) => gone_is_fine(on_node.execute(remove_link(left.index))).doing(doing())?,
+        (Some(left), None) => ignore_not_found(on_node.execute(remove_link(left.index))).doing(doing())?,
         (None, None) => {}
     }
     let outer = NewLink {

@@ -158,7 +158,7 @@ pub(super) fn set_forwarding(messages: &mut Messages, index: u32, check: SourceC
 
 /// Lets a tunnel device accept packets whose answers leave by another one, as they do while routes move. The loose source check is
 /// strict on a device without an address (`__fib_validate_source` in the kernel), so the device gets the node's.
-pub(super) fn accept_any_way(messages: &mut Messages, device: u32, own: IpAddr) {
+pub(super) fn allow_asymmetric_routing(messages: &mut Messages, device: u32, own: IpAddr) {
     set_forwarding(messages, device, SourceCheck::Loose);
     set_address(messages, device, own, true);
 }

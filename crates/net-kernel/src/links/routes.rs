@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use skep_net_plan::Cidr;
 
-use super::{address, bytes, family, gone_is_fine};
-use crate::netlink::{CREATE, DUMP, Messages, REPLACE, Refusal, Socket, find, u32_of};
+use super::{address, bytes, family, ignore_not_found};
+use crate::netlink::{CREATE, DUMP, Messages, NetlinkError, REPLACE, Socket, find, u32_of};
 
 const NEW_ROUTE: u16 = 24;
 const REMOVE_ROUTE: u16 = 25;
@@ -61,36 +61,36 @@ pub(crate) fn set_route(messages: &mut Messages, route: &Route) {
     change(messages, NEW_ROUTE, CREATE | REPLACE, route);
 }
 
-pub(crate) fn unset_route(socket: &mut Socket, route: &Route) -> Result<(), Refusal> {
+pub(crate) fn unset_route(socket: &mut Socket, route: &Route) -> Result<(), NetlinkError> {
     let mut messages = Messages::default();
     change(&mut messages, REMOVE_ROUTE, 0, route);
-    gone_is_fine(socket.execute(messages))
+    ignore_not_found(socket.execute(messages))
 }
 
 /// The routes of all owners.
-pub(crate) fn all(socket: &mut Socket) -> Result<Vec<Route>, Refusal> {
-    socket.ask(|| Messages::one(GET_ROUTE, DUMP, &[0; 12], |_| {}), Route::parse)
+pub(crate) fn all(socket: &mut Socket) -> Result<Vec<Route>, NetlinkError> {
+    socket.request(|| Messages::one(GET_ROUTE, DUMP, &[0; 12], |_| {}), Route::parse)
 }
 
 /// The routes of one owner.
-pub(crate) fn with_metric(socket: &mut Socket, metric: u32) -> Result<Vec<Route>, Refusal> {
+pub(crate) fn with_metric(socket: &mut Socket, metric: u32) -> Result<Vec<Route>, NetlinkError> {
     let mut routes = all(socket)?;
     routes.retain(|route| route.metric == metric);
     Ok(routes)
 }
 
 /// The output interface for an address.
-pub(crate) fn device_to(socket: &mut Socket, to: IpAddr) -> Result<Option<u32>, Refusal> {
+pub(crate) fn device_to(socket: &mut Socket, to: IpAddr) -> Result<Option<u32>, NetlinkError> {
     let mut fixed = [0; 12];
     fixed[0] = family(to);
     fixed[1] = super::host(to).prefix;
-    let question = || {
+    let query = || {
         Messages::one(GET_ROUTE, 0, &fixed, |attributes| {
             attributes.put(libc::RTA_DST, &bytes(to));
         })
     };
     let read = |body: &[u8]| find(body.get(12..)?, libc::RTA_OIF).and_then(u32_of);
-    Ok(socket.ask(question, read)?.pop())
+    Ok(socket.request(query, read)?.pop())
 }
 
 fn change(messages: &mut Messages, kind: u16, flags: u16, route: &Route) {

@@ -8,7 +8,7 @@ use crate::{Error, netlink::Socket};
 /// The kernel looks up the kind before it validates the hardware address.
 fn is_missing(socket: &mut Socket, kind: &str) -> bool {
     let made = socket.execute(requests::invalid_link(kind));
-    made.is_err_and(|refusal| refusal.errno == Errno::EOPNOTSUPP)
+    made.is_err_and(|error| error.errno == Errno::EOPNOTSUPP)
 }
 
 impl Kind {

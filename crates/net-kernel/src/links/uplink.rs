@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::{LOOPBACK, addresses, link::Link, routes};
-use crate::netlink::{Refusal, Socket};
+use crate::netlink::{NetlinkError, Socket};
 
 /// The interface by which the node reaches other nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(crate) struct Uplink {
 
 impl Uplink {
     /// The interface that has the node's address; where none has, as behind NAT, the one by which packets to it leave.
-    pub(crate) fn find(socket: &mut Socket, node: IpAddr) -> Result<Option<Self>, Refusal> {
+    pub(crate) fn find(socket: &mut Socket, node: IpAddr) -> Result<Option<Self>, NetlinkError> {
         let found = addresses::all(socket)?
             .into_iter()
             .find(|(_, address)| *address == node);

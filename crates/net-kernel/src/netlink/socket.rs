@@ -14,7 +14,7 @@ use nix::{
     },
 };
 
-use super::{Messages, Refusal, answer::answers};
+use super::{Messages, NetlinkError, received::parse_messages};
 
 /// The most that the kernel writes at once where it lists something.
 const BUFFER: usize = 32 << 10;
@@ -47,7 +47,7 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    pub(crate) fn open(protocol: SockProtocol) -> Result<Self, Refusal> {
+    pub(crate) fn open(protocol: SockProtocol) -> Result<Self, NetlinkError> {
         let file = socket(
             AddressFamily::Netlink,
             SockType::Raw,
@@ -63,7 +63,7 @@ impl Socket {
     }
 
     /// Has the kernel send the events of a group to the socket.
-    pub(crate) fn join(&self, group: u32) -> Result<(), Refusal> {
+    pub(crate) fn join(&self, group: u32) -> Result<(), NetlinkError> {
         Ok(setsockopt(&self.file, options::Join, &group)?)
     }
 
@@ -72,12 +72,12 @@ impl Socket {
     }
 
     /// The netlink port, which identifies the sender of a change in events.
-    pub(crate) fn port(&self) -> Result<u32, Refusal> {
+    pub(crate) fn port(&self) -> Result<u32, NetlinkError> {
         Ok(getsockname::<NetlinkAddr>(self.file.as_raw_fd())?.pid())
     }
 
     /// Sends messages and waits for all acknowledgements. Returns the first error; later messages are executed nevertheless.
-    pub(crate) fn execute(&mut self, messages: Messages) -> Result<(), Refusal> {
+    pub(crate) fn execute(&mut self, messages: Messages) -> Result<(), NetlinkError> {
         if messages.is_empty() {
             return Ok(());
         }
@@ -85,15 +85,15 @@ impl Socket {
     }
 
     /// Sends a query, and returns the parsed answers.
-    pub(crate) fn ask<T>(
+    pub(crate) fn request<T>(
         &mut self,
-        question: impl Fn() -> Messages,
+        query: impl Fn() -> Messages,
         read: impl Fn(&[u8]) -> Option<T>,
-    ) -> Result<Vec<T>, Refusal> {
+    ) -> Result<Vec<T>, NetlinkError> {
         let mut found = Vec::new();
         for _ in 0..ATTEMPTS {
             found.clear();
-            if self.exchange(question(), |body| found.extend(read(body)))? {
+            if self.exchange(query(), |body| found.extend(read(body)))? {
                 break;
             }
         }
@@ -101,33 +101,38 @@ impl Socket {
     }
 
     /// Returns false if the dump was interrupted by a change, and is inconsistent.
-    fn exchange(&mut self, mut messages: Messages, mut data: impl FnMut(&[u8])) -> Result<bool, Refusal> {
+    fn exchange(
+        &mut self,
+        mut messages: Messages,
+        mut data: impl FnMut(&[u8]),
+    ) -> Result<bool, NetlinkError> {
         let first = self.next;
         let last = messages.seal(first);
         self.next = last + 1;
         self.send(messages.as_bytes())?;
         let mut buffer = vec![0; BUFFER];
         let mut consistent = true;
-        let mut refusal = None;
+        let mut error = None;
         loop {
             let length = uninterrupted(|| recv(self.file.as_raw_fd(), &mut buffer, MsgFlags::empty()))?;
             // Others belong to a request before, of which only the first refusal was read.
-            let answers = answers(&buffer[..length]).filter(|answer| (first..=last).contains(&answer.number));
-            for answer in answers {
+            let parse_messages =
+                parse_messages(&buffer[..length]).filter(|answer| (first..=last).contains(&answer.number));
+            for answer in parse_messages {
                 consistent &= !answer.is_inconsistent();
                 match answer.end() {
                     None => data(answer.body),
                     // A batch that is refused as a whole has no other answer than one to its first message.
                     Some(end) if answer.number == last || (answer.number == first && end.is_err()) => {
-                        return refusal.map_or(end, Err).map(|()| consistent);
+                        return error.map_or(end, Err).map(|()| consistent);
                     }
-                    Some(end) => refusal = refusal.or(end.err()),
+                    Some(end) => error = error.or(end.err()),
                 }
             }
         }
     }
 
-    fn send(&self, bytes: &[u8]) -> Result<(), Refusal> {
+    fn send(&self, bytes: &[u8]) -> Result<(), NetlinkError> {
         if bytes.len() > SMALL {
             setsockopt(&self.file, SndBufForce, &bytes.len())?;
         }

@@ -9,7 +9,7 @@ use std::{
 
 use expect_test::expect;
 use skep_net_kernel::{Dataplane, Error, Kernel, Namespace, NodeNetwork, Notice};
-use skep_net_plan::links::{Peer, Way};
+use skep_net_plan::links::{Peer, Transport};
 use tokio::task::JoinSet;
 
 use crate::support::{Container, block, block_on, isolated, node, run};
@@ -181,7 +181,7 @@ fn pods_of_two_nodes_reach_each_other_through_vxlan() {
         let peer = |number: u8, last: u8| Peer {
             pods: block([10, 64, number, 0], 24),
             node: [192, 0, 2, last].into(),
-            way: Way::Vxlan([0x02, 0x73, 10, 64, number, 0]),
+            transport: Transport::Vxlan([0x02, 0x73, 10, 64, number, 0]),
         };
         let a = Container::idle();
         let b = Container::idle();
@@ -207,14 +207,14 @@ fn pods_of_two_nodes_reach_each_other_through_vxlan() {
         assert_eq!(talk(&b, from_node, [10, 64, 2, 2]), IpAddr::from([10, 64, 1, 0]));
 
         // The machine may have a node of another cluster.
-        let stranger = NodeNetwork {
+        let foreign = NodeNetwork {
             owner: "another/node".to_owned(),
             ..node(4, [192, 0, 2, 1])
         };
         let another = Kernel::new();
-        another.prepare(&stranger).await.unwrap();
+        another.prepare(&foreign).await.unwrap();
         another.set_peers(&[peer(5, 2)]).await.unwrap();
-        another.tear_down(&stranger.owner).await.unwrap();
+        another.tear_down(&foreign.owner).await.unwrap();
 
         let device = run("ip -o link show type vxlan | cut -d: -f2");
         let device = device.trim();
@@ -243,7 +243,7 @@ fn the_vxlan_device_and_running_pods_follow_the_mtu_of_the_uplink() {
         let peers = [Peer {
             pods: block([10, 64, 2, 0], 24),
             node: [192, 0, 2, 2].into(),
-            way: Way::Vxlan([0x02, 0x73, 10, 64, 2, 0]),
+            transport: Transport::Vxlan([0x02, 0x73, 10, 64, 2, 0]),
         }];
         kernel.prepare(&network).await.unwrap();
         kernel.set_peers(&peers).await.unwrap();

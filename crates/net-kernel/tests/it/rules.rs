@@ -142,7 +142,7 @@ async fn next(notices: &mut Receiver<Notice>) -> Notice {
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "one ruleset with every kind of step")]
-fn rules_mean_what_they_say() {
+fn the_kernel_enforces_the_rules() {
     isolated(async {
         let kernel = Kernel::new();
         kernel.prepare(&node(1, [127, 0, 0, 1])).await.unwrap();

@@ -16,9 +16,9 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 const PORT: u16 = 9000;
 
 /// Nodes 1 and 2 at 192.0.2.N with a pod at 10.64.N.2 each, and a machine outside the cluster at 192.0.2.9.
-struct Site {
+struct Testbed {
     nodes: [Machine; 2],
-    stranger: Container,
+    foreign: Container,
     /// In the pod of node 1.
     receiver: UdpSocket,
 }
@@ -30,7 +30,7 @@ struct Machine {
     planner: Planner,
 }
 
-impl Site {
+impl Testbed {
     fn new() -> Self {
         run("ip link add switch type bridge; ip link set switch up");
         let nodes = [1, 2].map(Machine::new);
@@ -38,15 +38,15 @@ impl Site {
             .pod
             .inside(|| UdpSocket::bind(("0.0.0.0", PORT)).unwrap());
         receiver.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let mut site = Self {
+        let mut testbed = Self {
             nodes,
-            stranger: plugged(9),
+            foreign: plugged(9),
             receiver,
         };
         for number in [1, 2] {
-            site.set_node(number, &json!({"skep.io/tunnels": "{}"}));
+            testbed.set_node(number, &json!({"skep.io/tunnels": "{}"}));
         }
-        site
+        testbed
     }
 
     fn set_node(&mut self, number: u8, annotations: &Value) {
@@ -166,12 +166,12 @@ fn vxlan(id: u32) -> Vec<u8> {
 #[test]
 fn only_nodes_send_vxlan_to_a_node() {
     isolated(async {
-        let site = Site::new();
-        assert!(site.injects(&site.nodes[1].host, "192.0.2.1"));
-        assert!(!site.injects(&site.stranger, "192.0.2.1"));
-        for pod in site.nodes.iter().map(|node| &node.pod) {
-            assert!(!site.injects(pod, "192.0.2.1"));
-            assert!(!site.injects(pod, "10.64.1.0"));
+        let testbed = Testbed::new();
+        assert!(testbed.injects(&testbed.nodes[1].host, "192.0.2.1"));
+        assert!(!testbed.injects(&testbed.foreign, "192.0.2.1"));
+        for pod in testbed.nodes.iter().map(|node| &node.pod) {
+            assert!(!testbed.injects(pod, "192.0.2.1"));
+            assert!(!testbed.injects(pod, "10.64.1.0"));
         }
     });
 }
@@ -179,45 +179,45 @@ fn only_nodes_send_vxlan_to_a_node() {
 #[test]
 fn any_machine_but_no_pod_sends_vxlan_while_an_agent_is_of_an_earlier_release() {
     isolated(async {
-        let mut site = Site::new();
-        site.set_node(2, &json!({}));
-        assert!(site.injects(&site.stranger, "192.0.2.1"));
-        assert!(!site.injects(&site.nodes[1].pod, "192.0.2.1"));
-        site.set_node(2, &json!({"skep.io/tunnels": "{}"}));
-        assert!(!site.injects(&site.stranger, "192.0.2.1"));
+        let mut testbed = Testbed::new();
+        testbed.set_node(2, &json!({}));
+        assert!(testbed.injects(&testbed.foreign, "192.0.2.1"));
+        assert!(!testbed.injects(&testbed.nodes[1].pod, "192.0.2.1"));
+        testbed.set_node(2, &json!({"skep.io/tunnels": "{}"}));
+        assert!(!testbed.injects(&testbed.foreign, "192.0.2.1"));
     });
 }
 
 #[test]
 fn vxlan_is_accepted_from_the_public_address_of_a_node() {
     isolated(async {
-        let mut site = Site::new();
-        site.set_node(
+        let mut testbed = Testbed::new();
+        testbed.set_node(
             2,
             &json!({"skep.io/tunnels": "{}", "skep.io/public-address": "192.0.2.9"}),
         );
-        assert!(site.injects(&site.stranger, "192.0.2.1"));
+        assert!(testbed.injects(&testbed.foreign, "192.0.2.1"));
     });
 }
 
 #[test]
 fn other_networks_at_the_port_of_vxlan_are_left_alone() {
     isolated(async {
-        let site = Site::new();
-        site.nodes[0].host.inside(|| {
+        let testbed = Testbed::new();
+        testbed.nodes[0].host.inside(|| {
             run("ip link add flannel.1 address 02:73:0a:40:01:00 type vxlan id 1 dstport 8472; ip link set flannel.1 up");
             run("echo 2 >/proc/sys/net/ipv4/conf/flannel.1/rp_filter; ip addr add 198.51.100.1/32 dev flannel.1");
         });
-        send(&site.stranger, ("192.0.2.1", 8472), &vxlan(1));
-        assert_eq!(site.receiver.recv(&mut [0; 16]).unwrap(), "forged".len());
+        send(&testbed.foreign, ("192.0.2.1", 8472), &vxlan(1));
+        assert_eq!(testbed.receiver.recv(&mut [0; 16]).unwrap(), "forged".len());
     });
 }
 
 #[test]
 fn a_node_with_several_addresses_sends_from_its_own() {
     isolated(async {
-        let mut site = Site::new();
-        let second = &mut site.nodes[1];
+        let mut testbed = Testbed::new();
+        let second = &mut testbed.nodes[1];
         // As an earlier release has left it, with traffic that has cached the other address.
         second.host.inside(|| {
             run("ip addr add 192.0.2.22/24 dev eth0; ip route add 192.0.2.1 dev eth0 src 192.0.2.22");
@@ -232,6 +232,6 @@ fn a_node_with_several_addresses_sends_from_its_own() {
                 kernel.set_peers(&peers).await.unwrap();
             });
         });
-        assert_eq!(site.arrivals(), [""; 0]);
+        assert_eq!(testbed.arrivals(), [""; 0]);
     });
 }

@@ -45,7 +45,7 @@ pub fn watches(facts: &Facts) -> BTreeMap<IpAddr, Watch> {
     if facts.list::<AddressPool>(None).next().is_none() {
         return BTreeMap::new();
     }
-    let nodes = Known::all(facts);
+    let nodes = EligibleNode::all(facts);
     let services = facts.list::<Service>(None);
     let pooled = services.filter(|(_, service)| service.exposure() == Some(Exposure::Pool));
     let mut holders: BTreeMap<IpAddr, Vec<&Service>> = BTreeMap::new();
@@ -66,13 +66,13 @@ pub fn watches(facts: &Facts) -> BTreeMap<IpAddr, Watch> {
 }
 
 /// A node that may take traffic of load balancers.
-struct Known<'a> {
+struct EligibleNode<'a> {
     node: &'a Node,
     address: IpAddr,
     is_lost: bool,
 }
 
-impl<'a> Known<'a> {
+impl<'a> EligibleNode<'a> {
     /// One node for each machine.
     fn all(facts: &'a Facts) -> Vec<Self> {
         let mut machines = BTreeSet::new();
@@ -95,7 +95,12 @@ fn is_lost(node: &Node) -> bool {
     ready.is_some_and(|ready| ready.status == ConditionStatus::Unknown)
 }
 
-fn candidates(facts: &Facts, services: &[&Service], address: IpAddr, nodes: &[Known<'_>]) -> Vec<Candidate> {
+fn candidates(
+    facts: &Facts,
+    services: &[&Service],
+    address: IpAddr,
+    nodes: &[EligibleNode<'_>],
+) -> Vec<Candidate> {
     let selector = selector(facts, address);
     let with_endpoints = nodes_serving_all(facts, services);
     let mut ranked: Vec<_> = nodes

@@ -32,7 +32,7 @@ const RELIEF: Duration = Duration::from_secs(10);
 
 /// Whether a node can announce addresses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Standing {
+pub enum Eligibility {
     /// Its rules do not stand.
     #[default]
     NotReady,
@@ -48,21 +48,21 @@ pub enum Standing {
 #[derive(Clone, Debug)]
 pub struct Election {
     node: String,
-    standing: Standing,
-    contests: BTreeMap<IpAddr, Contest>,
+    eligibility: Eligibility,
+    contests: BTreeMap<IpAddr, AddressElection>,
 }
 
 #[derive(Clone, Debug)]
-struct Contest {
+struct AddressElection {
     watch: Watch,
     /// The node's place among the candidates, if it is one.
-    place: Option<u32>,
+    position: Option<u32>,
     is_announced: bool,
     is_off_link: bool,
     /// When another node was last heard to announce the address, or this one began to listen.
-    heard: Instant,
+    last_heartbeat: Instant,
     /// The node that was heard, and since when it is stale while this one is not.
-    rival: Option<String>,
+    holder: Option<String>,
     relieved_from: Option<Instant>,
 }
 
@@ -71,7 +71,7 @@ impl Election {
     pub fn new(node: &str) -> Self {
         Self {
             node: node.to_owned(),
-            standing: Standing::NotReady,
+            eligibility: Eligibility::NotReady,
             contests: BTreeMap::new(),
         }
     }
@@ -80,15 +80,16 @@ impl Election {
     pub fn watch(&mut self, watches: BTreeMap<IpAddr, Watch>, now: Instant) {
         let mut before = std::mem::take(&mut self.contests);
         let contest = |(address, watch): (IpAddr, Watch)| {
-            let mut contest = Contest::new(watch, &self.node, now);
+            let mut contest = AddressElection::new(watch, &self.node, now);
             let known = before.remove(&address);
             // One that becomes a candidate listens first.
-            if let Some(known) = known.filter(|known| contest.place.is_some() && known.place.is_some()) {
+            if let Some(known) = known.filter(|known| contest.position.is_some() && known.position.is_some())
+            {
                 let watch = contest.watch;
-                let place = contest.place;
-                contest = Contest {
+                let position = contest.position;
+                contest = AddressElection {
                     watch,
-                    place,
+                    position,
                     ..known
                 };
             }
@@ -98,10 +99,10 @@ impl Election {
     }
 
     /// Notes whether the node can announce addresses. One that could not listens first.
-    pub fn stand(&mut self, standing: Standing, now: Instant) {
-        let before = std::mem::replace(&mut self.standing, standing);
+    pub fn set_eligibility(&mut self, eligibility: Eligibility, now: Instant) {
+        let before = std::mem::replace(&mut self.eligibility, eligibility);
         for contest in self.contests.values_mut() {
-            if !contest.allows(standing) {
+            if !contest.allows(eligibility) {
                 contest.is_announced = false;
             } else if !contest.allows(before) {
                 contest.listen(now);
@@ -124,7 +125,7 @@ impl Election {
     }
 
     /// Takes in a heartbeat of another node. True if that node has to hear of this one at once.
-    pub fn hear(&mut self, from: &str, heartbeat: &Heartbeat, now: Instant) -> bool {
+    pub fn on_heartbeat(&mut self, from: &str, heartbeat: &Heartbeat, now: Instant) -> bool {
         let mut contradicts = false;
         for address in &heartbeat.addresses {
             let own = self.rank(*address);
@@ -152,14 +153,14 @@ impl Election {
     /// Goes on announcing the addresses that the previous process of this node has won, as far as it still may.
     pub fn resume(&mut self, addresses: &[IpAddr]) {
         for (address, contest) in &mut self.contests {
-            contest.is_announced |= addresses.contains(address) && contest.due(self.standing).is_some();
+            contest.is_announced |= addresses.contains(address) && contest.due(self.eligibility).is_some();
         }
     }
 
     /// Begins to announce the addresses that no other node does.
     pub fn decide(&mut self, now: Instant) {
         for contest in self.contests.values_mut() {
-            let is_due = contest.due(self.standing).is_some_and(|due| due <= now);
+            let is_due = contest.due(self.eligibility).is_some_and(|due| due <= now);
             contest.is_announced |= is_due;
         }
     }
@@ -167,7 +168,7 @@ impl Election {
     /// When [`Self::decide`] has something to do, if nothing is heard before.
     pub fn due(&self) -> Option<Instant> {
         let contests = self.contests.values();
-        contests.filter_map(|contest| contest.due(self.standing)).min()
+        contests.filter_map(|contest| contest.due(self.eligibility)).min()
     }
 
     /// The addresses that the node announces.
@@ -189,7 +190,7 @@ impl Election {
         let own = self
             .contests
             .iter()
-            .filter(|(_, contest)| contest.place.is_some());
+            .filter(|(_, contest)| contest.position.is_some());
         own.map(|(address, contest)| (*address, &contest.watch))
     }
 
@@ -199,70 +200,71 @@ impl Election {
     }
 
     /// The standing of this node.
-    pub fn standing(&self) -> Standing {
-        self.standing
+    pub fn eligibility(&self) -> Eligibility {
+        self.eligibility
     }
 
     fn rank(&self, address: IpAddr) -> Rank {
         Rank::of(&self.node, address)
-            .stale(self.standing == Standing::Stale)
+            .stale(self.eligibility == Eligibility::Stale)
             .off_link(self.is_off_link(address))
     }
 }
 
-impl Contest {
+impl AddressElection {
     fn new(watch: Watch, node: &str, now: Instant) -> Self {
         let mut candidates = (0..).zip(&watch.candidates);
         Self {
-            place: candidates
+            position: candidates
                 .find(|(_, candidate)| candidate.node == node)
-                .map(|(place, _)| place),
+                .map(|(position, _)| position),
             watch,
             is_announced: false,
             is_off_link: false,
-            heard: now,
-            rival: None,
+            last_heartbeat: now,
+            holder: None,
             relieved_from: None,
         }
     }
 
-    fn allows(&self, standing: Standing) -> bool {
-        match standing {
-            Standing::NotReady => false,
-            Standing::CutOff => self.watch.candidates.len() == 1,
-            Standing::Stale | Standing::Ready => true,
+    fn allows(&self, eligibility: Eligibility) -> bool {
+        match eligibility {
+            Eligibility::NotReady => false,
+            Eligibility::CutOff => self.watch.candidates.len() == 1,
+            Eligibility::Stale | Eligibility::Ready => true,
         }
     }
 
     /// Waits for others before this node announces the address.
     fn listen(&mut self, now: Instant) {
-        (self.is_announced, self.heard) = (false, now);
-        (self.rival, self.relieved_from) = (None, None);
+        (self.is_announced, self.last_heartbeat) = (false, now);
+        (self.holder, self.relieved_from) = (None, None);
     }
 
     /// Another node announces the address.
-    fn yield_to(&mut self, rival: &str, relieves: bool, now: Instant) {
-        (self.is_announced, self.heard) = (false, now);
-        self.rival = Some(rival.to_owned());
+    fn yield_to(&mut self, holder: &str, relieves: bool, now: Instant) {
+        (self.is_announced, self.last_heartbeat) = (false, now);
+        self.holder = Some(holder.to_owned());
         self.relieved_from = relieves.then(|| self.relieved_from.unwrap_or(now));
     }
 
     /// The node that announced the address has stopped: the first candidate need not wait.
     fn release(&mut self, from: &str, now: Instant) {
-        if !self.is_announced && self.rival.as_ref().is_none_or(|rival| rival == from) {
+        if !self.is_announced && self.holder.as_ref().is_none_or(|holder| holder == from) {
             self.listen(now.checked_sub(SILENCE).unwrap_or(now));
         }
     }
 
     /// When this node begins to announce the address if nothing is heard before.
-    fn due(&self, standing: Standing) -> Option<Instant> {
-        let place = self
-            .place
-            .filter(|_| !self.is_announced && self.allows(standing))?;
+    fn due(&self, eligibility: Eligibility) -> Option<Instant> {
+        let position = self
+            .position
+            .filter(|_| !self.is_announced && self.allows(eligibility))?;
         if self.watch.candidates.len() == 1 {
-            return Some(self.heard);
+            return Some(self.last_heartbeat);
         }
-        let silent = self.heard + SILENCE + STAGGER * place + OFF_LINK_DELAY * u32::from(self.is_off_link);
+        let silent =
+            self.last_heartbeat + SILENCE + STAGGER * position + OFF_LINK_DELAY * u32::from(self.is_off_link);
         let relief = self.relieved_from.map(|from| from + RELIEF);
         Some(relief.map_or(silent, |relief| relief.min(silent)))
     }

@@ -11,7 +11,7 @@ mod rank;
 mod runs;
 
 pub use candidates::{Candidate, EXCLUDED, Watch, watches};
-pub use election::{Election, INTERVAL, Standing};
+pub use election::{Election, Eligibility, INTERVAL};
 pub use endpoints::local_endpoints;
 pub use heartbeat::{Heartbeat, InvalidHeartbeat};
 pub use rank::Rank;

@@ -48,9 +48,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_recorded_is_not_heard_again() {
+    fn replayed_heartbeats_are_rejected() {
         let mut runs = Runs::default();
-        let mut hears = |run, number| {
+        let mut accepts = |run, number| {
             let heartbeat = Heartbeat {
                 run,
                 number,
@@ -61,10 +61,10 @@ mod tests {
             };
             runs.is_new("a", &heartbeat)
         };
-        assert!(hears(1, 5) && hears(1, 6));
-        assert!(!hears(1, 6) && !hears(1, 5));
-        assert!(hears(2, 1), "the node has started again");
-        assert!(!hears(1, 7), "an earlier start");
-        assert!(hears(2, 2));
+        assert!(accepts(1, 5) && accepts(1, 6));
+        assert!(!accepts(1, 6) && !accepts(1, 5));
+        assert!(accepts(2, 1), "the node has started again");
+        assert!(!accepts(1, 7), "an earlier start");
+        assert!(accepts(2, 2));
     }
 }

@@ -29,7 +29,7 @@ pub struct Frontend {
 
 /// The kind of a frontend. If two services claim the same one, the first kind in this order owns it, then the first name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Door {
+pub enum FrontendKind {
     /// A cluster IP.
     Cluster,
     /// An address of a load balancer.
@@ -43,7 +43,7 @@ pub enum Door {
 /// The frontends that services claim.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Frontends {
-    wanted: BTreeSet<(Frontend, Door, Arc<ObjectKey>)>,
+    wanted: BTreeSet<(Frontend, FrontendKind, Arc<ObjectKey>)>,
     /// The smallest key, for range queries.
     nobody: Arc<ObjectKey>,
 }
@@ -65,14 +65,14 @@ impl Frontends {
 
     pub(super) fn service_at(&self, cluster_ip: IpAddr) -> Option<&ObjectKey> {
         self.at(cluster_ip)
-            .find(|(_, door, _)| *door == Door::Cluster)
+            .find(|(_, kind, _)| *kind == FrontendKind::Cluster)
             .map(|(.., key)| &**key)
     }
 
     /// The service to which an address is allocated; external IPs are not allocated.
     pub(super) fn owner_of(&self, address: IpAddr) -> Option<&ObjectKey> {
         self.at(address)
-            .find(|(_, door, _)| matches!(door, Door::Cluster | Door::LoadBalancer))
+            .find(|(_, kind, _)| matches!(kind, FrontendKind::Cluster | FrontendKind::LoadBalancer))
             .map(|(.., key)| &**key)
     }
 
@@ -88,7 +88,7 @@ impl Frontends {
     pub(super) fn with(
         &self,
         address: Option<IpAddr>,
-    ) -> impl Iterator<Item = &(Frontend, Door, Arc<ObjectKey>)> {
+    ) -> impl Iterator<Item = &(Frontend, FrontendKind, Arc<ObjectKey>)> {
         let first = Frontend {
             address,
             protocol: 0,
@@ -98,45 +98,46 @@ impl Frontends {
             .take_while(move |(frontend, ..)| frontend.address == address)
     }
 
-    fn at(&self, address: IpAddr) -> impl Iterator<Item = &(Frontend, Door, Arc<ObjectKey>)> {
+    fn at(&self, address: IpAddr) -> impl Iterator<Item = &(Frontend, FrontendKind, Arc<ObjectKey>)> {
         self.with(Some(address))
     }
 
-    fn from(&self, frontend: Frontend) -> impl Iterator<Item = &(Frontend, Door, Arc<ObjectKey>)> {
+    fn from(&self, frontend: Frontend) -> impl Iterator<Item = &(Frontend, FrontendKind, Arc<ObjectKey>)> {
         self.wanted
-            .range((frontend, Door::Cluster, self.nobody.clone())..)
+            .range((frontend, FrontendKind::Cluster, self.nobody.clone())..)
     }
 }
 
-fn wanted(service: Option<&Service>) -> Vec<(Frontend, Door, Arc<ObjectKey>)> {
+fn wanted(service: Option<&Service>) -> Vec<(Frontend, FrontendKind, Arc<ObjectKey>)> {
     let Some(service) = service else {
         return Vec::new();
     };
     let key = Arc::new(service.key());
     let frontends = frontends(service).into_iter();
     frontends
-        .map(|(frontend, door, _)| (frontend, door, key.clone()))
+        .map(|(frontend, kind, _)| (frontend, kind, key.clone()))
         .collect()
 }
 
 /// The frontends of a service, for each of its ports.
-pub(crate) fn frontends(service: &Service) -> Vec<(Frontend, Door, &ServicePort)> {
+pub(crate) fn frontends(service: &Service) -> Vec<(Frontend, FrontendKind, &ServicePort)> {
     let labels = &service.metadata.labels;
     let elsewhere = labels.contains_key(PROXY_NAME) || labels.contains_key(HEADLESS);
     if elsewhere || service.is_headless() || service.spec.r#type == ServiceType::ExternalName {
         return Vec::new();
     }
-    let addresses: Vec<(Door, IpAddr)> = addresses(service).collect();
+    let addresses: Vec<(FrontendKind, IpAddr)> = addresses(service).collect();
     let is_of_pool = service.exposure() == Some(Exposure::Pool);
     let mut found = Vec::new();
     for port in &service.spec.ports {
         let protocol = number(port.protocol);
-        let mut add = |door, address, number: i32| {
+        let mut add = |kind, address, number: i32| {
             let Some(port_number) = u16::try_from(number).ok().filter(|number| *number != 0) else {
                 return;
             };
             // Any other address may be that of a server or a node.
-            let is_allocated = door == Door::Cluster || door == Door::LoadBalancer && is_of_pool;
+            let is_allocated =
+                kind == FrontendKind::Cluster || kind == FrontendKind::LoadBalancer && is_of_pool;
             if !is_allocated && reserved_port(port.protocol, number).is_some() {
                 return;
             }
@@ -145,25 +146,25 @@ pub(crate) fn frontends(service: &Service) -> Vec<(Frontend, Door, &ServicePort)
                 protocol,
                 port: port_number,
             };
-            found.push((frontend, door, port));
+            found.push((frontend, kind, port));
         };
-        for (door, address) in &addresses {
-            add(*door, Some(*address), port.port);
+        for (kind, address) in &addresses {
+            add(*kind, Some(*address), port.port);
         }
         if service.exposure() == Some(Exposure::Nodes) {
-            add(Door::LoadBalancer, None, port.port);
+            add(FrontendKind::LoadBalancer, None, port.port);
         }
         if matches!(
             service.spec.r#type,
             ServiceType::NodePort | ServiceType::LoadBalancer
         ) {
-            add(Door::Node, None, port.node_port);
+            add(FrontendKind::Node, None, port.node_port);
         }
     }
     found
 }
 
-fn addresses(service: &Service) -> impl Iterator<Item = (Door, IpAddr)> {
+fn addresses(service: &Service) -> impl Iterator<Item = (FrontendKind, IpAddr)> {
     let spec = &service.spec;
     let first = spec.cluster_ips.is_empty().then_some(&spec.cluster_ip);
     let cluster = spec.cluster_ips.iter().chain(first);
@@ -172,19 +173,19 @@ fn addresses(service: &Service) -> impl Iterator<Item = (Door, IpAddr)> {
     let has_addresses =
         spec.r#type == ServiceType::LoadBalancer && service.exposure() != Some(Exposure::Nodes);
     let balancers = balancers.filter(move |_| has_addresses);
-    let of = |door| move |text: &String| Some((door, text.parse().ok()?));
+    let of = |kind| move |text: &String| Some((kind, text.parse().ok()?));
     cluster
-        .filter_map(of(Door::Cluster))
+        .filter_map(of(FrontendKind::Cluster))
         .chain(
             balancers
                 .filter_map(virtual_ip)
-                .map(|ip| (Door::LoadBalancer, ip)),
+                .map(|ip| (FrontendKind::LoadBalancer, ip)),
         )
         .chain(
             spec.external_ips
                 .iter()
                 .take(EXTERNAL_FRONTENDS_MAX / spec.ports.len().max(1))
-                .filter_map(of(Door::External)),
+                .filter_map(of(FrontendKind::External)),
         )
 }
 

@@ -7,7 +7,7 @@ mod pods;
 mod reduced;
 
 pub use endpoints::{Endpoint, Slice};
-pub use frontend::{Door, Frontend, PROXY_NAME, number, protocol_name};
+pub use frontend::{Frontend, FrontendKind, PROXY_NAME, number, protocol_name};
 pub use pods::{NamedPort, Pod};
 pub use reduced::{ACME_CHALLENGE, NO_INGRESS, reduced};
 

@@ -150,13 +150,13 @@ mod tests {
     fn a_stacks_own_names_need_no_search_domain() {
         let facts = stack();
         let settings = settings();
-        let ask =
+        let query =
             |namespace, name, wanted| Names::new(&facts, &settings).lookup_in_stack(namespace, name, wanted);
-        let records = ask("shop", "My_db.", RecordType::A).unwrap().records;
+        let records = query("shop", "My_db.", RecordType::A).unwrap().records;
         assert_eq!(records[0].data, Data::Address([10, 96, 1, 9].into()));
-        let other_type = ask("shop", "my_db.", RecordType::Aaaa).unwrap();
+        let other_type = query("shop", "my_db.", RecordType::Aaaa).unwrap();
         assert!(other_type.exists && other_type.records.is_empty());
-        assert_eq!(ask("shop", "web.", RecordType::A), None);
-        assert_eq!(ask("other", "my_db.", RecordType::A), None);
+        assert_eq!(query("shop", "web.", RecordType::A), None);
+        assert_eq!(query("other", "my_db.", RecordType::A), None);
     }
 }

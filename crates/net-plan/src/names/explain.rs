@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use skep_api::ObjectKey;
 
-use super::{Data, Names, RecordType, ResolvConf, lookup::normal, name::Name, reverse, services::Reached};
+use super::{Data, Names, RecordType, ResolvConf, lookup::normal, name::Name, reverse, services::Addressing};
 
 /// A candidate of the search list.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,10 +39,10 @@ impl Names<'_> {
             Err(_) => (conf.candidates(name), &[RecordType::A, RecordType::Aaaa]),
         };
         let resolver = self.settings.resolver(self.facts.primary());
-        let asks_cluster = conf.nameservers.contains(&resolver.to_string());
+        let uses_cluster_dns = conf.nameservers.contains(&resolver.to_string());
         let mut attempts = Vec::new();
         for candidate in candidates {
-            let attempt = if asks_cluster {
+            let attempt = if uses_cluster_dns {
                 self.attempt(conf, candidate, wanted)
             } else {
                 Attempt::elsewhere(candidate, format!("the pod asks {}", conf.nameservers.join(", ")))
@@ -113,7 +113,7 @@ impl Names<'_> {
             },
             Name::Service(service) => self.reason_of_service(service),
             Name::Host { service, host } => match self.service(service) {
-                Some(Reached::Alias(_)) | None => self.reason_of_service(service),
+                Some(Addressing::Alias(_)) | None => self.reason_of_service(service),
                 Some(_) if self.hosts(service, host).is_empty() => {
                     format!("the Service {service} has no ready endpoint {host}")
                 }
@@ -130,16 +130,16 @@ impl Names<'_> {
 
     fn reason_of_service(self, service: &ObjectKey) -> String {
         match self.service(service) {
-            Some(Reached::Virtual(own)) if own.is_empty() => {
+            Some(Addressing::Virtual(own)) if own.is_empty() => {
                 format!("the Service {service} has no cluster IP yet")
             }
-            Some(Reached::Virtual(_)) => format!("the cluster IP of the Service {service}"),
-            Some(Reached::Headless) => match self.endpoints(service, None).len() {
+            Some(Addressing::Virtual(_)) => format!("the cluster IP of the Service {service}"),
+            Some(Addressing::Headless) => match self.endpoints(service, None).len() {
                 0 => format!("the headless Service {service} has no ready endpoint"),
                 1 => format!("the ready endpoint of the headless Service {service}"),
                 ready => format!("the {ready} ready endpoints of the headless Service {service}"),
             },
-            Some(Reached::Alias(_)) => format!("the Service {service} is an alias"),
+            Some(Addressing::Alias(_)) => format!("the Service {service} is an alias"),
             None if self.facts.has_namespace(&service.namespace) => format!("there is no Service {service}"),
             None => format!("there is no namespace {}", service.namespace),
         }
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn it_says_which_domain_matched_and_who_answered() {
+    fn the_explanation_names_the_search_domain_and_the_server() {
         check(
             "web",
             &expect![[r#"
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn it_says_why_there_is_no_answer() {
+    fn a_missing_answer_is_explained() {
         check(
             "idle",
             &expect![[r#"

@@ -8,7 +8,7 @@ use super::{
     Answer, Data, Names, NotReady, Record, RecordType,
     name::Name,
     reverse,
-    services::{Endpoint, PortName, Reached},
+    services::{Addressing, Endpoint, PortName},
 };
 use crate::planner::address_in;
 
@@ -101,12 +101,14 @@ impl<'a> Names<'a> {
                 Answer::of(addresses(name, [address])).filter(|_| self.facts.has_namespace(namespace))
             }
             Name::Service(key) => match self.service(&key)? {
-                Reached::Virtual(own) => Some(Answer::of(addresses(name, own)).unwrap_or_else(Answer::empty)),
-                Reached::Headless => {
+                Addressing::Virtual(own) => {
+                    Some(Answer::of(addresses(name, own)).unwrap_or_else(Answer::empty))
+                }
+                Addressing::Headless => {
                     let endpoints = self.endpoints(&key, None).into_iter();
                     Answer::of(addresses(name, endpoints.map(|endpoint| endpoint.address)))
                 }
-                Reached::Alias(target) => Answer::of(vec![Record::new(name, Data::Alias(normal(target)))]),
+                Addressing::Alias(target) => Answer::of(vec![Record::new(name, Data::Alias(normal(target)))]),
             },
             Name::Host { service, host } => {
                 let endpoints = self.hosts(&service, host).into_iter();
@@ -132,7 +134,7 @@ impl<'a> Names<'a> {
     /// The endpoints of a service that have this name. The specification asks for those of headless services; manifests rely on
     /// CoreDNS, which answers for all.
     pub(super) fn hosts(self, service: &ObjectKey, host: &str) -> Vec<Endpoint<'a>> {
-        if matches!(self.service(service), None | Some(Reached::Alias(_))) {
+        if matches!(self.service(service), None | Some(Addressing::Alias(_))) {
             return Vec::new();
         }
         let address = reverse::dashed(host);
@@ -153,14 +155,14 @@ impl<'a> Names<'a> {
         };
         let mut answer = Answer::empty();
         match self.service(service)? {
-            Reached::Alias(_) => {}
-            Reached::Virtual(own) => {
+            Addressing::Alias(_) => {}
+            Addressing::Virtual(own) => {
                 answer
                     .records
                     .extend(self.port(service, port).map(|port| server(port, &parent)));
                 answer.additional = addresses(&parent, own);
             }
-            Reached::Headless => {
+            Addressing::Headless => {
                 let mut servers = std::collections::BTreeSet::new();
                 for endpoint in self.endpoints(service, Some(port)) {
                     let host = format!("{}.{parent}", endpoint.label());

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_look_in_the_cluster_first() {
+    fn pods_search_the_cluster_first() {
         let cluster = expect![[r#"
             nameserver 10.96.0.10
             search shop.svc.cluster.local svc.cluster.local cluster.local lan example.com
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn others_look_where_the_node_looks() {
+    fn other_pods_use_the_configuration_of_the_node() {
         let node = expect![[r#"
             nameserver 192.0.2.1
             search lan example.com
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn name_servers_on_the_nodes_loopback_are_asked_through_the_resolver() {
+    fn name_servers_on_the_nodes_loopback_are_queried_through_the_resolver() {
         let through_resolver = expect![[r#"
             nameserver 10.96.0.10
             search lan example.com
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_servers_behind_systemd_resolved_are_asked() {
+    fn the_name_servers_behind_systemd_resolved_are_used() {
         let files = |path: &str| match path {
             "/etc/resolv.conf" => Some("nameserver 127.0.0.53\noptions edns0 trust-ad\n".to_owned()),
             RESOLVED => Some("nameserver 192.0.2.1\nnameserver 2001:db8::1\n".to_owned()),

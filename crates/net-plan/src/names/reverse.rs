@@ -37,7 +37,7 @@ pub(super) fn name(address: IpAddr) -> String {
         IpAddr::V6(address) => {
             let bits = address.to_bits();
             let nibbles: String = (0..NIBBLES)
-                .map(|place| format!("{:x}.", bits >> (4 * place) & 0xf))
+                .map(|position| format!("{:x}.", bits >> (4 * position) & 0xf))
                 .collect();
             format!("{nibbles}ip6.arpa")
         }
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_addresses_stand_for_each_other() {
+    fn names_and_addresses_round_trip() {
         for (text, expected) in [
             ("10.1.2.3", "3.2.1.10.in-addr.arpa"),
             (

@@ -9,7 +9,7 @@ use crate::facts::Slice;
 
 /// How a service is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Reached<'a> {
+pub(super) enum Addressing<'a> {
     /// At its cluster IPs.
     Virtual(Vec<IpAddr>),
     /// At its endpoints.
@@ -36,8 +36,8 @@ pub(super) struct PortName<'a> {
 }
 
 impl<'a> Names<'a> {
-    pub(super) fn service(self, key: &ObjectKey) -> Option<Reached<'a>> {
-        self.facts.get::<Service>(key).map(Reached::of)
+    pub(super) fn service(self, key: &ObjectKey) -> Option<Addressing<'a>> {
+        self.facts.get::<Service>(key).map(Addressing::of)
     }
 
     /// The ports of a service.
@@ -94,9 +94,9 @@ impl<'a> Names<'a> {
         let names = services.flat_map(|key| {
             let reached = self.service(key);
             let is_named = move |endpoint: &Endpoint<'_>| match reached {
-                Some(Reached::Headless) => true,
-                Some(Reached::Virtual(_)) => endpoint.hostname.is_some(),
-                Some(Reached::Alias(_)) | None => false,
+                Some(Addressing::Headless) => true,
+                Some(Addressing::Virtual(_)) => endpoint.hostname.is_some(),
+                Some(Addressing::Alias(_)) | None => false,
             };
             let endpoints = self.endpoints(key, None).into_iter();
             let own = endpoints.filter(move |endpoint| endpoint.address == address && is_named(endpoint));
@@ -111,7 +111,7 @@ impl<'a> Names<'a> {
     }
 }
 
-impl<'a> Reached<'a> {
+impl<'a> Addressing<'a> {
     fn of(service: &'a Service) -> Self {
         if service.spec.r#type == ServiceType::ExternalName {
             return Self::Alias(&service.spec.external_name);

@@ -24,7 +24,7 @@ pub(crate) struct Backends {
 
 /// The client's location.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place<'a> {
+pub(crate) struct Locality<'a> {
     /// That of the client's connection.
     pub(crate) family: IpFamily,
     pub(crate) node: &'a str,
@@ -37,33 +37,33 @@ pub(crate) struct Place<'a> {
 }
 
 impl Backends {
-    pub(crate) fn of(facts: &Facts, service: &Service, port: &ServicePort, place: Place<'_>) -> Self {
-        let endpoints = endpoints(facts, &service.metadata.key(), port, place.family);
+    pub(crate) fn of(facts: &Facts, service: &Service, port: &ServicePort, locality: Locality<'_>) -> Self {
+        let endpoints = endpoints(facts, &service.metadata.key(), port, locality.family);
         if endpoints.is_empty() && service.is_api() {
-            return Self::api_proxy(facts, place);
+            return Self::api_proxy(facts, locality);
         }
         let all = usable(endpoints.iter().map(|(target, endpoint)| (*target, *endpoint)));
         let here = endpoints
             .iter()
-            .filter(|(_, endpoint)| endpoint.node.as_deref() == Some(place.node));
+            .filter(|(_, endpoint)| endpoint.node.as_deref() == Some(locality.node));
         let local = usable(here.map(|(target, endpoint)| (*target, *endpoint)));
         Self {
             all: targets(&nearest(
-                reachable(all, place),
+                reachable(all, locality),
                 service.spec.traffic_distribution,
-                place,
+                locality,
             )),
             local: targets(&local),
         }
     }
 
-    pub(super) fn api_proxy(facts: &Facts, place: Place<'_>) -> Self {
+    pub(super) fn api_proxy(facts: &Facts, locality: Locality<'_>) -> Self {
         let gateway = facts
-            .get::<Node>(&ObjectKey::cluster(place.node))
+            .get::<Node>(&ObjectKey::cluster(locality.node))
             .and_then(gateway_of)
             .map(|address| facts.primary().address(address))
-            .filter(|address| place.family.has(*address));
-        let local = Vec::from_iter(gateway.map(|address| (address, place.api_port)));
+            .filter(|address| locality.family.has(*address));
+        let local = Vec::from_iter(gateway.map(|address| (address, locality.api_port)));
         Self {
             all: local.clone(),
             local,
@@ -124,11 +124,11 @@ fn usable<'a>(endpoints: impl Iterator<Item = (Target, &'a Endpoint)>) -> Vec<(T
 /// Without the endpoints on unreachable nodes, unless they are the last ones: the probes may be wrong.
 fn reachable<'a>(
     mut endpoints: Vec<(Target, &'a Endpoint)>,
-    place: Place<'_>,
+    locality: Locality<'_>,
 ) -> Vec<(Target, &'a Endpoint)> {
     let is_reachable = |(_, endpoint): &(Target, &Endpoint)| {
         let node = endpoint.node.as_deref();
-        node.is_none_or(|node| !place.unreachable.contains(node))
+        node.is_none_or(|node| !locality.unreachable.contains(node))
     };
     if endpoints.iter().any(is_reachable) {
         endpoints.retain(is_reachable);
@@ -140,19 +140,19 @@ fn reachable<'a>(
 fn nearest<'a>(
     endpoints: Vec<(Target, &'a Endpoint)>,
     preference: Option<TrafficDistribution>,
-    place: Place<'_>,
+    locality: Locality<'_>,
 ) -> Vec<(Target, &'a Endpoint)> {
     let on_node = |endpoint: &Endpoint| {
         let hints = endpoint.hints.iter().flat_map(|hints| &hints.for_nodes);
-        hints.into_iter().any(|hint| hint.name == place.node)
+        hints.into_iter().any(|hint| hint.name == locality.node)
             || preference == Some(TrafficDistribution::PreferSameNode)
-                && endpoint.node.as_deref() == Some(place.node)
+                && endpoint.node.as_deref() == Some(locality.node)
     };
     let in_zone = |endpoint: &Endpoint| {
         let hints = endpoint.hints.iter().flat_map(|hints| &hints.for_zones);
-        !place.zone.is_empty()
-            && (hints.into_iter().any(|hint| hint.name == place.zone)
-                || preference.is_some() && endpoint.zone.as_deref() == Some(place.zone))
+        !locality.zone.is_empty()
+            && (hints.into_iter().any(|hint| hint.name == locality.zone)
+                || preference.is_some() && endpoint.zone.as_deref() == Some(locality.zone))
     };
     let near = |is_near: &dyn Fn(&Endpoint) -> bool| -> Vec<(Target, &'a Endpoint)> {
         let all = endpoints.iter().copied();

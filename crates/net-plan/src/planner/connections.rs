@@ -7,7 +7,7 @@ use skep_api::{Cidr, IpFamily, Node, ObjectKey, PolicyType, Service};
 use super::{Planner, address_in, backends, gateway_of};
 use crate::{
     facts::{Frontend, Pod, frontends, protocol_name},
-    policy::{Party, Verdict, judge},
+    policy::{Party, PolicyDecision, judge},
 };
 
 impl Planner {
@@ -48,7 +48,7 @@ impl Planner {
             pod.filter(|(_, pod)| *pod.node == *self.node).is_some_and(|pod| {
                 matches!(
                     judge(&self.facts, direction, pod, peer, port),
-                    Verdict::Refused(_)
+                    PolicyDecision::Refused(_)
                 )
             })
         };
@@ -68,10 +68,11 @@ impl Planner {
         let fact = self.facts.pod(&pod.key)?;
         let port = (protocol, to.port());
         let peer = self.party(peer);
-        let Verdict::Refused(policies) = judge(&self.facts, direction, (&pod.key, fact), peer, port) else {
+        let PolicyDecision::Refused(policies) = judge(&self.facts, direction, (&pod.key, fact), peer, port)
+        else {
             return None;
         };
-        let way = if direction == PolicyType::Ingress {
+        let label = if direction == PolicyType::Ingress {
             "from"
         } else {
             "to"
@@ -84,7 +85,7 @@ impl Planner {
         let port = to.port();
         let protocol = protocol_name(protocol);
         Some(format!(
-            "refused a connection {way} {who} at port {port}/{protocol}: not allowed by {}",
+            "refused a connection {label} {who} at port {port}/{protocol}: not allowed by {}",
             policies.join(", ")
         ))
     }

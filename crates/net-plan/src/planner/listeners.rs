@@ -9,7 +9,7 @@ use std::{
 use skep_api::{Node, ObjectKey, Service, ServicePort};
 
 use super::{Planner, gateway_of};
-use crate::facts::{Door, Frontend, frontends};
+use crate::facts::{Frontend, FrontendKind, frontends};
 
 /// IP protocol numbers with ports.
 pub type Ports = BTreeSet<(u8, u16)>;
@@ -43,7 +43,7 @@ impl Planner {
                 .filter(|service| service.wants_localhost())?;
             frontends(service)
                 .into_iter()
-                .find(|(one, door, _)| *one == frontend && *door == Door::LoadBalancer)?;
+                .find(|(one, kind, _)| *one == frontend && *kind == FrontendKind::LoadBalancer)?;
             let address = SocketAddr::new(service.spec.cluster_ip.parse().ok()?, frontend.port);
             Some((frontend.protocol, address))
         };
@@ -79,7 +79,7 @@ impl Planner {
             Some(PortConflict {
                 service: key.clone(),
                 frontend,
-                is_taken: wanted.any(|(_, door, port)| !yields(service, frontend, door, port)),
+                is_taken: wanted.any(|(_, kind, port)| !yields(service, frontend, kind, port)),
             })
         };
         self.own_frontends()
@@ -104,8 +104,8 @@ impl Planner {
 }
 
 /// True if a program of the machine keeps the port. Node ports and external IPs are taken, as in Kubernetes.
-pub(super) fn yields(service: &Service, frontend: Frontend, door: Door, port: &ServicePort) -> bool {
+pub(super) fn yields(service: &Service, frontend: Frontend, kind: FrontendKind, port: &ServicePort) -> bool {
     frontend.address.is_none()
-        && door == Door::LoadBalancer
+        && kind == FrontendKind::LoadBalancer
         && !service.overriding_ports().contains(&port.label())
 }

@@ -22,7 +22,7 @@ mod table;
 mod underlay;
 mod wireguard;
 
-pub(crate) use backends::{Backends, Place};
+pub(crate) use backends::{Backends, Locality};
 pub use listeners::{PortConflict, Ports};
 pub(crate) use peers::{address as address_of, gateway as gateway_of};
 pub(crate) use stack::address_in;
@@ -158,7 +158,7 @@ impl Planner {
             }
             Object::Node(node) => {
                 self.has_new_nodes = true;
-                if node.metadata.name == self.node && zone(node) != self.place(IpFamily::IPv4).zone {
+                if node.metadata.name == self.node && zone(node) != self.locality(IpFamily::IPv4).zone {
                     self.touch_all();
                 }
                 self.touch(&Service::api_key());
@@ -345,9 +345,9 @@ impl Planner {
         self.plan()
     }
 
-    fn place(&self, family: IpFamily) -> Place<'_> {
+    fn locality(&self, family: IpFamily) -> Locality<'_> {
         let node = self.facts.get::<Node>(&ObjectKey::cluster(&self.node));
-        Place {
+        Locality {
             family,
             node: &self.node,
             zone: node.map_or("", zone),
@@ -361,7 +361,7 @@ impl Planner {
         services::part(
             &self.facts,
             key,
-            self.place(stack.family()),
+            self.locality(stack.family()),
             stack.pods,
             &self.listeners,
         )

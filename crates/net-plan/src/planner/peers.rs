@@ -6,7 +6,7 @@ use skep_api::{Cidr, IpFamily, Node, NodeAddressType, ObjectKey};
 
 use crate::{
     facts::Facts,
-    links::{Peer, Way, vxlan_mac},
+    links::{Peer, Transport, vxlan_mac},
     settings::Settings,
 };
 
@@ -25,16 +25,25 @@ pub(super) fn all<'a>(facts: &'a Facts, node: &str, settings: &Settings) -> Vec<
 fn peer(node: &Node, settings: &Settings) -> Option<Peer> {
     let pods = Cidr::parse_lenient(&node.spec.pod_cidr)?;
     let node = address(node)?;
-    let way = plain_way(settings, IpFamily::IPv4, node, pods)?;
-    Some(Peer { pods, node, way })
+    let transport = plain_transport(settings, IpFamily::IPv4, node, pods)?;
+    Some(Peer {
+        pods,
+        node,
+        transport,
+    })
 }
 
 /// The way of one family to a node with this address and IPv4 block. Direct routes exist only for the family of the address.
-pub(super) fn plain_way(settings: &Settings, family: IpFamily, node: IpAddr, pods: Cidr) -> Option<Way> {
+pub(super) fn plain_transport(
+    settings: &Settings,
+    family: IpFamily,
+    node: IpAddr,
+    pods: Cidr,
+) -> Option<Transport> {
     if settings.direct_routes && family.has(node) {
-        Some(Way::Direct)
+        Some(Transport::Direct)
     } else {
-        vxlan_mac(pods).map(Way::Vxlan)
+        vxlan_mac(pods).map(Transport::Vxlan)
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use skep_api::{Cidr, Exposure, ObjectKey, Service, ServicePort, SessionAffinity, TrafficPolicy};
 
 use super::{
-    backends::{Backends, Place, Target},
+    backends::{Backends, Locality, Target},
     base::{ENDPOINTS, NODE_ENDPOINTS, NODE_PORTS, REFUSE, SERVICES, VIRTUAL_IPS, rule, verdict},
     kubelet,
     listeners::{Ports, yields},
@@ -14,23 +14,32 @@ use super::{
     sticky::{self, Sticky},
 };
 use crate::{
-    facts::{Door, Facts, Frontend, frontends},
+    facts::{Facts, Frontend, FrontendKind, frontends},
     rules::{Data, Field, Key, Name, Rule, Step, Test, Value, Verdict},
 };
 
 /// The rules of a service.
-pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr, listeners: &Ports) -> Part {
+pub(super) fn part(
+    facts: &Facts,
+    key: &ObjectKey,
+    locality: Locality<'_>,
+    pods: Cidr,
+    listeners: &Ports,
+) -> Part {
     let mut part = Part::default();
     let service = facts.get::<Service>(key);
-    let Some(service) = service.filter(|service| service.families().contains(&place.family)) else {
+    let Some(service) = service.filter(|service| service.families().contains(&locality.family)) else {
         return part;
     };
     let mut known: Option<(&ServicePort, Backends)> = None;
-    for (frontend, door, port) in frontends(service) {
-        if frontend.address.is_some_and(|address| !place.family.has(address)) {
+    for (frontend, kind, port) in frontends(service) {
+        if frontend
+            .address
+            .is_some_and(|address| !locality.family.has(address))
+        {
             continue;
         }
-        if let Some(address) = frontend.address.filter(|_| is_virtual(service, door))
+        if let Some(address) = frontend.address.filter(|_| is_virtual(service, kind))
             && facts.owner_of(address) == Some(key)
         {
             part.element(VIRTUAL_IPS, vec![Value::Address(address)], None);
@@ -39,12 +48,12 @@ pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr,
         if facts.services_behind(frontend).next() != Some(key) || part.has(&frontend) {
             continue;
         }
-        if listeners.contains(&(frontend.protocol, frontend.port)) && yields(service, frontend, door, port) {
+        if listeners.contains(&(frontend.protocol, frontend.port)) && yields(service, frontend, kind, port) {
             continue;
         }
         let backends = match known.take() {
             Some((of, backends)) if std::ptr::eq(of, port) => backends,
-            _ => Backends::of(facts, service, port, place),
+            _ => Backends::of(facts, service, port, locality),
         };
         let addresses = backends
             .all
@@ -54,22 +63,22 @@ pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr,
         for address in addresses.filter(|address| !pods.contains(*address)) {
             part.share(Shared::OuterEndpoint(address));
         }
-        let entrance = Entrance {
+        let frontend_rules = FrontendRules {
             service,
             frontend,
-            door,
+            kind,
             port,
             backends: &backends,
             pods,
         };
-        let way = entrance.way(&mut part);
+        let entry = frontend_rules.entry_verdict(&mut part);
         let map = frontend.map();
         let key = frontend.key();
-        part.verdict(map, key, way);
+        part.verdict(map, key, entry);
         known = Some((port, backends));
     }
     if service.is_api()
-        && let Some(proxy) = Backends::api_proxy(facts, place).local.pop()
+        && let Some(proxy) = Backends::api_proxy(facts, locality).local.pop()
     {
         kubelet::add(&mut part, facts, pods, proxy);
     }
@@ -77,29 +86,30 @@ pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr,
 }
 
 /// True if the address belongs to the service only, so that its other ports are rejected.
-fn is_virtual(service: &Service, door: Door) -> bool {
-    door == Door::Cluster || door == Door::LoadBalancer && service.exposure() == Some(Exposure::Pool)
+fn is_virtual(service: &Service, kind: FrontendKind) -> bool {
+    kind == FrontendKind::Cluster
+        || kind == FrontendKind::LoadBalancer && service.exposure() == Some(Exposure::Pool)
 }
 
 /// A frontend of a service, with its endpoints.
-struct Entrance<'a> {
+struct FrontendRules<'a> {
     service: &'a Service,
     frontend: Frontend,
-    door: Door,
+    kind: FrontendKind,
     port: &'a ServicePort,
     backends: &'a Backends,
     /// The addresses of all pods.
     pods: Cidr,
 }
 
-impl Entrance<'_> {
-    fn way(&self, part: &mut Part) -> Verdict {
+impl FrontendRules<'_> {
+    fn entry_verdict(&self, part: &mut Part) -> Verdict {
         let spec = &self.service.spec;
         if self.backends.all.is_empty() {
             return goto(REFUSE);
         }
         let is_local = |policy: Option<TrafficPolicy>| policy == Some(TrafficPolicy::Local);
-        if self.door == Door::Cluster {
+        if self.kind == FrontendKind::Cluster {
             return if !is_local(spec.internal_traffic_policy) {
                 self.to(&self.backends.all, "all", part)
             } else if self.backends.local.is_empty() {
@@ -111,7 +121,7 @@ impl Entrance<'_> {
         let all = self.to(&self.backends.all, "all", part);
         let mut rules = self.source_ranges();
         if is_local(spec.external_traffic_policy) {
-            rules.extend(self.outsiders(&all, part));
+            rules.extend(self.external_clients(&all, part));
         } else if rules.is_empty() {
             return all;
         } else {
@@ -161,7 +171,7 @@ impl Entrance<'_> {
         let mut steps: Vec<Step> = blocks
             .map(|block| Step::Test(Field::Source, Test::Outside(block)))
             .collect();
-        if self.door != Door::LoadBalancer || ranges.is_empty() {
+        if self.kind != FrontendKind::LoadBalancer || ranges.is_empty() {
             return Vec::new();
         }
         steps.push(verdict(Verdict::Drop));
@@ -170,7 +180,7 @@ impl Entrance<'_> {
 
     /// For `externalTrafficPolicy: Local`: clients outside the cluster reach endpoints of this node only; pods and this node's
     /// processes reach all.
-    fn outsiders(&self, all: &Verdict, part: &mut Part) -> Vec<Rule> {
+    fn external_clients(&self, all: &Verdict, part: &mut Part) -> Vec<Rule> {
         let from_pod = Step::Test(Field::Source, Test::Within(self.pods));
         let mut rules = vec![
             rule([from_pod, verdict(all.clone())]),

@@ -23,16 +23,16 @@ pub(super) struct Sticky<'a> {
 impl Sticky<'_> {
     /// The verdict that leads to the client's previous endpoint, or else to one of `targets`; `which` names the chain.
     pub(super) fn chain(&self, targets: &[Target], which: &str, part: &mut Part) -> Verdict {
-        let ways: Vec<(Name, Name)> = targets
+        let branches: Vec<(Name, Name)> = targets
             .iter()
             .map(|target| self.endpoint(*target, part))
             .collect();
         let goto = |chain: &Name| verdict(Verdict::Goto(chain.clone()));
-        let mut rules: Vec<Rule> = ways
+        let mut rules: Vec<Rule> = branches
             .iter()
             .map(|(clients, chain)| rule([within(&[Field::Source], clients), goto(chain)]))
             .collect();
-        rules.extend(one_of(ways.iter().map(|(_, chain)| vec![goto(chain)])));
+        rules.extend(one_of(branches.iter().map(|(_, chain)| vec![goto(chain)])));
         let name: Name = format!("affinity/{}/{which}", id(self.service, self.port)).into();
         part.chain(name.clone(), rules);
         Verdict::Goto(name)
@@ -58,23 +58,24 @@ impl Sticky<'_> {
 
     fn seconds(&self) -> u64 {
         let config = self.service.spec.session_affinity_config.as_ref();
-        let asked = config.and_then(|config| config.client_ip.as_ref()?.timeout_seconds);
-        let seconds = asked.unwrap_or(Service::AFFINITY_SECONDS);
+        let configured = config.and_then(|config| config.client_ip.as_ref()?.timeout_seconds);
+        let seconds = configured.unwrap_or(Service::AFFINITY_SECONDS);
         seconds.try_into().unwrap_or(0).max(1)
     }
 }
 
 /// Chooses one of the alternatives at random, with equal probability.
-pub(super) fn one_of(ways: impl ExactSizeIterator<Item = Vec<Step>>) -> Vec<Rule> {
-    let all = u32::try_from(ways.len()).unwrap_or(u32::MAX);
-    let ways = ways.zip((1..=all).rev());
-    ways.map(|(mut steps, left)| {
-        if left > 1 {
-            steps.insert(0, Step::Test(Field::Random(left), Test::Is(Value::Number(0))));
-        }
-        Rule(steps)
-    })
-    .collect()
+pub(super) fn one_of(branches: impl ExactSizeIterator<Item = Vec<Step>>) -> Vec<Rule> {
+    let all = u32::try_from(branches.len()).unwrap_or(u32::MAX);
+    let branches = branches.zip((1..=all).rev());
+    branches
+        .map(|(mut steps, left)| {
+            if left > 1 {
+                steps.insert(0, Step::Test(Field::Random(left), Test::Is(Value::Number(0))));
+            }
+            Rule(steps)
+        })
+        .collect()
 }
 
 /// Sends connections to a port of a service to an endpoint.

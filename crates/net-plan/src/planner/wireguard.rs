@@ -13,7 +13,7 @@ use skep_api::{
 };
 
 use super::{Planner, peers};
-use crate::links::{Peer, Slot, Way, WireguardPeer};
+use crate::links::{Peer, Slot, Transport, WireguardPeer};
 
 /// What the node has observed of its tunnels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,10 +90,10 @@ impl Planner {
             return Vec::new();
         }
         let pending = |(node, plain): (&Node, Peer)| {
-            let ways = self.ways(&encryption, node, plain.way);
-            (is_awaited(node) && ways.chosen() != ways.wanted).then(|| Pending {
+            let transports = self.transports(&encryption, node, plain.transport);
+            (is_awaited(node) && transports.chosen() != transports.wanted).then(|| Pending {
                 node: node.metadata.name.clone(),
-                lacks_handshake: matches!(ways.wanted, Some(Way::Wireguard(_))),
+                lacks_handshake: matches!(transports.wanted, Some(Transport::Wireguard(_))),
             })
         };
         self.plain_peers().filter_map(pending).collect()
@@ -103,8 +103,8 @@ impl Planner {
     pub(super) fn routes(&self) -> Vec<Peer> {
         let encryption = self.encryption();
         let route = |(node, plain): (&Node, Peer)| {
-            let way = self.ways(&encryption, node, plain.way).chosen()?;
-            Some(Peer { way, ..plain })
+            let transport = self.transports(&encryption, node, plain.transport).chosen()?;
+            Some(Peer { transport, ..plain })
         };
         let mut routes = Vec::from_iter(self.plain_peers().filter_map(route));
         let ipv6 = Vec::from_iter(routes.iter().filter_map(|peer| self.ipv6_route(peer)));
@@ -114,18 +114,22 @@ impl Planner {
 
     fn ipv6_route(&self, peer: &Peer) -> Option<Peer> {
         let pods = self.ipv6()?.block(peer.pods);
-        let way = match peer.way {
-            Way::Wireguard(_) => peer.way,
-            _ => peers::plain_way(&self.settings, IpFamily::IPv6, peer.node, peer.pods)?,
+        let transport = match peer.transport {
+            Transport::Wireguard(_) => peer.transport,
+            _ => peers::plain_transport(&self.settings, IpFamily::IPv6, peer.node, peer.pods)?,
         };
-        Some(Peer { pods, way, ..*peer })
+        Some(Peer {
+            pods,
+            transport,
+            ..*peer
+        })
     }
 
     fn plain_peers(&self) -> impl Iterator<Item = (&Node, Peer)> {
         peers::all(&self.facts, &self.node, &self.settings).into_iter()
     }
 
-    fn ways(&self, encryption: &Encryption, node: &Node, plain: Way) -> Ways {
+    fn transports(&self, encryption: &Encryption, node: &Node, plain: Transport) -> Transports {
         let report = Tunnels::of(node).unwrap_or_default();
         let ends = |generation| {
             self.observed
@@ -133,9 +137,9 @@ impl Planner {
                 .get(generation)
                 .zip(report.wireguard.get(generation))
         };
-        let way = |generation: Option<_>| match generation {
+        let transport = |generation: Option<_>| match generation {
             None => Some(plain),
-            Some(generation) => ends(generation).map(|(own, _)| Way::Wireguard(own.slot)),
+            Some(generation) => ends(generation).map(|(own, _)| Transport::Wireguard(own.slot)),
         };
         let is_ready = match &encryption.wanted {
             None => !report.enforced,
@@ -144,24 +148,24 @@ impl Planner {
                     || self.observed.silent.contains(&node.metadata.name)
             }
         };
-        Ways {
-            wanted: way(encryption.wanted.as_ref()),
-            settled: way(encryption.settled.as_ref()),
+        Transports {
+            wanted: transport(encryption.wanted.as_ref()),
+            settled: transport(encryption.settled.as_ref()),
             is_ready,
         }
     }
 }
 
 /// The ways to one node; `None` where either side lacks the key.
-struct Ways {
-    wanted: Option<Way>,
-    settled: Option<Way>,
+struct Transports {
+    wanted: Option<Transport>,
+    settled: Option<Transport>,
     /// True if the route may move to the wanted way.
     is_ready: bool,
 }
 
-impl Ways {
-    fn chosen(&self) -> Option<Way> {
+impl Transports {
+    fn chosen(&self) -> Option<Transport> {
         if self.is_ready {
             self.wanted.or(self.settled)
         } else {

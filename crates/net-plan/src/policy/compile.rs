@@ -128,8 +128,8 @@ fn peer(peer: &NetworkPolicyPeer, namespace: &str) -> Option<Peer> {
         Some(selector) => Namespaces::Labelled(selector.clone()),
         None => Namespaces::One(namespace.to_owned()),
     };
-    let says_something = peer.namespace_selector.is_some() || peer.pod_selector.is_some();
-    says_something.then(|| {
+    let has_selector = peer.namespace_selector.is_some() || peer.pod_selector.is_some();
+    has_selector.then(|| {
         Peer::Pods(Selection {
             namespaces,
             pods: peer.pod_selector.clone().unwrap_or_default(),

@@ -3,15 +3,15 @@
 
 mod allow;
 mod compile;
+mod decision;
 mod selection;
-mod verdict;
 
+pub use decision::{PolicyDecision, PolicyName};
 pub use selection::label_keys;
-pub use verdict::{PolicyName, Verdict};
 
 pub(crate) use allow::{Allow, Party, Peer, Ports, is_within};
+pub(crate) use decision::judge;
 pub(crate) use selection::Selection;
-pub(crate) use verdict::judge;
 
 use std::collections::BTreeMap;
 

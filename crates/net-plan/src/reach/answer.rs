@@ -7,12 +7,12 @@ use skep_api::{Kind, ObjectKey, PolicyType, Protocol, mtls};
 use super::{Port, Server};
 use crate::{
     facts::{number, protocol_name},
-    policy::Verdict,
+    policy::PolicyDecision,
 };
 
 /// Whether a connection is allowed, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct Reachability {
     /// True if the connection is allowed.
     pub allowed: bool,
     /// The reasons, from client to server; empty if no policy concerns either.
@@ -29,7 +29,7 @@ pub enum Reason {
         /// Egress for the client, Ingress for the server.
         direction: PolicyType,
         /// The decision.
-        verdict: Verdict,
+        verdict: PolicyDecision,
     },
     /// The pod connects to itself.
     Itself(ObjectKey),
@@ -69,7 +69,7 @@ pub enum Reason {
     NoEndpoint(ObjectKey),
 }
 
-impl Answer {
+impl Reachability {
     /// That for several connections, all of which have to be allowed: the first refusal, else the first answer.
     pub fn of_all(answers: impl IntoIterator<Item = Self>) -> Option<Self> {
         let mut answers = answers.into_iter();
@@ -81,7 +81,7 @@ impl Answer {
     }
 }
 
-impl From<Vec<Reason>> for Answer {
+impl From<Vec<Reason>> for Reachability {
     fn from(reasons: Vec<Reason>) -> Self {
         Self {
             allowed: reasons.iter().all(Reason::allows),
@@ -90,7 +90,7 @@ impl From<Vec<Reason>> for Answer {
     }
 }
 
-impl From<Reason> for Answer {
+impl From<Reason> for Reachability {
     fn from(reason: Reason) -> Self {
         vec![reason].into()
     }
@@ -99,7 +99,7 @@ impl From<Reason> for Answer {
 impl Reason {
     fn allows(&self) -> bool {
         match self {
-            Self::Policies { verdict, .. } => !matches!(verdict, Verdict::Refused(_)),
+            Self::Policies { verdict, .. } => !matches!(verdict, PolicyDecision::Refused(_)),
             Self::Itself(_) | Self::OwnNode(_) | Self::Proxy { .. } | Self::Routed(_) => true,
             _ => false,
         }
@@ -147,16 +147,16 @@ fn policies(
     f: &mut fmt::Formatter<'_>,
     pod: &ObjectKey,
     direction: PolicyType,
-    verdict: &Verdict,
+    verdict: &PolicyDecision,
 ) -> fmt::Result {
     let what = match direction {
         PolicyType::Egress => "connections from",
         PolicyType::Ingress => "connections to",
     };
     match verdict {
-        Verdict::Free => write!(f, "no policy restricts {what} {pod}"),
-        Verdict::Allowed { by, field } => write!(f, "{by} allows it among {what} {pod}: {field}"),
-        Verdict::Refused(policies) => {
+        PolicyDecision::Free => write!(f, "no policy restricts {what} {pod}"),
+        PolicyDecision::Allowed { by, field } => write!(f, "{by} allows it among {what} {pod}: {field}"),
+        PolicyDecision::Refused(policies) => {
             write!(
                 f,
                 "no rule allows it among {what} {pod}, which are restricted by "
@@ -167,7 +167,7 @@ fn policies(
     }
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for Reachability {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.allowed { "yes" } else { "no" })?;
         self.reasons

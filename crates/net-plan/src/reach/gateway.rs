@@ -6,7 +6,7 @@ use skep_net_gateway::{
     plan::{Backend, Filter, Target},
 };
 
-use super::{Answer, Destination, End, Port, Reason, Server, judge_both, through::Way};
+use super::{Destination, End, Port, Reachability, Reason, Server, judge_both, service_path::ServicePath};
 use crate::facts::{Facts, number};
 
 /// The most backends that a yes explains.
@@ -41,7 +41,7 @@ impl Destination {
 }
 
 /// Each backend has to be reached from every node; the first refusal decides.
-pub(super) fn judge(facts: &Facts, client: End<'_>, to: &Destination, trace: &Trace) -> Answer {
+pub(super) fn judge(facts: &Facts, client: End<'_>, to: &Destination, trace: &Trace) -> Reachability {
     let rules = match &trace.rules {
         Ok(rules) => rules,
         Err(why) => return Reason::NotRouted(format!("Gateway {}: {why}", trace.gateway)).into(),
@@ -51,7 +51,8 @@ pub(super) fn judge(facts: &Facts, client: End<'_>, to: &Destination, trace: &Tr
         port: to.listener_port().map(Port::Number),
         ..to.clone()
     };
-    let entry = Way::of_service(facts, &key, &front).and_then(|way| way.judge(facts, client));
+    let entry = ServicePath::of_service(facts, &key, &front)
+        .and_then(|service_path| service_path.judge(facts, client));
     let (Ok(entry) | Err(entry)) = entry;
     let onward = rules.iter().flat_map(|traced| {
         let backends = traced.rule.backends.iter();
@@ -73,22 +74,28 @@ pub(super) fn judge(facts: &Facts, client: End<'_>, to: &Destination, trace: &Tr
     reasons.into()
 }
 
-fn share(facts: &Facts, trace: &Trace, traced: &TracedRule, backend: &Backend, protocol: Protocol) -> Answer {
+fn share(
+    facts: &Facts,
+    trace: &Trace,
+    traced: &TracedRule,
+    backend: &Backend,
+    protocol: Protocol,
+) -> Reachability {
     let TracedRule {
         listener,
         route,
         index,
         rule,
     } = traced;
-    let place = format!(
+    let location = format!(
         "Gateway {}, listener {listener}: spec.rules[{index}] of {route}",
         trace.gateway
     );
     match (rule.answer(backend), &backend.target) {
         (Some(Filter::Fail(why)), _) | (None, Err(why)) => {
-            Reason::NotRouted(format!("{place}: {why}")).into()
+            Reason::NotRouted(format!("{location}: {why}")).into()
         }
-        (Some(redirect), _) => Reason::Routed(format!("{place} {redirect}")).into(),
+        (Some(redirect), _) => Reason::Routed(format!("{location} {redirect}")).into(),
         (None, Ok(target)) => {
             let (Ok(mut answer) | Err(mut answer)) = from_proxies(facts, target, protocol);
             answer
@@ -96,19 +103,19 @@ fn share(facts: &Facts, trace: &Trace, traced: &TracedRule, backend: &Backend, p
                 .retain(|reason| !matches!(reason, Reason::OwnNode(_)));
             answer
                 .reasons
-                .insert(0, Reason::Routed(format!("{place} leads to Service {target}")));
+                .insert(0, Reason::Routed(format!("{location} leads to Service {target}")));
             answer
         }
     }
 }
 
-fn from_proxies(facts: &Facts, target: &Target, protocol: Protocol) -> Result<Answer, Answer> {
+fn from_proxies(facts: &Facts, target: &Target, protocol: Protocol) -> Result<Reachability, Reachability> {
     let to = Destination {
         server: Server::Service(target.service.clone()),
         port: Some(Port::Number(target.port)),
         protocol,
     };
-    let endpoints = Way::of_service(facts, &target.service, &to)?.endpoints(facts, "")?;
+    let endpoints = ServicePath::of_service(facts, &target.service, &to)?.endpoints(facts, "")?;
     let proxies = facts
         .list::<Node>(None)
         .filter_map(|(key, _)| End::of_node(facts, &key.name).ok());
@@ -116,5 +123,5 @@ fn from_proxies(facts: &Facts, target: &Target, protocol: Protocol) -> Result<An
         let endpoints = endpoints.iter();
         endpoints.map(move |(server, port)| judge_both(facts, proxy, *server, (number(protocol), *port)))
     });
-    Ok(Answer::of_all(answers).unwrap_or_else(|| Vec::new().into()))
+    Ok(Reachability::of_all(answers).unwrap_or_else(|| Vec::new().into()))
 }

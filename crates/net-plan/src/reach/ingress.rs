@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use skep_api::{Ingress, IngressClass, IngressServiceBackend, Node, ObjectKey, Protocol};
 
-use super::{Answer, Destination, End, Port, Reason, Server, judge_both, through::Way};
+use super::{Destination, End, Port, Reachability, Reason, Server, judge_both, service_path::ServicePath};
 use crate::facts::{Facts, number};
 
 const HTTP: u16 = 80;
@@ -40,22 +40,22 @@ impl<'a> Host<'a> {
     }
 
     /// The name may lead to any node, so each has to reach every endpoint; the first refusal decides.
-    pub(super) fn judge(&self, facts: &Facts, client: End<'_>) -> Option<Answer> {
+    pub(super) fn judge(&self, facts: &Facts, client: End<'_>) -> Option<Reachability> {
         let answers = self.backends.iter().filter_map(|(ingress, backend)| {
             let service = ObjectKey::new(&ingress.namespace, &backend.name);
-            let way = Way::of_service(facts, &service, &destination(&service, backend));
-            match way.and_then(|way| way.endpoints(facts, "")) {
+            let service_path = ServicePath::of_service(facts, &service, &destination(&service, backend));
+            match service_path.and_then(|service_path| service_path.endpoints(facts, "")) {
                 Ok(endpoints) => {
                     let nodes = facts.list::<Node>(None);
                     let proxies = nodes.filter_map(|(key, _)| End::of_node(facts, &key.name).ok());
-                    Answer::of_all(
+                    Reachability::of_all(
                         proxies.map(|proxy| self.through(facts, ingress, client, proxy, &endpoints)),
                     )
                 }
                 Err(answer) => Some(answer),
             }
         });
-        Answer::of_all(answers)
+        Reachability::of_all(answers)
     }
 
     fn through(
@@ -65,7 +65,7 @@ impl<'a> Host<'a> {
         client: End<'_>,
         proxy: End<'_>,
         endpoints: &[(End<'_>, u16)],
-    ) -> Answer {
+    ) -> Reachability {
         let tcp = number(Protocol::Tcp);
         let mut named = proxy;
         named.party.host = Some(self.name);
@@ -78,7 +78,7 @@ impl<'a> Host<'a> {
             .iter()
             .map(|(server, port)| judge_both(facts, proxy, *server, (tcp, *port)));
         reasons.extend(
-            Answer::of_all(onward)
+            Reachability::of_all(onward)
                 .into_iter()
                 .flat_map(|answer| answer.reasons),
         );

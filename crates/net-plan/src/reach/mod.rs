@@ -6,9 +6,9 @@ mod ends;
 mod gateway;
 mod ingress;
 mod names;
-mod through;
+mod service_path;
 
-pub use answer::{Answer, Reason};
+pub use answer::{Reachability, Reason};
 pub use cuts::{Cut, Cuts, Group, cuts};
 pub use ends::{Client, Destination, ParseEndError, Port, Server};
 
@@ -17,7 +17,7 @@ use std::net::IpAddr;
 use skep_api::{IpFamily, Kind, Node, ObjectKey, PolicyType, Protocol};
 use skep_net_gateway::{GatewayKind, Trace};
 
-use self::through::Way;
+use self::service_path::ServicePath;
 use crate::{
     facts::{Facts, Pod, number},
     mesh,
@@ -29,12 +29,12 @@ use crate::{
 /// [`Destination::resolved`] finds those of the cluster.
 ///
 /// A connection to a service is allowed if it is allowed to each of its endpoints.
-pub fn can_reach(facts: &Facts, from: &Client, to: &Destination) -> Answer {
+pub fn can_reach(facts: &Facts, from: &Client, to: &Destination) -> Reachability {
     can_reach_by(facts, from, to, &[])
 }
 
 /// As [`can_reach`], with the ways through Gateways for [`Destination::question`]. All have to be open, and that of an Ingress too.
-pub fn can_reach_by(facts: &Facts, from: &Client, to: &Destination, traces: &[Trace]) -> Answer {
+pub fn can_reach_by(facts: &Facts, from: &Client, to: &Destination, traces: &[Trace]) -> Reachability {
     let client = match from {
         Client::Pod(key) => End::of_pod(facts, key),
         Client::Node(name) => End::of_node(facts, name),
@@ -53,7 +53,7 @@ struct End<'a> {
 }
 
 impl<'a> End<'a> {
-    fn of_pod(facts: &'a Facts, key: &'a ObjectKey) -> Result<Self, Answer> {
+    fn of_pod(facts: &'a Facts, key: &'a ObjectKey) -> Result<Self, Reachability> {
         let Some(pod) = facts.pod(key) else {
             return Err(Reason::Unknown(Kind::Pod, key.clone()).into());
         };
@@ -71,7 +71,7 @@ impl<'a> End<'a> {
         Ok(Self { party, of_node: None })
     }
 
-    fn of_node(facts: &'a Facts, name: &'a str) -> Result<Self, Answer> {
+    fn of_node(facts: &'a Facts, name: &'a str) -> Result<Self, Reachability> {
         let key = ObjectKey::cluster(name);
         let Some(node) = facts.get::<Node>(&key) else {
             return Err(Reason::Unknown(Kind::Node, key).into());
@@ -130,7 +130,12 @@ fn node_at(facts: &Facts, address: IpAddr) -> Option<&str> {
 }
 
 /// An answer that is an error stands before policies are asked.
-fn connect(facts: &Facts, client: End<'_>, to: &Destination, traces: &[Trace]) -> Result<Answer, Answer> {
+fn connect(
+    facts: &Facts,
+    client: End<'_>,
+    to: &Destination,
+    traces: &[Trace],
+) -> Result<Reachability, Reachability> {
     let is_ipv4 = matches!(to.server, Server::Address(address) if address.is_ipv4());
     if is_ipv4 && facts.primary().is_ipv6() && client.party.pod.is_some() {
         return Err(Reason::NotRouted(
@@ -150,7 +155,7 @@ fn connect(facts: &Facts, client: End<'_>, to: &Destination, traces: &[Trace]) -
         return Ok(Vec::from_iter(answers.flat_map(|answer| answer.reasons)).into());
     }
     let server = match &to.server {
-        Server::Service(key) => return Way::of_service(facts, key, to)?.judge(facts, client),
+        Server::Service(key) => return ServicePath::of_service(facts, key, to)?.judge(facts, client),
         Server::Gateway(_) if matches!(to.port, Some(Port::Name(_))) => {
             return Err(Reason::NotRouted("write the port of the listener as a number".to_owned()).into());
         }
@@ -170,9 +175,9 @@ fn connect(facts: &Facts, client: End<'_>, to: &Destination, traces: &[Trace]) -
         }
     };
     if let Some(address) = server.party.address
-        && let Some(way) = Way::at(facts, address, to)?
+        && let Some(service_path) = ServicePath::at(facts, address, to)?
     {
-        return way.judge(facts, client);
+        return service_path.judge(facts, client);
     }
     let port = port_of(server, to)?;
     Ok(refused_as_plaintext(facts, client, server, port, true)
@@ -180,7 +185,7 @@ fn connect(facts: &Facts, client: End<'_>, to: &Destination, traces: &[Trace]) -
 }
 
 /// The protocol and number of the port, which pods may have a name for.
-fn port_of(server: End<'_>, to: &Destination) -> Result<(u8, u16), Answer> {
+fn port_of(server: End<'_>, to: &Destination) -> Result<(u8, u16), Reachability> {
     let protocol = number(to.protocol);
     let number = match &to.port {
         None => return Err(Reason::NoPort.into()),
@@ -200,7 +205,7 @@ fn port_of(server: End<'_>, to: &Destination) -> Result<(u8, u16), Answer> {
 }
 
 /// What the policies of both ends say.
-fn judge_both(facts: &Facts, client: End<'_>, server: End<'_>, port: (u8, u16)) -> Answer {
+fn judge_both(facts: &Facts, client: End<'_>, server: End<'_>, port: (u8, u16)) -> Reachability {
     let (client, server) = if facts.primary().is_ipv6() || client.is_ipv6() || server.is_ipv6() {
         (client.over_ipv6(facts), server.over_ipv6(facts))
     } else {
@@ -214,7 +219,7 @@ fn judge_both(facts: &Facts, client: End<'_>, server: End<'_>, port: (u8, u16)) 
     };
     match (client.party.pod, server.party.pod) {
         (Some((one, _)), Some((other, _))) if one == other => {
-            return Answer::from(vec![Reason::Itself(one.clone())]);
+            return Reachability::from(vec![Reason::Itself(one.clone())]);
         }
         (Some(pod), _) => reasons.push(policies(PolicyType::Egress, pod, server.party)),
         (None, _) => {}
@@ -225,7 +230,7 @@ fn judge_both(facts: &Facts, client: End<'_>, server: End<'_>, port: (u8, u16)) 
             _ => policies(PolicyType::Ingress, (key, pod), client.party),
         });
     }
-    Answer::from(reasons)
+    Reachability::from(reasons)
 }
 
 /// The refusal by a pod that requires mutual TLS. `is_diverted` is true if a proxy of the client would carry the connection.
@@ -235,7 +240,7 @@ fn refused_as_plaintext(
     server: End<'_>,
     (protocol, port): (u8, u16),
     is_diverted: bool,
-) -> Option<Answer> {
+) -> Option<Reachability> {
     let (key, pod) = server.party.pod?;
     let has_proxy = match client.party.pod {
         Some((key, _)) => mesh::mode(facts, &key.namespace).is_some(),

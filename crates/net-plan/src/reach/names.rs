@@ -1,6 +1,6 @@
 //! Names of the cluster as destinations.
 
-use super::{Answer, Destination, Reason, Server};
+use super::{Destination, Reachability, Reason, Server};
 use crate::names::{Data, Names, ResolvConf};
 
 impl Destination {
@@ -9,7 +9,7 @@ impl Destination {
     ///
     /// # Errors
     /// Where there is no such name.
-    pub fn resolved(self, names: Names<'_>, conf: &ResolvConf) -> Result<Vec<Self>, Answer> {
+    pub fn resolved(self, names: Names<'_>, conf: &ResolvConf) -> Result<Vec<Self>, Reachability> {
         let Server::Host(name) = &self.server else {
             return Ok(vec![self]);
         };

@@ -14,7 +14,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use skep_api::Object;
 use skep_net_plan::{
-    balancer::{Election, Heartbeat, INTERVAL, Standing, watches},
+    balancer::{Election, Eligibility, Heartbeat, INTERVAL, watches},
     facts::Facts,
 };
 
@@ -65,7 +65,7 @@ impl Lan {
     fn start(&mut self, name: &str) {
         let mut election = Election::new(name);
         election.watch(watches(&self.facts), self.now);
-        election.stand(Standing::Ready, self.now);
+        election.set_eligibility(Eligibility::Ready, self.now);
         let announced = BTreeSet::new();
         let next_heartbeat = self.now;
         let node = Node {
@@ -81,13 +81,13 @@ impl Lan {
         self.note(&format!("{name} is killed"));
     }
 
-    fn stand(&mut self, name: &str, standing: Standing) {
+    fn set_eligibility(&mut self, name: &str, eligibility: Eligibility) {
         self.nodes
             .get_mut(name)
             .unwrap()
             .election
-            .stand(standing, self.now);
-        self.note(&format!("{name} is {standing:?}"));
+            .set_eligibility(eligibility, self.now);
+        self.note(&format!("{name} is {eligibility:?}"));
     }
 
     fn learn(&mut self, object: &Object) {
@@ -133,7 +133,7 @@ impl Lan {
         let heartbeat = Heartbeat {
             run: 0,
             number: 0,
-            is_stale: self.nodes[from].election.standing() == Standing::Stale,
+            is_stale: self.nodes[from].election.eligibility() == Eligibility::Stale,
             is_off_link: addresses
                 .iter()
                 .any(|address| self.nodes[from].election.is_off_link(*address)),
@@ -150,9 +150,9 @@ impl Lan {
             let Some(node) = self.nodes.get_mut(&to) else {
                 continue;
             };
-            let mut heard = heartbeat.clone();
-            heard.is_off_link &= !self.earlier.contains(&to);
-            if node.election.hear(from, &heard, self.now) {
+            let mut received = heartbeat.clone();
+            received.is_off_link &= !self.earlier.contains(&to);
+            if node.election.on_heartbeat(from, &received, self.now) {
                 node.next_heartbeat = self.now;
             }
         }
@@ -217,10 +217,10 @@ fn a_node_that_was_unplugged_leaves_the_address_where_it_is() {
     let mut lan = Lan::new(&["a", "b", "c"], &web("Cluster"));
     lan.run(2 * SECOND);
     lan.cut.insert("b".to_owned());
-    lan.stand("b", Standing::CutOff);
+    lan.set_eligibility("b", Eligibility::CutOff);
     lan.run(5 * SECOND);
     lan.cut.clear();
-    lan.stand("b", Standing::Ready);
+    lan.set_eligibility("b", Eligibility::Ready);
     lan.run(30 * SECOND);
     lan.check(&expect![[r#"
         1200 ms: b announces 192.168.0.200
@@ -235,9 +235,9 @@ fn a_node_that_was_unplugged_leaves_the_address_where_it_is() {
 fn a_node_without_a_server_is_relieved_and_does_not_get_the_address_back() {
     let mut lan = Lan::new(&["a", "b"], &web("Cluster"));
     lan.run(2 * SECOND);
-    lan.stand("b", Standing::Stale);
+    lan.set_eligibility("b", Eligibility::Stale);
     lan.run(15 * SECOND);
-    lan.stand("b", Standing::Ready);
+    lan.set_eligibility("b", Eligibility::Ready);
     lan.run(30 * SECOND);
     lan.check(&expect![[r#"
         1200 ms: b announces 192.168.0.200
@@ -249,7 +249,7 @@ fn a_node_without_a_server_is_relieved_and_does_not_get_the_address_back() {
 }
 
 #[test]
-fn nodes_that_could_not_hear_each_other_settle() {
+fn nodes_converge_after_a_partition() {
     let mut lan = Lan::new(&["a", "b", "c"], &web("Cluster"));
     lan.run(2 * SECOND);
     let first = lan.announcers([192, 168, 0, 200].into())[0].to_owned();

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use skep_api::Object;
 use skep_net_plan::{Planner, links::interface_of, settings::Settings};
 
-use crate::kernel::{Fate, Kernel, Packet};
+use crate::kernel::{Kernel, Outcome, Packet};
 
 pub(crate) const TCP: u8 = 6;
 pub(crate) const UDP: u8 = 17;
@@ -113,20 +113,20 @@ impl NodeA {
 
     /// What becomes of connections, in words; of many, as some things are decided at random. `from` is an address; that of the
     /// node stands for its processes.
-    pub(crate) fn fates(&mut self, from: &str, to: &str, protocol: u8, port: u16) -> String {
-        let mut fates: Vec<Fate> = (0..64).map(|_| self.send(from, to, protocol, port)).collect();
-        fates.sort();
-        fates.dedup();
-        let fates = fates.iter().map(|fate| match fate {
-            Fate::Reaches(address, port) => format!("{address}:{port}"),
-            Fate::ReachesMasqueraded(address, port) => format!("{address}:{port} masqueraded"),
-            Fate::Refused => "refused".to_owned(),
-            Fate::Dropped => "dropped".to_owned(),
+    pub(crate) fn outcomes(&mut self, from: &str, to: &str, protocol: u8, port: u16) -> String {
+        let mut outcomes: Vec<Outcome> = (0..64).map(|_| self.send(from, to, protocol, port)).collect();
+        outcomes.sort();
+        outcomes.dedup();
+        let outcomes = outcomes.iter().map(|outcome| match outcome {
+            Outcome::Reaches(address, port) => format!("{address}:{port}"),
+            Outcome::ReachesMasqueraded(address, port) => format!("{address}:{port} masqueraded"),
+            Outcome::Refused => "refused".to_owned(),
+            Outcome::Dropped => "dropped".to_owned(),
         });
-        fates.collect::<Vec<_>>().join(", ")
+        outcomes.collect::<Vec<_>>().join(", ")
     }
 
-    pub(crate) fn send(&mut self, from: &str, to: &str, protocol: u8, port: u16) -> Fate {
+    pub(crate) fn send(&mut self, from: &str, to: &str, protocol: u8, port: u16) -> Outcome {
         let from = ip(from);
         let to = ip(to);
         let pod = self.planner.facts().pod_at(from);

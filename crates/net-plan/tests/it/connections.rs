@@ -36,7 +36,7 @@ fn connections_end_when_their_endpoint_does() {
 }
 
 #[test]
-fn refused_connections_are_told_with_the_policies() {
+fn refused_connections_are_reported_with_the_policies() {
     let mut node = shop();
     let allows = |node: &NodeA, from: &str| {
         node.planner.allows(

@@ -140,7 +140,7 @@ fn a_new_label_may_cut_connections_as_well() {
 }
 
 #[test]
-fn no_more_are_listed_than_were_asked_for() {
+fn the_list_of_cuts_respects_its_limit() {
     let deny = policy("deny", json!({"podSelector": {}}));
     let found = cuts(&facts(&[]), &facts(&[&deny]), &shop(), 2);
     assert_eq!((found.found.len(), found.has_more), (2, true));

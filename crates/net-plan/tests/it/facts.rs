@@ -76,7 +76,7 @@ fn objects_are_found_by_name_and_by_address() {
 }
 
 #[test]
-fn a_changed_address_is_found_in_the_place_of_the_old_one() {
+fn a_changed_address_replaces_the_old_one() {
     let mut facts = Facts::default();
     facts.set(&service("web", "10.96.0.20"));
     facts.set(&service("web", "10.96.0.21"));
@@ -119,7 +119,7 @@ fn a_snapshot_removes_what_it_does_not_name() {
 }
 
 #[test]
-fn what_is_kept_is_given_back_as_it_was_reduced() {
+fn stored_facts_equal_the_reduced_objects() {
     let mut facts = Facts::default();
     let all = [
         service("web", "10.96.0.20"),

@@ -27,7 +27,7 @@ pub(crate) struct Packet {
 
 /// What becomes of it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fate {
+pub(crate) enum Outcome {
     Reaches(IpAddr, u16),
     /// The same, from the node's address.
     ReachesMasqueraded(IpAddr, u16),
@@ -145,9 +145,9 @@ impl Kernel {
     }
 
     /// Sends a packet through a node that has these addresses.
-    pub(crate) fn send(&mut self, packet: Packet, node: &[IpAddr]) -> Fate {
+    pub(crate) fn send(&mut self, packet: Packet, node: &[IpAddr]) -> Outcome {
         let is_from_node = packet.interface.is_empty();
-        let mut way = Way {
+        let mut traversal = Traversal {
             kernel: self,
             packet,
             node,
@@ -159,25 +159,25 @@ impl Kernel {
         } else {
             HookPoint::Prerouting
         };
-        let arrives = node.contains(&way.packet.to);
-        if let Some(fate) = way.enter(entry) {
-            return fate;
+        let arrives = node.contains(&traversal.packet.to);
+        if let Some(outcome) = traversal.enter(entry) {
+            return outcome;
         }
-        let is_for_node = arrives && !way.is_redirected || node.contains(&way.packet.to);
+        let is_for_node = arrives && !traversal.is_redirected || node.contains(&traversal.packet.to);
         let next = match (is_from_node, is_for_node) {
             (true, _) => None,
-            (false, true) => way.enter(HookPoint::Input),
-            (false, false) => way.enter(HookPoint::Forward),
+            (false, true) => traversal.enter(HookPoint::Input),
+            (false, false) => traversal.enter(HookPoint::Forward),
         };
-        if let Some(fate) = next.or_else(|| way.enter(HookPoint::Postrouting)) {
-            return fate;
+        if let Some(outcome) = next.or_else(|| traversal.enter(HookPoint::Postrouting)) {
+            return outcome;
         }
-        let to = way.packet.to;
-        let port = way.packet.port;
-        if way.is_masqueraded {
-            Fate::ReachesMasqueraded(to, port)
+        let to = traversal.packet.to;
+        let port = traversal.packet.port;
+        if traversal.is_masqueraded {
+            Outcome::ReachesMasqueraded(to, port)
         } else {
-            Fate::Reaches(to, port)
+            Outcome::Reaches(to, port)
         }
     }
 }
@@ -191,7 +191,7 @@ fn set_of(step: &Step) -> Option<&Name> {
 }
 
 /// A packet on its way.
-struct Way<'a> {
+struct Traversal<'a> {
     kernel: &'a mut Kernel,
     packet: Packet,
     node: &'a [IpAddr],
@@ -199,9 +199,9 @@ struct Way<'a> {
     is_masqueraded: bool,
 }
 
-impl Way<'_> {
+impl Traversal<'_> {
     /// Runs the chains at a point, in the order of their priorities.
-    fn enter(&mut self, at: HookPoint) -> Option<Fate> {
+    fn enter(&mut self, at: HookPoint) -> Option<Outcome> {
         let chains = self.kernel.chains.iter();
         let mut chains: Vec<(i32, ChainType, Name)> = chains
             .filter_map(|(name, (hook, _))| hook.map(|hook| (hook, name)))
@@ -211,8 +211,8 @@ impl Way<'_> {
         chains.sort_by_key(|(priority, ..)| *priority);
         for (_, _, chain) in chains {
             match self.run(&chain) {
-                Some(End::Drop) => return Some(Fate::Dropped),
-                Some(End::Refuse) => return Some(Fate::Refused),
+                Some(End::Drop) => return Some(Outcome::Dropped),
+                Some(End::Refuse) => return Some(Outcome::Refused),
                 Some(End::Accept) | None => {}
             }
         }

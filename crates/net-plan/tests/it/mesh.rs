@@ -11,7 +11,7 @@ use skep_proto::FlowEnd;
 
 use crate::{
     cluster::{NodeA, TCP, UDP, ip, object, pod, service, settings, slice},
-    kernel::{Fate, Kernel, Packet},
+    kernel::{Kernel, Outcome, Packet},
 };
 
 const WEB: &str = "web-5d4f-x7k2p";
@@ -26,12 +26,12 @@ fn shop() -> NodeA {
     let mut web = pod(WEB, "b", "10.64.2.2", json!({"pod-template-hash": "5d4f"})).to_value();
     web["spec"]["serviceAccountName"] = "frontend".into();
     web["metadata"]["annotations"] = json!({mtls::PERMISSIVE_PORTS: "9090, 9091"});
-    let mut outsider = pod("outsider", "b", "10.64.2.3", json!({})).to_value();
-    outsider["metadata"]["namespace"] = "default".into();
+    let mut unmeshed = pod("outsider", "b", "10.64.2.3", json!({})).to_value();
+    unmeshed["metadata"]["namespace"] = "default".into();
     NodeA::new(&[
         namespace("strict"),
         reduced(&object(web)).unwrap(),
-        object(outsider),
+        object(unmeshed),
         pod("client", "a", "10.64.1.2", json!({})),
         service(
             "web",
@@ -53,7 +53,7 @@ fn is_diverted(node: &mut NodeA, to: &str, protocol: u8) -> bool {
     node.follow();
     matches!(
         node.kernel.send(packet, &[from, loopback]),
-        Fate::Reaches(_, 4000) | Fate::ReachesMasqueraded(_, 4000)
+        Outcome::Reaches(_, 4000) | Outcome::ReachesMasqueraded(_, 4000)
     )
 }
 

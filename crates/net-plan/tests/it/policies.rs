@@ -38,15 +38,22 @@ fn shop(policies: &[Object]) -> NodeA {
 #[test]
 fn nothing_reaches_a_pod_that_denies_all_but_its_own_node() {
     let mut node = shop(&[policy("deny", json!({"podSelector": {}}))]);
-    assert_eq!(node.fates(OTHER, WEB, TCP, 8080), "dropped");
-    assert_eq!(node.fates(OUTSIDE, WEB, TCP, 8080), "dropped");
+    assert_eq!(node.outcomes(OTHER, WEB, TCP, 8080), "dropped");
+    assert_eq!(node.outcomes(OUTSIDE, WEB, TCP, 8080), "dropped");
     assert_eq!(
-        node.fates(OTHER, "10.96.0.20", TCP, 80),
+        node.outcomes(OTHER, "10.96.0.20", TCP, 80),
         "dropped",
         "nor through its service"
     );
-    assert_eq!(node.fates(NODE, WEB, TCP, 8080), "10.64.1.2:8080", "probes pass");
-    assert_eq!(node.fates(WEB, OUTSIDE, TCP, 443), "203.0.113.7:443 masqueraded");
+    assert_eq!(
+        node.outcomes(NODE, WEB, TCP, 8080),
+        "10.64.1.2:8080",
+        "probes pass"
+    );
+    assert_eq!(
+        node.outcomes(WEB, OUTSIDE, TCP, 443),
+        "203.0.113.7:443 masqueraded"
+    );
 }
 
 #[test]
@@ -56,24 +63,24 @@ fn a_pod_that_may_connect_to_nobody_reaches_itself_only() {
         json!({"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}),
     )]);
     assert_eq!(
-        node.fates(WEB, "10.96.0.20", TCP, 80),
+        node.outcomes(WEB, "10.96.0.20", TCP, 80),
         "10.64.1.2:8080 masqueraded"
     );
-    assert_eq!(node.fates(WEB, OUTSIDE, TCP, 443), "dropped");
+    assert_eq!(node.outcomes(WEB, OUTSIDE, TCP, 443), "dropped");
     assert_eq!(
-        node.fates(WEB, NODE, TCP, 22),
+        node.outcomes(WEB, NODE, TCP, 22),
         "dropped",
         "the node is an address like any other"
     );
 }
 
 #[test]
-fn a_block_with_the_address_of_a_node_stands_for_its_processes() {
+fn a_block_with_the_address_of_a_node_matches_its_processes() {
     let nodes = json!({"podSelector": {}, "ingress": [{"from": [{"ipBlock": {"cidr": "192.168.0.0/24"}}]}]});
     let mut node = shop(&[policy("nodes", nodes)]);
     let gateway = "10.64.2.0";
     assert_eq!(
-        node.fates(gateway, WEB, TCP, 8080),
+        node.outcomes(gateway, WEB, TCP, 8080),
         "10.64.1.2:8080",
         "processes of node b connect with this address"
     );
@@ -88,15 +95,15 @@ fn a_block_with_the_address_of_a_node_stands_for_its_processes() {
     let (client, server) = connection("10.64.2.5");
     assert!(!node.planner.allows(client, server, TCP), "another pod");
     node.set(&crate::cluster::node("b", "172.30.0.2", "10.64.2.0/24"));
-    assert_eq!(node.fates(gateway, WEB, TCP, 8080), "dropped", "it has moved");
+    assert_eq!(node.outcomes(gateway, WEB, TCP, 8080), "dropped", "it has moved");
 }
 
 #[test]
 fn a_rule_for_another_protocol_isolates_and_opens_nothing_else() {
     let sctp = json!({"podSelector": {}, "ingress": [{"ports": [{"protocol": "SCTP", "port": 8080}]}]});
     let mut node = shop(&[policy("sctp", sctp)]);
-    assert_eq!(node.fates(OTHER, WEB, TCP, 8080), "dropped");
-    assert_eq!(node.fates(OTHER, WEB, 132, 8080), "10.64.1.2:8080");
+    assert_eq!(node.outcomes(OTHER, WEB, TCP, 8080), "dropped");
+    assert_eq!(node.outcomes(OTHER, WEB, 132, 8080), "10.64.1.2:8080");
 }
 
 #[test]
@@ -111,10 +118,10 @@ fn a_forged_address_gets_nowhere() {
     };
     assert_eq!(
         node.kernel.send(packet.clone(), &[]),
-        crate::kernel::Fate::Reaches(ip(WEB), 1)
+        crate::kernel::Outcome::Reaches(ip(WEB), 1)
     );
     packet.from = ip("10.64.1.8");
-    assert_eq!(node.kernel.send(packet, &[]), crate::kernel::Fate::Dropped);
+    assert_eq!(node.kernel.send(packet, &[]), crate::kernel::Outcome::Dropped);
 }
 
 #[test]
@@ -122,25 +129,28 @@ fn pods_connect_to_the_names_that_a_policy_lists_once_they_have_resolved_them() 
     let mut node = shop(&[names_policy(&["api.example.com", "*.example.org"])]);
     let now = Instant::now();
     let minute = Duration::from_secs(60);
-    assert_eq!(node.fates(WEB, OUTSIDE, TCP, 443), "dropped");
+    assert_eq!(node.outcomes(WEB, OUTSIDE, TCP, 443), "dropped");
     node.planner
         .learned("web", "api.example.net.", &[ip(OUTSIDE)], minute, now);
     node.follow();
-    assert_eq!(node.fates(WEB, OUTSIDE, TCP, 443), "dropped", "another name");
+    assert_eq!(node.outcomes(WEB, OUTSIDE, TCP, 443), "dropped", "another name");
     node.planner
         .learned("web", "API.example.com.", &[ip(OUTSIDE)], minute, now);
     node.planner
         .learned("web", "a.b.example.org", &[ip("203.0.113.8")], minute, now);
     node.follow();
-    assert_eq!(node.fates(WEB, OUTSIDE, TCP, 443), "203.0.113.7:443 masqueraded");
     assert_eq!(
-        node.fates(WEB, "203.0.113.8", TCP, 443),
+        node.outcomes(WEB, OUTSIDE, TCP, 443),
+        "203.0.113.7:443 masqueraded"
+    );
+    assert_eq!(
+        node.outcomes(WEB, "203.0.113.8", TCP, 443),
         "203.0.113.8:443 masqueraded"
     );
-    assert_eq!(node.fates(WEB, OUTSIDE, TCP, 80), "dropped", "another port");
+    assert_eq!(node.outcomes(WEB, OUTSIDE, TCP, 80), "dropped", "another port");
     node.set(&names_policy(&["*.example.org"]));
     assert_eq!(
-        node.fates(WEB, OUTSIDE, TCP, 443),
+        node.outcomes(WEB, OUTSIDE, TCP, 443),
         "dropped",
         "the name is not listed any more"
     );
@@ -148,7 +158,7 @@ fn pods_connect_to_the_names_that_a_policy_lists_once_they_have_resolved_them() 
         .learned("web", "x.test", &[], minute, now + 120 * minute);
     node.follow();
     assert_eq!(
-        node.fates(WEB, "203.0.113.8", TCP, 443),
+        node.outcomes(WEB, "203.0.113.8", TCP, 443),
         "dropped",
         "after its time"
     );
@@ -161,10 +171,10 @@ fn the_address_of_a_pod_that_has_ended_is_allowed_no_more() {
     let mut node = shop(&[policy("clients", from_web)]);
     let mut client = pod("client", "b", "10.64.2.5", json!({"app": "client"}));
     node.set(&client);
-    assert_eq!(node.fates("10.64.2.5", WEB, TCP, 8080), "10.64.1.2:8080");
+    assert_eq!(node.outcomes("10.64.2.5", WEB, TCP, 8080), "10.64.1.2:8080");
     if let Object::Pod(pod) = &mut client {
         pod.status.phase = skep_api::PodPhase::Succeeded;
     }
     node.set(&client);
-    assert_eq!(node.fates("10.64.2.5", WEB, TCP, 8080), "dropped");
+    assert_eq!(node.outcomes("10.64.2.5", WEB, TCP, 8080), "dropped");
 }

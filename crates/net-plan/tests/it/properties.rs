@@ -13,7 +13,7 @@ use skep_net_plan::reach::{Client, Destination, Port, Server, can_reach};
 use crate::{
     cluster::{NodeA, TCP, UDP, object, service, slice},
     definition::{Connection, World},
-    kernel::{Fate, Kernel},
+    kernel::{Kernel, Outcome},
 };
 
 const NAMESPACES: [&str; 2] = ["shop", "other"];
@@ -113,17 +113,17 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (0..PODS.len(), option::of(select(vec!["x", "y", ""]))).prop_map(|(n, label)| Step::Pod(n, label)),
         1 => (0..2_usize, select(vec!["x", "y"])).prop_map(|(n, label)| Step::Namespace(n, label)),
         3 => (0..4_usize, option::weighted(0.8, policy())).prop_map(|(n, policy)| Step::Policy(n, policy.map(Box::new))),
-        2 => (0..3_usize, option::weighted(0.8, 0..SERVICES)).prop_map(|(n, way)| Step::Service(n, way)),
-        2 => (0..3_usize, 0..4_usize).prop_map(|(n, way)| Step::Endpoints(n, way)),
+        2 => (0..3_usize, option::weighted(0.8, 0..SERVICES)).prop_map(|(n, variant)| Step::Service(n, variant)),
+        2 => (0..3_usize, 0..4_usize).prop_map(|(n, variant)| Step::Endpoints(n, variant)),
     ]
 }
 
 const SERVICES: usize = 6;
 
 /// Services that want each other's addresses.
-fn some_service(name: &str, n: usize, way: usize) -> Object {
+fn some_service(name: &str, n: usize, variant: usize) -> Object {
     let ip = format!("10.96.0.{}", 20 + n);
-    let mut spec = match way {
+    let mut spec = match variant {
         0 => json!({"externalIPs": ["192.0.2.1", "10.96.0.20"]}),
         1 => json!({"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}),
         2 => {
@@ -171,16 +171,16 @@ impl Story {
                 }
             }
             Step::Policy(n, policy) => self.policy(n, policy.map(|policy| *policy)),
-            Step::Service(n, way) => {
+            Step::Service(n, variant) => {
                 let name = format!("service-{n}");
-                match way {
-                    Some(way) => self.node.set(&some_service(&name, n, way)),
+                match variant {
+                    Some(variant) => self.node.set(&some_service(&name, n, variant)),
                     None => self.remove(Kind::Service, &ObjectKey::new("shop", name)),
                 }
             }
-            Step::Endpoints(n, way) => {
+            Step::Endpoints(n, variant) => {
                 let all = ["10.64.1.2@a", "10.64.2.2@b", "10.64.2.3@b-"];
-                self.node.set(&slice(&format!("service-{n}"), &all[..way]));
+                self.node.set(&slice(&format!("service-{n}"), &all[..variant]));
             }
         }
     }
@@ -261,10 +261,10 @@ impl Story {
                 if is_here(from) || is_here(to) {
                     let passes = (!is_here(from) || leaves) && (!is_here(to) || arrives);
                     let number = if protocol == Protocol::Tcp { TCP } else { UDP };
-                    let fate = self
+                    let outcome = self
                         .node
                         .send(&from.status.pod_ip, &to.status.pod_ip, number, port);
-                    prop_assert_eq!(fate != Fate::Dropped, passes, "{}", what);
+                    prop_assert_eq!(outcome != Outcome::Dropped, passes, "{}", what);
                 }
             }
         }

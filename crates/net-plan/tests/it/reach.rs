@@ -6,7 +6,7 @@ use skep_api::Object;
 use skep_net_plan::{
     facts::Facts,
     names::{Names, ResolvConf},
-    reach::{Answer, Client, Destination, can_reach},
+    reach::{Client, Destination, Reachability, can_reach},
 };
 
 use crate::cluster::{node, object, pod, service, settings, slice};
@@ -70,7 +70,7 @@ fn check(from: &str, to: &str, expected: &Expect) {
         .unwrap()
         .resolved(Names::new(&facts, &settings), &conf);
     let answer = found.map_or_else(Some, |all| {
-        Answer::of_all(all.iter().map(|to| can_reach(&facts, &client, to)))
+        Reachability::of_all(all.iter().map(|to| can_reach(&facts, &client, to)))
     });
     expected.assert_eq(&answer.unwrap().to_string());
 }
@@ -228,7 +228,7 @@ fn a_port_of_a_node_leads_to_a_service() {
 }
 
 #[test]
-fn questions_that_have_no_answer_say_why() {
+fn unanswerable_queries_are_explained() {
     check(
         "pod/none",
         "pod/web:80",

@@ -28,7 +28,7 @@ fn check(objects: &[Object], expected: &ExpectFile) {
         }
         .to_string(),
     );
-    ask_nft(
+    check_with_nft(
         &Script {
             table: "skep",
             changes: &node.planner.whole().changes,
@@ -38,7 +38,7 @@ fn check(objects: &[Object], expected: &ExpectFile) {
 }
 
 /// Has `nft` check a script in a network namespace of its own.
-pub(crate) fn ask_nft(script: &str) {
+pub(crate) fn check_with_nft(script: &str) {
     let mut nft = Command::new("unshare")
         .args(["--map-root-user", "--net", "nft", "--check", "--file", "-"])
         .stdin(Stdio::piped())
@@ -58,7 +58,7 @@ fn policy(kind: &str, version: &str, spec: Value) -> Object {
 }
 
 #[test]
-fn rules_that_always_stand() {
+fn the_permanent_rules() {
     let mut node = NodeA::new(&[]);
     let script = Script {
         table: "skep",
@@ -66,7 +66,7 @@ fn rules_that_always_stand() {
     }
     .to_string();
     expect_file!["../golden/base.nft"].assert_eq(&script);
-    ask_nft(&script);
+    check_with_nft(&script);
 }
 
 #[test]

@@ -23,12 +23,12 @@ fn shop(spec: serde_json::Value) -> NodeA {
 fn a_cluster_ip_leads_to_all_endpoints() {
     let mut node = shop(json!({}));
     assert_eq!(
-        node.fates(CLIENT, "10.96.0.20", TCP, 80),
+        node.outcomes(CLIENT, "10.96.0.20", TCP, 80),
         "10.64.1.2:8080, 10.64.2.2:8080"
     );
     let from_node = "10.64.1.2:8080, 10.64.2.2:8080 masqueraded";
     assert_eq!(
-        node.fates(NODE, "10.96.0.20", TCP, 80),
+        node.outcomes(NODE, "10.96.0.20", TCP, 80),
         from_node,
         "another node answers the tunnel's address"
     );
@@ -37,18 +37,18 @@ fn a_cluster_ip_leads_to_all_endpoints() {
 #[test]
 fn a_pod_that_reaches_itself_through_a_service_is_masqueraded() {
     let mut node = shop(json!({}));
-    let fates = node.fates("10.64.1.2", "10.96.0.20", TCP, 80);
-    assert_eq!(fates, "10.64.2.2:8080, 10.64.1.2:8080 masqueraded");
+    let outcomes = node.outcomes("10.64.1.2", "10.96.0.20", TCP, 80);
+    assert_eq!(outcomes, "10.64.2.2:8080, 10.64.1.2:8080 masqueraded");
 }
 
 #[test]
-fn what_nobody_serves_is_refused_and_unknown_addresses_are_silent() {
+fn unserved_ports_are_refused_and_unknown_addresses_are_silent() {
     let mut node = shop(json!({}));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 81), "refused");
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", UDP, 80), "refused");
-    assert_eq!(node.fates(CLIENT, "10.96.0.99", TCP, 80), "dropped");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 81), "refused");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", UDP, 80), "refused");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.99", TCP, 80), "dropped");
     node.set(&slice("web", &[]));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "refused");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "refused");
 }
 
 #[test]
@@ -68,8 +68,8 @@ fn one_port_number_serves_tcp_and_udp_apart() {
         (json!([udp]), ["refused", "10.64.1.2:80"]),
     ] {
         node.set(&service("web", json!({"ports": ports})));
-        let fates = [TCP, UDP].map(|protocol| node.fates(CLIENT, "10.96.0.20", protocol, 80));
-        assert_eq!(fates, expected);
+        let outcomes = [TCP, UDP].map(|protocol| node.outcomes(CLIENT, "10.96.0.20", protocol, 80));
+        assert_eq!(outcomes, expected);
     }
 }
 
@@ -77,53 +77,53 @@ fn one_port_number_serves_tcp_and_udp_apart() {
 fn endpoints_that_end_serve_only_where_no_other_is_ready() {
     let mut node = shop(json!({}));
     node.set(&slice("web", &["10.64.1.2@a-", "10.64.2.2@b", "10.64.2.3@b!"]));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "10.64.2.2:8080");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "10.64.2.2:8080");
     node.set(&slice("web", &["10.64.1.2@a-", "10.64.2.3@b!"]));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "10.64.1.2:8080");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "10.64.1.2:8080");
 }
 
 #[test]
 fn a_node_port_is_open_to_all_and_keeps_local_clients_addresses() {
     let mut node = shop(json!({"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}));
     let all = "10.64.1.2:8080, 10.64.2.2:8080 masqueraded";
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 30080), all);
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 30080), all);
     assert_eq!(
-        node.fates(OUTSIDE, NODE, TCP, 30081),
+        node.outcomes(OUTSIDE, NODE, TCP, 30081),
         "192.168.0.1:30081",
         "for a process of the node"
     );
     assert_eq!(
-        node.fates(CLIENT, NODE, TCP, 30080),
+        node.outcomes(CLIENT, NODE, TCP, 30080),
         "10.64.1.2:8080, 10.64.2.2:8080"
     );
-    assert_eq!(node.fates(NODE, "127.0.0.1", TCP, 30080), "127.0.0.1:30080");
+    assert_eq!(node.outcomes(NODE, "127.0.0.1", TCP, 30080), "127.0.0.1:30080");
 }
 
 #[test]
 fn the_external_policy_local_binds_clients_from_outside() {
     let mut node = shop(json!({
         "type": "NodePort", "externalTrafficPolicy": "Local", "ports": [{"port": 80, "nodePort": 30080}]}));
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 30080), "10.64.1.2:8080");
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 30080), "10.64.1.2:8080");
     assert_eq!(
-        node.fates(CLIENT, NODE, TCP, 30080),
+        node.outcomes(CLIENT, NODE, TCP, 30080),
         "10.64.1.2:8080, 10.64.2.2:8080"
     );
     assert_eq!(
-        node.fates(NODE, NODE, TCP, 30080),
+        node.outcomes(NODE, NODE, TCP, 30080),
         "10.64.1.2:8080, 10.64.2.2:8080 masqueraded"
     );
     node.set(&slice("web", &["10.64.2.2@b"]));
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 30080), "dropped");
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 30080), "dropped");
 }
 
 #[test]
 fn the_internal_policy_local_keeps_traffic_on_the_node() {
     let mut node = shop(json!({"internalTrafficPolicy": "Local"}));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "10.64.1.2:8080");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "10.64.1.2:8080");
     node.set(&slice("web", &["10.64.2.2@b"]));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "dropped");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "dropped");
     node.set(&slice("web", &[]));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "refused");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "refused");
 }
 
 #[test]
@@ -136,18 +136,18 @@ fn source_ranges_bind_the_load_balancer_and_not_the_node_port() {
         "status": {"loadBalancer": {"ingress": [{"ip": "192.168.0.200"}]}},
     })));
     let all = "10.64.1.2:8080, 10.64.2.2:8080 masqueraded";
-    assert_eq!(node.fates(OUTSIDE, "192.168.0.200", TCP, 80), all);
-    assert_eq!(node.fates("198.51.100.1", "192.168.0.200", TCP, 80), "dropped");
-    assert_eq!(node.fates("198.51.100.1", NODE, TCP, 30080), all);
+    assert_eq!(node.outcomes(OUTSIDE, "192.168.0.200", TCP, 80), all);
+    assert_eq!(node.outcomes("198.51.100.1", "192.168.0.200", TCP, 80), "dropped");
+    assert_eq!(node.outcomes("198.51.100.1", NODE, TCP, 30080), all);
 }
 
 /// A load balancer in the way that its condition says, at 192.168.0.200.
-fn balancer(way: &str) -> skep_api::Object {
+fn balancer(mode: &str) -> skep_api::Object {
     object(json!({
         "apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"},
         "spec": {"type": "LoadBalancer", "clusterIP": "10.96.0.20", "ports": [{"port": 80}]},
         "status": {"loadBalancer": {"ingress": [{"ip": "192.168.0.200"}]},
-                   "conditions": [{"type": "AddressAssigned", "status": "True", "reason": way}]},
+                   "conditions": [{"type": "AddressAssigned", "status": "True", "reason": mode}]},
     }))
 }
 
@@ -156,17 +156,17 @@ fn a_load_balancer_has_an_address_of_its_own_or_those_of_all_nodes() {
     let all = "10.64.1.2:8080, 10.64.2.2:8080 masqueraded";
     let mut node = shop(json!({}));
     node.set(&balancer("FromPool"));
-    assert_eq!(node.fates(OUTSIDE, "192.168.0.200", TCP, 80), all);
+    assert_eq!(node.outcomes(OUTSIDE, "192.168.0.200", TCP, 80), all);
     assert_eq!(
-        node.fates(OUTSIDE, "192.168.0.200", TCP, 22),
+        node.outcomes(OUTSIDE, "192.168.0.200", TCP, 22),
         "refused",
         "nobody else has the address"
     );
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 80), "192.168.0.1:80");
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 80), "192.168.0.1:80");
     node.set(&balancer("NodeAddresses"));
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 80), all);
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 80), all);
     assert_eq!(
-        node.fates(CLIENT, "192.168.0.200", TCP, 22),
+        node.outcomes(CLIENT, "192.168.0.200", TCP, 22),
         "192.168.0.200:22 masqueraded",
         "another node"
     );
@@ -177,7 +177,7 @@ fn endpoints_on_other_nodes_own_addresses_answer_through_this_one() {
     let mut node = shop(json!({"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}));
     node.set(&slice("web", &["192.168.0.2@b"]));
     assert_eq!(
-        node.fates(OUTSIDE, NODE, TCP, 30080),
+        node.outcomes(OUTSIDE, NODE, TCP, 30080),
         "192.168.0.2:8080 masqueraded"
     );
 }
@@ -185,16 +185,16 @@ fn endpoints_on_other_nodes_own_addresses_answer_through_this_one() {
 #[test]
 fn traffic_stays_near_where_that_is_preferred_and_possible() {
     let mut node = shop(json!({"trafficDistribution": "PreferClose"}));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "10.64.1.2:8080");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "10.64.1.2:8080");
     node.set(&slice("web", &["10.64.1.2@a!", "10.64.2.2@b"]));
-    assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), "10.64.2.2:8080");
+    assert_eq!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), "10.64.2.2:8080");
     node.set(&slice("web", &["10.64.1.2@a", "10.64.2.2@b"]));
     let mut moved = crate::cluster::node("a", NODE, "10.64.1.0/24");
     let labels = &mut moved.meta_mut().labels;
     labels.insert("topology.kubernetes.io/zone".to_owned(), "b".to_owned());
     node.set(&moved);
     assert_eq!(
-        node.fates(CLIENT, "10.96.0.20", TCP, 80),
+        node.outcomes(CLIENT, "10.96.0.20", TCP, 80),
         "10.64.2.2:8080",
         "in another zone"
     );
@@ -204,7 +204,7 @@ fn traffic_stays_near_where_that_is_preferred_and_possible() {
 fn endpoints_on_unreachable_nodes_are_avoided_unless_they_are_the_last() {
     let mut node = shop(json!({}));
     node.set(&slice("web", &["10.64.2.2@b", "10.64.3.2@c"]));
-    let all = node.fates(CLIENT, "10.96.0.20", TCP, 80);
+    let all = node.outcomes(CLIENT, "10.96.0.20", TCP, 80);
     for (avoided, expected) in [
         (&["b"][..], "10.64.3.2:8080"),
         (&["b", "c"], &all),
@@ -214,14 +214,18 @@ fn endpoints_on_unreachable_nodes_are_avoided_unless_they_are_the_last() {
         node.planner
             .avoid(avoided.iter().map(|name| (*name).to_owned()).collect());
         node.follow();
-        assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), expected, "{avoided:?}");
+        assert_eq!(
+            node.outcomes(CLIENT, "10.96.0.20", TCP, 80),
+            expected,
+            "{avoided:?}"
+        );
     }
 }
 
 #[test]
 fn a_client_keeps_its_endpoint_until_that_goes() {
     let mut node = shop(json!({"sessionAffinity": "ClientIP"}));
-    let first = node.fates(CLIENT, "10.96.0.20", TCP, 80);
+    let first = node.outcomes(CLIENT, "10.96.0.20", TCP, 80);
     assert!(
         ["10.64.1.2:8080", "10.64.2.2:8080"].contains(&first.as_str()),
         "{first}"
@@ -235,7 +239,7 @@ fn a_client_keeps_its_endpoint_until_that_goes() {
         "web",
         &[&format!("10.64.1.2@{gone}"), &format!("10.64.2.2@{left}")],
     ));
-    assert_ne!(node.fates(CLIENT, "10.96.0.20", TCP, 80), first);
+    assert_ne!(node.outcomes(CLIENT, "10.96.0.20", TCP, 80), first);
 }
 
 #[test]
@@ -246,10 +250,10 @@ fn of_two_services_with_one_external_ip_the_first_has_it() {
         "admin",
         json!({"clusterIP": "10.96.0.21", "externalIPs": ["192.0.2.1", "10.96.0.20"]}),
     ));
-    assert_eq!(node.fates(CLIENT, "192.0.2.1", TCP, 80), "10.64.2.9:8080");
+    assert_eq!(node.outcomes(CLIENT, "192.0.2.1", TCP, 80), "10.64.2.9:8080");
     let web = "10.64.1.2:8080, 10.64.2.2:8080";
     assert_eq!(
-        node.fates(CLIENT, "10.96.0.20", TCP, 80),
+        node.outcomes(CLIENT, "10.96.0.20", TCP, 80),
         web,
         "nobody takes a cluster IP away"
     );
@@ -258,7 +262,7 @@ fn of_two_services_with_one_external_ip_the_first_has_it() {
         &skep_api::ObjectKey::new("shop", "admin"),
     );
     node.follow();
-    assert_eq!(node.fates(CLIENT, "192.0.2.1", TCP, 80), web);
+    assert_eq!(node.outcomes(CLIENT, "192.0.2.1", TCP, 80), web);
 }
 
 #[test]
@@ -271,22 +275,22 @@ fn a_host_port_leads_to_its_pod() {
         pod.spec.containers[0].ports = serde_json::from_value(ports).unwrap();
     }
     node.set(&proxy);
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 443), "10.64.1.7:8443");
-    assert_eq!(node.fates(OUTSIDE, NODE, UDP, 53), "10.64.1.7:53");
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 9), "10.64.1.7:1");
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 443), "10.64.1.7:8443");
+    assert_eq!(node.outcomes(OUTSIDE, NODE, UDP, 53), "10.64.1.7:53");
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 9), "10.64.1.7:1");
     node.planner.remove_pod("proxy");
     node.follow();
-    assert_eq!(node.fates(OUTSIDE, NODE, TCP, 443), "192.168.0.1:443");
+    assert_eq!(node.outcomes(OUTSIDE, NODE, TCP, 443), "192.168.0.1:443");
 }
 
 #[test]
 fn pods_leave_the_cluster_with_the_nodes_address() {
     let mut node = shop(json!({}));
     assert_eq!(
-        node.fates(CLIENT, OUTSIDE, TCP, 443),
+        node.outcomes(CLIENT, OUTSIDE, TCP, 443),
         "203.0.113.7:443 masqueraded"
     );
-    assert_eq!(node.fates(CLIENT, "10.64.2.2", TCP, 8080), "10.64.2.2:8080");
+    assert_eq!(node.outcomes(CLIENT, "10.64.2.2", TCP, 8080), "10.64.2.2:8080");
 }
 
 /// The service `web` at these ports of all nodes; `overrides` is the message of its condition for the machine's ports.
@@ -308,7 +312,7 @@ fn at_nodes(ports: &[u16], overrides: Option<&str>) -> skep_api::Object {
 fn a_program_of_the_machine_keeps_its_port_unless_the_service_overrides_it() {
     let mut node = shop(json!({}));
     node.set(&at_nodes(&[2222], Some("")));
-    let look = |node: &mut NodeA| {
+    let observe = |node: &mut NodeA| {
         node.follow();
         let conflicts = node
             .planner
@@ -316,25 +320,25 @@ fn a_program_of_the_machine_keeps_its_port_unless_the_service_overrides_it() {
             .into_iter()
             .map(|conflict| conflict.is_taken);
         (
-            node.fates(OUTSIDE, NODE, TCP, 2222).contains(":8080"),
+            node.outcomes(OUTSIDE, NODE, TCP, 2222).contains(":8080"),
             Vec::from_iter(conflicts),
         )
     };
     assert_eq!(node.planner.wanted_ports(), [(TCP, 2222)].into());
-    assert_eq!(look(&mut node), (true, vec![]));
+    assert_eq!(observe(&mut node), (true, vec![]));
     node.planner.set_listeners([(TCP, 2222)].into());
-    assert_eq!(look(&mut node), (false, vec![false]));
+    assert_eq!(observe(&mut node), (false, vec![false]));
     for overrides in [Some("2222/TCP"), None] {
         node.set(&at_nodes(&[2222], overrides));
-        assert_eq!(look(&mut node), (true, vec![true]));
+        assert_eq!(observe(&mut node), (true, vec![true]));
     }
     node.set(&at_nodes(&[2222], Some("")));
     node.planner.set_listeners([(UDP, 2222)].into());
-    assert_eq!(look(&mut node), (true, vec![]));
+    assert_eq!(observe(&mut node), (true, vec![]));
 }
 
 #[test]
-fn only_a_service_that_asks_for_it_is_at_localhost() {
+fn only_a_service_that_opts_in_is_at_localhost() {
     let mut node = shop(json!({}));
     let mut service = at_nodes(&[2222, 7443], Some(""));
     node.set(&service);
@@ -351,7 +355,10 @@ fn only_a_service_that_asks_for_it_is_at_localhost() {
 fn a_port_of_skep_is_served_at_the_cluster_ip_alone() {
     let mut node = shop(json!({}));
     node.set(&at_nodes(&[7443, 8080], None));
-    let mut is_served = |address, port| node.fates(CLIENT, address, TCP, port).contains("10.64.1.2:8080");
+    let mut is_served = |address, port| {
+        node.outcomes(CLIENT, address, TCP, port)
+            .contains("10.64.1.2:8080")
+    };
     assert!(is_served("10.96.0.20", 7443) && is_served(NODE, 8080));
     assert!(!is_served(NODE, 7443) && !is_served("192.0.2.1", 7443));
 }

@@ -8,18 +8,18 @@ use skep_api::{
 use skep_net_plan::{
     Device, Observed, Planner,
     facts::reduced,
-    links::{Slot, Way},
+    links::{Slot, Transport},
     rules::Script,
 };
 
 use crate::{
     cluster::{NodeA, node},
-    script::ask_nft,
+    script::check_with_nft,
 };
 
-const VXLAN: Option<Way> = Some(Way::Vxlan([2, 0x73, 10, 64, 2, 0]));
-const FIRST: Option<Way> = Some(Way::Wireguard(Slot::A));
-const SECOND: Option<Way> = Some(Way::Wireguard(Slot::B));
+const VXLAN: Option<Transport> = Some(Transport::Vxlan([2, 0x73, 10, 64, 2, 0]));
+const FIRST: Option<Transport> = Some(Transport::Wireguard(Slot::A));
+const SECOND: Option<Transport> = Some(Transport::Wireguard(Slot::B));
 
 /// Generations are 1 and 2, on the devices of that number.
 struct Pair(Planner);
@@ -28,7 +28,8 @@ impl Pair {
     fn new(wanted: Option<u8>, settled: Option<u8>) -> Self {
         let mut namespace = Namespace::default();
         namespace.metadata.name = Encryption::key().name;
-        let [wanted, settled] = [wanted, settled].map(|way| way.map(|generation| generation.to_string()));
+        let [wanted, settled] =
+            [wanted, settled].map(|transport| transport.map(|generation| generation.to_string()));
         Encryption { wanted, settled }.write(&mut namespace);
         let mut planner = NodeA::new(&[namespace.into()]).planner;
         planner.set_underlay(skep_net_plan::Underlay {
@@ -71,9 +72,9 @@ impl Pair {
     }
 
     /// The route, and whether it has yet to move.
-    fn route(mut self) -> (Option<Way>, bool) {
-        let way = self.0.whole().peers.unwrap().pop().map(|peer| peer.way);
-        (way, !self.0.pending().is_empty())
+    fn route(mut self) -> (Option<Transport>, bool) {
+        let transport = self.0.whole().peers.unwrap().pop().map(|peer| peer.transport);
+        (transport, !self.0.pending().is_empty())
     }
 }
 
@@ -126,5 +127,5 @@ fn rules_that_enforce_encryption() {
     }
     .to_string();
     expect_file!["../golden/wireguard.nft"].assert_eq(&script);
-    ask_nft(&script);
+    check_with_nft(&script);
 }

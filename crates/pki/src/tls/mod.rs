@@ -98,9 +98,9 @@ impl Tls {
         })
     }
 
-    /// Passes the current credentials to `look`; `None` if there are none yet.
-    pub fn with_credentials<T>(&self, look: impl FnOnce(&Credentials) -> T) -> Option<T> {
-        self.current().map(|live| look(&live.credentials))
+    /// Passes the current credentials to `read`; `None` if there are none yet.
+    pub fn with_credentials<T>(&self, read: impl FnOnce(&Credentials) -> T) -> Option<T> {
+        self.current().map(|live| read(&live.credentials))
     }
 
     /// Configuration for servers. Client certificates are optional, but an invalid one ends the handshake. Supports h2 and

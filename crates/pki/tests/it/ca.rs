@@ -7,7 +7,7 @@ use skep_pki::{Ca, Certificate, Credentials, Identity, KeyPairFile, TrustError, 
 use crate::common::{DAY, credentials, node, now, server};
 
 #[test]
-fn a_certificate_says_who_it_is_for_whatever_the_csr_asked_for() {
+fn the_issuer_sets_the_identity_regardless_of_the_csr() {
     let ca = Ca::create(now());
     let key = KeyPairFile::generate();
     let validity = Validity::from(now(), DAY);
@@ -79,13 +79,13 @@ fn credentials_survive_on_disk_readable_by_their_owner_alone() {
 }
 
 #[test]
-fn a_machine_asks_with_one_key_however_often() {
+fn a_machine_reuses_its_join_key() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path().join("tls");
     let key = || Credentials::key_to_join(&directory).unwrap();
-    let asked = || skep_pki::key_of_csr(&key().csr()).unwrap();
-    let first = asked();
-    assert_eq!(asked(), first);
+    let csr_key = || skep_pki::key_of_csr(&key().csr()).unwrap();
+    let first = csr_key();
+    assert_eq!(csr_key(), first);
     assert!(Credentials::load(&directory).unwrap().is_none());
 
     let ca = Ca::create(now());
@@ -96,7 +96,7 @@ fn a_machine_asks_with_one_key_however_often() {
         .save(&directory)
         .unwrap();
     assert_eq!(
-        asked(),
+        csr_key(),
         first,
         "it has a certificate, and has noted nothing else yet"
     );

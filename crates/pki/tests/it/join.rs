@@ -7,7 +7,7 @@ use skep_pki::{
 use crate::common::{DAY, credentials_of, expired, meet, node, now, server, tls};
 
 #[tokio::test]
-async fn a_newcomer_speaks_with_the_cluster_that_its_token_is_for_and_with_no_other() {
+async fn a_joiner_trusts_only_the_cluster_of_its_token() {
     let ours = Ca::create(now());
     let theirs = Ca::create(now());
     let token = Token::generate(ours.hash());
@@ -44,8 +44,8 @@ async fn a_token_made_before_a_rotation_still_pins_the_cluster_after_it() {
     let token = Token::generate(old.hash());
     let new = old.successor(now()).unwrap();
     let both = Bundle::from_pem(&(new.bundle().to_pem() + &old.bundle().to_pem())).unwrap();
-    let door = Tls::new(credentials_of(&new, &server(1), Validity::from(now(), DAY), both)).unwrap();
-    let (_, answered) = meet(door.server_config(), pinned_client_config(token.ca())).await;
+    let acceptor = Tls::new(credentials_of(&new, &server(1), Validity::from(now(), DAY), both)).unwrap();
+    let (_, answered) = meet(acceptor.server_config(), pinned_client_config(token.ca())).await;
     answered.unwrap();
 }
 

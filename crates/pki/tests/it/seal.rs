@@ -14,7 +14,7 @@ fn open(path: &Path) -> Keys {
 }
 
 #[test]
-fn sealed_bytes_open_with_the_same_key_for_the_same_place_only() {
+fn sealed_bytes_open_only_with_the_same_key_and_context() {
     let sealed = sealer().seal(b"pods/a", b"secret");
     assert_eq!(sealed.len(), b"secret".len() + Sealer::OVERHEAD_BYTES);
     assert_eq!(sealer().open(b"pods/a", &sealed).unwrap(), b"secret");
@@ -38,7 +38,7 @@ fn sealed_bytes_open_with_the_same_key_for_the_same_place_only() {
 }
 
 #[test]
-fn another_key_is_told_apart_from_damage() {
+fn another_key_is_distinguished_from_damage() {
     let sealed = sealer().seal(b"", b"x");
     let error = Sealer::new(&[8; 32]).open(b"", &sealed).unwrap_err();
     assert!(
@@ -68,7 +68,7 @@ fn a_session_ends_after_a_while_and_what_it_sealed_still_opens() {
 }
 
 #[test]
-fn bytes_of_a_newer_version_are_told_apart_from_damage() {
+fn bytes_of_a_newer_version_are_distinguished_from_damage() {
     let mut sealed = sealer().seal(b"", b"x");
     sealed[0] = 2;
     assert!(matches!(sealer().open(b"", &sealed), Err(SealError::Version(2))));

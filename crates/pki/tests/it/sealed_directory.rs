@@ -33,7 +33,7 @@ impl Disk {
     }
 
     /// True if any file contains a private key in plaintext.
-    fn tells(&self) -> bool {
+    fn has_plaintext_key(&self) -> bool {
         let mut files = fs::read_dir(self.path()).unwrap();
         files.any(|file| {
             let bytes = fs::read(file.unwrap().path()).unwrap();
@@ -50,9 +50,9 @@ fn a_key_that_lay_in_the_clear_is_sealed_and_opens_after_a_change_of_keys() {
     saved.save(&disk.path()).unwrap();
     let same = |read: Option<Credentials>| assert_eq!(read.unwrap().certificate(), saved.certificate());
     same(disk.directory().load().unwrap());
-    assert!(disk.tells());
+    assert!(disk.has_plaintext_key());
     disk.directory().reseal().unwrap();
-    assert!(!disk.tells());
+    assert!(!disk.has_plaintext_key());
     same(disk.directory().load().unwrap());
 
     let mut keys = disk.keys();
@@ -63,20 +63,20 @@ fn a_key_that_lay_in_the_clear_is_sealed_and_opens_after_a_change_of_keys() {
 }
 
 #[test]
-fn a_machine_asks_with_one_key_until_that_cannot_be_opened() {
+fn a_machine_reuses_its_join_key_until_that_cannot_be_opened() {
     let disk = Disk::new();
-    let asked = |disk: &Disk| key_of_csr(&disk.directory().key_to_join().unwrap().csr()).unwrap();
-    let first = asked(&disk);
-    assert_eq!(asked(&disk), first);
-    assert!(!disk.tells());
+    let csr_key = |disk: &Disk| key_of_csr(&disk.directory().key_to_join().unwrap().csr()).unwrap();
+    let first = csr_key(&disk);
+    assert_eq!(csr_key(&disk), first);
+    assert!(!disk.has_plaintext_key());
     let saved = credentials(&Ca::create(now()), &server(2));
     disk.directory().save(&saved).unwrap();
     assert_eq!(
-        asked(&disk),
+        csr_key(&disk),
         key_of_csr(&saved.key().csr()).unwrap(),
         "it has joined, and has noted nothing else yet"
     );
     fs::remove_file(disk.0.path().join("seal.key")).unwrap();
     assert!(matches!(disk.directory().load(), Err(SealError::OtherKey(_))));
-    assert_ne!(asked(&disk), key_of_csr(&saved.key().csr()).unwrap());
+    assert_ne!(csr_key(&disk), key_of_csr(&saved.key().csr()).unwrap());
 }

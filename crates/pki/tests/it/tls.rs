@@ -7,10 +7,10 @@ use crate::common::{DAY, credentials, credentials_of, expired, meet, node, now, 
 #[tokio::test]
 async fn a_server_knows_each_client_by_its_certificate() {
     let ca = Ca::create(now());
-    let door = tls(&ca, &server(1));
+    let acceptor = tls(&ca, &server(1));
     for identity in [node("a"), server(2), Identity::admin("root")] {
         let client = tls(&ca, &identity);
-        let (seen, answered) = meet(door.server_config(), client.client_config()).await;
+        let (seen, answered) = meet(acceptor.server_config(), client.client_config()).await;
         answered.unwrap();
         assert_eq!(seen.unwrap(), Some(identity));
     }
@@ -20,10 +20,10 @@ async fn a_server_knows_each_client_by_its_certificate() {
 async fn a_client_with_a_certificate_of_another_cluster_is_turned_away() {
     let ours = Ca::create(now());
     let theirs = Ca::create(now());
-    let door = tls(&ours, &server(1));
-    let stranger = credentials_of(&theirs, &node("a"), Validity::from(now(), DAY), ours.bundle());
-    let stranger = Tls::new(stranger).unwrap();
-    let (seen, answered) = meet(door.server_config(), stranger.client_config()).await;
+    let acceptor = tls(&ours, &server(1));
+    let foreign = credentials_of(&theirs, &node("a"), Validity::from(now(), DAY), ours.bundle());
+    let foreign = Tls::new(foreign).unwrap();
+    let (seen, answered) = meet(acceptor.server_config(), foreign.client_config()).await;
     assert!(seen.is_err() && answered.is_err());
 }
 
@@ -42,7 +42,7 @@ async fn a_client_speaks_with_servers_of_its_own_cluster_only() {
 }
 
 #[tokio::test]
-async fn an_expired_certificate_is_not_shown_so_that_its_bearer_can_ask_to_come_back() {
+async fn an_expired_certificate_is_not_presented_so_that_it_can_be_renewed() {
     let ca = Ca::create(now());
     let late = Tls::new(credentials_of(&ca, &node("a"), expired(), ca.bundle())).unwrap();
     let (seen, answered) = meet(tls(&ca, &server(1)).server_config(), late.client_config()).await;
@@ -53,10 +53,10 @@ async fn an_expired_certificate_is_not_shown_so_that_its_bearer_can_ask_to_come_
 #[tokio::test]
 async fn a_renewed_certificate_counts_from_the_next_connection_on() {
     let ca = Ca::create(now());
-    let door = tls(&ca, &server(1));
+    let acceptor = tls(&ca, &server(1));
     let client = tls(&ca, &node("before"));
     // Created once and reused, as servers and channels do.
-    let accepts = door.server_config();
+    let accepts = acceptor.server_config();
     let dials = client.client_config();
     assert_eq!(
         meet(accepts.clone(), dials.clone()).await.0.unwrap(),
@@ -104,9 +104,9 @@ async fn a_new_ca_takes_over_without_anybody_being_cut_off() {
     };
     let servers = [tls(&old, &server(1)), renewed(&server(2))];
     let nodes = [tls(&old, &node("a")), renewed(&node("b"))];
-    for door in &servers {
+    for acceptor in &servers {
         for agent in &nodes {
-            let (seen, answered) = meet(door.server_config(), agent.client_config()).await;
+            let (seen, answered) = meet(acceptor.server_config(), agent.client_config()).await;
             answered.unwrap();
             assert!(matches!(seen.unwrap(), Some(Identity::Node { .. })));
         }
@@ -117,9 +117,9 @@ async fn a_new_ca_takes_over_without_anybody_being_cut_off() {
 async fn once_the_old_ca_has_retired_its_certificates_are_worth_nothing() {
     let old = Ca::create(now());
     let new = old.successor(now()).unwrap();
-    let door = tls(&new, &server(1));
+    let acceptor = tls(&new, &server(1));
     let late = tls(&old, &node("a"));
-    let (seen, _) = meet(door.server_config(), late.client_config()).await;
+    let (seen, _) = meet(acceptor.server_config(), late.client_config()).await;
     assert!(seen.is_err());
     // In the other direction, the cross-certificate still leads from the new CA to the old one.
     let third = new.successor(now()).unwrap();

@@ -2,17 +2,10 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_pki::{
-    Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, Newcomer, SealError, SealedDirectory,
-    Sealer, Token, Validity, Wire,
-};
+use skep_pki::{Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, SealError, SealedDirectory, Sealer, Token, Validity, Wire, Joiner};
 use tokio::time::Instant;
 
-use super::{
-    NEW_CA_FILE, credentials_in,
-    record::{Record, write_private},
-    trust,
-};
+use super::{NEW_CA_FILE, credentials_in, record::{Record, write_private}, trust};
 use crate::{ClusterConfig, ServerError, StartMode, clock::now, identity};
 
 /// Timeout for the answer to a join request.
@@ -118,13 +111,13 @@ pub(super) async fn join(
     wire: &Wire,
     directory: &Path,
     credentials: &SealedDirectory,
-    newcomer: Newcomer<'_>,
+    joiner: Joiner<'_>,
     servers: &[String],
     token: &str,
 ) -> Result<Record, ServerError> {
     let token: Token = token.trim().parse().map_err(trust)?;
     let key = credentials.key_to_join().map_err(trust)?;
-    let joined = request_join(wire, servers, &token, &key, newcomer).await?;
+    let joined = request_join(wire, servers, &token, &key, joiner).await?;
     if joined.server_id == 0 {
         // An older server issues a node certificate for an agent's token.
         return Err(ServerError::Join(
@@ -143,8 +136,8 @@ pub(super) async fn join(
     );
     let record = Record {
         id: joined.server_id,
-        name: newcomer.name.to_owned(),
-        address: newcomer.address.to_owned(),
+        name: joiner.name.to_owned(),
+        address: joiner.address.to_owned(),
         servers: known,
         entered: false,
     };
@@ -192,12 +185,12 @@ async fn request_join(
     servers: &[String],
     token: &Token,
     key: &KeyPairFile,
-    newcomer: Newcomer<'_>,
+    joiner: Joiner<'_>,
 ) -> Result<Joined, ServerError> {
     let deadline = Instant::now() + ANSWER_TIMEOUT;
     let mut last_error = String::new();
     loop {
-        match skep_pki::join_as(wire, servers, token, key, newcomer).await {
+        match skep_pki::join_as(wire, servers, token, key, joiner).await {
             Ok(joined) => return Ok(joined),
             Err(EnrollError::Unreachable(why)) if Instant::now() < deadline => {
                 if why != last_error {

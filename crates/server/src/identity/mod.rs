@@ -6,20 +6,15 @@ mod names;
 mod record;
 mod twin;
 
-use std::{
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    sync::Mutex,
-    time::Duration,
-};
+use std::{net::SocketAddr, path::{Path, PathBuf}, sync::Mutex, time::Duration};
 
-use skep_pki::{Ca, Credentials, Newcomer, SealError, SealedDirectory, Sealer, Tls, Wire};
+use skep_pki::{Ca, Credentials, SealError, SealedDirectory, Sealer, Tls, Wire, Joiner};
 use skep_store::{Member, Start};
 use skep_sys::Locked;
 
 use self::record::Record;
-pub(crate) use self::{directory::check_data, names::server_names, twin::check_twin};
 use crate::{ClusterConfig, ServerError, StartMode, shared_settings::SharedSettings};
+pub(crate) use self::{directory::check_data, names::server_names, twin::check_twin};
 
 /// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
 pub(crate) const MACHINE_LIFETIME: Duration = Duration::from_hours(90 * 24);
@@ -87,13 +82,13 @@ impl ServerIdentity {
             (None, StartMode::Resume) => return Err(not_initialized(&directory)),
             (None, StartMode::Init) => first_start::init(&directory, &sealer, &config.name, &address)?,
             (None, StartMode::Join { servers, token }) => {
-                let newcomer = Newcomer {
+                let joiner = Joiner {
                     name: &config.name,
                     address: &address,
                     settings: &settings.0,
                     node_name: config.new_node.as_deref().unwrap_or_default(),
                 };
-                first_start::join(wire, &directory, &sealed, newcomer, servers, token).await?
+                first_start::join(wire, &directory, &sealed, joiner, servers, token).await?
             }
         };
         reseal(&directory, &sealer)?;

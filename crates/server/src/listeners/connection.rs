@@ -8,7 +8,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::{conn::auto::Builder, graceful::Watcher},
 };
-use skep_pki::{Gathered, Io, Patient};
+use skep_pki::{Coalescing, Io, Yielding};
 
 use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX, gateway::Gateway};
 
@@ -33,10 +33,10 @@ pub(super) enum Http {
 pub(super) async fn serve(http: Http, stream: Box<dyn Io>, gateway: Arc<Gateway>, watcher: Watcher) {
     let builder = http.builder();
     let connection = builder.serve_connection_with_upgrades(
-        TokioIo::new(Gathered::new(stream)),
+        TokioIo::new(Coalescing::new(stream)),
         service_fn(move |request| gateway.clone().serve(request).map(Ok::<_, Infallible>).boxed()),
     );
-    let served = Patient::new(Box::pin(watcher.watch(connection.into_owned())));
+    let served = Yielding::new(Box::pin(watcher.watch(connection.into_owned())));
     if let Err(error) = served.await {
         tracing::debug!(error, "a connection ended");
     }

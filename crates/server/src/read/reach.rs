@@ -6,7 +6,7 @@ use skep_api::{
 };
 use skep_net_plan::{
     names::Names,
-    reach::{self, Answer, Client, Destination, Reason},
+    reach::{self, Client, Destination, Reachability, Reason},
 };
 use skep_proto::{CanReachRequest, CanReachResponse};
 
@@ -70,7 +70,7 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
             answer
         };
         let answers = found.map(|all| all.into_iter().map(judge));
-        answers.map_or_else(Some, Answer::of_all)
+        answers.map_or_else(Some, Reachability::of_all)
     });
     let answer = answer.ok_or_else(|| Failure::Internal("a name leads nowhere".to_owned()))?;
     Ok(CanReachResponse {

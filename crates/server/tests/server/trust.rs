@@ -209,7 +209,7 @@ async fn a_token_of_another_cluster_is_refused_at_once() {
     let other = Cluster::start().await;
     let token = other.token(JoinRole::Agent, 0).await;
     let error = cluster.join(&token, "a").await.unwrap_err();
-    assert!(matches!(error, EnrollError::Stranger(_)), "{error}");
+    assert!(matches!(error, EnrollError::WrongCluster(_)), "{error}");
     assert!(error.to_string().contains(&cluster.address), "{error}");
     // If one of several servers belongs to another cluster, the others are asked nevertheless.
     let servers = [cluster.address.clone(), other.address.clone()];

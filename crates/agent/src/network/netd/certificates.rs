@@ -11,7 +11,7 @@ use futures::future::join_all;
 use skep_agent_node::{Connection, link::Upstream};
 use skep_api::mtls::SpiffeId;
 use skep_grpc::mesh_client::MeshClient;
-use skep_net_daemon::{Certificate, Order};
+use skep_net_daemon::{Certificate, NetdCommand};
 use skep_pki::KeyPairFile;
 use skep_proto::MeshCertificateRequest;
 use skep_sys::{Backoff, Locked};
@@ -61,7 +61,7 @@ pub(crate) async fn renew_certificates(handles: Arc<Handles>) {
     let certificates = &netd.certificates;
     let mut upstream = handles.link.upstream();
     certificates.restore(&handles.checkpoint.take_mesh());
-    let publish = || netd.send(&Order::Certificates(certificates.stored()));
+    let publish = || netd.send(&NetdCommand::Certificates(certificates.stored()));
     publish();
     let mut retry = Backoff::new(RETRY_MIN, RETRY_MAX);
     let mut pruned = Instant::now();

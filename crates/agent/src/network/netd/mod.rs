@@ -11,21 +11,15 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 
 use skep_agent_node::config::AgentConfig;
 use skep_api::{Kind, Object, ObjectKey, Pod, PrimaryFamily};
-use skep_net_daemon::{Asker, Call, MeshPod, Order, Process, line};
+use skep_net_daemon::{Call, MeshPod, Process, line, DnsClient, NetdCommand};
 use skep_net_plan::Planner;
 use skep_proto::Flow;
 use skep_sys::Locked;
-use tokio::{
-    sync::{Notify, mpsc, oneshot},
-    time::timeout,
-};
+use tokio::{sync::{Notify, mpsc, oneshot}, time::timeout};
 
 use self::certificates::Certificates;
-pub(crate) use self::{
-    certificates::renew_certificates,
-    supervisor::{Handles, supervise},
-};
 use super::Member;
+pub(crate) use self::{certificates::renew_certificates, supervisor::{Handles, supervise}};
 
 /// Covers the start of the process and its takeover.
 const CALL_TIMEOUT: Duration = Duration::from_secs(45);
@@ -49,7 +43,7 @@ struct State {
     /// The node's address in the pod CIDR.
     gateway: Option<IpAddr>,
     /// By the pod's uid, which is empty for the node's own network.
-    askers: BTreeMap<String, Asker>,
+    dns_clients: BTreeMap<String, DnsClient>,
     pods: BTreeMap<String, MeshPod>,
     node_proxy: Option<Call>,
     flows: BTreeMap<String, Vec<Flow>>,
@@ -75,16 +69,16 @@ impl Netd {
     /// Passes on a changed fact. To be called while the planner is locked, as [`Self::remove`] and [`Self::commit`].
     pub(super) fn put(&self, object: Object) {
         let mut state = self.state.locked();
-        state.is_needed |= Order::is_balanced(&object);
-        if Order::wants(object.kind()) {
-            state.send(&Order::Put(object));
+        state.is_needed |= NetdCommand::is_balanced(&object);
+        if NetdCommand::wants(object.kind()) {
+            state.send(&NetdCommand::Put(object));
         }
     }
 
     pub(super) fn remove(&self, kind: Kind, key: ObjectKey) {
-        if Order::wants(kind) {
-            let order = Order::Remove(kind.as_str().to_owned(), key.namespace, key.name);
-            self.state.locked().send(&order);
+        if NetdCommand::wants(kind) {
+            let command = NetdCommand::Remove(kind.as_str().to_owned(), key.namespace, key.name);
+            self.state.locked().send(&command);
         }
     }
 
@@ -93,7 +87,7 @@ impl Netd {
         let mut state = self.state.locked();
         match (&state.orders, is_snapshot) {
             (Some(_), true) => state.send_facts(planner),
-            (Some(_), false) => state.send(&Order::Commit),
+            (Some(_), false) => state.send(&NetdCommand::Commit),
             (None, _) => {
                 state.is_needed |= is_snapshot && skep_net_daemon::has_balancers(planner.facts());
                 self.wake.notify_one();
@@ -116,7 +110,7 @@ impl Netd {
         let Some(process) = Process::of(interface.pid) else {
             return Ok(());
         };
-        self.answer(Asker {
+        self.answer(DnsClient {
             uid: pod.metadata.uid.clone(),
             namespace: pod.metadata.namespace.clone(),
             name: pod.metadata.name.clone(),
@@ -137,20 +131,20 @@ impl Netd {
     /// # Errors
     /// As for a pod.
     pub(super) async fn serve_node(&self, node_name: &str) -> Result<(), String> {
-        self.answer(Asker {
+        self.answer(DnsClient {
             name: node_name.to_owned(),
             interface: Some(LOOPBACK.to_owned()),
-            ..Asker::default()
+            ..DnsClient::default()
         })
         .await
     }
 
-    async fn answer(&self, asker: Asker) -> Result<(), String> {
+    async fn answer(&self, dns_client: DnsClient) -> Result<(), String> {
         self.state
             .locked()
-            .askers
-            .insert(asker.uid.clone(), asker.clone());
-        self.call(Call::Answer(asker)).await.map(drop)
+            .dns_clients
+            .insert(dns_client.uid.clone(), dns_client.clone());
+        self.call(Call::Answer(dns_client)).await.map(drop)
     }
 
     /// Diverts the connections of a pod while its namespace is labelled; has to succeed before the pod is connected.
@@ -178,10 +172,10 @@ impl Netd {
 
     pub(super) fn leave(&self, uid: &str) {
         let mut state = self.state.locked();
-        state.askers.remove(uid);
+        state.dns_clients.remove(uid);
         state.pods.remove(uid);
         state.flows.remove(uid);
-        state.send(&Order::Leave(uid.to_owned()));
+        state.send(&NetdCommand::Leave(uid.to_owned()));
     }
 
     /// The traffic that a pod's proxy had counted at its last report.
@@ -194,8 +188,8 @@ impl Netd {
         gateway.ok_or_else(|| skep_net_kernel::Error::Unprepared.to_string())
     }
 
-    fn send(&self, order: &Order) {
-        self.state.locked().send(order);
+    fn send(&self, command: &NetdCommand) {
+        self.state.locked().send(command);
     }
 
     async fn call(&self, call: Call) -> Result<u16, String> {
@@ -204,7 +198,7 @@ impl Netd {
             let mut state = self.state.locked();
             state.number += 1;
             let number = state.number;
-            state.send(&Order::Call(number, call.clone()));
+            state.send(&NetdCommand::Call(number, call.clone()));
             state.waiting.insert(number, (call, sender));
             state.is_needed = true;
             number
@@ -220,28 +214,28 @@ impl Netd {
 }
 
 impl State {
-    fn send(&self, order: &Order) {
+    fn send(&self, command: &NetdCommand) {
         if let Some(orders) = &self.orders {
             // The supervisor notices the process's exit.
-            drop(orders.send(line(order)));
+            drop(orders.send(line(command)));
         }
     }
 
     fn send_facts(&self, planner: &Planner) {
-        self.send(&Order::Snapshot(planner.settings().clone()));
+        self.send(&NetdCommand::Snapshot(planner.settings().clone()));
         let objects = planner
             .facts()
             .objects()
-            .filter(|object| Order::wants(object.kind()));
-        objects.for_each(|object| self.send(&Order::Put(object)));
-        self.send(&Order::Commit);
+            .filter(|object| NetdCommand::wants(object.kind()));
+        objects.for_each(|object| self.send(&NetdCommand::Put(object)));
+        self.send(&NetdCommand::Commit);
     }
 
     /// Repeats all calls for a new process. Those that nobody waits for have the number 0.
     fn send_calls(&self) {
-        let askers = self.askers.values().cloned().map(Call::Answer);
+        let dns_clients = self.dns_clients.values().cloned().map(Call::Answer);
         let pods = self.pods.values().cloned().map(Call::Protect);
-        let done = askers
+        let done = dns_clients
             .chain(pods)
             .chain(self.node_proxy.clone())
             .map(|call| (0, call));
@@ -250,7 +244,7 @@ impl State {
             .iter()
             .map(|(number, (call, _))| (*number, call.clone()));
         for (number, call) in done.chain(waiting) {
-            self.send(&Order::Call(number, call));
+            self.send(&NetdCommand::Call(number, call));
         }
     }
 }

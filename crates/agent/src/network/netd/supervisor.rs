@@ -2,19 +2,12 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use skep_agent_node::{
-    Bridge, Events, Link, Machine, Outbox, PodAddresses, checkpoint::Checkpoint, clock, config::AgentConfig,
-    link::LinkState,
-};
-use skep_net_daemon::{Certificate, Config, Event, Order, Report, Standing, Subject, line};
+use skep_agent_node::{Bridge, Events, Link, Machine, Outbox, PodAddresses, checkpoint::Checkpoint, clock, config::AgentConfig, link::LinkState};
+use skep_net_daemon::{Certificate, Config, Event, Report, Subject, line, NetdCommand, NodeReadiness};
 use skep_pki::Tls;
 use skep_proto::EventReport;
 use skep_sys::{Backoff, Locked};
-use tokio::{
-    sync::oneshot,
-    task::JoinSet,
-    time::{Instant, MissedTickBehavior, interval, sleep},
-};
+use tokio::{sync::oneshot, task::JoinSet, time::{Instant, MissedTickBehavior, interval, sleep}};
 
 use super::{Netd, process::Running};
 use crate::network::{Command, Network, refusals::Refusals};
@@ -92,7 +85,7 @@ impl Supervisor<'_> {
             return Ok(None);
         }
         let (running, orders) = Running::start(config.netd_program.as_deref(), &config.data_dir)?;
-        let standing = Order::Standing(self.standing());
+        let readiness = NetdCommand::NodeReadiness(self.readiness());
         let planner = self.handles.network.planner();
         drop(orders.send(line(&Config {
             node: config.node_name.clone(),
@@ -102,12 +95,12 @@ impl Supervisor<'_> {
         })));
         let mut state = self.netd.state.locked();
         state.orders = Some(orders);
-        let certificates = Order::Certificates(self.netd.certificates.stored());
-        for order in [standing, certificates].into_iter().chain(self.credentials()) {
-            state.send(&order);
+        let certificates = NetdCommand::Certificates(self.netd.certificates.stored());
+        for command in [readiness, certificates].into_iter().chain(self.credentials()) {
+            state.send(&command);
         }
         state.send_facts(&planner);
-        state.send(&Order::Begin);
+        state.send(&NetdCommand::Begin);
         state.send_calls();
         Ok(Some(running))
     }
@@ -124,12 +117,12 @@ impl Supervisor<'_> {
                     Ok(report) => self.handle(report),
                     Err(how) => break how,
                 },
-                Some(Ok(number)) = self.allowing.join_next() => self.netd.send(&Order::Allowed(number)),
-                () = renewed.changed() => self.credentials().iter().for_each(|order| self.netd.send(order)),
+                Some(Ok(number)) = self.allowing.join_next() => self.netd.send(&NetdCommand::Allowed(number)),
+                () = renewed.changed() => self.credentials().iter().for_each(|command| self.netd.send(command)),
                 _ = tick.tick() => {
-                    let standing = self.standing();
-                    if sent.replace(standing) != Some(standing) {
-                        self.netd.send(&Order::Standing(standing));
+                    let readiness = self.readiness();
+                    if sent.replace(readiness) != Some(readiness) {
+                        self.netd.send(&NetdCommand::NodeReadiness(readiness));
                     }
                 }
             }
@@ -139,9 +132,9 @@ impl Supervisor<'_> {
         how
     }
 
-    fn standing(&self) -> Standing {
+    fn readiness(&self) -> NodeReadiness {
         let bridge = self.handles.addresses.bridge();
-        Standing {
+        NodeReadiness {
             address: self.handles.machine.address(),
             is_ready: (bridge != Bridge::Untried).then_some(bridge == Bridge::Replaced),
             offline_seconds: match self.handles.link.state() {
@@ -151,9 +144,9 @@ impl Supervisor<'_> {
         }
     }
 
-    fn credentials(&self) -> Option<Order> {
+    fn credentials(&self) -> Option<NetdCommand> {
         self.tls.with_credentials(|credentials| {
-            Order::Credentials(Certificate {
+            NetdCommand::Credentials(Certificate {
                 id: String::new(),
                 key: credentials.key().pem().to_string(),
                 chain: credentials.certificate_pem(),

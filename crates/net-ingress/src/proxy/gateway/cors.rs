@@ -41,9 +41,9 @@ pub(super) fn prepare(cors: &Cors, request: &Request<Upload>, edits: &mut Edits)
     );
     set(ACCESS_CONTROL_EXPOSE_HEADERS, list(&cors.expose_headers));
     if is_preflight {
-        let allowed = |words: &[String], asked| {
+        let allowed = |words: &[String], requested| {
             if words == ["*"] {
-                hop::joined(headers, &asked, b", ")
+                hop::joined(headers, &requested, b", ")
             } else {
                 list(words)
             }

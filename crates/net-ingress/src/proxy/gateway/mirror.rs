@@ -7,17 +7,17 @@ use hyper::body::Body;
 use tokio::{sync::Semaphore, time::timeout};
 
 use crate::{
-    proxy::{attempts::Attempts, direct::Direct, edits, send::address, visit::Visit},
+    proxy::{attempts::Attempts, context::RequestContext, direct::Direct, edits, send::address},
     routes::Route,
     upstream::{EndpointChoice, Upload},
 };
 
 /// Copies in progress; beyond these, a slow mirror gets no more.
-static ROOM: Semaphore = Semaphore::const_new(1024);
+static PERMITS: Semaphore = Semaphore::const_new(1024);
 
 const COPY_TIMEOUT: Duration = Duration::from_secs(30);
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     /// Reads the body ahead, and sends the copies. A body that the spool has no room for is not mirrored.
     pub(super) async fn mirror(
         self,
@@ -35,7 +35,7 @@ impl Visit<'_> {
             }
         }
         for route in routes {
-            let (Some(mut copy), Ok(permit)) = (Upload::copy(request), ROOM.try_acquire()) else {
+            let (Some(mut copy), Ok(permit)) = (Upload::copy(request), PERMITS.try_acquire()) else {
                 break;
             };
             let protocol = route.options.protocol_for(&route.upstream.endpoints());

@@ -14,7 +14,8 @@ use skep_net_gateway::{GatewayKind, RequestHead, nginx::HeaderEffect, plan::Prot
 use tokio::time::timeout;
 
 use super::{
-    Reply, attempts::Passed, direct::Direct, edits::Edits, entry::Entry, forwarded, hop, visit::Visit,
+    Reply, attempts::Proxied, context::RequestContext, direct::Direct, edits::Edits, entry::Entry, forwarded,
+    hop,
 };
 use crate::{
     routes::gateway::{Backend, Filter, HeaderEdit, Port, Rule},
@@ -67,7 +68,7 @@ impl<'a> Chosen<'a> {
     }
 }
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     pub(super) async fn answer_by_rule(
         self,
         chosen: Chosen<'_>,
@@ -117,7 +118,7 @@ impl Visit<'_> {
         mut request: Request<Upload>,
         edits: &mut Edits,
         entry: &mut Entry,
-    ) -> Result<Passed, Direct> {
+    ) -> Result<Proxied, Direct> {
         let mut changes = Vec::new();
         let mut mirrors = Vec::new();
         if let Some(Filter::Fail(why)) = chosen.filters().find(|filter| matches!(filter, Filter::Fail(_))) {

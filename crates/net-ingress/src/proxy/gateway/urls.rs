@@ -4,11 +4,11 @@ use http::{HeaderValue, StatusCode, Uri};
 use skep_net_gateway::spec::{PathModifier, Redirect};
 
 use crate::{
-    proxy::{direct::Direct, visit::Visit},
+    proxy::{context::RequestContext, direct::Direct},
     routes::path,
 };
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     pub(super) fn redirect(self, redirect: &Redirect, matched: usize) -> Direct {
         let scheme =
             redirect

@@ -31,7 +31,7 @@ impl Version {
 
 /// A request.
 #[derive(Default)]
-pub(super) struct Question {
+pub(super) struct TestRequest {
     host: String,
     method: String,
     target: String,
@@ -41,9 +41,9 @@ pub(super) struct Question {
 }
 
 /// A status, headers and a body.
-type Answer = (String, Vec<(String, String)>, String);
+type TestResponse = (String, Vec<(String, String)>, String);
 
-impl Question {
+impl TestRequest {
     /// Reads `METHOD TARGET`, then after ` | ` each: `NAME: VALUE`, `user NAME:PASSWORD`, `body BYTES`, `chunks BYTES` or `many HEADERS`.
     pub(super) fn parse(host: &str, text: &str) -> Self {
         let mut parts = text.split(" | ").map(|part| part.split_once(' ').unwrap());
@@ -84,13 +84,13 @@ impl Question {
     }
 
     /// The status, the headers, and the request that a service has got.
-    pub(super) async fn ask(&self, address: SocketAddr, version: Version) -> Vec<String> {
+    pub(super) async fn fetch(&self, address: SocketAddr, version: Version) -> Vec<String> {
         let stream = TcpStream::connect(address).await.unwrap();
         stream.set_nodelay(true).unwrap();
         let (status, mut headers, body) = match version {
-            Version::Http10 => self.ask_http1(stream, "1.0").await,
-            Version::Http11 => self.ask_http1(stream, "1.1").await,
-            Version::Http2 => self.ask_http2(stream).await,
+            Version::Http10 => self.fetch_http1(stream, "1.0").await,
+            Version::Http11 => self.fetch_http1(stream, "1.1").await,
+            Version::Http2 => self.fetch_http2(stream).await,
         };
         headers.retain(|(name, _)| !NOT_COMPARED.contains(&name.as_str()));
         headers.sort();
@@ -103,7 +103,7 @@ impl Question {
         [status].into_iter().chain(headers).chain(request).collect()
     }
 
-    async fn ask_http1(&self, mut stream: TcpStream, version: &str) -> Answer {
+    async fn fetch_http1(&self, mut stream: TcpStream, version: &str) -> TestResponse {
         let mut lines = vec![
             format!("{} {} HTTP/{version}", self.method, self.target),
             format!("host: {}", self.host),
@@ -140,7 +140,7 @@ impl Question {
         )
     }
 
-    async fn ask_http2(&self, stream: TcpStream) -> Answer {
+    async fn fetch_http2(&self, stream: TcpStream) -> TestResponse {
         let (mut sender, connection) = handshake(TokioExecutor::new(), TokioIo::new(stream))
             .await
             .unwrap();

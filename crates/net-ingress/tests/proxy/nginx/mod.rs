@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use skep_api::yaml;
 
 use self::{
-    client::{Question, Version},
+    client::{TestRequest, Version},
     server::Nginx,
     services::Services,
 };
@@ -135,10 +135,10 @@ async fn requests_and_responses_are_those_of_nginx() {
     let mut statuses = BTreeSet::new();
     for (host, route) in routes.as_object().unwrap() {
         for request in requests(host, route) {
-            let question = Question::parse(host, &request);
+            let question = TestRequest::parse(host, &request);
             for version in Version::ALL.into_iter().filter(|version| question.fits(*version)) {
-                let seen = question.ask(ours.http, version).await;
-                let expected = question.ask(theirs.address(version), version).await;
+                let seen = question.fetch(ours.http, version).await;
+                let expected = question.fetch(theirs.address(version), version).await;
                 statuses.extend(expected.first().cloned());
                 if seen == expected {
                     continue;

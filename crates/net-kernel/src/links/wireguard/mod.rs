@@ -16,8 +16,8 @@ use skep_net_plan::{
 
 use self::protocol::{Control, FoundPeer, PeerChange};
 use super::{
-    Link, gone_is_fine,
-    requests::{accept_any_way, bare_device, bring_up, remove_link, set_mtu},
+    Link, ignore_not_found,
+    requests::{allow_asymmetric_routing, bare_device, bring_up, remove_link, set_mtu},
     socket,
 };
 use crate::{
@@ -71,12 +71,12 @@ impl Devices {
             start(&mut socket, node, &link, &doing)?;
         }
         let (key, found) = control.read().doing(&doing)?;
-        let asked = self.0.entry(slot).or_default();
+        let configured = self.0.entry(slot).or_default();
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         control
-            .change_peers(&changes(peers, &found, asked, now))
+            .change_peers(&changes(peers, &found, configured, now))
             .doing(&doing)?;
-        *asked = peers.iter().map(|peer| (peer.key, peer.endpoint)).collect();
+        *configured = peers.iter().map(|peer| (peer.key, peer.endpoint)).collect();
         let connected = found.into_iter().filter(|(_, peer)| !peer.handshake.is_zero());
         let connected = connected.map(|(key, _)| key).collect();
         Ok((Device { slot, key, connected }, !link.is_up))
@@ -88,7 +88,7 @@ impl Devices {
         let name = tag.wireguard(slot);
         let doing = format!("remove WireGuard device {name}");
         if let Some(link) = Link::find(&mut socket, &name).doing(&doing)? {
-            gone_is_fine(socket.execute(remove_link(link.index))).doing(&doing)?;
+            ignore_not_found(socket.execute(remove_link(link.index))).doing(&doing)?;
         }
         self.0.remove(&slot);
         Ok(())
@@ -101,7 +101,7 @@ fn find_or_create(socket: &mut Socket, name: &str) -> Result<Link, Error> {
         return Ok(link);
     }
     match socket.execute(bare_device(name, "wireguard")) {
-        Err(refusal) if refusal.errno == Errno::EOPNOTSUPP => Err(Error::Missing {
+        Err(error) if error.errno == Errno::EOPNOTSUPP => Err(Error::Missing {
             feature: "WireGuard (CONFIG_WIREGUARD)",
             without: "encryption between nodes",
         }),
@@ -115,7 +115,7 @@ fn find_or_create(socket: &mut Socket, name: &str) -> Result<Link, Error> {
 fn start(socket: &mut Socket, node: &Node, link: &Link, doing: &str) -> Result<(), Error> {
     ipv6::disable(&link.name)?;
     let mut messages = Messages::default();
-    accept_any_way(&mut messages, link.index, node.network.pods.address);
+    allow_asymmetric_routing(&mut messages, link.index, node.network.pods.address);
     bring_up(&mut messages, link.index);
     socket.execute(messages).doing(doing)
 }
@@ -124,7 +124,7 @@ fn start(socket: &mut Socket, node: &Node, link: &Link, doing: &str) -> Result<(
 fn changes<'a>(
     wanted: &'a [WireguardPeer],
     found: &BTreeMap<WireguardKey, FoundPeer>,
-    asked: &Endpoints,
+    configured: &Endpoints,
     now: Duration,
 ) -> Vec<PeerChange<'a>> {
     let wanted = BTreeMap::from_iter(wanted.iter().map(|peer| (peer.key, peer)));
@@ -133,7 +133,7 @@ fn changes<'a>(
         let Some(there) = found.get(&peer.key).filter(|there| there.blocks == peer.pods) else {
             return Some(PeerChange::Set(peer));
         };
-        let has_moved = match asked.get(&peer.key) {
+        let has_moved = match configured.get(&peer.key) {
             Some(before) => *before != peer.endpoint,
             // Of the agent before: its endpoint stays if it works.
             None => now.saturating_sub(there.handshake) > SESSION,

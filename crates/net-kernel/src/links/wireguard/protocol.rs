@@ -11,7 +11,7 @@ use skep_net_plan::{
 use crate::{
     PrivateKey,
     links::{address, bytes, family},
-    netlink::{Attributes, DUMP, Messages, Refusal, Socket, attributes, find, open_family},
+    netlink::{Attributes, DUMP, Messages, NetlinkError, Socket, attributes, find, open_family},
 };
 
 const GET_DEVICE: [u8; 4] = [0, 1, 0, 0];
@@ -71,7 +71,7 @@ pub(super) enum PeerChange<'a> {
 }
 
 impl Control {
-    pub(super) fn open(index: u32) -> Result<Self, Refusal> {
+    pub(super) fn open(index: u32) -> Result<Self, NetlinkError> {
         let (socket, family) = open_family("wireguard")?;
         Ok(Self {
             socket,
@@ -82,7 +82,7 @@ impl Control {
 
     /// The kernel leaves its sessions alone if both are as before. It compares the key with its own copy, which is clamped
     /// (RFC 7748, section 5).
-    pub(super) fn set_identity(&mut self, key: &PrivateKey, port: u16) -> Result<(), Refusal> {
+    pub(super) fn set_identity(&mut self, key: &PrivateKey, port: u16) -> Result<(), NetlinkError> {
         let mut clamped = key.0;
         clamped[0] &= 0b1111_1000;
         clamped[31] = clamped[31] & 0b0111_1111 | 0b0100_0000;
@@ -92,7 +92,7 @@ impl Control {
         })
     }
 
-    pub(super) fn change_peers(&mut self, changes: &[PeerChange<'_>]) -> Result<(), Refusal> {
+    pub(super) fn change_peers(&mut self, changes: &[PeerChange<'_>]) -> Result<(), NetlinkError> {
         changes.chunks(BATCH).try_for_each(|batch| {
             self.set(|attributes| {
                 attributes.nest(device::PEERS, |list| {
@@ -105,15 +105,15 @@ impl Control {
     }
 
     /// The public key, which the kernel derives, and the peers.
-    pub(super) fn read(&mut self) -> Result<(WireguardKey, BTreeMap<WireguardKey, FoundPeer>), Refusal> {
+    pub(super) fn read(&mut self) -> Result<(WireguardKey, BTreeMap<WireguardKey, FoundPeer>), NetlinkError> {
         let family = self.family;
         let index = self.index;
-        let question = || {
+        let query = || {
             Messages::one(family, DUMP, &GET_DEVICE, |attributes| {
                 attributes.number(device::INDEX, index);
             })
         };
-        let parts = self.socket.ask(question, |body| {
+        let parts = self.socket.request(query, |body| {
             let body = body.get(4..)?;
             let peers = Vec::from_iter(items(body, device::PEERS).filter_map(parse_peer));
             Some((key(body, device::PUBLIC_KEY), peers))
@@ -129,7 +129,7 @@ impl Control {
         Ok((own, peers))
     }
 
-    fn set(&mut self, fill: impl FnOnce(&mut Attributes<'_>)) -> Result<(), Refusal> {
+    fn set(&mut self, fill: impl FnOnce(&mut Attributes<'_>)) -> Result<(), NetlinkError> {
         let message = Messages::one(self.family, 0, &SET_DEVICE, |attributes| {
             attributes.number(device::INDEX, self.index);
             fill(attributes);

@@ -4,7 +4,7 @@
 #[path = "../../../../net-plan/tests/it/definition.rs"]
 mod definition;
 mod policies;
-mod site;
+mod testbed;
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use skep_api::{NetworkPolicy, Object, Protocol, yaml};
 use self::{
     definition::World,
     policies::SPECS,
-    site::{Connection, PORTS, Site},
+    testbed::{Connection, PORTS, Testbed},
 };
 use crate::support::isolated;
 
@@ -30,14 +30,14 @@ fn policy(namespace: &str, spec: usize) -> NetworkPolicy {
     }
 }
 
-fn defined(site: &Site, policies: &[NetworkPolicy]) -> BTreeSet<Connection> {
+fn defined(testbed: &Testbed, policies: &[NetworkPolicy]) -> BTreeSet<Connection> {
     let world = World {
-        namespaces: &site.namespaces,
+        namespaces: &testbed.namespaces,
         policies: policies.iter().collect(),
     };
     let mut allowed = BTreeSet::new();
-    for (one, from) in site.pods.iter().enumerate() {
-        for (other, to) in site.pods.iter().enumerate().filter(|(other, _)| *other != one) {
+    for (one, from) in testbed.pods.iter().enumerate() {
+        for (other, to) in testbed.pods.iter().enumerate().filter(|(other, _)| *other != one) {
             for (protocol, port) in [Protocol::Tcp, Protocol::Udp]
                 .into_iter()
                 .flat_map(|protocol| PORTS.map(|port| (protocol, port)))
@@ -59,15 +59,15 @@ fn defined(site: &Site, policies: &[NetworkPolicy]) -> BTreeSet<Connection> {
 
 /// Sets one group of policies after the other, and compares.
 async fn compare(groups: impl IntoIterator<Item = Vec<NetworkPolicy>>) {
-    let mut site = Site::new();
+    let mut testbed = Testbed::new();
     let mut before = Vec::new();
     let mut compared = 0;
     for policies in groups {
-        site.set_policies(&before, &policies);
-        let expected = defined(&site, &policies);
-        let seen = site.connections(&expected).await;
+        testbed.set_policies(&before, &policies);
+        let expected = defined(&testbed, &policies);
+        let seen = testbed.connections(&expected).await;
         let name = |(from, to, protocol, port): &Connection| {
-            let pod = |index: usize| site.pods[index].metadata.key();
+            let pod = |index: usize| testbed.pods[index].metadata.key();
             format!("{} to {} at {port}/{protocol}", pod(*from), pod(*to))
         };
         let wrong: Vec<String> = expected.symmetric_difference(&seen).map(name).collect();
@@ -86,7 +86,7 @@ async fn compare(groups: impl IntoIterator<Item = Vec<NetworkPolicy>>) {
 }
 
 #[test]
-fn each_policy_lets_through_what_the_definition_says() {
+fn each_policy_agrees_with_the_definition() {
     let each = (0..SPECS.len()).map(|spec| vec![policy("x", spec)]);
     isolated(compare(std::iter::once(Vec::new()).chain(each)));
 }
@@ -94,7 +94,7 @@ fn each_policy_lets_through_what_the_definition_says() {
 /// Takes minutes: a part of `./dev soak`.
 #[test]
 #[ignore = "the long proof"]
-fn every_two_policies_together_let_through_what_the_definition_says() {
+fn every_pair_of_policies_agrees_with_the_definition() {
     let pairs = (0..SPECS.len()).flat_map(|one| (0..SPECS.len()).map(move |other| (one, other)));
     isolated(compare(pairs.map(|(one, other)| {
         let namespace = if one < other { "x" } else { "y" };

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use skep_net_plan::balancer::Standing;
+use skep_net_plan::balancer::Eligibility;
 
 use super::{Lan, SECOND, web};
 
@@ -24,7 +24,7 @@ fn an_address_goes_to_a_node_on_its_network_even_without_a_server() {
     let mut lan = Lan::new(&["a", "b", "c"], &web("Cluster"));
     assert_eq!(with_off_link(&mut lan, &["b"]), ["a"]);
     assert_eq!(with_off_link(&mut lan, &["a", "b"]), ["c"]);
-    lan.stand("c", Standing::Stale);
+    lan.set_eligibility("c", Eligibility::Stale);
     lan.run(15 * SECOND);
     assert_eq!(lan.announcers(ADDRESS), ["c"]);
     assert_eq!(lan.log.matches("announces").count(), 2, "{}", lan.log);
@@ -34,7 +34,7 @@ fn an_address_goes_to_a_node_on_its_network_even_without_a_server() {
 fn a_routed_address_is_announced_by_a_node_that_has_a_server() {
     let mut lan = Lan::new(&["a", "b"], &web("Cluster"));
     assert_eq!(with_off_link(&mut lan, &["a", "b"]), ["b"]);
-    lan.stand("b", Standing::Stale);
+    lan.set_eligibility("b", Eligibility::Stale);
     lan.run(15 * SECOND);
     assert_eq!(lan.announcers(ADDRESS), ["a"]);
 }

@@ -4,14 +4,16 @@ use std::net::IpAddr;
 
 use skep_api::{IpFamily, Kind, ObjectKey, Service, ServicePort};
 
-use super::{Answer, Destination, End, Port, Reason, Server, judge_both, node_at, refused_as_plaintext};
+use super::{
+    Destination, End, Port, Reachability, Reason, Server, judge_both, node_at, refused_as_plaintext,
+};
 use crate::{
     facts::{Facts, Frontend, frontends, number},
-    planner::{Backends, Place},
+    planner::{Backends, Locality},
 };
 
 /// A port of a service, and how clients come to it.
-pub(super) struct Way<'a> {
+pub(super) struct ServicePath<'a> {
     service: &'a Service,
     port: &'a ServicePort,
     /// The node whose address and port clients connect to.
@@ -20,9 +22,13 @@ pub(super) struct Way<'a> {
     family: IpFamily,
 }
 
-impl<'a> Way<'a> {
+impl<'a> ServicePath<'a> {
     /// By the name of the service, or its cluster IP.
-    pub(super) fn of_service(facts: &'a Facts, key: &ObjectKey, to: &Destination) -> Result<Self, Answer> {
+    pub(super) fn of_service(
+        facts: &'a Facts,
+        key: &ObjectKey,
+        to: &Destination,
+    ) -> Result<Self, Reachability> {
         let service = facts.get::<Service>(key);
         let service = service.ok_or_else(|| Reason::Unknown(Kind::Service, key.clone()))?;
         let port = port_of(service, to)?;
@@ -37,7 +43,11 @@ impl<'a> Way<'a> {
     }
 
     /// By an address; `None` where no service has it, or the port of a node that it is the address of.
-    pub(super) fn at(facts: &'a Facts, address: IpAddr, to: &Destination) -> Result<Option<Self>, Answer> {
+    pub(super) fn at(
+        facts: &'a Facts,
+        address: IpAddr,
+        to: &Destination,
+    ) -> Result<Option<Self>, Reachability> {
         let node = node_at(facts, address);
         let family = IpFamily::of(address);
         if let Some(Port::Number(port)) = to.port {
@@ -69,12 +79,21 @@ impl<'a> Way<'a> {
         }
         let service = facts.service_at(address);
         service
-            .map(|key| Self::of_service(facts, key, to).map(|way| Self { family, ..way }))
+            .map(|key| {
+                Self::of_service(facts, key, to).map(|service_path| Self {
+                    family,
+                    ..service_path
+                })
+            })
             .transpose()
     }
 
     /// Whether each endpoint is reached; the first refusal decides.
-    pub(super) fn judge<'b>(&'b self, facts: &'b Facts, mut client: End<'b>) -> Result<Answer, Answer> {
+    pub(super) fn judge<'b>(
+        &'b self,
+        facts: &'b Facts,
+        mut client: End<'b>,
+    ) -> Result<Reachability, Reachability> {
         let mut before = Vec::new();
         if let (Some((address, port, node)), Some((_, pod))) = (self.by, client.party.pod)
             && *pod.node != *node
@@ -101,21 +120,25 @@ impl<'a> Way<'a> {
                 judge_both(facts, self.seen(facts, client, server), server, (protocol, port))
             })
         });
-        let mut answer = Answer::of_all(answers).expect("there is an endpoint");
+        let mut answer = Reachability::of_all(answers).expect("there is an endpoint");
         answer.reasons.splice(..0, before);
         Ok(answer)
     }
 
     /// The endpoints for clients on a node, with their ports; at least one.
-    pub(super) fn endpoints<'b>(&self, facts: &'b Facts, node: &str) -> Result<Vec<(End<'b>, u16)>, Answer> {
-        let place = Place {
+    pub(super) fn endpoints<'b>(
+        &self,
+        facts: &'b Facts,
+        node: &str,
+    ) -> Result<Vec<(End<'b>, u16)>, Reachability> {
+        let locality = Locality {
             family: self.family,
             node,
             zone: "",
             api_port: Service::API_TARGET_PORT,
             unreachable: &std::collections::BTreeSet::new(),
         };
-        let backends = Backends::of(facts, self.service, self.port, place);
+        let backends = Backends::of(facts, self.service, self.port, locality);
         if backends.all.is_empty() {
             return Err(Reason::NoEndpoint(self.service.metadata.key()).into());
         }
@@ -137,7 +160,7 @@ impl<'a> Way<'a> {
     }
 }
 
-fn port_of<'a>(service: &'a Service, to: &Destination) -> Result<&'a ServicePort, Answer> {
+fn port_of<'a>(service: &'a Service, to: &Destination) -> Result<&'a ServicePort, Reachability> {
     let ports = &service.spec.ports;
     let wanted = match (&to.port, ports.as_slice()) {
         (None, [only]) => return Ok(only),

@@ -24,13 +24,13 @@ impl Display for Match {
             PathMatch::Prefix(path) => write!(f, "{path}/*"),
             PathMatch::Pattern(pattern) => write!(f, "~{}", pattern.escape_debug()),
         }?;
-        for (place, values) in [("header", &self.headers), ("parameter", &self.query)] {
+        for (label, values) in [("header", &self.headers), ("parameter", &self.query)] {
             for (name, value) in values {
                 let (sign, text) = match value {
                     ValueMatch::Exact(text) => ('=', text),
                     ValueMatch::Pattern(text) => ('~', text),
                 };
-                write!(f, ", {place} {name}{sign}{}", text.escape_debug())?;
+                write!(f, ", {label} {name}{sign}{}", text.escape_debug())?;
             }
         }
         Ok(())

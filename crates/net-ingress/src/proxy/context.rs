@@ -17,7 +17,7 @@ use crate::{
 
 /// The facts of a request that stay while its head is changed for an endpoint.
 #[derive(Clone, Copy)]
-pub(super) struct Visit<'a> {
+pub(super) struct RequestContext<'a> {
     pub(super) worker: &'a Arc<Worker>,
     pub(super) client: &'a Client,
     pub(super) origin: Origin,
@@ -34,7 +34,7 @@ pub(super) struct Visit<'a> {
     pub(super) groups: &'a OnceLock<Vec<String>>,
 }
 
-impl<'a> Visit<'a> {
+impl<'a> RequestContext<'a> {
     /// The headers that these rules replace in a request; an empty value removes one.
     pub(super) fn request_changes(
         self,

@@ -26,7 +26,7 @@ const GRACE: Duration = Duration::from_millis(30);
 /// From a pod to another one, by their indexes.
 pub(super) type Connection = (usize, usize, Protocol, u16);
 
-pub(super) struct Site {
+pub(super) struct Testbed {
     nodes: Vec<Node>,
     pub(super) namespaces: Vec<Namespace>,
     pub(super) pods: Vec<Pod>,
@@ -41,13 +41,13 @@ struct Node {
     planner: Planner,
 }
 
-impl Site {
+impl Testbed {
     /// In the caller's network namespace, which becomes the switch between the nodes.
     pub(super) fn new() -> Self {
         run("ip link add switch type bridge; ip link set switch up");
         let nodes = (1..=3).map(Node::new).collect();
         let (arrivals, arrived) = mpsc::unbounded_channel();
-        let mut site = Self {
+        let mut testbed = Self {
             nodes,
             namespaces: Vec::new(),
             pods: Vec::new(),
@@ -57,19 +57,19 @@ impl Site {
         };
         for number in 1..=3_u8 {
             let addresses = json!([{"type": "InternalIP", "address": format!("192.0.2.{number}")}]);
-            site.set(&object(json!({
+            testbed.set(&object(json!({
                 "apiVersion": "v1", "kind": "Node", "metadata": {"name": format!("n{number}")},
                 "spec": {"podCIDR": format!("10.64.{number}.0/24")}, "status": {"addresses": addresses},
             })));
         }
         for (last, namespace) in (2..).zip(NAMESPACES) {
-            site.add_namespace(namespace);
+            testbed.add_namespace(namespace);
             for (number, name) in (1..).zip(PODS) {
-                site.add_pod(namespace, name, number, last, &arrivals);
+                testbed.add_pod(namespace, name, number, last, &arrivals);
             }
         }
-        site.follow();
-        site
+        testbed.follow();
+        testbed
     }
 
     fn add_namespace(&mut self, name: &str) {

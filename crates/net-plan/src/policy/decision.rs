@@ -24,7 +24,7 @@ impl fmt::Display for PolicyName {
 
 /// The decision of the policies at one end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum PolicyDecision {
     /// No policy restricts the pod in this direction.
     Free,
     /// A policy lets it through.
@@ -45,10 +45,10 @@ pub(crate) fn judge(
     (key, pod): (&ObjectKey, &Pod),
     peer: Party<'_>,
     port: (u8, u16),
-) -> Verdict {
+) -> PolicyDecision {
     let policies = restricting(facts, &key.namespace, &pod.labels, direction);
     if policies.is_empty() {
-        return Verdict::Free;
+        return PolicyDecision::Free;
     }
     let server = match direction {
         PolicyType::Ingress => Party {
@@ -60,11 +60,11 @@ pub(crate) fn judge(
     for policy in &policies {
         let mut allows = policy.allows(direction).into_iter();
         if let Some(allow) = allows.find(|allow| allow.admits(facts, peer, server, port)) {
-            return Verdict::Allowed {
+            return PolicyDecision::Allowed {
                 by: policy.name(),
                 field: allow.field,
             };
         }
     }
-    Verdict::Refused(policies.iter().map(|policy| policy.name()).collect())
+    PolicyDecision::Refused(policies.iter().map(|policy| policy.name()).collect())
 }

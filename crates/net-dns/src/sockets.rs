@@ -15,7 +15,7 @@ const BACKLOG: i32 = 16;
 
 /// Where the resolver listens for a client.
 #[derive(Clone, Copy, Debug)]
-pub enum Place<'a> {
+pub enum BindTarget<'a> {
     /// Inside this network namespace.
     Namespace(BorrowedFd<'a>),
     /// In the node's network namespace, on this interface only.
@@ -35,11 +35,11 @@ pub struct Sockets {
 }
 
 impl Sockets {
-    pub(crate) fn open(place: Place<'_>, address: SocketAddr) -> io::Result<Self> {
-        match place {
-            Place::Interface(name) => Self::bind(address, Some(name)),
+    pub(crate) fn open(target: BindTarget<'_>, address: SocketAddr) -> io::Result<Self> {
+        match target {
+            BindTarget::Interface(name) => Self::bind(address, Some(name)),
             // A socket belongs for good to the namespace of the thread that opens it. The thread ends with it.
-            Place::Namespace(namespace) => thread::scope(|scope| {
+            BindTarget::Namespace(namespace) => thread::scope(|scope| {
                 let opened = scope.spawn(|| {
                     setns(namespace, CloneFlags::CLONE_NEWNET)?;
                     Self::bind(address, None)

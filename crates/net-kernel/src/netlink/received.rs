@@ -1,13 +1,13 @@
 //! Messages from the kernel.
 
-use super::{Refusal, messages::HEADER, u32_of};
+use super::{NetlinkError, messages::HEADER, u32_of};
 
 const ERROR: u16 = 2;
 const DONE: u16 = 3;
 const INTERRUPTED: u16 = 0x10;
 
 /// A message from the kernel.
-pub(crate) struct Answer<'a> {
+pub(crate) struct KernelMessage<'a> {
     pub(crate) kind: u16,
     flags: u16,
     /// That of the message that it answers.
@@ -18,15 +18,15 @@ pub(crate) struct Answer<'a> {
     pub(crate) body: &'a [u8],
 }
 
-impl Answer<'_> {
+impl KernelMessage<'_> {
     /// Whether it says how the request ended, and how; else it is data.
-    pub(super) fn end(&self) -> Option<Result<(), Refusal>> {
+    pub(super) fn end(&self) -> Option<Result<(), NetlinkError>> {
         if self.kind != ERROR && self.kind != DONE {
             return None;
         }
         match i32::from_ne_bytes(self.body.first_chunk().copied().unwrap_or_default()) {
             0 => Some(Ok(())),
-            code => Some(Err(Refusal::parse(-code, self.body))),
+            code => Some(Err(NetlinkError::parse(-code, self.body))),
         }
     }
 
@@ -37,13 +37,13 @@ impl Answer<'_> {
 }
 
 /// The messages in what was read from a socket.
-pub(crate) fn answers(bytes: &[u8]) -> impl Iterator<Item = Answer<'_>> {
+pub(crate) fn parse_messages(bytes: &[u8]) -> impl Iterator<Item = KernelMessage<'_>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
         let length = u32_of(rest)? as usize;
         let message = rest.get(..length).filter(|message| message.len() >= HEADER)?;
         rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
-        Some(Answer {
+        Some(KernelMessage {
             kind: u16::from_ne_bytes([message[4], message[5]]),
             flags: u16::from_ne_bytes([message[6], message[7]]),
             number: u32_of(&message[8..])?,

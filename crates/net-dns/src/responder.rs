@@ -15,14 +15,14 @@ use crate::{
 const TCP_MAX: usize = u16::MAX as usize;
 
 /// State shared by all clients.
-pub(crate) struct Core {
+pub(crate) struct SharedState {
     cluster: Arc<dyn Cluster>,
     forwarder: Forwarder,
 }
 
 /// Answers the queries of one client.
 pub(crate) struct Responder {
-    pub(crate) core: Arc<Core>,
+    pub(crate) shared: Arc<SharedState>,
     pub(crate) client: Client,
     /// Limits concurrently forwarded queries.
     pub(crate) slots: Arc<Semaphore>,
@@ -63,7 +63,7 @@ impl Transport {
     }
 }
 
-impl Core {
+impl SharedState {
     pub(crate) fn new(cluster: Arc<dyn Cluster>, forwarder: Forwarder) -> Self {
         Self { cluster, forwarder }
     }
@@ -86,11 +86,11 @@ impl Responder {
         }
         let name = query.name();
         let wanted = RecordType::from(query.record_type());
-        if self.core.forwarder.has_come_back(&name) {
+        if self.shared.forwarder.has_come_back(&name) {
             reply::code(&query, Code::Refused, out);
             return Step::Answered;
         }
-        let cluster = &self.core.cluster;
+        let cluster = &self.shared.cluster;
         let in_stack = || cluster.lookup_in_stack(&self.client, &name, wanted);
         let begun = match cluster.lookup(&name, wanted).map(|found| found.or_else(in_stack)) {
             Err(_) => {
@@ -109,7 +109,7 @@ impl Responder {
             Ok(begun) => begun,
         };
         let Ok(slot) = self.slots.clone().try_acquire_owned() else {
-            self.core.forwarder.look_for_loops();
+            self.shared.forwarder.detect_loops();
             reply::code(&query, Code::Failed, out);
             return Step::Answered;
         };
@@ -127,10 +127,10 @@ impl Responder {
         let name = name.to_ascii_lowercase();
         self.client.searches.iter().any(|domain| {
             let domain = domain.trim_matches('.').to_ascii_lowercase();
-            let asked = name.strip_suffix(&domain).and_then(|rest| rest.strip_suffix('.'));
-            asked.is_some_and(|asked| {
-                (asked.contains(".svc.") || asked.contains(".pod."))
-                    && self.core.cluster.lookup(asked, RecordType::Any) != Ok(None)
+            let short_name = name.strip_suffix(&domain).and_then(|rest| rest.strip_suffix('.'));
+            short_name.is_some_and(|short_name| {
+                (short_name.contains(".svc.") || short_name.contains(".pod."))
+                    && self.shared.cluster.lookup(short_name, RecordType::Any) != Ok(None)
             })
         })
     }
@@ -151,7 +151,7 @@ impl Responder {
             None => Some(Question::of(&query)),
         };
         let found = match question {
-            Some(question) => self.core.forwarder.ask(question).await,
+            Some(question) => self.shared.forwarder.query(question).await,
             None => None,
         };
         let Some(found) = found else {
@@ -160,7 +160,7 @@ impl Responder {
         };
         let records = found.answer.records(found.age);
         let name = alias.unwrap_or_else(|| query.name());
-        self.tell(&name, &records).await;
+        self.report_addresses(&name, &records).await;
         match forward.begun {
             None => found.answer.write(&query, found.age, limit, &mut out),
             Some(mut begun) => {
@@ -173,7 +173,7 @@ impl Responder {
     }
 
     /// Reports resolved addresses to the cluster, for egress policies.
-    async fn tell(&self, name: &str, records: &[skep_net_plan::names::Record]) {
+    async fn report_addresses(&self, name: &str, records: &[skep_net_plan::names::Record]) {
         let addresses: Vec<IpAddr> = records
             .iter()
             .filter_map(|record| match record.data {
@@ -184,7 +184,7 @@ impl Responder {
         if !addresses.is_empty() {
             let keep = records.iter().map(|record| record.ttl).min().unwrap_or(0);
             let keep = Duration::from_secs(keep.into());
-            self.core
+            self.shared
                 .cluster
                 .answered(&self.client, name, &addresses, keep)
                 .await;
