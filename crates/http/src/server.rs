@@ -24,7 +24,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 /// After an error such as too many open files, which the next call would get as well.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// What the clients of a server may take.
+/// Resource limits for the clients of a server.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Further clients wait in the kernel's backlog.

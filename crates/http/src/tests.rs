@@ -69,7 +69,7 @@ async fn tls_server(name: &str) -> (SocketAddr, Trust) {
     (address, Trust::of_bundle(made.cert.pem()))
 }
 
-/// Tunnels one connection to `target`, whatever is asked for; reports the request's head.
+/// Tunnels one connection to `target`, regardless of the requested host; reports the request's head.
 async fn proxy_to(target: SocketAddr) -> (SocketAddr, mpsc::Receiver<String>) {
     let (listener, address) = listen().await;
     let (heads, seen) = mpsc::channel(1);
@@ -185,7 +185,7 @@ fn plain_http_loopback_and_no_proxy_are_direct() {
 #[tokio::test]
 async fn the_host_is_tried_directly_if_the_proxy_fails() {
     let (server, trust) = tls_server("127.0.0.1").await;
-    // It answers CONNECT, and then speaks no TLS.
+    // The proxy answers CONNECT, and then speaks no TLS.
     let (proxy, mut seen) = proxy_to(echo_server().await).await;
     let rules = Matcher::builder().https(format!("http://{proxy}")).build();
     let proxy = Proxy::by(&rules, &Uri::from_static("https://vault.test"));

@@ -27,12 +27,12 @@ use crate::Connection;
 /// Which certificates a server may present.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Trust {
-    /// Those of the machine's CAs.
+    /// Certificates of the machine's CAs.
     #[default]
     Machine,
-    /// Those of the CAs in this PEM text alone.
+    /// Certificates of the CAs in this PEM text alone.
     Bundle(Vec<u8>),
-    /// Those of the machine's CAs, and of the CAs in these PEM texts.
+    /// Certificates of the machine's CAs, and of the CAs in these PEM texts.
     MachineAnd(Vec<Vec<u8>>),
     /// Any: the connection is encrypted, but the server is not authenticated.
     Any,

@@ -37,7 +37,7 @@ const SOCKET: &str = "netd.sock";
 /// For each step of the other side; the longest is the successor's start of all proxies.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What a successor needs before its agent has admitted the pods again, which takes an engine that answers.
+/// The state that a successor needs before its agent has admitted the pods again, which takes an engine that answers.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HandoverState {
@@ -74,7 +74,7 @@ pub fn socket(directory: &Path) -> PathBuf {
     directory.join(SOCKET)
 }
 
-/// Asks the running netd for its state; `None` if none runs. Blocks.
+/// Requests the state of the running netd; `None` if none runs. Blocks.
 pub(crate) fn take_over(directory: &Path) -> io::Result<Option<Takeover>> {
     use io::ErrorKind::{ConnectionRefused, NotFound};
     let mut stream = match by_short_path(directory, SOCKET, UnixStream::connect) {
@@ -121,7 +121,7 @@ pub(crate) fn hand_over(
 impl Predecessor {
     /// Lets it stop listening.
     pub(crate) fn confirm(mut self) {
-        // It may have ended.
+        // The predecessor may have ended.
         drop(self.0.write_all(b"."));
     }
 }

@@ -236,7 +236,7 @@ impl Cluster for ResolverView {
                 drop(allowed.await);
             }
         };
-        // If the rules cannot be changed, the connection is refused, and the node says why.
+        // If the rules cannot be changed, the connection is refused, and the node reports why.
         drop(timeout(ALLOW_TIMEOUT, permission).await);
         self.waiting.locked().remove(&number);
     }

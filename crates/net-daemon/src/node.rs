@@ -1,4 +1,4 @@
-//! The state that the services share: facts, the node's standing, sockets, and the way to the agent.
+//! The state that the services share: facts, the node's readiness, sockets, and the channel to the agent.
 
 use std::{
     net::IpAddr,
@@ -27,7 +27,7 @@ pub(crate) struct Node {
     pub(crate) changes: watch::Sender<()>,
     pub(crate) state: watch::Sender<State>,
     pub(crate) sockets: Sockets,
-    /// For answers and state, whose number the agent's orders bound.
+    /// For answers and state, whose number the agent's commands bound.
     pub(crate) reports: mpsc::UnboundedSender<Report>,
     /// For reports that traffic causes.
     pub(crate) limited: mpsc::Sender<Report>,

@@ -54,7 +54,7 @@ pub enum NetdCommand {
     Allowed(u64),
 }
 
-/// An order that is answered. All are idempotent.
+/// A command that gets a reply. All are idempotent.
 #[derive(Clone, Serialize, Deserialize)]
 pub enum Call {
     /// Answers DNS queries.
@@ -126,7 +126,7 @@ pub struct Certificate {
 pub struct NodeReadiness {
     /// The node's internal IP.
     pub address: Option<IpAddr>,
-    /// Whether its rules stand; `None` while those of the previous agent are in force.
+    /// Whether its rules are installed; `None` while those of the previous agent are in force.
     pub is_ready: Option<bool>,
     /// How long it has had no server, in whole seconds.
     pub offline_seconds: u64,
@@ -221,7 +221,7 @@ impl Certificate {
     }
 }
 
-/// True if one of the facts [is balanced](Order::is_balanced).
+/// True if one of the facts [is balanced](NetdCommand::is_balanced).
 pub fn has_balancers(facts: &Facts) -> bool {
     let mut services = facts.list::<Service>(None);
     facts.list::<AddressPool>(None).next().is_some()

@@ -37,7 +37,7 @@ use crate::{
 /// The interval at which ended pods are looked for, and a process without an agent checks whether it is needed.
 const PRUNE_EVERY: Duration = Duration::from_secs(2);
 
-/// The interval at which a replaced process looks at its connections.
+/// The interval at which a replaced process checks its connections.
 const DRAIN_EVERY: Duration = Duration::from_secs(1);
 
 /// How long a replaced process has for the queries that it has accepted.
@@ -58,7 +58,7 @@ struct Services {
 /// Serves the node whose agent has this data directory and is at the other end of `agent`. Returns when nothing is left to serve.
 ///
 /// # Errors
-/// If an order cannot be decoded, or the socket for a successor cannot be created.
+/// If a command cannot be decoded, or the socket for a successor cannot be created.
 pub async fn run(directory: PathBuf, agent: UnixStream) -> io::Result<()> {
     let (input, output) = agent.into_split();
     let mut commands = BufReader::new(input).lines();
@@ -142,7 +142,7 @@ impl Services {
             state.readiness.is_ready.get_or_insert(handover_state.is_ready);
         });
         self.balancer.resume(handover_state.announced);
-        // Those of the agent come last, and so replace the others.
+        // The agent's certificates come last, and so replace the others.
         self.mesh.set_certificates(
             [
                 handover_state.certificates,

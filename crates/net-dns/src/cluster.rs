@@ -14,7 +14,7 @@ pub trait Cluster: Send + Sync + 'static {
     /// Until the first snapshot of services has arrived.
     fn lookup(&self, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady>;
 
-    /// See [`skep_net_plan::names::Names::lookup_in_stack`]; asked for names outside the cluster.
+    /// See [`skep_net_plan::names::Names::lookup_in_stack`]; called for names outside the cluster.
     fn lookup_in_stack(&self, client: &Client, name: &str, wanted: RecordType) -> Option<Answer>;
 
     /// Called before a client receives the addresses of a name outside the cluster; `keep` is their TTL. The answer is sent after

@@ -68,7 +68,7 @@ pub enum Error {
     Listen {
         /// The resolver's address and port.
         address: SocketAddr,
-        /// What the kernel says.
+        /// The error of the kernel.
         source: io::Error,
     },
 }

@@ -21,7 +21,7 @@ pub enum BindTarget<'a> {
     /// In the node's network namespace, on this interface only.
     ///
     /// For pods that listen on port 53 themselves: Linux refuses to bind all addresses (`0.0.0.0:53`) where one of them is
-    /// taken, so such a pod's namespace must not have the resolver's address. `lo` stands for programs on the node's network.
+    /// taken, so such a pod's namespace must not have the resolver's address. `lo` selects programs on the node's network.
     Interface(&'a str),
 }
 

@@ -20,7 +20,7 @@ pub fn all(state: &State) -> Vec<Name> {
     names(state, kinds, None, |_| true)
 }
 
-/// The objects to look at again after an event, which `state` includes; names may repeat, or be of objects that are gone.
+/// The objects to reconcile after an event, which `state` includes; names may repeat, or be of objects that are gone.
 pub fn affected(state: &State, event: &StateEvent) -> Vec<Name> {
     let key = &*event.key;
     if let Some(kind) = GatewayKind::of(event.kind) {

@@ -1,4 +1,4 @@
-//! Host names of listeners and routes. `*.example.com` stands for one or more labels, and the empty name for every host.
+//! Host names of listeners and routes. `*.example.com` matches one or more labels, and the empty name every host.
 
 /// The patterns that match a host, the most specific first, wildcards without their star.
 pub fn patterns(host: &str) -> impl Iterator<Item = &str> {

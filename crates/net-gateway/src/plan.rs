@@ -22,7 +22,7 @@ pub enum Plan {
     Gateway(GatewayPlan),
     /// Of a route of any kind.
     Route(RoutePlan),
-    /// Of a BackendTLSPolicy; an error says why no connection may be made.
+    /// Of a BackendTLSPolicy; an error explains why no connection may be made.
     BackendTls(Result<BackendTls, String>),
 }
 
@@ -109,7 +109,7 @@ pub struct Attachment {
     pub gateway: ObjectKey,
     /// The name of the listener.
     pub listener: String,
-    /// Those of the route that the listener serves; the empty name for all of the listener's.
+    /// The host names of the route that the listener serves; the empty name for all of the listener's.
     pub hostnames: Vec<String>,
 }
 
@@ -187,7 +187,7 @@ pub struct Backend {
     pub weight: u32,
     /// Applied after those of the rule.
     pub filters: Vec<Filter>,
-    /// An error says why this share is refused.
+    /// An error explains why this share is refused.
     pub target: Result<Target, String>,
 }
 

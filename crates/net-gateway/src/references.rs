@@ -113,7 +113,7 @@ impl Referrer<'_> {
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// Checked before the object is looked up, so that a status does not tell what another namespace has.
+    /// Checked before the object is looked up, so that a status does not reveal what another namespace has.
     pub(crate) fn permitted(self, reference: &Reference, kind: &str) -> Result<ObjectKey, Fault> {
         let key = reference.key(self.namespace);
         let is_from = |from: &Reference| {

@@ -135,7 +135,7 @@ impl<'a> Route<'a> {
 
 impl Gateway<'_> {
     /// The number of accepted routes by the name of the listener. It reads no rules, as there may be thousands of routes: a route's
-    /// status says if those are refused.
+    /// status shows whether those are refused.
     pub fn attached_routes(&self, state: &State) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
         let own = self.object.metadata.key();

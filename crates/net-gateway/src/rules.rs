@@ -70,7 +70,7 @@ pub(crate) fn resolve(referrer: Referrer<'_>, route: &CustomObject) -> Result<Ru
     Ok(resolver.rules)
 }
 
-/// True if the status of a route says that its rules are refused.
+/// True if the status of a route reports that its rules are refused.
 pub(crate) fn is_marked_unsupported(route: &CustomObject) -> bool {
     let parents = route
         .field("status.parents")

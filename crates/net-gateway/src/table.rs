@@ -21,7 +21,7 @@ pub struct Table<T> {
     hosts: HashMap<String, Paths<T>>,
 }
 
-/// The parts of a request that matches look at.
+/// The parts of a request that matches inspect.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestHead<'a> {
     /// In lower case, without port.

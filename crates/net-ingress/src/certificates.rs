@@ -17,7 +17,7 @@ use skep_net_gateway::plan::KeyPair;
 /// Reads `tls.crt` and `tls.key`.
 ///
 /// # Errors
-/// Says what is wrong with them.
+/// The certificate or its key is unusable.
 pub(crate) fn read(secret: &Secret) -> Result<Arc<CertifiedKey>, String> {
     let entry = |key: &str| -> Result<Vec<u8>, String> {
         let text = secret

@@ -355,7 +355,7 @@ fn file_id(path: &Path) -> Option<(u64, i64, i64)> {
 /// Resolves after another process has taken over the sockets.
 async fn is_replaced(task: &mut Option<tokio::task::JoinHandle<()>>) {
     match task {
-        // It ends in no other way.
+        // The task ends only with a handover.
         Some(task) => drop(task.await),
         None => std::future::pending().await,
     }

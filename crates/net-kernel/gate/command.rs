@@ -18,7 +18,7 @@ enum Reason {
 }
 
 impl Failure {
-    /// What the process exits with.
+    /// The exit status of the process.
     pub(crate) fn status(&self) -> i32 {
         match self.reason {
             Reason::NoCommand | Reason::NotInPath | Reason::Error(Error::NOT_FOUND) => 127,

@@ -17,7 +17,7 @@ pub(crate) fn wait() -> Result<(), Error> {
     let socket = system::netlink(ROUTE, LINK_EVENTS)?;
     let mut buffer = [0; 16 << 10];
     loop {
-        // Asked after listening has begun, and again where events were lost: none is waited for in vain.
+        // Queried after listening has begun, and again where events were lost: none is waited for in vain.
         system::send(socket, &query())?;
         loop {
             match system::receive(socket, &mut buffer) {

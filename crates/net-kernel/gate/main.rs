@@ -1,5 +1,5 @@
 //! The gate: `gate REPORT COMMAND [ARGUMENT...]` waits until the agent has connected the pod's `eth0`, then executes the
-//! command in its own place: same process, user, environment and working directory. Where that fails it says so on standard
+//! command in its own place: same process, user, environment and working directory. Where that fails it reports that on standard
 //! error and in the file REPORT (empty: none), and exits like a shell: 127 for a command that is not there, else 126.
 
 #![no_std]
@@ -21,7 +21,7 @@ use report::Line;
 unsafe fn run(arguments: *const *const u8, environment: *const *const u8, count: usize) -> ! {
     system::end_on_signals();
     let mut line = Line::new();
-    // SAFETY: both lists end with a null pointer, and `count` says how many arguments are in front of it.
+    // SAFETY: both lists end with a null pointer, and `count` is the number of arguments in front of it.
     let (report, command) = unsafe {
         let report = if count > 1 {
             *arguments.add(1)

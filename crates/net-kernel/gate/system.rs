@@ -113,7 +113,7 @@ pub(crate) fn netlink(protocol: usize, groups: u32) -> Result<usize, Error> {
     const FAMILY: u32 = 16;
     const RAW_CLOSE_ON_EXEC: usize = 3 | 0o2_000_000;
     let address = [FAMILY, 0, groups];
-    // SAFETY: the kernel reads the address, which is as long as said.
+    // SAFETY: the kernel reads the address, which has the stated length.
     unsafe {
         let socket = call(
             number::SOCKET,

@@ -160,7 +160,7 @@ fn ends(direction: &[u8]) -> Option<(u8, SocketAddr, SocketAddr)> {
     let addresses = find(direction, ADDRESSES)?;
     let protocol = find(direction, PROTOCOL)?;
     let end = |address: u16, port: u16| {
-        // Those of IPv6 follow the two attributes for IPv4.
+        // The attributes for IPv6 follow the two for IPv4.
         let address = links::address(find(addresses, address).or_else(|| find(addresses, address + 2))?)?;
         let port = find(protocol, port)
             .and_then(<[u8]>::first_chunk)

@@ -145,7 +145,7 @@ pub struct Interface {
     pub pid: u32,
     /// The pod's address of IPv4; in a cluster without that family, the number of its IPv6 address.
     pub address: IpAddr,
-    /// It also gets the IPv6 counterpart, if the node has IPv6.
+    /// The pod also gets the IPv6 counterpart, if the node has IPv6.
     pub ipv6: bool,
     /// The address at which the DNS resolver answers within the namespace.
     pub resolver: Option<IpAddr>,

@@ -39,7 +39,7 @@ impl Echoes {
     pub async fn reply(&self) -> Ipv4Addr {
         let mut buffer = [0; 128];
         loop {
-            // Errors tell of requests that did not arrive.
+            // Errors report requests that did not arrive.
             if let Ok((length, from)) = self.socket.recv_from(&mut buffer).await
                 && let IpAddr::V4(from) = from.ip()
                 && Self::is_reply(&buffer[..length], self.id)

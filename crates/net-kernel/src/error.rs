@@ -8,9 +8,9 @@ pub enum Error {
     /// The kernel lacks something.
     #[error("this kernel has no {feature}: {without} does not work")]
     Missing {
-        /// What is missing.
+        /// The missing kernel feature.
         feature: &'static str,
-        /// What does not work without it.
+        /// The function of skep that needs it.
         without: &'static str,
     },
     /// The process or interface has gone meanwhile.
@@ -25,9 +25,9 @@ pub enum Error {
     /// The kernel has refused a change.
     #[error("cannot {doing}")]
     Kernel {
-        /// What was tried.
+        /// The operation that failed.
         doing: String,
-        /// What the kernel says.
+        /// The error of the kernel.
         source: io::Error,
     },
 }

@@ -2,10 +2,10 @@
 //!
 //! `gate REPORT COMMAND [ARGUMENT...]` waits until [`attach`](crate::Dataplane::attach) has connected the pod, then executes the
 //! command in its own place: same process, user, environment and working directory. The network and its rules are there before
-//! the first instruction of the image. Where the command cannot be executed, one line says why, on standard error and in the
+//! the first instruction of the image. Where the command cannot be executed, one line explains why, on standard error and in the
 //! file `REPORT` (empty: none), and the exit status is 127 for a command that is not there, else 126.
 //!
-//! It is statically linked, and needs neither privileges nor a writable file.
+//! The gate is statically linked, and needs neither privileges nor a writable file.
 
 use std::{
     fs,

@@ -81,7 +81,7 @@ impl Memory {
     /// Another program does something.
     pub fn interfere(&self, notice: Notice) {
         let notices = self.lock().notices.clone();
-        // An agent that has ended hears nothing.
+        // An agent that has ended receives no notices.
         drop(notices.map(|notices| notices.try_send(notice)));
     }
 

@@ -10,9 +10,9 @@ use crate::{
     tag::Tag,
 };
 
-/// What VXLAN adds to each packet, after the IP header: 8 bytes of UDP, a header of 8, and 14 of Ethernet.
+/// The overhead of VXLAN in each packet, after the IP header: 8 bytes of UDP, a header of 8, and 14 of Ethernet.
 const VXLAN_BYTES: u32 = 30;
-/// What WireGuard adds: 8 bytes of UDP, a header of 16 and a tag of 16.
+/// The overhead of WireGuard: 8 bytes of UDP, a header of 16 and a tag of 16.
 const WIREGUARD_BYTES: u32 = 40;
 /// The MTU where the node has no uplink.
 const USUAL_MTU: u32 = 1500;

@@ -297,7 +297,7 @@ fn words(status: &Status) -> String {
 enum Unconnected {
     /// Its certificate is not signed by a trusted CA.
     WrongCluster,
-    /// It is unreachable; a retry may succeed.
+    /// The server is unreachable; a retry may succeed.
     Away(String),
 }
 

@@ -29,7 +29,7 @@ const QUERY: &str = "skep?";
 const ANSWER: &str = "skep!";
 
 impl Wire {
-    /// The addresses, `host:port`, from which servers of the cluster answer. They are asked on the ports of their `known`
+    /// The addresses, `host:port`, from which servers of the cluster answer. They are queried on the ports of their `known`
     /// addresses, on the link that has this machine's address `from`; else on that of the default route.
     pub async fn search(&self, cluster_id: &str, known: &[String], from: Option<IpAddr>) -> BTreeSet<String> {
         let is_loopback = |known: &&String| {

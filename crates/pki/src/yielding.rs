@@ -65,7 +65,7 @@ mod tests {
 
     use super::*;
 
-    /// What a task observes, woken by the first of three others, of what each of them produces.
+    /// The output of three tasks, as observed by a task that the first of them wakes.
     async fn seen(wrap: impl Fn(Task<usize>) -> Task<usize>) -> usize {
         let left = Arc::new(AtomicUsize::new(0));
         let woken = Arc::new(Notify::new());
@@ -75,7 +75,7 @@ mod tests {
             called.notified().await;
             counted.load(Relaxed)
         })));
-        // It waits before anything is produced.
+        // The observer waits before anything is produced.
         for _ in 0..3 {
             tokio::task::yield_now().await;
         }

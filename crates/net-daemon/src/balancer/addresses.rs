@@ -18,7 +18,7 @@ const QUICK: u32 = 3;
 /// Afterwards they are repeated: switches forget.
 const REPEAT_EVERY: Duration = Duration::from_secs(30);
 
-/// An interface that has received nothing for this long is asked whether anybody is there.
+/// An interface that has received nothing for this long probes its neighbors.
 const PROBE_AFTER: Duration = Duration::from_secs(1);
 
 /// Without an answer for this long, it is cut off.
@@ -118,7 +118,7 @@ impl Addresses {
             .any(|index| !self.sockets.contains_key(index))
     }
 
-    /// False if the interfaces have received nothing for a while, although these nodes and the router were asked.
+    /// False if the interfaces have received nothing for a while, although these nodes and the router were probed.
     pub(super) fn is_connected(&mut self, others: impl Iterator<Item = IpAddr>) -> bool {
         let received = self
             .sockets

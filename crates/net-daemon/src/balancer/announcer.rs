@@ -82,7 +82,7 @@ impl<'a> Announcer<'a> {
         }
     }
 
-    /// Looks at who watches which address.
+    /// Recomputes which nodes watch each address.
     fn refresh_watches(&mut self) {
         let mut watches = watches(&self.node.known().facts);
         if self.node.state().agent_lost.is_some() {
@@ -105,7 +105,7 @@ impl<'a> Announcer<'a> {
         self.heartbeats.expect_from(peers.collect());
     }
 
-    /// Tells the election for which addresses the node is off-link; true if that has changed.
+    /// Records in the election for which addresses the node is off-link; true if that has changed.
     fn read_links(&mut self) -> bool {
         self.links_read = Instant::now();
         if !self.election.is_candidate() {
@@ -152,14 +152,14 @@ impl<'a> Announcer<'a> {
         Eligibility::Ready
     }
 
-    /// Tells the nodes that watch the announced addresses.
+    /// Sends heartbeats to the nodes that watch the announced addresses.
     fn send_heartbeats(&mut self) {
         self.heartbeats.is_stale = self.election.eligibility() == Eligibility::Stale;
         let announced: Vec<IpAddr> = self.election.announced().map(|(address, _)| address).collect();
         self.heartbeats.send(&self.election, &announced, false);
     }
 
-    /// Brings what is announced to what the election says.
+    /// Reconciles the announced addresses with the result of the election.
     fn settle(&mut self) {
         self.election.decide(Instant::now().into_std());
         let announced = self.election.announced();

@@ -98,11 +98,11 @@ impl<'a> Heartbeats<'a> {
         };
         let mut buffer = [0; BYTES_MAX];
         loop {
-            // Errors tell of datagrams that did not arrive.
+            // Errors report datagrams that did not arrive.
             let Ok((length, from)) = socket.recv_from(&mut buffer).await else {
                 continue;
             };
-            // Strangers do not cost a verification.
+            // Datagrams of unknown senders are dropped before the costly verification.
             let from = from.ip();
             let Some(peer) = self.peers.get(&from) else {
                 continue;
@@ -120,7 +120,7 @@ impl<'a> Heartbeats<'a> {
         }
     }
 
-    /// Tells the nodes that watch these addresses that this one announces them, or does not any more. What cannot be sent is
+    /// Sends the watchers of these addresses a heartbeat that claims or releases them. A heartbeat that cannot be sent is
     /// lost: the next heartbeat follows.
     pub(super) fn send(&mut self, election: &Election, addresses: &[IpAddr], is_release: bool) {
         let Some((socket, _)) = &self.socket else {

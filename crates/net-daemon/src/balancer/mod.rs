@@ -1,7 +1,7 @@
 //! The node's part in load balancing: announces addresses of AddressPools, and answers the health checks of balancers outside
 //! of the cluster.
 //!
-//! [`skep_net_plan::balancer`] decides which node announces an address; the nodes tell each other by UDP.
+//! [`skep_net_plan::balancer`] decides which node announces an address; the nodes exchange heartbeats over UDP.
 
 mod addresses;
 mod announcer;

@@ -1,4 +1,7 @@
-//! Mutual TLS between workloads: runs a proxy for each pod of a labelled namespace, and one for the node's own processes.
+//! The control plane of mutual TLS on a node: starts and stops a proxy for each pod of a labelled namespace, and one for the
+//! node's own processes, and supplies their capture rules, policies and certificates.
+//!
+//! This module handles no connection: the proxy itself is [`crate::mtls`].
 
 mod context;
 mod pod;

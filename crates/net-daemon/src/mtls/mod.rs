@@ -1,4 +1,5 @@
-//! Mutual TLS between workloads: the proxy of each node.
+//! The data plane of mutual TLS: the proxy that accepts, encrypts, relays and counts the connections of one workload.
+//! [`crate::mesh`] decides which pods get a proxy, and configures it.
 //!
 //! A [`Proxy`] has its sockets in a pod's network namespace, where the rules of [`skep_net_plan::mesh`] divert TCP connections to
 //! it. It connects to the original destination, learns from the node's connection tracking which endpoint a Service has chosen,

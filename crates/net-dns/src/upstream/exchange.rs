@@ -13,7 +13,7 @@ use crate::{
     wire::{Relayed, answers, is_malformed, is_truncated},
 };
 
-/// More than servers send over UDP, as they are told what we take.
+/// More than servers send over UDP, as each query advertises the size limit.
 const ANSWER_MAX: usize = 4096;
 
 /// Returns the answer, or an error on a timeout or a server failure.

@@ -193,8 +193,7 @@ impl Forwarder {
             if server.set_circular() {
                 tracing::warn!(
                     server = %server.address,
-                    "this name server forwards questions to the cluster's resolver, which would ask it again: it is no longer \
-                     asked"
+                    "forwarding loop: skipping a name server that forwards queries to the cluster's resolver"
                 );
             }
         }
@@ -207,7 +206,7 @@ impl Forwarder {
     }
 }
 
-/// Asks the servers in turn: each after the previous one has failed or exceeded its time.
+/// Queries the servers in order: each after the previous one has failed or exceeded its time.
 async fn query_staggered(servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
     let mut task = FuturesUnordered::new();
     let mut next = servers.iter().cycle().take(servers.len().max(TRIES_MIN));

@@ -10,10 +10,10 @@ use std::{
 use super::{Question, exchange};
 use crate::wire::Relayed;
 
-/// The time after which the next name server is asked as well.
+/// The time after which the next name server is queried as well.
 const HEDGE_DELAY: Duration = Duration::from_secs(1);
 
-/// The same for a server that has recently exceeded it. It is still asked first, as it may know names that others do not.
+/// The same for a server that has recently exceeded it. It is still queried first, as it may know names that others do not.
 const HEDGE_DELAY_ONCE_SLOW: Duration = Duration::from_millis(200);
 
 /// A name server outside the cluster.

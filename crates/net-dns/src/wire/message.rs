@@ -35,7 +35,7 @@ pub enum RecordType {
     Tsig = 250,
 }
 
-/// What an update does with one TXT record; others of the same name stay.
+/// The change that an update makes to one TXT record; others of the same name stay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxtChange {
     /// Adds it.
@@ -56,7 +56,7 @@ pub struct Response {
     pub is_authoritative: bool,
     /// The records of known types in the answer section.
     pub answers: Vec<Record>,
-    /// Those in the authority section.
+    /// The records in the authority section.
     pub authority: Vec<Record>,
     /// The error in its TSIG record; 0 if there is none.
     pub tsig_error: u16,

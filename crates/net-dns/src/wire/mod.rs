@@ -41,7 +41,7 @@ pub(crate) mod flags {
 /// The bits of the fourth byte.
 pub(crate) mod more_flags {
     pub(super) const RECURSION_AVAILABLE: u8 = 0x80;
-    /// The answer is proven to be authentic, or that is asked for.
+    /// The AD bit: the answer is authenticated, or the query requests that information.
     pub(crate) const AUTHENTIC: u8 = 0x20;
     /// The client checks signatures itself.
     pub(crate) const CHECKING_DISABLED: u8 = 0x10;

@@ -28,9 +28,9 @@ struct Edns {
 /// A message that cannot be answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unanswerable {
-    /// It is not a query.
+    /// The message is not a query.
     Ignore,
-    /// It is answered with this response code.
+    /// The query is answered with this response code.
     Refuse(Code),
 }
 

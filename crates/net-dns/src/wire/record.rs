@@ -15,7 +15,7 @@ pub(super) enum Section {
     Additional = 2,
 }
 
-/// Where a record stands, and its fixed parts.
+/// The offsets of a record in its message, and its fixed fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RecordSpan {
     pub(super) section: Section,
@@ -23,7 +23,7 @@ pub(super) struct RecordSpan {
     pub(super) record_type: u16,
     /// Of an EDNS record: the bytes that the sender takes.
     pub(super) class: u16,
-    /// Where its TTL stands.
+    /// The offset of the TTL.
     pub(super) ttl_at: usize,
     pub(super) data: Range<usize>,
 }

@@ -146,7 +146,7 @@ fn keep(message: &[u8], spans: &[RecordSpan]) -> u32 {
     }
     let answers = spans.iter().filter(|span| span.section == Section::Answer);
     let found = answers.map(|span| record::ttl(message, span)).min();
-    // Absence is kept as the zone's SOA record says, by its own TTL and by its last field (RFC 2308).
+    // A negative answer is cached according to the TTL and the MINIMUM field of the zone's SOA record (RFC 2308).
     let soa = spans
         .iter()
         .find(|span| span.section == Section::Authority && span.record_type == SOA);

@@ -81,7 +81,7 @@ pub(super) fn end(query: &Query<'_>, code: Code, out: &mut Vec<u8>) {
 struct Writer<'a, 'o> {
     out: &'o mut Vec<u8>,
     question: &'a str,
-    /// Names that stand in the data of earlier records, and where.
+    /// The names in the data of earlier records, with their offsets.
     hosts: HashMap<&'a str, u16>,
     /// Bytes that the message may have.
     capacity: usize,

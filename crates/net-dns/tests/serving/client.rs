@@ -16,7 +16,7 @@ const RESOLVER: &str = "10.96.0.10:53";
 /// Longer than the resolver waits for others.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What an answer says: the data of all its records.
+/// A parsed answer: the data of all its records.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) code: u8,
@@ -39,7 +39,7 @@ pub(crate) fn query(name: &str, record_type: u8) -> Reply {
     read(&question, &exchange(&question))
 }
 
-/// Says that it takes 4096 bytes.
+/// Advertises a UDP payload size of 4096 bytes.
 pub(crate) fn query_with_edns(name: &str, record_type: u8) -> Reply {
     let mut question = question(name, record_type);
     question[11] = 1;

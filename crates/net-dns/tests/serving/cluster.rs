@@ -1,4 +1,4 @@
-//! A cluster whose names are asked for, and what it hears of the answers.
+//! A fake cluster that serves names and records the resolutions reported to it.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -19,7 +19,7 @@ use tokio::runtime::Runtime;
 /// Pod, name and addresses.
 type Resolution = (String, String, Vec<String>);
 
-/// What is known of the namespace `shop`.
+/// The state of the facts about the namespace `shop`.
 #[derive(Clone, Copy)]
 pub(crate) enum Shop {
     Known,
@@ -78,7 +78,7 @@ impl TestCluster {
         self.resolver.serve(client, target)
     }
 
-    /// What pods were told of names outside.
+    /// The external names that pods have resolved.
     pub(crate) fn resolutions(&self) -> Vec<Resolution> {
         self.names.resolutions.lock().unwrap().clone()
     }

@@ -9,7 +9,7 @@ use std::{
 
 use crate::client::name_at;
 
-/// What fits into a packet.
+/// The size limit of a UDP answer.
 const UDP_MAX: usize = 1232;
 
 /// A name server on this machine's loopback interface.
@@ -72,7 +72,7 @@ impl Upstream {
         Self { address, queries }
     }
 
-    /// How often a name was asked for.
+    /// How often a name was queried.
     pub(crate) fn count(&self, name: &str) -> usize {
         self.queries
             .lock()

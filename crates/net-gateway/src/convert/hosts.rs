@@ -112,7 +112,7 @@ impl Hosts {
         self.all[host].requests_client_certificates
     }
 
-    /// Those of its listeners.
+    /// The URL schemes of the host's listeners.
     pub(super) fn schemes(&self, host: &str) -> &'static [&'static str] {
         match self.has_certificate(host) || self.is_passed_through(host) {
             true => &["http", "https"],

@@ -14,7 +14,7 @@ temporal-redirect temporal-redirect-code ssl-redirect force-ssl-redirect server-
 configuration-snippet enable-access-log enable-cors cors-allow-origin cors-allow-credentials cors-allow-methods cors-allow-headers \
 cors-expose-headers cors-max-age canary";
 
-/// Annotations that say nothing about traffic.
+/// Annotations that do not affect traffic.
 const BOOKKEEPING: [&str; 4] = [
     Ingress::CLASS,
     ACCESS_LOG,
@@ -22,10 +22,10 @@ const BOOKKEEPING: [&str; 4] = [
     "meta.helm.sh/",
 ];
 
-/// What the annotations of an Ingress add to each of its rules.
+/// The settings that the annotations of an Ingress add to each of its rules.
 pub(super) struct Options<'a> {
     pub(super) ingress: &'a Ingress,
-    /// Those for headers and CORS.
+    /// The filters for headers and CORS.
     pub(super) filters: Vec<Value>,
     /// Replaces the backends.
     pub(super) redirect: Option<Value>,

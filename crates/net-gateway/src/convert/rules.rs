@@ -69,7 +69,7 @@ impl Writer<'_> {
         rules
     }
 
-    /// The filter that closes the rules of a site that has lost a guard. Every implementation has to refuse their requests.
+    /// The filter that closes the rules of a virtual host that has lost a guard. Every implementation has to refuse their requests.
     fn guard(&mut self, virtual_host: &VirtualHost<'_>) -> Option<Value> {
         let ingress = virtual_host.options.ingress;
         let mut lost = virtual_host.options.lost_guards.clone();

@@ -2,18 +2,18 @@
 
 use self::OptionSupport::{Guard, Honoured, Missing, MissingGuard, Needless};
 
-/// What an annotation of ingress-nginx does in skep.
+/// The level of support for an annotation of ingress-nginx.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionSupport {
-    /// It works. An invalid value is reported, and ignored.
+    /// Implemented. An invalid value is reported, and ignored.
     Honoured,
-    /// It works, and restricts access: an invalid value closes the routes.
+    /// Implemented, and restricts access: an invalid value closes the routes.
     Guard,
-    /// It tunes a part of nginx that skep does not have, and no response depends on it.
+    /// The option tunes a part of nginx that skep does not have, and no response depends on it.
     Needless,
-    /// It is not implemented, which an event says.
+    /// Not implemented; an event reports that.
     Missing,
-    /// It restricts access and is not implemented, so it closes the routes.
+    /// The option restricts access and is not implemented, so it closes the routes.
     MissingGuard,
 }
 

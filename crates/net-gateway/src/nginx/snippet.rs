@@ -17,7 +17,7 @@ pub struct HeaderDirective {
     pub value: String,
 }
 
-/// What a [`HeaderDirective`] does.
+/// The effect of a [`HeaderDirective`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeaderEffect {
     /// Replaces a header of the request.

@@ -1,4 +1,4 @@
-//! Logins: passwords (`auth-type: basic`), a service that is asked for each request (`auth-url`), and client certificates.
+//! Logins: passwords (`auth-type: basic`), a service that is called for each request (`auth-url`), and client certificates.
 
 use std::sync::Arc;
 

@@ -107,7 +107,7 @@ impl Cors {
         };
         self.origins.iter().any(|allowed| match allowed.split_once('*') {
             None => allowed == origin || allowed == ANY_ORIGIN,
-            // `https://*.example.com` stands for one label.
+            // `https://*.example.com` matches one label.
             Some((start, end)) => origin
                 .strip_prefix(start)
                 .and_then(|rest| rest.strip_suffix(end))

@@ -38,7 +38,7 @@ pub(crate) use template::{Template, Variable};
 use warning::AnnotationError;
 pub(crate) use warning::Warning;
 
-/// Asks for an access log, on an Ingress or on a class.
+/// Enables the access log, on an Ingress or on a class.
 pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
 
 /// Options of all routes of an Ingress.
@@ -53,7 +53,7 @@ pub(crate) struct Options {
     pub(crate) force_https_redirect: bool,
     /// The maximum length of a request body.
     pub(crate) body_max: Option<u64>,
-    /// True if a body is read to its end before an endpoint is asked.
+    /// True if a body is read to its end before the request goes to an endpoint.
     pub(crate) buffers_requests: bool,
     pub(crate) retries: Retries,
     /// Requests with the same value of this go to the same endpoint.

@@ -100,7 +100,7 @@ impl Template {
         }
     }
 
-    /// Reads a text, in which unknown variables stand for themselves. Also returns the problem with the first of these.
+    /// Reads a text, in which unknown variables stay literal. Also returns the problem with the first of these.
     pub(crate) fn lenient(text: &str) -> (Self, Option<String>) {
         let mut pieces = text.splitn(VARIABLES_MAX + 1, '$');
         let mut parts = vec![Part::Text(pieces.next().unwrap_or_default().to_owned())];

@@ -1,4 +1,4 @@
-//! What is said about an annotation that does not apply.
+//! Warnings about annotations that do not apply.
 
 use skep_net_gateway::nginx::OptionSupport;
 
@@ -20,9 +20,9 @@ pub(crate) struct Warning {
 pub(super) enum AnnotationError {
     /// Its value is invalid; describes valid ones.
     Value(String),
-    /// It applies, but for the part that this describes.
+    /// The annotation applies, except for the part that this describes.
     Partly(String),
-    /// It is not implemented.
+    /// The annotation is not implemented.
     Name,
 }
 

@@ -44,7 +44,7 @@ impl Authorities {
     /// Reads `ca.crt`, and `ca.crl` if there is one.
     ///
     /// # Errors
-    /// Says what is wrong with them.
+    /// The authorities are unusable.
     pub(crate) fn read(secret: &Secret) -> Result<Self, String> {
         let [certificates, lists] = Secret::AUTHORITY_KEYS.map(|key| {
             let value = secret

@@ -113,7 +113,7 @@ fn pattern(rules: &Rules, text: &str) -> Result<Location, String> {
     Ok(Location::Pattern(text.to_owned(), rules.compiler.compile(text)?))
 }
 
-/// A path that was not written as a pattern stands for itself if it is none.
+/// A path that was not written as a pattern matches literally if it is not a valid one.
 fn lenient(rules: &Rules, text: &str) -> Result<Location, String> {
     pattern(rules, text).or_else(|_| pattern(rules, &regex_lite::escape(text)))
 }

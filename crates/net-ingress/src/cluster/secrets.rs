@@ -39,7 +39,7 @@ impl Secrets {
     /// The certificate of a secret.
     ///
     /// # Errors
-    /// Says why there is none.
+    /// The Secret is missing or has no usable certificate.
     pub(super) fn certificate(&self, key: &ObjectKey) -> Read<CertifiedKey> {
         let entry = self
             .0
@@ -55,7 +55,7 @@ impl Secrets {
     /// The authorities in a secret.
     ///
     /// # Errors
-    /// Says why there are none.
+    /// The Secret is missing or has no usable authorities.
     pub(super) fn authorities(&self, key: &ObjectKey) -> Read<Authorities> {
         let entry = self
             .0
@@ -70,7 +70,7 @@ impl Secrets {
     /// The users in a secret.
     ///
     /// # Errors
-    /// Says why there are none.
+    /// The Secret is missing or has no usable passwords.
     pub(super) fn passwords(&self, key: &ObjectKey, is_map: bool) -> Read<Passwords> {
         let missing = || {
             format!(

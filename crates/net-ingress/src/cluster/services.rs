@@ -24,7 +24,7 @@ pub(super) struct Services {
     /// The service of a slice.
     service_of: HashMap<ObjectKey, ObjectKey>,
     upstreams: HashMap<ObjectKey, Vec<Arc<Upstream>>>,
-    /// The services that those of the type ExternalName stand for.
+    /// The targets of the ExternalName services.
     targets: HashMap<ObjectKey, ObjectKey>,
 }
 
@@ -93,7 +93,7 @@ impl Services {
         self.targets.remove(key);
     }
 
-    /// The services of the type ExternalName that stand for one of the chosen ones.
+    /// The services of the type ExternalName that point to one of the chosen ones.
     pub(super) fn aliases(&self, is_chosen: impl Fn(&ObjectKey) -> bool) -> Vec<ObjectKey> {
         let chosen = self.targets.iter().filter(|(_, target)| is_chosen(target));
         chosen.map(|(alias, _)| alias.clone()).collect()

@@ -28,7 +28,7 @@ pub(super) enum Hash {
 
 impl Hash {
     /// # Errors
-    /// Says what to write instead.
+    /// The hash is unusable; the message names the remedy.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || "the hash is of no kind that skep knows: make one with `htpasswd -nB USER`".to_owned();
         if let Some(plain) = text.strip_prefix("{PLAIN}") {

@@ -1,4 +1,4 @@
-//! Admits requests by the certificate of their connection, and tells services of it.
+//! Admits requests by the certificate of their connection, and passes it to services in headers.
 
 use std::sync::Arc;
 

@@ -30,7 +30,7 @@ pub(super) struct RequestContext<'a> {
     /// In its normal form.
     pub(super) path: &'a str,
     pub(super) id: &'a HeaderValue,
-    /// The groups of the route's pattern, once one is asked for.
+    /// The groups of the route's pattern, captured at their first use.
     pub(super) groups: &'a OnceLock<Vec<String>>,
 }
 

@@ -37,7 +37,7 @@ impl Direct {
         }
     }
 
-    /// Says where a failure happened.
+    /// Adds the location of a failure.
     pub(super) fn at(self, location: impl std::fmt::Display) -> Self {
         match self {
             Self::Failed(status, why, details) => Self::Failed(status, why, format!("{location}: {details}")),

@@ -25,7 +25,7 @@ use crate::{
 type Identity = Vec<(HeaderName, HeaderValue)>;
 
 impl RequestContext<'_> {
-    /// Admits a request, with the headers that say who has sent it.
+    /// Admits a request, with the headers that identify its sender.
     pub(super) async fn log_in(self, headers: &HeaderMap, edits: &mut Edits) -> Result<Identity, Direct> {
         let auth = &self.route.options.auth;
         // However a request gets in, these headers never come from the client.
@@ -130,7 +130,7 @@ impl RequestContext<'_> {
         }
     }
 
-    /// The request to the service: the client's headers without a body, and those that say what the client has asked for.
+    /// The request to the service: the client's headers without a body, and those that describe the original request.
     fn question(self, external: &External, headers: &HeaderMap) -> Result<Request<Upload>, Direct> {
         let method = external.method.clone();
         let mut request = self.own_request(method.clone().unwrap_or(Method::GET), headers.clone());

@@ -57,7 +57,7 @@ impl<'a> RequestContext<'a> {
                 protocol,
                 client: hyper::upgrade::on(&mut request),
             });
-        // Variables stand for the headers that the client has sent.
+        // Variables expand to the headers that the client has sent.
         for (name, template) in [
             (HOST, &options.upstream_host),
             (PREFIX, &options.forwarded_prefix),
@@ -207,7 +207,7 @@ impl<'a> RequestContext<'a> {
             .transpose()
     }
 
-    /// Replaces the headers of the client's connection by those that tell a service where the request comes from.
+    /// Replaces the headers of the client's connection by those that describe the request's origin to a service.
     pub(super) fn introduce(self, headers: &mut HeaderMap) {
         hop::strip_request(headers);
         self.origin.describe(headers, self.client, self.authority);

@@ -59,7 +59,7 @@ impl Reporter {
         let (done, written) = sync_channel(1);
         let items = self.items.clone();
         thread::spawn(move || items.send(Item::Flush(done)));
-        // An error says that nobody reads: then nothing can be done.
+        // An error means that nobody reads: then nothing can be done.
         let _ = written.recv_timeout(limit);
     }
 }
@@ -100,7 +100,7 @@ mod tests {
 
     use super::*;
 
-    /// An output that stands still while somebody holds it.
+    /// An output that blocks while it is held.
     #[derive(Clone, Default)]
     struct Output(Arc<Mutex<Vec<u8>>>);
 

@@ -76,7 +76,7 @@ pub(crate) struct Rule {
 pub(crate) struct Backend {
     pub(crate) weight: u32,
     pub(crate) filters: Vec<Filter>,
-    /// Its options say if it is refused.
+    /// Its options record whether it is refused.
     pub(crate) route: Arc<Route>,
 }
 

@@ -15,7 +15,7 @@ pub(crate) struct Rewrite {
 }
 
 impl Rewrite {
-    /// Reads a target; also returns the problem with an unknown variable, which stands for itself.
+    /// Reads a target; also returns the problem with an unknown variable, which stays literal.
     pub(crate) fn read(text: &str) -> (Self, Option<String>) {
         let (path, query) = text.split_once('?').unwrap_or((text, ""));
         let (path, of_path) = Template::lenient(path);

@@ -142,7 +142,7 @@ async fn serve_http2(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, cl
     let ended = tokio::select! {
         biased;
         ended = connection.as_mut() => ended,
-        // Requests that are on their way are answered: HTTP/2 says to the client which ones are.
+        // Requests in flight are answered: the GOAWAY of HTTP/2 identifies them to the client.
         () = is_over(&shutdown, &client) => {
             connection.as_mut().graceful_shutdown();
             connection.await

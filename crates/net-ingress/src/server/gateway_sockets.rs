@@ -24,7 +24,7 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct GatewaySockets {
     open: HashMap<SocketId, DropGuard>,
-    /// Those that cannot be opened, and were reported.
+    /// The sockets that cannot be opened, and were reported.
     failed: HashSet<SocketId>,
 }
 

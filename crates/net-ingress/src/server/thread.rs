@@ -112,7 +112,7 @@ impl Threads {
     /// Makes all threads accept connections from a socket.
     pub(crate) async fn open(&self, listener: &Listener) {
         for inbox in &*self.inboxes {
-            // An error says that the thread has ended, and with it the process.
+            // An error means that the thread has ended, and with it the process.
             let _ = inbox
                 .assignments
                 .send(Assignment::Listener(listener.clone()))

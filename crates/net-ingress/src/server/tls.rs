@@ -1,4 +1,4 @@
-//! The TLS handshake. The name in the client's hello decides whether it is asked for a certificate, and whether the proxy
+//! The TLS handshake. The name in the client's hello decides whether a client certificate is requested, and whether the proxy
 //! answers at all or passes the connection through.
 
 use std::{
@@ -45,7 +45,7 @@ pub(super) enum Opened {
 /// The client's certificate chain from the TLS handshake, and its cached verification.
 #[derive(Debug)]
 pub(crate) struct Session {
-    /// The host for which the client was asked for a certificate.
+    /// The host for which a client certificate was requested.
     certificate_requested_for: Option<Box<str>>,
     chain: Vec<CertificateDer<'static>>,
     /// The last check of the chain. It is repeated when the authorities or the depth change.
@@ -127,7 +127,7 @@ pub(super) async fn read_hello(stream: &mut TcpStream) -> io::Result<(Accepted, 
 }
 
 impl Session {
-    /// True if the handshake has asked for a certificate for the host of this check.
+    /// True if the handshake has requested a certificate for the host of this check.
     pub(crate) fn requested_certificate_for(&self, check: &ClientCheck) -> bool {
         self.certificate_requested_for.as_ref() == Some(&check.host)
     }

@@ -34,7 +34,7 @@ pub(crate) struct Upstream {
 pub(crate) struct Endpoints {
     /// The available endpoints.
     pub(crate) list: Vec<Arc<Endpoint>>,
-    /// Those of them that a rollout gives a share of their own.
+    /// The endpoints that a rollout gives a share of their own.
     pub(crate) canary: Option<Canary>,
     /// `sessionAffinity: ClientIP`.
     pub(crate) by_client: bool,

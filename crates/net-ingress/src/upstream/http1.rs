@@ -128,7 +128,7 @@ impl PooledConnection {
 }
 
 fn drive(connection: &mut Option<Connection<TokioIo<Socket>, Upload>>, cx: &mut Context<'_>) {
-    // What ends the connection is told by the answer or by its body.
+    // An error of the connection surfaces in the response or in its body.
     if connection
         .as_mut()
         .is_some_and(|connection| Pin::new(connection).poll(cx).is_ready())

@@ -140,7 +140,7 @@ impl Http2Pool {
                 return true;
             };
             connections.retain(|shared| !shared.is_idle());
-            // Somebody may be about to open one in a lane that was just taken.
+            // A request that holds the entry may be about to open a connection.
             !connections.is_empty() || Arc::strong_count(entry) > 1
         });
         !by_target.is_empty()

@@ -17,7 +17,7 @@ const AFTER_FAILURE: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Endpoints {
-    /// Those of a name, which is looked up at the first request.
+    /// The endpoints of a name, which is looked up at the first request.
     pub(crate) fn named(host: &str, port: u16) -> Self {
         let name = Name {
             host: host.into(),

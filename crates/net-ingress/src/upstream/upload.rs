@@ -94,7 +94,7 @@ impl Upload {
         if !request.headers().contains_key(EXPECT) {
             let mut body = request.into_body();
             let reading = async { while let Some(Ok(_)) = poll_fn(|cx| body.poll_rest(cx)).await {} };
-            // What is left after that is cut off.
+            // The rest of the body is cut off.
             let _ = timeout(DISCARDING, reading).await;
         }
     }

@@ -31,7 +31,7 @@ struct Settings {
     configs: [Arc<ClientConfig>; 2],
 }
 
-/// Accepts a trusted certificate that has one of these names, whichever name was asked for.
+/// Accepts a trusted certificate that has one of these names, regardless of the SNI.
 #[derive(Debug)]
 struct AltNames {
     usual: Arc<dyn ServerCertVerifier>,
@@ -42,7 +42,7 @@ impl VerifiedTls {
     /// `client` is the certificate to show.
     ///
     /// # Errors
-    /// Says what cannot be read.
+    /// A setting cannot be parsed; the message names it.
     pub(crate) fn new(plan: &BackendTls, client: Option<&KeyPair>) -> Result<Self, String> {
         let trust = Trust::of_bundle(plan.authorities.as_bytes());
         let mut config = trust.client_config().map_err(|error| error.to_string())?;

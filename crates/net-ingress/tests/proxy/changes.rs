@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 
 use crate::harness::{ListenConfig, Proxy, echo, fetch, ingress, service};
 
-/// Asks on one connection until it is told to stop, and returns how often. Every answer has to be a good one.
+/// Sends requests on one connection until `stop`, and returns their number. Every request has to succeed.
 async fn keep_fetching(address: std::net::SocketAddr, stop: Arc<AtomicBool>) -> usize {
     let stream = TcpStream::connect(address).await.unwrap();
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))

@@ -98,7 +98,7 @@ impl Proxy {
         proxy
     }
 
-    /// Tells the proxy of objects as they are now.
+    /// Sends the proxy the current version of these objects.
     pub(crate) async fn put(&mut self, objects: &[Value]) {
         self.write(false, 0, objects).await;
     }

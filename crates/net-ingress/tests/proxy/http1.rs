@@ -62,7 +62,7 @@ async fn limits_are_those_that_people_know() {
             .await
             .starts_with("HTTP/1.1 413 ")
     );
-    // Of a body whose length nobody has said, the part is sent that is not too long.
+    // A body without a declared length is forwarded up to the limit.
     let chunked = format!(
         "POST / HTTP/1.1\r\nhost: b.com\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n{:x}\r\n{long}\r\n0\r\n\r\n",
         long.len()

@@ -274,7 +274,7 @@ async fn odd_request_lines_are_escaped_on_a_kept_connection_and_bodies_are_not()
     );
     stream.write_all(head.as_bytes()).await.unwrap();
     assert!(read_head(&mut stream).await.unwrap().starts_with("HTTP/1.1 100 "));
-    // Escaped, it would be longer than its length says, and its rest would spoil the next request.
+    // Escaped, it would be longer than its declared length, and its rest would spoil the next request.
     let answers = fetch_on(
         stream,
         &format!("{body}GET /last HTTP/1.1\r\nhost: b.com\r\nconnection: close\r\n\r\n"),

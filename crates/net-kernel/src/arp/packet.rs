@@ -4,32 +4,32 @@ use std::net::IpAddr;
 
 use skep_net_plan::links::Mac;
 
-/// What a packet does.
+/// The ARP operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Asks for the hardware address of `to`.
+    /// Requests the hardware address of `to`.
     Request,
-    /// Tells the hardware address of `from`.
+    /// States the hardware address of `from`.
     Reply,
 }
 
 /// An ARP packet, or its counterpart for IPv6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Packet {
-    /// What it does.
+    /// Request or reply.
     pub operation: Operation,
-    /// Who sends it.
+    /// The sender's hardware address.
     pub sender: Mac,
-    /// The address that the sender says it has.
+    /// The address that the sender claims.
     pub from: IpAddr,
-    /// For whom it is; zero in requests.
+    /// The target's hardware address; zero in requests.
     pub receiver: Mac,
-    /// The address that is asked for, or that the receiver has.
+    /// The target address: the one to resolve, or the receiver's.
     pub to: IpAddr,
 }
 
 impl Packet {
-    /// Asks who has an address.
+    /// A request for the hardware address of `to`.
     pub fn request(sender: Mac, from: IpAddr, to: IpAddr) -> Self {
         Self {
             operation: Operation::Request,
@@ -40,7 +40,7 @@ impl Packet {
         }
     }
 
-    /// Tells everybody who has an address. Some machines heed only requests of this kind, others only replies. Linux heeds a
+    /// Broadcasts the owner of an address. Some machines heed only requests of this kind, others only replies. Linux heeds a
     /// reply if it names the sender as the receiver. IPv6 has the reply only.
     pub fn gratuitous(sender: Mac, address: IpAddr) -> impl Iterator<Item = Self> {
         let request = Self::request(sender, address, address);

@@ -33,7 +33,7 @@ impl Arp {
     /// Opens a socket on this interface.
     ///
     /// # Errors
-    /// What the kernel says.
+    /// The kernel refuses the socket.
     pub fn open(ethernet: Ethernet, family: IpFamily) -> Result<Self, Error> {
         let open = || {
             let kind = if family == IpFamily::IPv4 {

@@ -144,7 +144,7 @@ impl<'a> Batch<'a> {
         const KEY: u16 = 1;
         const LEFT: u16 = 5;
         self.list(NEW_ELEMENTS, CREATE, set, clients, |item, client| {
-            // The kernel takes 0 for "as long as the set says".
+            // The kernel takes 0 for the set's default timeout.
             let left = client.left.clamp(Duration::from_millis(1), timeout).as_millis() as u64;
             item.nest(KEY, |key| key.put(VALUE, &client.key));
             item.put(LEFT, &left.to_be_bytes());

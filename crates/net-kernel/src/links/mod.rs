@@ -80,7 +80,7 @@ pub(crate) fn address(bytes: &[u8]) -> Option<IpAddr> {
     v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }
 
-/// Treats errors that say that an object does not exist as success.
+/// Treats "not found" errors as success.
 pub(crate) fn ignore_not_found(result: Result<(), NetlinkError>) -> Result<(), NetlinkError> {
     use nix::errno::Errno::{EADDRNOTAVAIL, ENODEV, ENOENT, ESRCH};
     match result {

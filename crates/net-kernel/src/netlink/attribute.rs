@@ -13,7 +13,7 @@ pub(crate) fn attributes(bytes: &[u8]) -> impl Iterator<Item = Attribute<'_>> {
         rest = rest
             .get(usize::from(length).next_multiple_of(4)..)
             .unwrap_or_default();
-        // The highest two bits say how the value is written.
+        // The highest two bits are flags for the value's encoding.
         Some((kind & 0x3fff, value))
     })
 }

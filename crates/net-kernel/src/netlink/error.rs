@@ -6,7 +6,7 @@ use nix::errno::Errno;
 
 use super::attribute::{find, text};
 
-/// Where the kernel's own words begin: after the code and the header of the refused message.
+/// The offset of the extended error message: after the code and the header of the refused message.
 const EXT_ACK_OFFSET: usize = 20;
 const MESSAGE: u16 = 1;
 

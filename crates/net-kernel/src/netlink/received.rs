@@ -10,7 +10,7 @@ const INTERRUPTED: u16 = 0x10;
 pub(crate) struct KernelMessage<'a> {
     pub(crate) kind: u16,
     flags: u16,
-    /// That of the message that it answers.
+    /// The sequence number of the request.
     pub(crate) number: u32,
     /// The socket whose message it answers or was caused by.
     pub(crate) port: u32,
@@ -19,7 +19,7 @@ pub(crate) struct KernelMessage<'a> {
 }
 
 impl KernelMessage<'_> {
-    /// Whether it says how the request ended, and how; else it is data.
+    /// The result of the request, if this message ends it; `None` for data.
     pub(super) fn end(&self) -> Option<Result<(), NetlinkError>> {
         if self.kind != ERROR && self.kind != DONE {
             return None;
@@ -30,13 +30,13 @@ impl KernelMessage<'_> {
         }
     }
 
-    /// Whether what a list is made of has changed meanwhile.
+    /// True if the dumped objects changed during the dump.
     pub(super) fn is_inconsistent(&self) -> bool {
         self.flags & INTERRUPTED != 0
     }
 }
 
-/// The messages in what was read from a socket.
+/// The messages in the bytes read from a socket.
 pub(crate) fn parse_messages(bytes: &[u8]) -> impl Iterator<Item = KernelMessage<'_>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {

@@ -18,7 +18,7 @@ use super::{Messages, NetlinkError, received::parse_messages};
 
 /// The most that the kernel writes at once where it lists something.
 const BUFFER: usize = 32 << 10;
-/// What a socket sends at once without being told to take more.
+/// The bytes that a socket sends at once without a larger send buffer.
 const SMALL: usize = 64 << 10;
 /// The receive timeout, for the case of a lost answer.
 const RECEIVE_TIMEOUT_SECONDS: i64 = 10;
@@ -26,10 +26,10 @@ const RECEIVE_TIMEOUT_SECONDS: i64 = 10;
 const ATTEMPTS: usize = 10;
 
 mod options {
-    //! Has the kernel say in words why it refuses, not repeat what it was sent, and send events.
+    //! Socket options: extended error messages, acknowledgements without a copy of the request, and multicast events.
     use nix::{setsockopt_impl, sockopt_impl};
 
-    sockopt_impl!(Words, SetOnly, libc::SOL_NETLINK, libc::NETLINK_EXT_ACK, bool);
+    sockopt_impl!(ExtAck, SetOnly, libc::SOL_NETLINK, libc::NETLINK_EXT_ACK, bool);
     sockopt_impl!(
         Join,
         SetOnly,
@@ -56,7 +56,7 @@ impl Socket {
         )?;
         // Gives the socket its number.
         bind(file.as_raw_fd(), &NetlinkAddr::new(0, 0))?;
-        setsockopt(&file, options::Words, &true)?;
+        setsockopt(&file, options::ExtAck, &true)?;
         setsockopt(&file, options::Short, &true)?;
         setsockopt(&file, ReceiveTimeout, &TimeVal::seconds(RECEIVE_TIMEOUT_SECONDS))?;
         Ok(Self { file, next: 1 })

@@ -70,7 +70,7 @@ impl Container {
     /// The same, with the gate in this directory.
     pub(crate) fn start_from(directory: &Path, command: &str) -> Self {
         let gate = gate::install(directory).unwrap();
-        // The empty line says that the namespace is there.
+        // The empty line signals that the namespace exists.
         let script = r#"echo; exec "$0" "" sh -c "$1""#;
         let mut child = Command::new("unshare")
             .args(["--net", "sh", "-c", script])
@@ -109,7 +109,7 @@ impl Container {
         Namespace::of_process(self.child.id()).unwrap().run(work).unwrap()
     }
 
-    /// What the command prints until it ends.
+    /// The output of the command until it ends.
     pub(crate) fn output(&mut self) -> String {
         let lines = BufReader::new(self.child.stdout.take().unwrap()).lines();
         lines

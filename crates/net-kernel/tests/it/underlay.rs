@@ -1,4 +1,4 @@
-//! Who may send VXLAN packets to a node: real packets, against the planner's rules.
+//! The permitted senders of VXLAN packets: real packets, against the planner's rules.
 
 use std::{
     net::{IpAddr, UdpSocket},
@@ -74,7 +74,7 @@ impl Testbed {
         self.arrivals().contains(&"forged".to_owned())
     }
 
-    /// What the pod of node 1 receives, up to a packet that the pod of node 2 sends now.
+    /// The packets that the pod of node 1 receives, up to a packet that the pod of node 2 sends now.
     fn arrivals(&self) -> Vec<String> {
         send(&self.nodes[1].pod, ("10.64.1.2", PORT), b"last");
         let next = || {

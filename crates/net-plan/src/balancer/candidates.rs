@@ -40,7 +40,7 @@ pub struct Watch {
     pub candidates: Vec<Candidate>,
 }
 
-/// Who watches each address that a Service has of an AddressPool.
+/// The watchers of each address that a Service has of an AddressPool.
 pub fn watches(facts: &Facts) -> BTreeMap<IpAddr, Watch> {
     if facts.list::<AddressPool>(None).next().is_none() {
         return BTreeMap::new();
@@ -89,7 +89,7 @@ impl<'a> EligibleNode<'a> {
     }
 }
 
-/// True if the servers have not heard from the node for long.
+/// True if the servers have had no contact with the node for long.
 fn is_lost(node: &Node) -> bool {
     let ready = NodeCondition::find(&node.status.conditions, NodeConditionType::Ready);
     ready.is_some_and(|ready| ready.status == ConditionStatus::Unknown)

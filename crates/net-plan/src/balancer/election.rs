@@ -1,7 +1,7 @@
-//! The election: from what a node hears of others, whether it announces an address.
+//! The election: each node decides from the heartbeats of the others whether it announces an address.
 //!
 //! The nodes that watch an address listen. If none announces it for a while, the first candidate does; each further one waits a
-//! little longer. If two announce it at the same time, the one with the higher [`Rank`] stops as soon as it hears the other.
+//! little longer. If two announce it at the same time, the one with the higher [`Rank`] stops at the other's first heartbeat.
 //!
 //! A move cuts connections, so a node keeps its address when a preferred one returns. Only a stale node is relieved, or one
 //! that is off-link: it has no interface with a carrier in the address's subnet. Such a node still announces an address that no
@@ -33,14 +33,14 @@ const RELIEF: Duration = Duration::from_secs(10);
 /// Whether a node can announce addresses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Eligibility {
-    /// Its rules do not stand.
+    /// The node's rules are not installed.
     #[default]
     NotReady,
-    /// It receives nothing: others may announce its addresses by now.
+    /// The node receives nothing: others may announce its addresses by now.
     CutOff,
-    /// It has had no server for a while: nodes that have one come first.
+    /// The node has had no server for a while: nodes that have one come first.
     Stale,
-    /// It can.
+    /// The node can announce addresses.
     Ready,
 }
 
@@ -59,9 +59,9 @@ struct AddressElection {
     position: Option<u32>,
     is_announced: bool,
     is_off_link: bool,
-    /// When another node was last heard to announce the address, or this one began to listen.
+    /// When another node's last heartbeat for the address arrived, or this one began to listen.
     last_heartbeat: Instant,
-    /// The node that was heard, and since when it is stale while this one is not.
+    /// The sender of that heartbeat, and since when it is stale while this one is not.
     holder: Option<String>,
     relieved_from: Option<Instant>,
 }
@@ -124,7 +124,7 @@ impl Election {
             .is_some_and(|contest| contest.is_off_link)
     }
 
-    /// Takes in a heartbeat of another node. True if that node has to hear of this one at once.
+    /// Handles a heartbeat of another node. True if that node needs a heartbeat of this one at once.
     pub fn on_heartbeat(&mut self, from: &str, heartbeat: &Heartbeat, now: Instant) -> bool {
         let mut contradicts = false;
         for address in &heartbeat.addresses {
@@ -165,7 +165,7 @@ impl Election {
         }
     }
 
-    /// When [`Self::decide`] has something to do, if nothing is heard before.
+    /// When [`Self::decide`] has something to do, unless a heartbeat arrives before.
     pub fn due(&self) -> Option<Instant> {
         let contests = self.contests.values();
         contests.filter_map(|contest| contest.due(self.eligibility)).min()
@@ -255,7 +255,7 @@ impl AddressElection {
         }
     }
 
-    /// When this node begins to announce the address if nothing is heard before.
+    /// When this node begins to announce the address unless a heartbeat arrives before.
     fn due(&self, eligibility: Eligibility) -> Option<Instant> {
         let position = self
             .position

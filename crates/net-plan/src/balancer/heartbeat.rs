@@ -1,4 +1,4 @@
-//! What the node that announces addresses tells those that watch them.
+//! The heartbeat that the announcer of addresses sends to their watchers.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

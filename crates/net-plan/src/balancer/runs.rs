@@ -1,4 +1,4 @@
-//! Tells new heartbeats from recorded ones that somebody sends again.
+//! Replay protection for heartbeats.
 
 use std::collections::{BTreeMap, VecDeque};
 

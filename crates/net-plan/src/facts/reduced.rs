@@ -151,7 +151,7 @@ fn reduced_node(node: &Node) -> Node {
     }
 }
 
-/// The condition of a node that the servers have not heard from for long; other conditions matter to nobody.
+/// The condition of a node that the servers have had no contact with for long; other conditions matter to nobody.
 fn lost(conditions: &[NodeCondition]) -> Vec<NodeCondition> {
     let ready = NodeCondition::find(conditions, NodeConditionType::Ready);
     let lost = ready.filter(|ready| ready.status == ConditionStatus::Unknown);

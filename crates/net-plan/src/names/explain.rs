@@ -13,7 +13,7 @@ pub struct Attempt {
     pub name: String,
     /// The records found.
     pub records: Vec<Data>,
-    /// True if name servers outside the cluster are asked.
+    /// True if name servers outside the cluster are queried.
     pub outside: bool,
     /// Where the answer comes from, or why there is none.
     pub reason: String,

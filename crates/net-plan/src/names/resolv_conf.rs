@@ -10,7 +10,7 @@ use skep_api::{DnsPolicy, Pod, PodDnsConfig};
 /// The C library reads no more name servers than these.
 const NAMESERVERS_MAX: usize = 3;
 
-/// What Kubernetes allows; the C library takes any number.
+/// The limit of Kubernetes; the C library takes any number.
 const SEARCHES_MAX: usize = 32;
 const SEARCHES_CHARACTERS_MAX: usize = 2048;
 
@@ -21,7 +21,7 @@ const NDOTS_MAX: usize = 15;
 const DNS_PORT: u16 = 53;
 
 /// The name servers that systemd-resolved asks itself. `/etc/resolv.conf` then names only its own address, which no pod can
-/// reach, and which must not be asked for a cluster's names in a circle.
+/// reach, and which must not be queried for a cluster's names in a loop.
 const RESOLVED: &str = "/run/systemd/resolve/resolv.conf";
 const RESOLVED_ADDRESSES: [&str; 2] = ["127.0.0.53", "127.0.0.54"];
 
@@ -78,7 +78,7 @@ impl ResolvConf {
         if !host_network && pod.spec.dns_policy == DnsPolicy::Default {
             conf.nameservers.retain(|server| !is_loopback(server));
             if conf.nameservers.is_empty() {
-                // It asks the machine's name servers in the pod's place.
+                // The resolver queries the machine's name servers on the pod's behalf.
                 conf.nameservers.push(resolver.to_string());
             }
         }

@@ -1,10 +1,10 @@
-//! Names that stand for addresses: `4.3.2.1.in-addr.arpa`, and `1-2-3-4` for pods.
+//! Names that encode addresses: `4.3.2.1.in-addr.arpa`, and `1-2-3-4` for pods.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 const NIBBLES: usize = 32;
 
-/// The address that a name below `in-addr.arpa` or `ip6.arpa` stands for.
+/// The address that a name below `in-addr.arpa` or `ip6.arpa` encodes.
 pub(super) fn address(name: &str) -> Option<IpAddr> {
     if let Some(labels) = name.strip_suffix(".in-addr.arpa") {
         let mut bytes = [0; 4];
@@ -27,7 +27,7 @@ pub(super) fn address(name: &str) -> Option<IpAddr> {
     (count == NIBBLES).then(|| Ipv6Addr::from_bits(bits).into())
 }
 
-/// The name below `in-addr.arpa` or `ip6.arpa` that stands for an address.
+/// The name below `in-addr.arpa` or `ip6.arpa` that encodes an address.
 pub(super) fn name(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => {
@@ -44,7 +44,7 @@ pub(super) fn name(address: IpAddr) -> String {
     }
 }
 
-/// The address that a label such as `10-1-2-3` or `fd00--1` stands for.
+/// The address that a label such as `10-1-2-3` or `fd00--1` encodes.
 pub(super) fn dashed(label: &str) -> Option<IpAddr> {
     let v4 = label.replace('-', ".").parse().map(IpAddr::V4).ok();
     v4.or_else(|| label.replace('-', ":").parse().map(IpAddr::V6).ok())

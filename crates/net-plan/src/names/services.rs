@@ -24,7 +24,7 @@ pub(super) struct Endpoint<'a> {
     pub(super) address: IpAddr,
     /// Its label below the service's name; derived from the address if it is `None`.
     hostname: Option<&'a str>,
-    /// The number of the port that was asked for; else 0.
+    /// The number of the queried port; else 0.
     pub(super) port: u16,
 }
 

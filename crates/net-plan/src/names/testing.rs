@@ -1,4 +1,4 @@
-//! A small cluster whose names are asked for.
+//! A small cluster for the tests of DNS names.
 
 use serde_json::{Value, json};
 use skep_api::Object;

@@ -33,7 +33,7 @@ fn peer(node: &Node, settings: &Settings) -> Option<Peer> {
     })
 }
 
-/// The way of one family to a node with this address and IPv4 block. Direct routes exist only for the family of the address.
+/// The transport of one family to a node with this address and IPv4 block. Direct routes exist only for the family of the address.
 pub(super) fn plain_transport(
     settings: &Settings,
     family: IpFamily,

@@ -46,7 +46,7 @@ impl LocalPod {
         let containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
         let ports = containers.flat_map(|container| &container.ports);
         let host_ports = ports.filter_map(|port| {
-            // What is no address opens the port at none, not at all.
+            // An invalid host IP opens the port at no address, rather than at all of them.
             let stated = Some(&port.host_ip).filter(|stated| !stated.is_empty());
             let address: Option<IpAddr> = stated.map(|stated| stated.parse()).transpose().ok()?;
             Some(HostPort {

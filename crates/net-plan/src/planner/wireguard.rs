@@ -1,6 +1,6 @@
 //! Chooses between plain text and the node's WireGuard devices, for each other node.
 //!
-//! A route moves to the wanted way only when the receiver is known to accept it, so no packet is lost in a transition.
+//! A route moves to the wanted transport only when the receiver is known to accept it, so no packet is lost in a transition.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ use skep_api::{
 use super::{Planner, peers};
 use crate::links::{Peer, Slot, Transport, WireguardPeer};
 
-/// What the node has observed of its tunnels.
+/// The observed state of the node's tunnels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Observed {
     /// The node's WireGuard devices.
@@ -35,7 +35,7 @@ pub struct Device {
     pub connected: BTreeSet<WireguardKey>,
 }
 
-/// Another node whose route has yet to move to the wanted way.
+/// Another node whose route has yet to move to the wanted transport.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pending {
     /// Its name.
@@ -45,7 +45,7 @@ pub struct Pending {
 }
 
 impl Device {
-    /// What other nodes need to know.
+    /// The settings that other nodes need to know.
     pub fn listener(&self) -> Listener {
         Listener {
             key: self.key,
@@ -83,7 +83,7 @@ impl Planner {
         self.observed = observed;
     }
 
-    /// The nodes that this one still has to reach by the wanted way.
+    /// The nodes that this one still has to reach by the wanted transport.
     pub fn pending(&self) -> Vec<Pending> {
         let encryption = self.encryption();
         if encryption.is_settled() {
@@ -156,11 +156,11 @@ impl Planner {
     }
 }
 
-/// The ways to one node; `None` where either side lacks the key.
+/// The transports to one node; `None` where either side lacks the key.
 struct Transports {
     wanted: Option<Transport>,
     settled: Option<Transport>,
-    /// True if the route may move to the wanted way.
+    /// True if the route may move to the wanted transport.
     is_ready: bool,
 }
 

@@ -42,7 +42,7 @@ pub enum Reason {
         /// The node of the proxy.
         node: String,
     },
-    /// The listener and rule of a Gateway that take the connection; or that none is asked.
+    /// The listener and rule of a Gateway that take the connection; or that none is consulted.
     Routed(String),
     /// Why a Gateway does not pass it on.
     NotRouted(String),
@@ -58,7 +58,7 @@ pub enum Reason {
     NoSuchName(String, String),
     /// The service or pod does not have this port.
     NoSuchPort {
-        /// Who should have it.
+        /// The service or pod.
         server: Server,
         /// The port.
         port: Port,

@@ -126,7 +126,7 @@ impl<'a> End<'a> {
     }
 }
 
-/// What is lost between two ends: everything, or some of the ports that are known.
+/// The connections lost between two ends: everything, or some of the ports that are known.
 fn lost(from: &End<'_>, to: &End<'_>) -> Vec<Cut> {
     let refusal = |port| refusal(from.after.as_ref(), to.after.as_ref(), port);
     let was_possible = |port| refusal_before(from, to, port).is_none();
@@ -185,7 +185,7 @@ fn refusal(
     egress.or_else(|| to?.ingress.refusal(to?.facts, client, server, port))
 }
 
-/// What policies say of a pod.
+/// The policy rules that apply to a pod.
 struct Rules<'a> {
     facts: &'a Facts,
     party: Party<'a>,

@@ -64,7 +64,7 @@ impl Client {
     /// Reads `pod/NAME`, `pod/NAMESPACE/NAME`, `node/NAME` or an IP address.
     ///
     /// # Errors
-    /// Says what can be written.
+    /// The text is invalid; the error lists the accepted forms.
     pub fn parse(text: &str, namespace: &str) -> Result<Self, ParseEndError> {
         match server(text, namespace) {
             Some(Server::Pod(key)) => Ok(Self::Pod(key)),
@@ -82,7 +82,7 @@ impl Destination {
     /// As [`Self::parse`], also for a URL, whose path and query come with it.
     ///
     /// # Errors
-    /// Says what is wrong.
+    /// The text is invalid.
     pub fn parse_with_target(text: &str, namespace: &str) -> Result<(Self, Option<String>), ParseEndError> {
         let Some((scheme, rest)) = text.split_once("://") else {
             return Ok((Self::parse(text, namespace)?, None));
@@ -110,7 +110,7 @@ impl Destination {
     /// have their namespace and a slash before them, and `/udp` or `/sctp` may follow the port, which is a number or a name.
     ///
     /// # Errors
-    /// Says what is wrong.
+    /// The text is invalid.
     pub fn parse(text: &str, namespace: &str) -> Result<Self, ParseEndError> {
         let error = |problem| ParseEndError {
             text: text.to_owned(),

@@ -129,7 +129,7 @@ fn node_at(facts: &Facts, address: IpAddr) -> Option<&str> {
     node.map(|(key, _)| key.name.as_str())
 }
 
-/// An answer that is an error stands before policies are asked.
+/// An `Err` is an answer that is settled before policies are evaluated.
 fn connect(
     facts: &Facts,
     client: End<'_>,
@@ -204,7 +204,7 @@ fn port_of(server: End<'_>, to: &Destination) -> Result<(u8, u16), Reachability>
     Ok((protocol, number))
 }
 
-/// What the policies of both ends say.
+/// The decisions of the policies at both ends.
 fn judge_both(facts: &Facts, client: End<'_>, server: End<'_>, port: (u8, u16)) -> Reachability {
     let (client, server) = if facts.primary().is_ipv6() || client.is_ipv6() || server.is_ipv6() {
         (client.over_ipv6(facts), server.over_ipv6(facts))

@@ -4,7 +4,7 @@ use super::{Destination, Reachability, Reason, Server};
 use crate::names::{Data, Names, ResolvConf};
 
 impl Destination {
-    /// What a host name leads to, for a client with this configuration: addresses of the cluster, or a host outside of it. Other
+    /// Resolves a host name for a client with this configuration: addresses of the cluster, or a host outside of it. Other
     /// destinations stay as they are.
     ///
     /// # Errors

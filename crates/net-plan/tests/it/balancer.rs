@@ -1,4 +1,4 @@
-//! Who announces the addresses of load balancers while nodes come, go and are cut off.
+//! The election for the addresses of load balancers while nodes come, go and are cut off.
 
 mod links;
 

@@ -111,7 +111,7 @@ impl NodeA {
         self.kernel.apply(&self.planner.plan().changes);
     }
 
-    /// What becomes of connections, in words; of many, as some things are decided at random. `from` is an address; that of the
+    /// The outcomes of connections, in words; of many, as some things are decided at random. `from` is an address; that of the
     /// node stands for its processes.
     pub(crate) fn outcomes(&mut self, from: &str, to: &str, protocol: u8, port: u16) -> String {
         let mut outcomes: Vec<Outcome> = (0..64).map(|_| self.send(from, to, protocol, port)).collect();

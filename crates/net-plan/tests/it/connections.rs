@@ -1,4 +1,4 @@
-//! What the planner says about single connections.
+//! The planner's decisions about single connections.
 
 use expect_test::expect;
 use serde_json::json;

@@ -12,7 +12,7 @@ use skep_net_plan::{
 
 use crate::cluster::{TCP, object, pod};
 
-/// Cuts that are asked for.
+/// The most cuts to list.
 const MOST: usize = 100;
 
 fn facts(objects: &[&Object]) -> Facts {

@@ -1,4 +1,4 @@
-//! Who may connect to whom, word for word as Kubernetes defines it, and slowly.
+//! The reference model of NetworkPolicy, word for word as Kubernetes defines it, and slowly.
 
 use skep_api::{
     Cidr, IntOrString, Namespace, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort, Pod, PolicyType,
@@ -11,7 +11,7 @@ pub(crate) struct World<'a> {
     pub(crate) policies: Vec<&'a NetworkPolicy>,
 }
 
-/// What is asked.
+/// The connection to evaluate.
 #[derive(Clone, Copy)]
 pub(crate) struct Connection<'a> {
     pub(crate) from: &'a Pod,

@@ -1,4 +1,4 @@
-//! What the kernel does with rules: as strict about changes as the real one, and it decides about packets.
+//! A model of the kernel's packet filter: as strict about changes as the real one, and it decides about packets.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -25,7 +25,7 @@ pub(crate) struct Packet {
     pub(crate) port: u16,
 }
 
-/// What becomes of it.
+/// The outcome for a packet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Outcome {
     Reaches(IpAddr, u16),

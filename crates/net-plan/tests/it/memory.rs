@@ -1,4 +1,4 @@
-//! What the facts of a large cluster take in memory.
+//! The memory use of the facts of a large cluster.
 
 use std::{
     alloc::{GlobalAlloc, Layout, System},

@@ -1,4 +1,4 @@
-//! What policies let through, in single stories; `properties` compares all combinations with the definition.
+//! Single scenarios of network policies; `properties` compares all combinations with the definition.
 
 use std::time::{Duration, Instant};
 

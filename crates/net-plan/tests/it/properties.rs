@@ -1,5 +1,5 @@
 //! Whatever happens in whatever order: changes lead to the same rules as planning all at once, and the rules and
-//! `can_reach` say who may connect to whom as the definition does.
+//! `can_reach` allow the same connections as the definition.
 
 use proptest::{option, prelude::*, sample::select, test_runner::TestCaseError};
 use serde_json::json;

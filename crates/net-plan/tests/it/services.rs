@@ -141,7 +141,7 @@ fn source_ranges_bind_the_load_balancer_and_not_the_node_port() {
     assert_eq!(node.outcomes("198.51.100.1", NODE, TCP, 30080), all);
 }
 
-/// A load balancer in the way that its condition says, at 192.168.0.200.
+/// A load balancer in the mode that its condition names, at 192.168.0.200.
 fn balancer(mode: &str) -> skep_api::Object {
     object(json!({
         "apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"},

@@ -61,7 +61,7 @@ pub(super) fn prepare(cors: &Cors, request: &Request<Upload>, edits: &mut Edits)
     is_preflight
 }
 
-/// A star in the host stands for one or more labels.
+/// A star in the host matches one or more labels.
 fn allows(allowed: &str, origin: &str) -> bool {
     let allowed = canonical(allowed);
     let origin = canonical(origin);

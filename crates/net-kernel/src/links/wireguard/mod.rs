@@ -32,7 +32,7 @@ use crate::{
 /// WireGuard rejects a session after this long; a peer that is reached renews it before.
 const SESSION: Duration = Duration::from_secs(180);
 
-/// The endpoints that were last asked for, which need not be those that the kernel has learned since.
+/// The endpoints that were last configured, which need not be those that the kernel has learned since.
 type Endpoints = BTreeMap<WireguardKey, SocketAddr>;
 
 /// The devices that this process has set up.
@@ -120,7 +120,7 @@ fn start(socket: &mut Socket, node: &Node, link: &Link, doing: &str) -> Result<(
     socket.execute(messages).doing(doing)
 }
 
-/// An endpoint is set only when it is news: the one that the kernel has learned is the only way to a node behind NAT.
+/// An endpoint is set only when it has changed: the one that the kernel has learned is the only way to a node behind NAT.
 fn changes<'a>(
     wanted: &'a [WireguardPeer],
     found: &BTreeMap<WireguardKey, FoundPeer>,

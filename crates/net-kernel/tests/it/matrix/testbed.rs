@@ -113,7 +113,7 @@ impl Testbed {
         self.containers.push(container);
     }
 
-    /// Tells of all connections that come to the next pod.
+    /// Reports all connections that come to the next pod.
     fn serve(
         &mut self,
         container: &Container,
