@@ -51,14 +51,9 @@ async fn connect(
 async fn each_host_has_its_certificate_and_sends_clients_to_https() {
     let (a, a_secret) = certificate("a.com");
     let (b, b_secret) = certificate("b.com");
-    let challenge = json!({
-        "apiVersion": "v1", "kind": "ConfigMap",
-        "metadata": { "name": "c", "namespace": "kube-system", "labels": { "skep.io/acme-challenge": "" } },
-        "data": { "token": "t0ken", "answer": "t0ken.key" },
-    });
     let objects = [
         service("web", &[echo("web").await]),
-        vec![a_secret, b_secret, challenge],
+        vec![a_secret, b_secret],
         vec![with_tls(ingress("a.com", "web", &[]), "a.com")],
         vec![with_tls(ingress("b.com", "web", &[]), "b.com")],
     ];
@@ -75,6 +70,21 @@ async fn each_host_has_its_certificate_and_sends_clients_to_https() {
         );
     }
     assert!(connect(&proxy, "a.com", &b).await.is_err());
+}
+
+#[tokio::test]
+async fn acme_challenges_are_not_redirected_to_https() {
+    let (_, secret) = certificate("a.com");
+    let challenge = json!({
+        "apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": { "name": "c", "namespace": "kube-system", "labels": { "skep.io/acme-challenge": "" } },
+        "data": { "token": "t0ken", "answer": "t0ken.key" },
+    });
+    let objects = [
+        service("web", &[echo("web").await]),
+        vec![secret, challenge, with_tls(ingress("a.com", "web", &[]), "a.com")],
+    ];
+    let proxy = Proxy::start(&objects.concat()).await;
     let answer = proxy.fetch("GET /.well-known/acme-challenge/t0ken a.com").await;
     assert!(
         answer.starts_with("HTTP/1.1 200 ") && answer.ends_with("\r\n\r\nt0ken.key"),

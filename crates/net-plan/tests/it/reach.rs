@@ -148,6 +148,10 @@ fn a_destination_may_be_a_name_of_the_cluster_and_a_port_may_have_one() {
     ] {
         check("pod/client", to, &yes);
     }
+}
+
+#[test]
+fn an_unknown_port_name_is_reported() {
     check(
         "pod/client",
         "pod/web:sql",
@@ -162,6 +166,10 @@ fn a_destination_may_be_a_name_of_the_cluster_and_a_port_may_have_one() {
         no
           Service shop/web has no port sql/TCP"#]],
     );
+}
+
+#[test]
+fn an_unknown_cluster_name_is_reported() {
     check(
         "pod/client",
         "nobody:80",
