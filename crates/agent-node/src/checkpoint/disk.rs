@@ -1,11 +1,23 @@
 //! The checkpoint's files: the store, its key, and damaged stores that were set aside.
 
-use std::{fs, io::ErrorKind, path::{Path, PathBuf}, thread, time::Duration};
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    thread,
+    time::Duration,
+};
 
 use skep_pki::{KeyFile, Sealer, TrustError};
 use skep_sys::file::{Durability, rename};
 
-use super::{attempts::Attempts, error::{CheckpointError, is_damage}, saved::Saved, store::{Changes, Opened, Store, sync_directory}, trial};
+use super::{
+    attempts::Attempts,
+    error::{CheckpointError, is_damage},
+    saved::Saved,
+    store::{Changes, Opened, Store, sync_directory},
+    trial,
+};
 
 /// Free disk space to keep: a store that fills the disk would fail for good.
 const FREE_BYTES_MIN: u64 = 16 << 20;

@@ -19,7 +19,7 @@ pub(super) struct Locations {
 }
 
 impl Locations {
-    /// `is_regex_host` if any path of the host [asks for regular expressions](asks_for_regex): all its paths are such then.
+    /// `is_regex_host` if any path of the host [uses regular expressions](uses_regex): all its paths are such then.
     ///
     /// # Errors
     /// The Ingress asks for regular expressions, and the path is none.

@@ -2,10 +2,17 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_pki::{Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, SealError, SealedDirectory, Sealer, Token, Validity, Wire, Joiner};
+use skep_pki::{
+    Ca, Credentials, EnrollError, Identity, Joined, Joiner, KeyPairFile, SealError, SealedDirectory, Sealer,
+    Token, Validity, Wire,
+};
 use tokio::time::Instant;
 
-use super::{NEW_CA_FILE, credentials_in, record::{Record, write_private}, trust};
+use super::{
+    NEW_CA_FILE, credentials_in,
+    record::{Record, write_private},
+    trust,
+};
 use crate::{ClusterConfig, ServerError, StartMode, clock::now, identity};
 
 /// Timeout for the answer to a join request.

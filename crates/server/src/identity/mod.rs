@@ -6,15 +6,20 @@ mod names;
 mod record;
 mod twin;
 
-use std::{net::SocketAddr, path::{Path, PathBuf}, sync::Mutex, time::Duration};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Mutex,
+    time::Duration,
+};
 
-use skep_pki::{Ca, Credentials, SealError, SealedDirectory, Sealer, Tls, Wire, Joiner};
+use skep_pki::{Ca, Credentials, Joiner, SealError, SealedDirectory, Sealer, Tls, Wire};
 use skep_store::{Member, Start};
 use skep_sys::Locked;
 
 use self::record::Record;
-use crate::{ClusterConfig, ServerError, StartMode, shared_settings::SharedSettings};
 pub(crate) use self::{directory::check_data, names::server_names, twin::check_twin};
+use crate::{ClusterConfig, ServerError, StartMode, shared_settings::SharedSettings};
 
 /// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
 pub(crate) const MACHINE_LIFETIME: Duration = Duration::from_hours(90 * 24);

@@ -11,15 +11,21 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 
 use skep_agent_node::config::AgentConfig;
 use skep_api::{Kind, Object, ObjectKey, Pod, PrimaryFamily};
-use skep_net_daemon::{Call, MeshPod, Process, line, DnsClient, NetdCommand};
+use skep_net_daemon::{Call, DnsClient, MeshPod, NetdCommand, Process, line};
 use skep_net_plan::Planner;
 use skep_proto::Flow;
 use skep_sys::Locked;
-use tokio::{sync::{Notify, mpsc, oneshot}, time::timeout};
+use tokio::{
+    sync::{Notify, mpsc, oneshot},
+    time::timeout,
+};
 
 use self::certificates::Certificates;
+pub(crate) use self::{
+    certificates::renew_certificates,
+    supervisor::{Handles, supervise},
+};
 use super::Member;
-pub(crate) use self::{certificates::renew_certificates, supervisor::{Handles, supervise}};
 
 /// Covers the start of the process and its takeover.
 const CALL_TIMEOUT: Duration = Duration::from_secs(45);

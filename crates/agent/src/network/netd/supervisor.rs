@@ -2,12 +2,19 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use skep_agent_node::{Bridge, Events, Link, Machine, Outbox, PodAddresses, checkpoint::Checkpoint, clock, config::AgentConfig, link::LinkState};
-use skep_net_daemon::{Certificate, Config, Event, Report, Subject, line, NetdCommand, NodeReadiness};
+use skep_agent_node::{
+    Bridge, Events, Link, Machine, Outbox, PodAddresses, checkpoint::Checkpoint, clock, config::AgentConfig,
+    link::LinkState,
+};
+use skep_net_daemon::{Certificate, Config, Event, NetdCommand, NodeReadiness, Report, Subject, line};
 use skep_pki::Tls;
 use skep_proto::EventReport;
 use skep_sys::{Backoff, Locked};
-use tokio::{sync::oneshot, task::JoinSet, time::{Instant, MissedTickBehavior, interval, sleep}};
+use tokio::{
+    sync::oneshot,
+    task::JoinSet,
+    time::{Instant, MissedTickBehavior, interval, sleep},
+};
 
 use super::{Netd, process::Running};
 use crate::network::{Command, Network, refusals::Refusals};
