@@ -41,6 +41,7 @@ mod path;
 mod public_key;
 mod quantity;
 pub mod rollout;
+mod rules;
 mod schedule;
 pub mod schema;
 mod selector;

@@ -7,7 +7,7 @@ use crate::{Resource, errors::Errors, path::Path};
 /// A path for field selectors, and the object's value there.
 pub(crate) type Selectable<T> = (&'static str, fn(&T) -> Cow<'_, str>);
 
-/// Implemented once for each kind, beside its type. Metadata is handled for all kinds alike.
+/// Implemented once for each kind, in `crate::rules`. Metadata is handled for all kinds alike.
 pub(crate) trait Rules: Resource {
     /// The fields for field selectors, besides name and namespace.
     const SELECTABLE: &'static [Selectable<Self>] = &[];

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{LabelSelector, ObjectMeta, is_default};
 
 /// Addresses of the local network that services of type LoadBalancer get. One node at a time answers for each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,10 +74,4 @@ pub struct AddressPoolStatus {
     pub assigned: i32,
     /// Addresses that are left.
     pub free: i32,
-}
-
-impl Rules for AddressPool {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::address_pool::check(self, &root.field("spec"), errors);
-    }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::{
     Condition, LabelSelector, ObjectMeta, OperationType, RuleScope, RuleWithOperations, WebhookFailurePolicy,
-    WebhookMatchPolicy, errors::Errors, is_default, kind::Rules, path::Path, validate,
+    WebhookMatchPolicy, is_default,
 };
 
 /// Expressions that objects have to satisfy. It has no effect without a binding.
@@ -261,17 +261,5 @@ impl NamedRuleWithOperations {
             resources: self.resources.clone(),
             scope: self.scope,
         }
-    }
-}
-
-impl Rules for ValidatingAdmissionPolicy {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::admission_policy::policy(&self.spec, &root.field("spec"), errors);
-    }
-}
-
-impl Rules for ValidatingAdmissionPolicyBinding {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::admission_policy::binding(&self.spec, &root.field("spec"), errors);
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{ObjectMeta, is_default};
 
 /// Has the agents watch running containers. Alerts become events, lines of the audit log, and requests to a webhook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,11 +125,5 @@ impl AlertWebhook {
     /// The decoded `caBundle`; `None` if it is not base64.
     pub fn ca_pem(&self) -> Option<Vec<u8>> {
         crate::public_key::decode_wrapped(&self.ca_bundle)
-    }
-}
-
-impl Rules for AlertPolicy {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::alert_policy::check(self, &root.field("spec"), errors);
     }
 }

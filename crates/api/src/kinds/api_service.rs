@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, ObjectMeta, errors::Errors, is_default, kind::Rules, names, path::Path, validate};
+use crate::{Condition, ObjectMeta, is_default};
 
 /// Has a Service answer the requests for one version of an API group. Its name is `VERSION.GROUP`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,62 +83,5 @@ impl APIServiceSpec {
     /// The decoded `caBundle`; `None` if it is not base64.
     pub fn ca_pem(&self) -> Option<Vec<u8>> {
         crate::public_key::decode_wrapped(&self.ca_bundle)
-    }
-}
-
-impl Rules for APIService {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        let spec = &self.spec;
-        let path = root.field("spec");
-        let name = format!("{}.{}", spec.version, spec.group);
-        if self.metadata.name != name {
-            errors.invalid(
-                &root.field("metadata.name"),
-                format!("must be the version and the group: write `{name}`"),
-            );
-        }
-        if !spec.group.is_empty() || spec.version != "v1" {
-            validate::meta::reference(&spec.group, &path.field("group"), errors);
-        }
-        errors.about(
-            &path.field("version"),
-            &spec.version,
-            names::service_name(&spec.version),
-        );
-        validate::meta::between(
-            spec.group_priority_minimum,
-            1,
-            20_000,
-            &path.field("groupPriorityMinimum"),
-            errors,
-        );
-        validate::meta::between(
-            spec.version_priority,
-            1,
-            1000,
-            &path.field("versionPriority"),
-            errors,
-        );
-        validate::meta::base64(&spec.ca_bundle, &path.field("caBundle"), errors);
-        let has_ca = !spec.ca_bundle.is_empty();
-        let skips = spec.insecure_skip_tls_verify;
-        if has_ca && skips {
-            errors.invalid(
-                &path.field("insecureSkipTLSVerify"),
-                "may not be true beside a caBundle",
-            );
-        }
-        let path = path.field("service");
-        match &spec.service {
-            Some(service) => {
-                validate::meta::required(&service.namespace, &path.field("namespace"), errors);
-                validate::meta::required(&service.name, &path.field("name"), errors);
-                validate::meta::port(service.port, &path.field("port"), errors);
-            }
-            None if has_ca || skips => {
-                errors.required(&path, "is missing; caBundle and insecureSkipTLSVerify need it");
-            }
-            None => {}
-        }
     }
 }

@@ -4,10 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ApplicationSource, Condition, Kind, ObjectKey, ObjectMeta, SourceStatus, Time, errors::Errors,
-    is_default, kind::Rules, names, path::Path, validate,
-};
+use crate::{ApplicationSource, Condition, Kind, ObjectKey, ObjectMeta, SourceStatus, Time, is_default};
 
 /// What a bundle, chart, stack or set of manifests has installed, with its last releases. The installing commands write it;
 /// with a `source`, the cluster pulls its releases.
@@ -256,55 +253,6 @@ impl fmt::Display for ApplicationObject {
             return Ok(());
         }
         write!(f, " in {}", self.namespace)
-    }
-}
-
-impl Rules for Application {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        let objects = &mut self.spec.objects;
-        objects.sort_by(|one, other| one.identity().cmp(&other.identity()));
-        objects.dedup_by(|one, other| one.identity() == other.identity());
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        let spec = &self.spec;
-        let path = root.field("spec");
-        if let Some(problem) = names::too_long(&self.metadata.name, 63) {
-            errors.invalid(&root.field("metadata").field("name"), problem);
-        }
-        if let Some(source) = &spec.source {
-            validate::application_source::check(source, &path.field("source"), errors);
-        }
-        if !(1..=50).contains(&spec.history_limit) {
-            errors.invalid(&path.field("historyLimit"), "must be from 1 to 50");
-        }
-        let list = path.field("releases");
-        let mut last = 0;
-        for (index, release) in spec.releases.iter().enumerate() {
-            let path = list.index(index);
-            if release.number <= last {
-                errors.invalid(&path.field("number"), format!("must be greater than {last}"));
-            }
-            if !(0..=ApplicationRelease::PARTS_MAX).contains(&release.parts) {
-                let most = ApplicationRelease::PARTS_MAX;
-                errors.invalid(&path.field("parts"), format!("must be from 0 to {most}"));
-            }
-            last = release.number;
-        }
-        let list = path.field("objects");
-        for (index, object) in spec.objects.iter().enumerate() {
-            if object.kind.is_empty() || object.name.is_empty() {
-                errors.required(&list.index(index), "must state kind and name");
-            }
-        }
-        let list = path.field("charts");
-        for (index, chart) in spec.charts.iter().enumerate() {
-            let problem = match chart.split_once('/') {
-                Some((namespace, name)) => names::dns_label(namespace).or_else(|| names::dns_subdomain(name)),
-                None => Some("must be NAMESPACE/NAME".to_owned()),
-            };
-            errors.about(&list.index(index), chart, problem);
-        }
     }
 }
 

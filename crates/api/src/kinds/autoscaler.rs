@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Condition, MetricSpec, MetricStatus, ObjectMeta, Quantity, Time, default, errors::Errors, is_default,
-    kind::Rules, path::Path, validate,
-};
+use crate::{Condition, MetricSpec, MetricStatus, ObjectMeta, Quantity, Time, is_default};
 
 /// Sets the replicas of a workload from metrics. The annotation `skep.io/metrics` says where custom metrics come from, and
 /// `skep.io/windows` gives other bounds for certain hours.
@@ -201,14 +198,4 @@ fn filled(
             }));
     }
     rules
-}
-
-impl Rules for HorizontalPodAutoscaler {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::autoscaler::autoscaler(self);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::autoscaler::check(self, root, errors);
-    }
 }

@@ -3,8 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    LabelSelector, ObjectMeta, ParseScheduleError, PersistentVolumeClaim, Schedule, Time, errors::Errors,
-    is_default, kind::Rules, names, path::Path, validate,
+    LabelSelector, ObjectMeta, ParseScheduleError, PersistentVolumeClaim, Schedule, Time, is_default, names,
 };
 
 /// Saves the cluster's state and the data of claims and stacks to a repository of restic: encrypted, incremental, and checked.
@@ -267,11 +266,5 @@ impl BackupRetention {
             ("monthly", self.monthly),
             ("yearly", self.yearly),
         ]
-    }
-}
-
-impl Rules for BackupSchedule {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::backup_schedule::check(&self.spec, &root.field("spec"), errors);
     }
 }

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    AcmeDns01, Condition, ObjectMeta, Time, default, errors::Errors, is_default, kind::Rules, path::Path,
-    validate,
-};
+use crate::{AcmeDns01, Condition, ObjectMeta, Time, is_default};
 
 /// A certificate that is kept in a secret and renewed before it expires.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -410,35 +407,4 @@ pub struct AcmeIssuerStatus {
     /// The e-mail address that it was registered with.
     #[serde(skip_serializing_if = "is_default")]
     pub last_registered_email: String,
-}
-
-impl Rules for ClusterIssuer {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::certificate::issuer(&mut self.spec);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::issuer::check(&self.spec, &root.field("spec"), errors);
-    }
-}
-
-impl Rules for Issuer {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::certificate::issuer(&mut self.spec);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::issuer::check(&self.spec, &root.field("spec"), errors);
-        validate::dns01::forbid_hooks(&self.spec, &root.field("spec"), errors);
-    }
-}
-
-impl Rules for Certificate {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::certificate::certificate(self);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::certificate::check(self, &root.field("spec"), errors);
-    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, default, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{ObjectMeta, is_default};
 
 /// Non-secret configuration for pods to read as variables or files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,18 +22,4 @@ pub struct ConfigMap {
     /// True where the data may never change again.
     #[serde(skip_serializing_if = "is_default")]
     pub immutable: Option<bool>,
-}
-
-impl Rules for ConfigMap {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::config::join_lines(&mut self.binary_data);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::config::config_map(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::config_map(old, self, root, errors);
-    }
 }

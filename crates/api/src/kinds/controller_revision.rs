@@ -3,10 +3,7 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
-use crate::{
-    ObjectMeta, PodTemplateSpec, Shared, errors::Errors, is_default, kind::Rules, object::drop_nulls,
-    path::Path, validate,
-};
+use crate::{ObjectMeta, PodTemplateSpec, Shared, is_default, object::drop_nulls};
 
 /// An immutable snapshot of a controller's state. Those of stateful sets and daemon sets serve `skep rollout undo`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,15 +85,5 @@ impl Serialize for ControllerRevisionData {
 impl<'de> Deserialize<'de> for ControllerRevisionData {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Value::deserialize(deserializer).map(Self::of)
-    }
-}
-
-impl Rules for ControllerRevision {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::meta::non_negative(self.revision, &root.field("revision"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.data, &self.data, &root.field("data"), errors);
     }
 }

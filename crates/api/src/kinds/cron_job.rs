@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    JobSpec, ObjectMeta, ObjectReference, ParseScheduleError, Schedule, Time, default, errors::Errors,
-    is_default, kind::Rules, path::Path, validate,
-};
+use crate::{JobSpec, ObjectMeta, ObjectReference, ParseScheduleError, Schedule, Time, is_default};
 
 /// Starts jobs on a schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,15 +116,5 @@ impl CronJobSpec {
     /// Says whether the schedule or the time zone is wrong, and why.
     pub fn parsed(&self) -> Result<Schedule, ParseScheduleError> {
         Schedule::new(&self.schedule, &self.time_zone)
-    }
-}
-
-impl Rules for CronJob {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::job::cron_job(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::cron_job::check(self, root, errors);
     }
 }

@@ -3,10 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{
-    Kind, ObjectMeta, Shared, Time, WebhookClientConfig, default, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
-};
+use crate::{Kind, ObjectMeta, Shared, Time, WebhookClientConfig, is_default};
 
 /// Adds a kind to the cluster. Its name is `PLURAL.GROUP`. Deleting it deletes all objects of the kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -278,19 +275,5 @@ impl CustomResourceDefinitionVersion {
     /// The scale subresource, if the version has it.
     pub fn scale(&self) -> Option<&CustomResourceSubresourceScale> {
         self.subresources.as_ref()?.scale.as_ref()
-    }
-}
-
-impl Rules for CustomResourceDefinition {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::definition::definition(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::definition::check(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::definition::update(&old.spec, &self.spec, &root.field("spec"), errors);
     }
 }

@@ -3,8 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, default, errors::Errors, is_default,
-    kind::Rules, path::Path, rollout::RolloutStatus, validate,
+    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default, rollout::RolloutStatus,
 };
 
 /// Keeps one pod running on every node that fits.
@@ -125,24 +124,4 @@ pub struct DaemonSetStatus {
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]
     pub rollout: Option<RolloutStatus>,
-}
-
-impl Rules for DaemonSet {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::workload::daemon_set(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::daemon_set::check(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        let path = root.field("spec");
-        validate::update::same(
-            &old.spec.selector,
-            &self.spec.selector,
-            &path.field("selector"),
-            errors,
-        );
-    }
 }

@@ -3,8 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, default, errors::Errors, is_default,
-    kind::Rules, path::Path, rollout::RolloutStatus, validate,
+    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default, rollout::RolloutStatus,
 };
 
 /// Keeps pods running and rolls out changes of their template.
@@ -139,24 +138,4 @@ pub struct DeploymentStatus {
     /// How often a replica set needed another name; written by Kubernetes only.
     #[serde(skip_serializing_if = "is_default")]
     pub collision_count: Option<i32>,
-}
-
-impl Rules for Deployment {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::workload::deployment(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::workload::deployment(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        let path = root.field("spec");
-        validate::update::same(
-            &old.spec.selector,
-            &self.spec.selector,
-            &path.field("selector"),
-            errors,
-        );
-    }
 }

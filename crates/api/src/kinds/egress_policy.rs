@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    LabelSelector, NetworkPolicyPort, ObjectMeta, default, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
-};
+use crate::{LabelSelector, NetworkPolicyPort, ObjectMeta, is_default};
 
 /// Allows pods to connect to hosts outside the cluster by their DNS names, where a NetworkPolicy can name addresses only. The
 /// pods it selects may otherwise connect to what NetworkPolicies allow them, and to nothing where there are none.
@@ -40,14 +37,4 @@ pub struct EgressRule {
     /// To these ports; to any where empty.
     #[serde(skip_serializing_if = "is_default")]
     pub ports: Vec<NetworkPolicyPort>,
-}
-
-impl Rules for EgressPolicy {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::network_policy::egress(self);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::network_policy::egress(self, &root.field("spec"), errors);
-    }
 }

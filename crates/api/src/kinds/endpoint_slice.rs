@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, ObjectReference, Protocol, default, errors::Errors, is_default, kind::Rules, path::Path,
-    validate,
-};
+use crate::{ObjectMeta, ObjectReference, Protocol, is_default};
 
 /// Some of the endpoints of a service. The label `kubernetes.io/service-name` names the service, which may have several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,24 +158,5 @@ impl EndpointSlice {
     /// The service it belongs to.
     pub fn service(&self) -> Option<&str> {
         self.metadata.labels.get(Self::SERVICE_NAME).map(String::as_str)
-    }
-}
-
-impl Rules for EndpointSlice {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::service::slice(self);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::endpoints::slice(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(
-            &old.address_type,
-            &self.address_type,
-            &root.field("addressType"),
-            errors,
-        );
     }
 }

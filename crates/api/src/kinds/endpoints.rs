@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    EndpointPort, ObjectMeta, ObjectReference, default, errors::Errors, is_default, kind::Rules, path::Path,
-    validate,
-};
+use crate::{EndpointPort, ObjectMeta, ObjectReference, is_default};
 
 /// All endpoints of the service of the same name, for clients that do not know EndpointSlices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,14 +48,4 @@ pub struct EndpointAddress {
     /// The object behind it.
     #[serde(skip_serializing_if = "is_default")]
     pub target_ref: Option<ObjectReference>,
-}
-
-impl Rules for Endpoints {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::service::endpoints(self);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::endpoints::endpoints(self, root, errors);
-    }
 }

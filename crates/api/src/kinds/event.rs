@@ -2,15 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    MicroTime, ObjectMeta, Time,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    open_enum::open_enum,
-    path::Path,
-    validate,
-};
+use crate::{MicroTime, ObjectMeta, Time, is_default, open_enum::open_enum};
 
 /// Reports something that happened to an object; a repetition raises `count`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -156,41 +148,5 @@ impl Event {
             "" => &self.reporting_component,
             component => component,
         }
-    }
-}
-
-impl Rules for Event {
-    const SELECTABLE: &'static [Selectable<Self>] = &[
-        ("involvedObject.kind", |event| {
-            event.involved_object.kind.as_str().into()
-        }),
-        ("involvedObject.namespace", |event| {
-            event.involved_object.namespace.as_str().into()
-        }),
-        ("involvedObject.name", |event| {
-            event.involved_object.name.as_str().into()
-        }),
-        ("involvedObject.uid", |event| {
-            event.involved_object.uid.as_str().into()
-        }),
-        ("involvedObject.apiVersion", |event| {
-            event.involved_object.api_version.as_str().into()
-        }),
-        ("involvedObject.resourceVersion", |event| {
-            event.involved_object.resource_version.as_str().into()
-        }),
-        ("involvedObject.fieldPath", |event| {
-            event.involved_object.field_path.as_str().into()
-        }),
-        ("reason", |event| event.reason.as_str().into()),
-        ("reportingComponent", |event| {
-            event.reporting_component.as_str().into()
-        }),
-        ("source", |event| event.reporter().into()),
-        ("type", |event| event.r#type.as_str().into()),
-    ];
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::event::check(self, root, errors);
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, ObjectMeta, duration, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{Condition, ObjectMeta, duration, is_default};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -91,11 +91,5 @@ impl ExternalSecretSpec {
     /// The refresh interval, or its default.
     pub fn interval(&self) -> Duration {
         duration::parse(&self.refresh_interval).unwrap_or(REFRESH_INTERVAL)
-    }
-}
-
-impl Rules for ExternalSecret {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::secret_sync::external(&self.spec, &root.field("spec"), errors);
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{ObjectMeta, is_default};
 
 /// A name in the cluster's registry. `skep image push` and pulls create these objects; the content is on the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,11 +44,5 @@ impl ImageSpec {
     /// True if the cluster keeps the image, and backs it up: it was pushed or pinned, not just cached by a pull.
     pub fn is_kept(&self) -> bool {
         self.pinned || self.pulled_by.is_empty()
-    }
-}
-
-impl Rules for Image {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::image::check(self, &root.field("spec"), errors);
     }
 }

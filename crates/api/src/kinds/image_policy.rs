@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    LabelSelector, ObjectMeta, VulnerabilitySeverity, duration, errors::Errors, image::Reference, is_default,
-    kind::Rules, path::Path, validate,
-};
+use crate::{LabelSelector, ObjectMeta, VulnerabilitySeverity, duration, image::Reference, is_default};
 
 /// Restricts the images of pods. An image has to pass every policy that applies to it: on admission, and on its node before
 /// each start.
@@ -128,12 +125,6 @@ impl ScanRule {
     /// `maxAge` as a duration; `None` if it is empty, invalid, or has no unit.
     pub fn age_limit(&self) -> Option<Duration> {
         duration::parse_age(&self.max_age)
-    }
-}
-
-impl Rules for ImagePolicy {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::image_policy::check(self, root, errors);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{LoadBalancerStatus, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{LoadBalancerStatus, ObjectMeta, is_default};
 
 /// Routes HTTP requests from outside the cluster to services, by host and path.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -229,33 +229,5 @@ impl IngressClass {
     pub fn is_default_class(&self) -> bool {
         let annotation = self.metadata.annotations.get(Self::IS_DEFAULT);
         annotation.is_some_and(|value| value == "true")
-    }
-}
-
-impl Rules for IngressClass {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        if let Some(parameters) = &mut self.spec.parameters {
-            parameters.scope.get_or_insert_with(|| "Cluster".to_owned());
-        }
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::ingress::class(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        let path = root.field("spec");
-        validate::update::same(
-            &old.spec.controller,
-            &self.spec.controller,
-            &path.field("controller"),
-            errors,
-        );
-    }
-}
-
-impl Rules for Ingress {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::ingress::check(self, &root.field("spec"), errors);
     }
 }

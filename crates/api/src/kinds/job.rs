@@ -5,12 +5,8 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, LabelSelector, ObjectMeta, PodFailurePolicy, PodTemplateSpec, SuccessPolicy, Time, default,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate, well_known,
+    Condition, LabelSelector, ObjectMeta, PodFailurePolicy, PodTemplateSpec, SuccessPolicy, Time, is_default,
+    well_known,
 };
 
 /// Runs pods until enough of them have succeeded.
@@ -252,22 +248,5 @@ impl JobSpec {
             None => PodReplacementPolicy::TerminatingOrFailed,
         };
         self.pod_replacement_policy.unwrap_or(otherwise)
-    }
-}
-
-impl Rules for Job {
-    const SELECTABLE: &'static [Selectable<Self>] =
-        &[("status.successful", |job| job.status.succeeded.to_string().into())];
-
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::job::job(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::job::check(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::job::update(old, self, &root.field("spec"), errors);
     }
 }

@@ -2,9 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, ResourceList, default, errors::Errors, is_default, kind::Rules, path::Path, validate,
-};
+use crate::{ObjectMeta, ResourceList, is_default};
 
 /// Limits the resources of single pods and containers in a namespace, and sets defaults for containers that state none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,21 +60,4 @@ pub enum LimitType {
     Pod,
     /// Each claim, by its `storage`.
     PersistentVolumeClaim,
-}
-
-impl Rules for LimitRange {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        for (index, item) in self.spec.limits.iter_mut().enumerate() {
-            default::limits::item(item);
-            default::limits::warn(
-                item,
-                &Path::ROOT.field("spec").field("limits").index(index),
-                warnings,
-            );
-        }
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::quota::limit_range(self, &root.field("spec"), errors);
-    }
 }

@@ -2,14 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Condition, ObjectMeta, default,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate,
-};
+use crate::{Condition, ObjectMeta, is_default};
 
 /// Groups objects: names are unique within a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,20 +51,4 @@ pub enum NamespacePhase {
     Active,
     /// Being deleted: nothing new may be created in it.
     Terminating,
-}
-
-impl Rules for Namespace {
-    const SELECTABLE: &'static [Selectable<Self>] = &[("status.phase", |namespace| {
-        format!("{:?}", namespace.status.phase).into()
-    })];
-
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        if self.spec.finalizers.is_empty() && !self.metadata.is_deleting() {
-            self.spec.finalizers.push(default::NAMESPACE_FINALIZER.to_owned());
-        }
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::namespace::check(self, root, errors);
-    }
 }

@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    IntOrString, LabelSelector, ObjectMeta, Protocol, default, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
-};
+use crate::{IntOrString, LabelSelector, ObjectMeta, Protocol, is_default};
 
 /// Restricts the connections of the pods it selects to those that a policy allows. What several policies allow adds up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,15 +121,5 @@ impl NetworkPolicySpec {
             return direction == PolicyType::Ingress || !self.egress.is_empty();
         }
         self.policy_types.contains(&direction)
-    }
-}
-
-impl Rules for NetworkPolicy {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::network_policy::network(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::network_policy::network(self, &root.field("spec"), errors);
     }
 }

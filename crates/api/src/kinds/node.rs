@@ -4,15 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    MachineUpgrade, ObjectMeta, Quantity, Time,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    open_enum::open_enum,
-    path::Path,
-    validate, well_known,
-};
+use crate::{MachineUpgrade, ObjectMeta, Quantity, Time, is_default, open_enum::open_enum, well_known};
 
 /// Amounts of resources by name: `cpu`, `memory`, `ephemeral-storage`, `pods`, extended resources.
 pub type ResourceList = BTreeMap<String, Quantity>;
@@ -394,28 +386,5 @@ impl Node {
     /// False if its agent is older than this format.
     pub fn supports_format(&self, format: u32) -> bool {
         self.older_agent_format().is_none_or(|own| own >= format)
-    }
-}
-
-impl Rules for Node {
-    const SELECTABLE: &'static [Selectable<Self>] = &[("spec.unschedulable", |node| {
-        node.spec.unschedulable.to_string().into()
-    })];
-
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        let spec = &mut self.spec;
-        match spec.pod_cidrs.first() {
-            Some(first) if spec.pod_cidr.is_empty() => spec.pod_cidr.clone_from(first),
-            None if !spec.pod_cidr.is_empty() => spec.pod_cidrs.push(spec.pod_cidr.clone()),
-            _ => {}
-        }
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::node::check(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::node(old, self, &root.field("spec"), errors);
     }
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Condition, ConditionStatus, Machine, MachinePhase, ObjectMeta, PoolAutoscaling, Quantity, Taint, Time,
-    ZoneBackoff, errors::Errors, is_default, kind::Rules, path::Path, validate,
+    ZoneBackoff, is_default,
 };
 
 /// Nodes with common labels, taints and bounds. A node belongs to the pool that its label `skep.io/pool` names (`skep agent
@@ -150,11 +150,5 @@ impl NodePoolStatus {
             ..Condition::new(r#type, status, reason, problem.unwrap_or_default())
         };
         Condition::set(&mut self.conditions, condition);
-    }
-}
-
-impl Rules for NodePool {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::policy::pool(self, &root.field("spec"), errors);
     }
 }

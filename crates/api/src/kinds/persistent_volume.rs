@@ -5,8 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     CsiVolumeSource, ForeignPersistentSource, HostPathVolumeSource, Kind, Node, NodeCondition,
     NodeConditionType, NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList,
-    StorageDriver, Time, VolumeReplication, errors::Errors, is_default, kind::Rules, path::Path, validate,
-    well_known,
+    StorageDriver, Time, VolumeReplication, is_default, well_known,
 };
 
 /// The name of the resource that volumes have and claims request.
@@ -357,19 +356,5 @@ impl Node {
     pub fn serves_volumes(&self) -> bool {
         !self.status.storage_drivers.is_empty()
             && NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)
-    }
-}
-
-impl Rules for PersistentVolume {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        self.spec.foreign.apply_defaults();
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::storage::volume(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::storage::update_volume(&old.spec, &self.spec, &root.field("spec"), errors);
     }
 }

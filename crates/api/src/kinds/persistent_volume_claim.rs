@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AccessMode, Condition, LabelSelector, ObjectKey, ObjectMeta, Pod, Quantity, ResourceList, STORAGE,
-    Volume, VolumeMode, default, errors::Errors, is_default, kind::Rules, path::Path, validate, well_known,
+    Volume, VolumeMode, is_default, well_known,
 };
 
 /// Requests a persistent volume for the pods of its namespace.
@@ -256,19 +256,5 @@ impl Pod {
     /// True if the pod runs only on agents with storage drivers.
     pub fn needs_storage_drivers(&self) -> bool {
         self.spec.volumes.iter().any(Volume::needs_driver)
-    }
-}
-
-impl Rules for PersistentVolumeClaim {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::storage::claim(&self.metadata, &mut self.spec, &Path::ROOT, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::claim::spec(&self.spec, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::claim::update(old, self, &root.field("spec"), errors);
     }
 }

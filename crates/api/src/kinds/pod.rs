@@ -7,12 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Affinity, Container, ObjectMeta, PodReadinessGate, PodSchedulingGate, PodSecurityContext, PodStatus,
     PreemptionPolicy, ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint,
-    Volume, default,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate,
+    Volume, is_default,
 };
 
 /// Containers that run on one node and share its lifetime, address and volumes.
@@ -353,40 +348,4 @@ pub struct HostAlias {
     /// Its host names.
     #[serde(skip_serializing_if = "is_default")]
     pub hostnames: Vec<String>,
-}
-
-impl Rules for Pod {
-    const SELECTABLE: &'static [Selectable<Self>] = &[
-        ("spec.hostNetwork", |pod| pod.spec.host_network.to_string().into()),
-        ("spec.host", |pod| pod.spec.node_name.as_str().into()),
-        ("spec.nodeName", |pod| pod.spec.node_name.as_str().into()),
-        ("spec.restartPolicy", |pod| {
-            format!("{:?}", pod.spec.restart_policy).into()
-        }),
-        ("spec.schedulerName", |pod| {
-            pod.spec.scheduler_name.as_str().into()
-        }),
-        ("spec.serviceAccountName", |pod| {
-            pod.spec.service_account_name.as_str().into()
-        }),
-        ("status.nominatedNodeName", |pod| {
-            pod.status.nominated_node_name.as_str().into()
-        }),
-        ("status.phase", |pod| format!("{:?}", pod.status.phase).into()),
-        ("status.podIP", |pod| pod.status.pod_ip.as_str().into()),
-    ];
-
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::pod::spec(&mut self.spec, &Path::ROOT.field("spec"), warnings);
-        default::of_pod(&self.metadata, &mut self.spec);
-        self.spec.enable_service_links.take_if(|enabled| *enabled);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::pod::pod(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::pod(old, self, &root.field("spec"), errors);
-    }
 }

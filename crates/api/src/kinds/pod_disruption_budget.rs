@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Condition, IntOrString, LabelSelector, ObjectMeta, Time, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
-};
+use crate::{Condition, IntOrString, LabelSelector, ObjectMeta, Time, is_default};
 
 /// Limits voluntary disruptions: how many of the selected pods may be evicted at the same time, as by `skep drain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,11 +83,5 @@ impl PodDisruptionBudget {
             .selector
             .as_ref()
             .is_some_and(|selector| selector.matches(labels))
-    }
-}
-
-impl Rules for PodDisruptionBudget {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::policy::budget(self, &root.field("spec"), errors);
     }
 }

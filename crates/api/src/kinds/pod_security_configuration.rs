@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{ObjectMeta, is_default};
 
 /// The cluster's defaults and exemptions for the Pod Security Standards. There is one at most, named `default`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,11 +131,5 @@ impl fmt::Display for SecurityVersion {
             Self::LATEST => f.write_str("latest"),
             Self(minor) => write!(f, "v1.{minor}"),
         }
-    }
-}
-
-impl Rules for PodSecurityConfiguration {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::pod_security_configuration::check(self, &root.field("spec"), errors);
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, PodTemplateSpec, default, errors::Errors, kind::Rules, path::Path, validate};
+use crate::{ObjectMeta, PodTemplateSpec};
 
 /// A template from which other programs create pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,18 +13,4 @@ pub struct PodTemplate {
     pub metadata: ObjectMeta,
     /// The template.
     pub template: PodTemplateSpec,
-}
-
-impl Rules for PodTemplate {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::pod::spec(
-            &mut self.template.spec,
-            &Path::ROOT.field("template.spec"),
-            warnings,
-        );
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::pod::any_template(&self.template, &root.field("template"), errors);
-    }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, PreemptionPolicy, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{ObjectMeta, PreemptionPolicy, is_default};
 
 /// Names a priority: pods with a higher value are scheduled first and may preempt others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,24 +36,4 @@ impl PriorityClass {
 
     /// Class of pods that their node depends on.
     pub const NODE_CRITICAL: &'static str = "system-node-critical";
-}
-
-impl Rules for PriorityClass {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        self.preemption_policy.get_or_insert_default();
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::policy::priority_class(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.value, &self.value, &root.field("value"), errors);
-        validate::update::same(
-            &old.preemption_policy.unwrap_or_default(),
-            &self.preemption_policy.unwrap_or_default(),
-            &root.field("preemptionPolicy"),
-            errors,
-        );
-    }
 }

@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    LabelSelector, ObjectMeta, default, errors::Errors, is_default, kind::Rules, path::Path, validate,
-};
+use crate::{LabelSelector, ObjectMeta, is_default};
 
 /// The API group of roles and bindings.
 pub const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
@@ -202,45 +200,5 @@ impl PolicyRule {
                 list(&self.api_groups)
             ))],
         }
-    }
-}
-
-impl Rules for ClusterRole {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::cluster_role(self, root, errors);
-    }
-}
-
-impl Rules for ClusterRoleBinding {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::rbac::binding(&mut self.role_ref, &mut self.subjects);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::cluster_binding(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::unchanged(&old.role_ref, &self.role_ref, &root.field("roleRef"), errors);
-    }
-}
-
-impl Rules for Role {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::role(self, root, errors);
-    }
-}
-
-impl Rules for RoleBinding {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::rbac::binding(&mut self.role_ref, &mut self.subjects);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::binding(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::unchanged(&old.role_ref, &self.role_ref, &root.field("roleRef"), errors);
     }
 }

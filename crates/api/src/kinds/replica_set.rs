@@ -2,14 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Condition, LabelSelector, ObjectMeta, PodTemplateSpec, default,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate,
-};
+use crate::{Condition, LabelSelector, ObjectMeta, PodTemplateSpec, is_default};
 
 /// Keeps a number of identical pods running.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,27 +68,4 @@ pub struct ReplicaSetStatus {
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
-}
-
-impl Rules for ReplicaSet {
-    const SELECTABLE: &'static [Selectable<Self>] =
-        &[("status.replicas", |set| set.status.replicas.to_string().into())];
-
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::workload::replica_set(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::workload::replica_set(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        let path = root.field("spec");
-        validate::update::same(
-            &old.spec.selector,
-            &self.spec.selector,
-            &path.field("selector"),
-            errors,
-        );
-    }
 }

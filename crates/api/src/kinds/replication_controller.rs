@@ -4,14 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    LabelSelector, ObjectMeta, PodTemplateSpec, ReplicaSetStatus, default,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate,
-};
+use crate::{LabelSelector, ObjectMeta, PodTemplateSpec, ReplicaSetStatus, is_default};
 
 /// Keeps a number of identical pods running; the predecessor of ReplicaSet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,32 +55,5 @@ impl ReplicationControllerSpec {
             match_labels: self.selector.clone(),
             ..LabelSelector::default()
         }
-    }
-}
-
-impl Rules for ReplicationController {
-    const SELECTABLE: &'static [Selectable<Self>] = &[("status.replicas", |controller| {
-        controller.status.replicas.to_string().into()
-    })];
-
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        for labels in [&mut self.spec.selector, &mut self.metadata.labels] {
-            if labels.is_empty() {
-                labels.clone_from(&self.spec.template.metadata.labels);
-            }
-        }
-        default::pod::spec(
-            &mut self.spec.template.spec,
-            &Path::ROOT.field("spec.template.spec"),
-            warnings,
-        );
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        let spec = &self.spec;
-        let path = root.field("spec");
-        validate::meta::non_negative(spec.replicas, &path.field("replicas"), errors);
-        validate::meta::non_negative(spec.min_ready_seconds, &path.field("minReadySeconds"), errors);
-        validate::workload::pods(&spec.label_selector(), &spec.template, &path, errors);
     }
 }

@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Condition, ObjectMeta, ResourceList, default, errors::Errors, is_default, kind::Rules, path::Path,
-    validate,
-};
+use crate::{Condition, ObjectMeta, ResourceList, is_default};
 
 /// Limits the total resources and objects of a namespace. Objects that would exceed it are refused; existing ones stay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,14 +110,4 @@ pub struct ResourceQuotaStatus {
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
-}
-
-impl Rules for ResourceQuota {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::pod::parts_of_bytes(&self.spec.hard, &Path::ROOT.field("spec").field("hard"), warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::quota::quota(self, &root.field("spec"), errors);
-    }
 }

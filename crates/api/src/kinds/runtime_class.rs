@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, ResourceList, Toleration, errors::Errors, is_default, kind::Rules, names, path::Path,
-    validate,
-};
+use crate::{ObjectMeta, ResourceList, Toleration, is_default};
 
 /// Names a runtime of the nodes' engines, which pods choose by `runtimeClassName`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,32 +45,4 @@ pub struct RuntimeScheduling {
     /// Taints that the pods tolerate.
     #[serde(skip_serializing_if = "is_default")]
     pub tolerations: Vec<Toleration>,
-}
-
-impl Rules for RuntimeClass {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        errors.about(
-            &root.field("handler"),
-            &self.handler,
-            names::dns_label(&self.handler),
-        );
-        if let Some(overhead) = &self.overhead {
-            validate::resources::list(
-                overhead.pod_fixed.iter(),
-                &root.field("overhead.podFixed"),
-                errors,
-            );
-        }
-        if let Some(scheduling) = &self.scheduling {
-            let path = root.field("scheduling");
-            validate::meta::labels(&scheduling.node_selector, &path.field("nodeSelector"), errors);
-            let list = path.field("tolerations");
-            validate::pod::tolerations(&scheduling.tolerations, &list, errors);
-            validate::meta::distinct(&scheduling.tolerations, |one| format!("{one:?}"), &list, errors);
-        }
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.handler, &self.handler, &root.field("handler"), errors);
-    }
 }

@@ -4,9 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectKey, ObjectMeta, Time, errors::Errors, image::Digest, is_default, kind::Rules, path::Path, validate,
-};
+use crate::{ObjectKey, ObjectMeta, Time, image::Digest, is_default};
 
 /// The latest scan of an image, named after its digest: `sha256-HEX`. `skep image report` makes it from the JSON of Trivy or Grype.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,11 +95,5 @@ impl ScanReport {
 impl fmt::Display for VulnerabilitySeverity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
-    }
-}
-
-impl Rules for ScanReport {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::scan_report::check(self, root, errors);
     }
 }

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, SecretSyncStatus, SecretTemplate, errors::Errors, is_default, kind::Rules, path::Path,
-    validate,
-};
+use crate::{ObjectMeta, SecretSyncStatus, SecretTemplate, is_default};
 
 /// Type of the Secret with the private keys that open SealedSecrets.
 pub const SEALING_KEYS_TYPE: &str = "skep.io/sealing-keys";
@@ -39,10 +36,4 @@ pub struct SealedSecretSpec {
     /// Type, labels and annotations of the Secret.
     #[serde(skip_serializing_if = "is_default")]
     pub template: SecretTemplate,
-}
-
-impl Rules for SealedSecret {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::secret_sync::sealed(&self.spec, &root.field("spec"), errors);
-    }
 }

@@ -5,14 +5,7 @@ use std::collections::BTreeMap;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, default,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate,
-};
+use crate::{ObjectMeta, is_default};
 
 /// Type of secrets that state none.
 pub const OPAQUE_SECRET: &str = "Opaque";
@@ -50,22 +43,5 @@ impl Secret {
     /// As [`Self::bytes`], if that is UTF-8.
     pub fn text(&self, key: &str) -> Option<String> {
         String::from_utf8(self.bytes(key)?).ok()
-    }
-}
-
-impl Rules for Secret {
-    const SELECTABLE: &'static [Selectable<Self>] = &[("type", |secret| secret.r#type.as_str().into())];
-
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        default::config::secret(self);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::config::secret(self, root, errors);
-        validate::secret_sync::rotation(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::secret(old, self, root, errors);
     }
 }

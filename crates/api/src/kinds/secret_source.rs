@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectKey, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{ObjectKey, ObjectMeta, is_default};
 
 /// A place outside the cluster that ExternalSecrets read from, and the namespaces that may use it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,11 +113,5 @@ impl CredentialReference {
     /// Namespace and name of the Secret.
     pub fn secret(&self) -> ObjectKey {
         ObjectKey::new(&self.namespace, &self.name)
-    }
-}
-
-impl Rules for SecretSource {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::secret_sync::source(&self.spec, &root.field("spec"), errors);
     }
 }

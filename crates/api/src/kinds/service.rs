@@ -4,14 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Condition, IntOrString, ObjectMeta, Protocol, default,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate,
-};
+use crate::{Condition, IntOrString, ObjectMeta, Protocol, is_default};
 
 /// A stable name and virtual address for a set of pods, or for endpoints outside the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -301,26 +294,5 @@ impl Service {
             ServiceType::LoadBalancer => self.spec.allocate_load_balancer_node_ports != Some(false),
             ServiceType::ClusterIP | ServiceType::ExternalName => false,
         }
-    }
-}
-
-impl Rules for Service {
-    const SELECTABLE: &'static [Selectable<Self>] = &[
-        ("spec.clusterIP", |service| {
-            service.spec.cluster_ip.as_str().into()
-        }),
-        ("spec.type", |service| format!("{:?}", service.spec.r#type).into()),
-    ];
-
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::service::service(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::service::check(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::service::update(old, self, &root.field("spec"), errors);
     }
 }

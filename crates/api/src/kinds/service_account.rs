@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, Volume, VolumeMount, errors::Errors,
-    is_default, kind::Rules, path::Path, validate,
-};
+use crate::{LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, Volume, VolumeMount, is_default};
 
 /// The identity with which pods call the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,11 +62,5 @@ impl VolumeMount {
             .map(std::path::Path::new)
             .into_iter()
             .any(|ours| theirs.starts_with(ours) || is_read_only && ours.starts_with(&theirs))
-    }
-}
-
-impl Rules for ServiceAccount {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::account(self, root, errors);
     }
 }

@@ -5,14 +5,7 @@ use std::collections::BTreeMap;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, Time,
-    errors::Errors,
-    is_default,
-    kind::{Rules, Selectable},
-    path::Path,
-    validate,
-};
+use crate::{ObjectMeta, Time, is_default};
 
 /// Asks a signer for a certificate, which is issued once the request is approved.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,19 +115,5 @@ impl CertificateSigningRequest {
     pub fn is(&self, condition: &str) -> bool {
         let mut conditions = self.status.conditions.iter();
         conditions.any(|one| one.r#type == condition && one.status == "True")
-    }
-}
-
-impl Rules for CertificateSigningRequest {
-    const SELECTABLE: &'static [Selectable<Self>] = &[("spec.signerName", |request| {
-        request.spec.signer_name.as_str().into()
-    })];
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::signing_request(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::access::unchanged(&old.spec, &self.spec, &root.field("spec"), errors);
     }
 }

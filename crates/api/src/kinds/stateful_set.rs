@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Condition, IntOrString, LabelSelector, ObjectMeta, PersistentVolumeClaimTemplate,
-    PersistentVolumeClaimVolumeSource, PodSpec, PodTemplateSpec, ReclaimPolicy, Volume, default,
-    errors::Errors, is_default, kind::Rules, path::Path, rollout::RolloutStatus, validate,
+    PersistentVolumeClaimVolumeSource, PodSpec, PodTemplateSpec, ReclaimPolicy, Volume, is_default,
+    rollout::RolloutStatus,
 };
 
 /// Keeps pods with stable names running, numbered `NAME-0`, `NAME-1`, …, and never two pods of one name.
@@ -201,34 +201,4 @@ pub struct StatefulSetStatus {
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]
     pub rollout: Option<RolloutStatus>,
-}
-
-impl Rules for StatefulSet {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::workload::stateful_set(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::stateful_set::check(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        let path = root.field("spec");
-        let old = &old.spec;
-        let new = &self.spec;
-        validate::update::same(&old.selector, &new.selector, &path.field("selector"), errors);
-        validate::update::same(
-            &old.service_name,
-            &new.service_name,
-            &path.field("serviceName"),
-            errors,
-        );
-        let templates = path.field("volumeClaimTemplates");
-        validate::claim::update_templates(
-            &old.volume_claim_templates,
-            &new.volume_claim_templates,
-            &templates,
-            errors,
-        );
-    }
 }

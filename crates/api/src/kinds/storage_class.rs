@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Node, ObjectMeta, ReclaimPolicy, default, errors::Errors, is_default, kind::Rules, path::Path, validate,
-};
+use crate::{Node, ObjectMeta, ReclaimPolicy, is_default};
 
 /// Says how volumes are provisioned for the claims that name it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,15 +153,5 @@ impl StorageClass {
             || terms
                 .iter()
                 .any(|term| term.match_label_expressions.iter().all(holds))
-    }
-}
-
-impl Rules for StorageClass {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::storage::class(self, warnings);
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::storage::class(self, root, errors);
     }
 }

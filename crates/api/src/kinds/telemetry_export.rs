@@ -4,9 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, Quantity, duration, errors::Errors, is_default, kind::Rules, names, path::Path, validate,
-};
+use crate::{ObjectMeta, Quantity, duration, is_default, names};
 
 /// Sends metrics, pods' logs, events and the audit log to a receiver of OTLP. The servers queue them on disk while it is away.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,11 +158,5 @@ impl TelemetryExportSpec {
     /// The decoded `caBundle`; `None` if it is not base64.
     pub fn ca_pem(&self) -> Option<Vec<u8>> {
         crate::public_key::decode_wrapped(&self.ca_bundle)
-    }
-}
-
-impl Rules for TelemetryExport {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::telemetry_export::check(&self.spec, &root.field("spec"), errors);
     }
 }

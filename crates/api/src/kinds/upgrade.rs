@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
+use crate::{ObjectMeta, is_default};
 
 /// Replaces skep's program on every server and node. A cluster has at most one, called `skep`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,14 +161,4 @@ pub enum UpgradeStep {
     Failed,
     /// A rollback has restored the previous program.
     Reverted,
-}
-
-impl Rules for Upgrade {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::upgrade::check(self, root, errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::upgrade::update(old, self, root, errors);
-    }
 }

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ObjectMeta, Quantity, ReclaimPolicy, StorageDriver, Time, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
-};
+use crate::{ObjectMeta, Quantity, ReclaimPolicy, StorageDriver, Time, is_default};
 
 /// A copy of a claim's volume at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,21 +108,5 @@ impl VolumeSnapshotClass {
             StorageDriver::named(&self.driver),
             Some(StorageDriver::Local | StorageDriver::Replicated)
         )
-    }
-}
-
-impl Rules for VolumeSnapshotClass {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::storage::snapshot_class(self, root, errors);
-    }
-}
-
-impl Rules for VolumeSnapshot {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::claim::snapshot(self, &root.field("spec"), errors);
-    }
-
-    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.spec, &self.spec, &root.field("spec"), errors);
     }
 }

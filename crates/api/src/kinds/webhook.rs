@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    LabelSelector, MatchCondition, ObjectKey, ObjectMeta, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
-};
+use crate::{LabelSelector, MatchCondition, ObjectKey, ObjectMeta, is_default};
 
 /// Webhooks that may change or refuse objects before they are written.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -247,25 +244,5 @@ impl Default for WebhookServiceReference {
             path: String::new(),
             port: 443,
         }
-    }
-}
-
-impl Rules for MutatingWebhookConfiguration {
-    fn apply_defaults(&mut self, _: &mut Vec<String>) {
-        for webhook in &mut self.webhooks {
-            webhook
-                .reinvocation_policy
-                .get_or_insert(ReinvocationPolicy::Never);
-        }
-    }
-
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::webhook::mutating(self, root, errors);
-    }
-}
-
-impl Rules for ValidatingWebhookConfiguration {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::webhook::validating(self, root, errors);
     }
 }

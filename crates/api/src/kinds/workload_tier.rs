@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    IntOrString, ObjectMeta, UnsatisfiableConstraintAction, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
-};
+use crate::{IntOrString, ObjectMeta, UnsatisfiableConstraintAction, is_default};
 
 /// Defaults for a class of workloads. Pods with the label `skep.io/tier` take from their tier what they do not state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,11 +73,5 @@ impl Default for TierSpread {
             max_skew: 1,
             when_unsatisfiable: UnsatisfiableConstraintAction::DoNotSchedule,
         }
-    }
-}
-
-impl Rules for WorkloadTier {
-    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::policy::tier(self, &root.field("spec"), errors);
     }
 }
