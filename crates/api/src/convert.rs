@@ -1,12 +1,9 @@
 //! Conversion of documents between JSON and `google.protobuf.Struct`.
 
 use prost_types::{ListValue, Value as ProtoValue, value::Kind as ProtoKind};
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Value};
 
-use crate::{DecodeError, Object, Struct};
-
-/// The largest integer that a double represents exactly.
-const EXACT: f64 = 9_007_199_254_740_992.0;
+use crate::{DecodeError, Object, Struct, value::number_value};
 
 /// The deepest nesting that is converted; deeper values are dropped, so that no message can exhaust the stack.
 const DEPTH_MAX: usize = 128;
@@ -94,17 +91,6 @@ fn map_from_struct(document: prost_types::Struct, depth: usize) -> Map<String, V
         .into_iter()
         .map(|(name, field)| (name, value_within(field, depth)))
         .collect()
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "the number is whole and within 2^53"
-)]
-pub(crate) fn number_value(number: f64) -> Value {
-    if number.fract() == 0.0 && number.abs() <= EXACT {
-        return Value::from(number as i64);
-    }
-    Number::from_f64(number).map_or(Value::Null, Value::Number)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use crate::{
     Kind,
     custom::{Catalog, Schema},
-    schema::{self, Choice, Field, Shape, Struct},
+    schema::{self, Choice, Field, Shape, Struct, type_name},
     suggest,
 };
 
@@ -205,23 +205,6 @@ fn tree(fields: &Struct, root: bool, indent: &str, text: &mut String) {
         if let Some(inner) = field.shape.inner_struct() {
             tree(inner, false, &format!("{indent}  "), text);
         }
-    }
-}
-
-/// The name of a type as `skep explain` prints it, such as `map[string]string`.
-pub(crate) fn type_name(shape: &Shape) -> String {
-    match shape {
-        Shape::Struct(fields) => fields.name.clone(),
-        Shape::Map(value) => format!("map[string]{}", type_name(value)),
-        Shape::List(item) => format!("[]{}", type_name(item)),
-        Shape::Text | Shape::Choice(_) => "string".to_owned(),
-        Shape::Time => "Time".to_owned(),
-        Shape::Quantity => "Quantity".to_owned(),
-        Shape::Integer(..) => "integer".to_owned(),
-        Shape::Number => "number".to_owned(),
-        Shape::Any => "Object".to_owned(),
-        Shape::Boolean => "boolean".to_owned(),
-        Shape::IntOrString => "IntOrString".to_owned(),
     }
 }
 

@@ -52,6 +52,7 @@ mod suggest;
 mod time;
 pub mod tunnels;
 pub mod validate;
+mod value;
 pub mod well_known;
 mod wire;
 mod workload;

@@ -1,13 +1,16 @@
 //! Labels, annotations, names and ports with a meaning to skep.
 
-use crate::{Kind, ServiceAccount};
+use crate::Kind;
 
 /// The ConfigMap with the certificate of the cluster's CA.
 pub const ROOT_CA: &str = "kube-root-ca.crt";
 
+/// The service account of pods that name none.
+pub(crate) const DEFAULT_SERVICE_ACCOUNT: &str = "default";
+
 /// The objects that the cluster creates in each namespace.
 pub const IN_EVERY_NAMESPACE: [(Kind, &str); 2] = [
-    (Kind::ServiceAccount, ServiceAccount::DEFAULT),
+    (Kind::ServiceAccount, DEFAULT_SERVICE_ACCOUNT),
     (Kind::ConfigMap, ROOT_CA),
 ];
 

@@ -8,6 +8,7 @@ mod copy;
 mod discover;
 mod engine;
 mod error;
+mod hasher;
 mod http_client;
 mod manifest;
 pub mod media_type;
@@ -24,6 +25,7 @@ pub use copy::{CopyOptions, Plan, Progress, copy};
 pub use discover::NamedImages;
 pub use engine::{Engine, EngineFiles, EngineImage};
 pub use error::{Error, Result};
+pub use hasher::{Hasher, digest_of};
 pub use manifest::{Descriptor, MANIFEST_BYTES_MAX, Manifest};
 pub use platform::Platform;
 pub use remote::{Auth, Credentials, IDENTITY_TOKEN, ManifestCache, Remote, pull_credentials};
@@ -32,4 +34,4 @@ pub use source::{
     BlobState, Sink, Source, attached_to, attachment, fetch_manifest, platform_manifest, read_blob,
 };
 pub use store::{Store, StoredBlob, Sweep, Swept};
-pub use stream::{ByteStream, Hasher, bytes_stream, digest_of, file_stream, verified};
+pub use stream::{ByteStream, bytes_stream, file_stream, verified};

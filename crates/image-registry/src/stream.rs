@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{self, BufReader, Write},
+    io::{self, BufReader},
     os::unix::fs::FileExt,
     sync::Arc,
 };
@@ -12,38 +12,15 @@ use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
-use ring::digest::{Context, SHA256};
 
-use crate::{Descriptor, Digest, Error, Result};
+use crate::{Descriptor, Digest, Error, Hasher, Result};
 
 pub(crate) const CHUNK_BYTES: usize = 256 << 10;
 
 /// The content of a blob.
 pub type ByteStream = BoxStream<'static, Result<Bytes>>;
 
-/// Computes a digest incrementally.
-#[derive(Clone)]
-pub struct Hasher(Context);
-
-impl Default for Hasher {
-    fn default() -> Self {
-        Self(Context::new(&SHA256))
-    }
-}
-
 impl Hasher {
-    /// Appends content.
-    pub fn update(&mut self, content: &[u8]) {
-        self.0.update(content);
-    }
-
-    /// The digest of the content so far.
-    pub fn finish(&self) -> Digest {
-        let mut digest = Digest::default();
-        digest.0.copy_from_slice(self.0.clone().finish().as_ref());
-        digest
-    }
-
     /// Reads a file from its position to its end. Blocks.
     pub fn of_file(file: File) -> io::Result<Self> {
         let mut hasher = Self::default();
@@ -58,24 +35,6 @@ impl Hasher {
         }
         Ok(hasher)
     }
-}
-
-impl Write for Hasher {
-    fn write(&mut self, content: &[u8]) -> io::Result<usize> {
-        self.update(content);
-        Ok(content.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-/// SHA-256 of content in memory.
-pub fn digest_of(content: &[u8]) -> Digest {
-    let mut hasher = Hasher::default();
-    hasher.update(content);
-    hasher.finish()
 }
 
 /// Content in memory, as one chunk.

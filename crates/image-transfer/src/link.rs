@@ -34,6 +34,16 @@ pub(crate) enum Way {
     Direct { channel: Channel, ticket: Vec<u8> },
 }
 
+impl Cluster {
+    pub(crate) fn link(&self, node: &str, digest: Digest) -> Link {
+        Link {
+            node: node.to_owned(),
+            digest,
+            way: Way::Relayed(self.clone()),
+        }
+    }
+}
+
 impl Link {
     pub(crate) async fn ask(&self, operation: Operation) -> Result<BlobReply> {
         let request = |ticket| BlobRequest {

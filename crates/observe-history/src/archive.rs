@@ -8,12 +8,7 @@ use skep_api::{Object, Time};
 use skep_proto::{ChangesResponse, HistoryGap};
 use skep_state::State;
 
-use crate::{
-    HistoryError, Query, Scope,
-    changes::Timeline,
-    file::Directory,
-    segment::{Mark, Replay},
-};
+use crate::{HistoryError, Query, Scope, changes::Timeline, file::Directory, record::Mark, segment::Replay};
 
 /// The reader of a history. It does not hold up the journal.
 pub struct Archive {

@@ -11,9 +11,9 @@ use skep_store::Vault;
 use crate::{
     Archive, HistoryError,
     file::{Directory, Position},
-    record::Record,
+    record::{Mark, Record},
     redact,
-    segment::{Frame, Mark, Replay, Segment, batches},
+    segment::{Frame, Replay, Segment, batches},
 };
 
 /// A segment's changes take about this fraction of the retention, in bytes and in time.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use skep_api::{Object, Time};
 use skep_state::{State, StateEvent};
 
-use crate::{news::News, redact, segment::Mark};
+use crate::{news::News, redact};
 
 /// Ends cycles of owner references.
 const OWNERS_MAX: usize = 4;
@@ -122,4 +122,11 @@ fn owners(object: &Object, state: &State) -> Vec<Subject> {
     .take(OWNERS_MAX)
     .map(|owner| Subject::new(&owner.kind, &meta.namespace, &owner.name, &owner.uid))
     .collect()
+}
+
+/// A point in the history: the state had this revision from this time on.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Mark {
+    pub time: Time,
+    pub revision: u64,
 }

@@ -3,22 +3,14 @@
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use skep_api::Time;
 
 use crate::{
     file::{Directory, Position, Reader, Writer},
-    record::Record,
+    record::{Mark, Record},
 };
 
 /// The size at which a frame is closed, before compression.
 const FRAME_BYTES: usize = 256 * 1024;
-
-/// A point in the history: the state had this revision from this time on.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Mark {
-    pub time: Time,
-    pub revision: u64,
-}
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Frame {

@@ -13,7 +13,7 @@ use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
 
 use crate::{
-    launch::Handover,
+    handover::Handover,
     programs::{Programs, own_digest},
     record::Record,
 };

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use serde::{Deserialize, Serialize};
+use crate::handover::{HANDOVER, Handover, RESTART, relaunch};
 
 use crate::{
     Host,
@@ -18,20 +18,6 @@ use crate::{
     record::{Record, Trial},
     supervise::{Termination, supervise},
 };
-
-/// The environment variable with the [`Handover`] as JSON.
-const HANDOVER: &str = "SKEP_HANDOVER";
-
-/// With this exit code, a supervised daemon asks for a restart.
-const RESTART: i32 = 75;
-
-/// What the installed program tells a later one. Fields may be added, never changed.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Handover {
-    pub programs: Programs,
-    /// True if the daemon was started for a trial, as a child of the installed program.
-    pub supervised: bool,
-}
 
 /// Returns only if this process is to be the daemon of `data_dir`. Otherwise it becomes another program or supervises one,
 /// with the same arguments; `on_trial` is called before the latter.
@@ -71,23 +57,6 @@ pub async fn launch(data_dir: &Path, on_trial: impl FnOnce()) -> io::Result<Host
         },
         record,
     ))
-}
-
-impl Handover {
-    /// Starts over with the installed program; returns only if that fails.
-    pub(crate) fn restart(&self) -> io::Error {
-        if self.supervised {
-            process::exit(RESTART);
-        }
-        relaunch(&self.programs)
-    }
-}
-
-fn relaunch(programs: &Programs) -> io::Error {
-    Command::new(&programs.installed)
-        .args(env::args_os().skip(1))
-        .env_remove(HANDOVER)
-        .exec()
 }
 
 struct Launcher<'a> {

@@ -6,6 +6,7 @@
 
 mod fetch;
 mod follow;
+mod handover;
 mod host;
 mod launch;
 mod machine;

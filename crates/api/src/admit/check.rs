@@ -7,12 +7,13 @@ use super::{
     unimplemented::{Foreign, alternative, classify},
 };
 use crate::{
-    FieldError, Quantity, Reason, Time, convert,
+    FieldError, Quantity, Reason, Time,
     errors::Errors,
     open_enum::ANY,
     path::Path,
     schema::{Choice, Shape, Struct},
     suggest, validate,
+    value::{number_value, type_of},
 };
 
 /// The most warnings that are returned for one document.
@@ -291,7 +292,7 @@ fn normalize(value: &mut Value, levels: usize) -> bool {
         Value::Object(fields) => levels > 0 && fields.values_mut().all(|field| normalize(field, levels - 1)),
         Value::Array(items) => levels > 0 && items.iter_mut().all(|item| normalize(item, levels - 1)),
         Value::Number(number) if number.is_f64() => {
-            *value = convert::number_value(number.as_f64().unwrap_or_default());
+            *value = number_value(number.as_f64().unwrap_or_default());
             true
         }
         _ => true,
@@ -324,18 +325,6 @@ fn hint(name: &str, shape: &Struct) -> String {
         .or_else(|| suggest::closest(name, shape.fields.keys().map(String::as_str)));
     let meant = near.map(str::to_owned).or_else(|| suggest::deeper(name, shape));
     meant.map_or_else(String::new, |meant| format!("; did you mean `{meant}`?"))
-}
-
-/// The type of a value as messages name it.
-pub(crate) fn type_of(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "empty",
-        Value::Bool(_) => "a boolean",
-        Value::Number(_) => "a number",
-        Value::String(_) => "a string",
-        Value::Array(_) => "a list",
-        Value::Object(_) => "a mapping",
-    }
 }
 
 fn wrong_type(value: &Value, shape: &Shape) -> String {

@@ -5,19 +5,14 @@ mod custom;
 mod exposed;
 mod unimplemented;
 
-use std::io;
-
 use serde_json::{Map, Value};
 
 use self::check::Checker;
-pub(crate) use self::check::type_of;
+pub use crate::value::OBJECT_BYTES_MAX;
 use crate::{
     DecodeError, FieldError, Kind, Object, Reason, custom::Catalog, default, path::Path, schema, suggest,
-    validate,
+    validate, value::json_bytes,
 };
-
-/// The largest document that is accepted, in bytes of JSON: 1.5 MiB.
-pub const OBJECT_BYTES_MAX: usize = 3 << 19;
 
 /// How fields are treated that skep does not know or does not implement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -216,13 +211,6 @@ fn check_size(value: &Value) -> Result<(), FieldError> {
     Err(FieldError::new("", Reason::TooLong, message))
 }
 
-/// The size of the value's JSON.
-pub(crate) fn json_bytes(value: &Value) -> usize {
-    let mut counter = Counter(0);
-    serde_json::to_writer(&mut counter, value).expect("counting does not fail");
-    counter.0
-}
-
 /// An upper bound of the size of the value's JSON, without serializing it.
 fn bytes_at_most(value: &Value) -> usize {
     /// An escaped control character takes six bytes; quotes, a colon and a comma come on top.
@@ -240,20 +228,6 @@ fn bytes_at_most(value: &Value) -> usize {
                 .map(|(name, field)| text(name) + bytes_at_most(field))
                 .sum::<usize>()
         }
-    }
-}
-
-/// Counts bytes.
-struct Counter(usize);
-
-impl io::Write for Counter {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0 += bytes.len();
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }
 

@@ -11,7 +11,7 @@ use serde_json::{Map, Number, Value};
 use skep_jsonpath as jsonpath;
 
 use super::{Schema, formats};
-use crate::{Reason, admit, errors::Errors, path::Path};
+use crate::{Reason, errors::Errors, path::Path, value::type_of};
 
 /// The most pairs of value and schema that are compared for one document: `anyOf` and its like multiply them.
 const STEPS_MAX: usize = 2_000_000;
@@ -69,7 +69,7 @@ impl<'a> Validator<'a, '_> {
             return;
         }
         if let Some(expected) = expected_type(value, schema) {
-            let message = format!("is {}, should be {expected}", admit::type_of(value));
+            let message = format!("is {}, should be {expected}", type_of(value));
             return self.errors.push(path, Reason::WrongType, message);
         }
         match value {

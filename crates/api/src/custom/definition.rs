@@ -4,7 +4,7 @@ use std::{cmp::Reverse, sync::Arc};
 
 use serde_json::Value;
 
-use super::{Schema, bundled, fill_defaults, prune};
+use super::{Schema, fill_defaults, prune};
 use crate::{
     ConversionStrategy, CustomResourceDefinition, CustomResourceDefinitionVersion as Version, Kind, Object,
     Resource, ResourceScope, WebhookConversion, kind::Description, path::Path,
@@ -17,7 +17,7 @@ const STORED_VERSION: &str = "skep.io/stored-version";
 #[derive(Clone, Debug)]
 pub struct Definition {
     kind: Kind,
-    resource: Arc<Object>,
+    pub(super) resource: Arc<Object>,
 }
 
 impl Definition {
@@ -38,12 +38,6 @@ impl Definition {
     /// True if `kind` is this kind with the present names, version and subresources.
     pub fn is_current(&self, kind: Kind) -> bool {
         matches!((self.kind, kind), (Kind::Custom(own), Kind::Custom(other)) if own.is_identical(other))
-    }
-
-    /// True if it is part of the program, and no object of the cluster.
-    pub fn is_bundled(&self) -> bool {
-        let mut bundled = bundled::of_format(crate::format::NEWEST);
-        bundled.any(|one| Arc::ptr_eq(&one.resource, &self.resource))
     }
 
     pub(super) fn shares_a_name(&self, other: &Self) -> bool {

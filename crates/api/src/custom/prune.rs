@@ -3,7 +3,10 @@
 use serde_json::Value;
 
 use super::Schema;
-use crate::{admit, path::Path};
+use crate::{
+    path::Path,
+    value::{OBJECT_BYTES_MAX, json_bytes},
+};
 
 /// Receives the path and name of a pruned field, and the schema of the object that had it.
 pub(crate) type Pruned<'a> = dyn FnMut(&Path<'_>, &str, Schema<'_>) + 'a;
@@ -59,14 +62,14 @@ pub(crate) fn fill_defaults(value: &mut Value, schema: Schema<'_>) {
 }
 
 fn fill_node(value: &mut Value, schema: Schema<'_>, added_bytes: &mut usize) {
-    if *added_bytes > admit::OBJECT_BYTES_MAX {
+    if *added_bytes > OBJECT_BYTES_MAX {
         return;
     }
     if value.is_null()
         && !schema.flag("nullable")
         && let Some(default) = schema.get("default")
     {
-        *added_bytes += admit::json_bytes(default);
+        *added_bytes += json_bytes(default);
         value.clone_from(default);
     }
     match value {
@@ -75,7 +78,7 @@ fn fill_node(value: &mut Value, schema: Schema<'_>, added_bytes: &mut usize) {
                 if let Some(default) = inner.get("default")
                     && !fields.contains_key(name)
                 {
-                    *added_bytes += name.len() + admit::json_bytes(default);
+                    *added_bytes += name.len() + json_bytes(default);
                     fields.insert(name.to_owned(), default.clone());
                 }
             }

@@ -1,6 +1,6 @@
 //! Defaults of limit ranges.
 
-use super::pod::parts_of_bytes;
+use super::resources::parts_of_bytes;
 use crate::{LimitRangeItem, LimitType, path::Path};
 
 /// Fills in an entry: the default limit is `max`; the default request is the default limit, or else `min`.

@@ -9,6 +9,7 @@ pub(crate) mod limits;
 pub(crate) mod network_policy;
 pub(crate) mod pod;
 pub(crate) mod rbac;
+pub(crate) mod resources;
 pub(crate) mod service;
 pub(crate) mod storage;
 pub(crate) mod workload;

@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::resources::{WARNINGS_MAX, part_of_a_byte, parts_of_bytes};
 use crate::{
     Container, HttpGetAction, ImagePullPolicy, LifecycleHandler, ObjectFieldSelector, PodSpec, Probe,
-    Quantity, ResourceFieldSelector, ResourceList, is_default, path::Path,
+    ResourceFieldSelector, is_default, path::Path,
 };
-
-/// The most warnings that are returned for one document.
-const WARNINGS_MAX: usize = 200;
 
 pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
     spec.security_context.take_if(|context| is_default(&**context));
@@ -200,29 +198,6 @@ fn default_handler(handler: &mut LifecycleHandler) {
 fn default_http_get(action: &mut HttpGetAction) {
     if action.path.is_empty() {
         "/".clone_into(&mut action.path);
-    }
-}
-
-/// Warns of fractions of a byte: `512m` of memory is half a byte, as `m` means thousandths.
-pub(crate) fn parts_of_bytes(amounts: &ResourceList, path: &Path<'_>, warnings: &mut Vec<String>) {
-    for (name, amount) in amounts {
-        let bytes = name
-            .strip_prefix("requests.")
-            .or_else(|| name.strip_prefix("limits."))
-            .unwrap_or(name);
-        let counts_bytes = matches!(bytes, "memory" | "ephemeral-storage") || bytes.starts_with("hugepages-");
-        if counts_bytes {
-            part_of_a_byte(amount, &path.key(name), warnings);
-        }
-    }
-}
-
-fn part_of_a_byte(amount: &Quantity, path: &Path<'_>, warnings: &mut Vec<String>) {
-    if !amount.is_whole() && warnings.len() < WARNINGS_MAX {
-        let meant = amount.to_string().replace('m', "Mi");
-        warnings.push(format!(
-            "{path}: {amount} is a part of a byte, as `m` stands for thousandths; write for example {meant}"
-        ));
     }
 }
 

@@ -1,6 +1,6 @@
 //! Defaults of storage classes and claims.
 
-use super::pod::parts_of_bytes;
+use super::resources::parts_of_bytes;
 use crate::{
     ObjectMeta, PersistentVolumeClaimSpec, ReclaimPolicy, StorageClass, VolumeBindingMode, path::Path,
 };

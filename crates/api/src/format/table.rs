@@ -7,10 +7,9 @@ use serde_json::{Map, Value};
 use super::{Newer, since::SINCE};
 use crate::{
     Kind, Object, default,
-    explain::type_name,
     open_enum::ANY,
     path::Path,
-    schema::{self, Shape, Struct},
+    schema::{self, Shape, Struct, type_name},
 };
 
 pub(super) static BUILT_IN: Table = Table(SINCE);

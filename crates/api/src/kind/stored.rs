@@ -203,7 +203,7 @@ impl Schema {
         for (name, property) in self.node["properties"].as_object().into_iter().flatten() {
             match (old.get(name), new.get(name)) {
                 (old, new) if property["x-skep-immutable"] == true => {
-                    validate::update::same(&old, &new, &path.field(name), errors);
+                    validate::meta::same(&old, &new, &path.field(name), errors);
                 }
                 (Some(Value::Object(old)), Some(Value::Object(new))) => {
                     self.at(property)

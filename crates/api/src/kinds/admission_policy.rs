@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Condition, LabelSelector, ObjectMeta, OperationType, RuleScope, RuleWithOperations, WebhookFailurePolicy,
-    WebhookMatchPolicy, is_default,
+    Condition, LabelSelector, MatchCondition, ObjectMeta, OperationType, RuleScope, RuleWithOperations,
+    WebhookFailurePolicy, WebhookMatchPolicy, is_default,
 };
 
 /// Expressions that objects have to satisfy. It has no effect without a binding.
@@ -136,17 +136,6 @@ pub struct AuditAnnotation {
     pub key: String,
     /// CEL that yields a string, or null for no annotation.
     pub value_expression: String,
-}
-
-/// A condition on a request.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default, rename_all = "camelCase")]
-pub struct MatchCondition {
-    /// Identifies the condition in messages.
-    pub name: String,
-    /// CEL that yields a boolean, with `object`, `oldObject` and `request`.
-    pub expression: String,
 }
 
 /// A named expression.

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, MetricSpec, MetricStatus, ObjectMeta, Quantity, Time, is_default};
+use crate::{
+    Condition, CrossVersionObjectReference, MetricSpec, MetricStatus, ObjectMeta, Quantity, Time, is_default,
+};
 
 /// Sets the replicas of a workload from metrics. The annotation `skep.io/metrics` says where custom metrics come from, and
 /// `skep.io/windows` gives other bounds for certain hours.
@@ -37,20 +39,6 @@ pub struct HorizontalPodAutoscalerSpec {
     /// Limits the speed of scaling.
     #[serde(skip_serializing_if = "is_default")]
     pub behavior: Option<HorizontalPodAutoscalerBehavior>,
-}
-
-/// Refers to an object in the autoscaler's namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default, rename_all = "camelCase")]
-pub struct CrossVersionObjectReference {
-    /// Such as `apps/v1`.
-    #[serde(skip_serializing_if = "is_default")]
-    pub api_version: String,
-    /// Such as `Deployment`.
-    pub kind: String,
-    /// The object's name.
-    pub name: String,
 }
 
 /// Limits the speed of scaling in each direction.

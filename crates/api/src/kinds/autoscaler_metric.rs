@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{CrossVersionObjectReference, LabelSelector, Quantity, is_default};
+use crate::{LabelSelector, Quantity, is_default};
 
 /// A metric and its target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -244,4 +244,18 @@ pub struct MetricValueStatus {
     /// Usage in percent of the requests.
     #[serde(skip_serializing_if = "is_default")]
     pub average_utilization: Option<i32>,
+}
+
+/// Refers to an object in the autoscaler's namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct CrossVersionObjectReference {
+    /// Such as `apps/v1`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub api_version: String,
+    /// Such as `Deployment`.
+    pub kind: String,
+    /// The object's name.
+    pub name: String,
 }

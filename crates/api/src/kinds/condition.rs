@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ConditionStatus, Time, is_default};
+use crate::{Time, is_default};
 
 /// A condition in an object's status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,4 +32,17 @@ pub struct Condition {
     /// The generation that the condition describes.
     #[serde(skip_serializing_if = "is_default")]
     pub observed_generation: i64,
+}
+
+/// Whether a condition holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub enum ConditionStatus {
+    /// It is not known whether the condition holds.
+    #[default]
+    Unknown,
+    /// It holds.
+    True,
+    /// It does not hold.
+    False,
 }

@@ -5,8 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Lifecycle, ObjectFieldSelector, Probe, ResourceFieldSelector, ResourceList, SecurityContext, VolumeMount,
-    is_default,
+    ImagePullPolicy, Lifecycle, ObjectFieldSelector, Probe, ResourceFieldSelector, ResourceList,
+    SecurityContext, VolumeMount, is_default,
 };
 
 /// One container of a pod.
@@ -166,19 +166,6 @@ pub struct VolumeDevice {
 pub enum ContainerRestartPolicy {
     /// Restarted whenever it exits.
     Always,
-}
-
-/// When an image is pulled.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub enum ImagePullPolicy {
-    /// Where the node does not have it.
-    #[default]
-    IfNotPresent,
-    /// Before each start.
-    Always,
-    /// Not at all: it must be on the node.
-    Never,
 }
 
 /// Source of a container's termination message.

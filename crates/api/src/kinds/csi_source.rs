@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectKey, Pod, Volume, csi, is_default, names, node_label};
+use crate::{ObjectKey, is_default, names, node_label};
 
 /// As in a CSINode.
 const NODE_ID_BYTES_MAX: usize = 256;
@@ -92,18 +92,6 @@ impl CsiVolumeSource {
         all.into_iter()
             .flatten()
             .map(|secret| ObjectKey::new(&secret.namespace, &secret.name))
-    }
-}
-
-impl Pod {
-    /// One of the pod's volumes as a source, if it names a CSI driver inline.
-    pub fn inline_source(&self, volume: &Volume) -> Option<CsiVolumeSource> {
-        let mut source = CsiVolumeSource::deserialize(volume.foreign.get("csi")?).ok()?;
-        source.volume_handle = format!("csi-{}", csi::digest(&[&self.metadata.uid, &volume.name]));
-        if let Some(secret) = &mut source.node_publish_secret_ref {
-            secret.namespace.clone_from(&self.metadata.namespace);
-        }
-        Some(source)
     }
 }
 

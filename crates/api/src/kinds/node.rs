@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{MachineUpgrade, ObjectMeta, Quantity, Time, is_default, open_enum::open_enum, well_known};
+use crate::{
+    ConditionStatus, MachineUpgrade, ObjectMeta, Quantity, Time, is_default, open_enum::open_enum, well_known,
+};
 
 /// Amounts of resources by name: `cpu`, `memory`, `ephemeral-storage`, `pods`, extended resources.
 pub type ResourceList = BTreeMap<String, Quantity>;
@@ -269,19 +271,6 @@ open_enum! {
         /// The pod network is not set up.
         NetworkUnavailable = "NetworkUnavailable",
     }
-}
-
-/// Whether a condition holds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub enum ConditionStatus {
-    /// It is not known whether the condition holds.
-    #[default]
-    Unknown,
-    /// It holds.
-    True,
-    /// It does not hold.
-    False,
 }
 
 /// An address of a node.

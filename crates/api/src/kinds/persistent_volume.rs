@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CsiVolumeSource, ForeignPersistentSource, HostPathVolumeSource, Kind, Node, NodeCondition,
-    NodeConditionType, NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList,
-    StorageDriver, Time, VolumeReplication, is_default, well_known,
+    CsiVolumeSource, ForeignPersistentSource, HostPathVolumeSource, Kind, NfsVolumeSource, Node,
+    NodeCondition, NodeConditionType, NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity,
+    ReclaimPolicy, ResourceList, StorageDriver, Time, VolumeReplication, is_default, well_known,
 };
 
 /// The name of the resource that volumes have and claims request.
@@ -81,19 +81,6 @@ pub enum AccessMode {
     ReadWriteOncePod,
 }
 
-/// Whether data outlives the object that uses it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub enum ReclaimPolicy {
-    /// It is kept.
-    #[default]
-    Retain,
-    /// It is deleted.
-    Delete,
-    /// For persistent volumes: Kubernetes would empty the volume and offer it again. skep keeps the data.
-    Recycle,
-}
-
 /// How containers see a volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -124,20 +111,6 @@ pub struct LocalVolumeSource {
     /// The file system of a block device; without effect for a directory.
     #[serde(skip_serializing_if = "is_default")]
     pub fs_type: Option<String>,
-}
-
-/// An NFS export.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default, rename_all = "camelCase")]
-pub struct NfsVolumeSource {
-    /// Address of the server, or a name that the nodes can resolve.
-    pub server: String,
-    /// The exported path.
-    pub path: String,
-    /// True mounts it read-only.
-    #[serde(skip_serializing_if = "is_default")]
-    pub read_only: bool,
 }
 
 /// Observed state of a persistent volume.

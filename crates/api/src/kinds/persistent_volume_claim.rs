@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AccessMode, Condition, LabelSelector, ObjectKey, ObjectMeta, Pod, Quantity, ResourceList, STORAGE,
-    Volume, VolumeMode, is_default, well_known,
+    AccessMode, Condition, LabelSelector, ObjectKey, ObjectMeta, Quantity, ResourceList, STORAGE, VolumeMode,
+    is_default, well_known,
 };
 
 /// Requests a persistent volume for the pods of its namespace.
@@ -216,45 +216,5 @@ impl PersistentVolumeClaimTemplate {
             spec: self.spec.clone(),
             ..PersistentVolumeClaim::default()
         }
-    }
-}
-
-impl Volume {
-    /// True if a storage driver provides the volume: a claim, an NFS export or an inline CSI volume.
-    pub fn needs_driver(&self) -> bool {
-        self.persistent_volume_claim.is_some()
-            || self.ephemeral.is_some()
-            || self.nfs.is_some()
-            || self.foreign.get("csi").is_some()
-    }
-}
-
-impl Pod {
-    /// The claim behind one of the pod's volumes.
-    pub fn claim_of(&self, volume: &Volume) -> Option<ObjectKey> {
-        let named = volume
-            .persistent_volume_claim
-            .as_ref()
-            .map(|source| source.claim_name.clone());
-        let own = || {
-            volume
-                .ephemeral
-                .as_ref()
-                .map(|_| format!("{}-{}", self.metadata.name, volume.name))
-        };
-        Some(ObjectKey::new(&self.metadata.namespace, named.or_else(own)?))
-    }
-
-    /// The claims behind the pod's volumes.
-    pub fn claims(&self) -> impl Iterator<Item = ObjectKey> {
-        self.spec
-            .volumes
-            .iter()
-            .filter_map(|volume| self.claim_of(volume))
-    }
-
-    /// True if the pod runs only on agents with storage drivers.
-    pub fn needs_storage_drivers(&self) -> bool {
-        self.spec.volumes.iter().any(Volume::needs_driver)
     }
 }

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Affinity, Container, ObjectMeta, PodReadinessGate, PodSchedulingGate, PodSecurityContext, PodStatus,
-    PreemptionPolicy, ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint,
-    Volume, is_default,
+    Affinity, Container, ObjectMeta, PodSchedulingGate, PodSecurityContext, PodStatus, PreemptionPolicy,
+    ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint, Volume, is_default,
 };
 
 /// Containers that run on one node and share its lifetime, address and volumes.
@@ -348,4 +347,13 @@ pub struct HostAlias {
     /// Its host names.
     #[serde(skip_serializing_if = "is_default")]
     pub hostnames: Vec<String>,
+}
+
+/// A condition that must be true for the pod to be ready.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct PodReadinessGate {
+    /// Type of the condition, such as `example.com/registered`.
+    pub condition_type: String,
 }

@@ -1,20 +1,9 @@
 //! Readiness gates: conditions that clients set on a pod, and their effect on the condition Ready.
 
-use serde::{Deserialize, Serialize};
-
 use crate::{Condition, ConditionStatus, Pod};
 
 /// The reason of Ready while only gates keep it false.
 const GATED: &str = "ReadinessGatesNotReady";
-
-/// A condition that must be true for the pod to be ready.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default, rename_all = "camelCase")]
-pub struct PodReadinessGate {
-    /// Type of the condition, such as `example.com/registered`.
-    pub condition_type: String,
-}
 
 impl Pod {
     /// The condition types of the readiness gates.
@@ -87,6 +76,7 @@ impl Pod {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::PodReadinessGate;
     use crate::{
         ConditionStatus::{False, True},
         Time,

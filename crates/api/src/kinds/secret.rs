@@ -45,3 +45,15 @@ impl Secret {
         String::from_utf8(self.bytes(key)?).ok()
     }
 }
+
+/// A key of a secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct SecretKeySelector {
+    /// The secret's name.
+    pub name: String,
+    /// The key; the usual one where empty.
+    #[serde(skip_serializing_if = "is_default")]
+    pub key: String,
+}

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, Volume, VolumeMount, is_default};
+use crate::{
+    LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, Volume, VolumeMount, is_default, well_known,
+};
 
 /// The identity with which pods call the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +27,7 @@ pub struct ServiceAccount {
 
 impl ServiceAccount {
     /// The account that every namespace has.
-    pub const DEFAULT: &str = "default";
+    pub const DEFAULT: &str = well_known::DEFAULT_SERVICE_ACCOUNT;
 
     /// Where Kubernetes' client libraries look for a pod's token.
     pub const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

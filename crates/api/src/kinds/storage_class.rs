@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Node, ObjectMeta, ReclaimPolicy, is_default};
+use crate::{Node, ObjectMeta, is_default};
 
 /// Says how volumes are provisioned for the claims that name it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,4 +154,17 @@ impl StorageClass {
                 .iter()
                 .any(|term| term.match_label_expressions.iter().all(holds))
     }
+}
+
+/// Whether data outlives the object that uses it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub enum ReclaimPolicy {
+    /// It is kept.
+    #[default]
+    Retain,
+    /// It is deleted.
+    Delete,
+    /// For persistent volumes: Kubernetes would empty the volume and offer it again. skep keeps the data.
+    Recycle,
 }

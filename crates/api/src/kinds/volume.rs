@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    EphemeralVolumeSource, ForeignSource, ImagePullPolicy, NfsVolumeSource,
+    EphemeralVolumeSource, ForeignSource, HostPathVolumeSource, ImagePullPolicy, NfsVolumeSource,
     PersistentVolumeClaimVolumeSource, Quantity, is_default, open_enum::open_enum,
 };
 
@@ -153,42 +153,6 @@ pub struct ImageVolumeSource {
     /// When it is pulled; as for a container where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub pull_policy: Option<ImagePullPolicy>,
-}
-
-/// A file or directory of the node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default, rename_all = "camelCase")]
-pub struct HostPathVolumeSource {
-    /// The absolute path.
-    pub path: String,
-    /// What is expected at the path, or created there.
-    #[serde(skip_serializing_if = "is_default", rename = "type")]
-    pub r#type: HostPathType,
-}
-
-/// What is expected at a host path.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub enum HostPathType {
-    /// Anything; not checked.
-    #[default]
-    #[serde(rename = "")]
-    Unset,
-    /// A directory, created if it is missing.
-    DirectoryOrCreate,
-    /// An existing directory.
-    Directory,
-    /// A file, created if it is missing.
-    FileOrCreate,
-    /// An existing file.
-    File,
-    /// An existing Unix socket.
-    Socket,
-    /// An existing character device.
-    CharDevice,
-    /// An existing block device.
-    BlockDevice,
 }
 
 /// Several sources in one directory.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, MatchCondition, ObjectKey, ObjectMeta, is_default};
+use crate::{LabelSelector, ObjectKey, ObjectMeta, is_default};
 
 /// Webhooks that may change or refuse objects before they are written.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -245,4 +245,15 @@ impl Default for WebhookServiceReference {
             port: 443,
         }
     }
+}
+
+/// A condition on a request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct MatchCondition {
+    /// Identifies the condition in messages.
+    pub name: String,
+    /// CEL that yields a boolean, with `object`, `oldObject` and `request`.
+    pub expression: String,
 }

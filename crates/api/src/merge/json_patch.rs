@@ -151,7 +151,7 @@ impl Budget {
     }
 
     fn copy<'a>(&mut self, source: Option<&'a Value>) -> Result<Option<&'a Value>, String> {
-        self.copied_bytes += source.map_or(0, crate::admit::json_bytes);
+        self.copied_bytes += source.map_or(0, crate::value::json_bytes);
         if self.copied_bytes > COPIED_BYTES_MAX {
             return Err(format!("it copies more than {COPIED_BYTES_MAX} bytes: split it"));
         }

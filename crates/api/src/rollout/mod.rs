@@ -15,11 +15,11 @@ mod steps;
 use crate::{Kind, ObjectMeta};
 
 pub use pods::{has_failed, problem};
-pub use policy::{Policy, Strategy};
+pub use policy::Policy;
 pub use request::Request;
 pub use share::TrafficShare;
 pub use status::{CheckStatus, RolloutPhase, RolloutStatus};
-pub use step::{Check, HttpCheck, Measurement, PrometheusCheck, Step};
+pub use step::{Check, HttpCheck, Measurement, PrometheusCheck, Step, Strategy};
 pub(crate) use steps::document;
 
 /// The format of the state that introduced [`RolloutStatus`].

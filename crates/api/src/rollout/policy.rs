@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     AUTO_ROLLBACK, BLUE_GREEN, CANARY, MAX_FAILED_PODS, MIN_HEALTHY_TIME, PROGRESS_DEADLINE, RolloutStatus,
-    Step,
+    Step, Strategy,
     fields::{self, Read, reported},
     is_on, steps,
 };
@@ -35,21 +35,6 @@ pub struct Policy {
     pub strategy: Strategy,
     /// After the last step, the workload's own strategy replaces the remaining pods.
     pub steps: Vec<Step>,
-}
-
-/// What becomes of the old pods during the steps.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Strategy {
-    /// There are no steps.
-    #[default]
-    Plain,
-    /// New pods replace old ones, and share the traffic with the others.
-    Canary,
-    /// All old pods stay, and have all traffic until [`Step::Switch`].
-    BlueGreen {
-        /// A Service that leads to the new pods from the start.
-        preview_service: Option<String>,
-    },
 }
 
 impl Policy {

@@ -96,3 +96,18 @@ impl fmt::Display for Step {
         }
     }
 }
+
+/// What becomes of the old pods during the steps.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Strategy {
+    /// There are no steps.
+    #[default]
+    Plain,
+    /// New pods replace old ones, and share the traffic with the others.
+    Canary,
+    /// All old pods stay, and have all traffic until [`Step::Switch`].
+    BlueGreen {
+        /// A Service that leads to the new pods from the start.
+        preview_service: Option<String>,
+    },
+}

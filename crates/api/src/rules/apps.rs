@@ -14,7 +14,7 @@ impl Rules for ControllerRevision {
     }
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.data, &self.data, &root.field("data"), errors);
+        validate::meta::same(&old.data, &self.data, &root.field("data"), errors);
     }
 }
 
@@ -29,7 +29,7 @@ impl Rules for DaemonSet {
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
         let path = root.field("spec");
-        validate::update::same(
+        validate::meta::same(
             &old.spec.selector,
             &self.spec.selector,
             &path.field("selector"),
@@ -49,7 +49,7 @@ impl Rules for Deployment {
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
         let path = root.field("spec");
-        validate::update::same(
+        validate::meta::same(
             &old.spec.selector,
             &self.spec.selector,
             &path.field("selector"),
@@ -72,7 +72,7 @@ impl Rules for ReplicaSet {
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
         let path = root.field("spec");
-        validate::update::same(
+        validate::meta::same(
             &old.spec.selector,
             &self.spec.selector,
             &path.field("selector"),
@@ -94,8 +94,8 @@ impl Rules for StatefulSet {
         let path = root.field("spec");
         let old = &old.spec;
         let new = &self.spec;
-        validate::update::same(&old.selector, &new.selector, &path.field("selector"), errors);
-        validate::update::same(
+        validate::meta::same(&old.selector, &new.selector, &path.field("selector"), errors);
+        validate::meta::same(
             &old.service_name,
             &new.service_name,
             &path.field("serviceName"),

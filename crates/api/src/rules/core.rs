@@ -232,7 +232,11 @@ impl Rules for ReplicationController {
 
 impl Rules for ResourceQuota {
     fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::pod::parts_of_bytes(&self.spec.hard, &Path::ROOT.field("spec").field("hard"), warnings);
+        default::resources::parts_of_bytes(
+            &self.spec.hard,
+            &Path::ROOT.field("spec").field("hard"),
+            warnings,
+        );
     }
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {

@@ -15,7 +15,7 @@ impl Rules for EndpointSlice {
     }
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(
+        validate::meta::same(
             &old.address_type,
             &self.address_type,
             &root.field("addressType"),
@@ -37,7 +37,7 @@ impl Rules for IngressClass {
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
         let path = root.field("spec");
-        validate::update::same(
+        validate::meta::same(
             &old.spec.controller,
             &self.spec.controller,
             &path.field("controller"),

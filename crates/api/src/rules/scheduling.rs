@@ -31,8 +31,8 @@ impl Rules for PriorityClass {
     }
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.value, &self.value, &root.field("value"), errors);
-        validate::update::same(
+        validate::meta::same(&old.value, &self.value, &root.field("value"), errors);
+        validate::meta::same(
             &old.preemption_policy.unwrap_or_default(),
             &self.preemption_policy.unwrap_or_default(),
             &root.field("preemptionPolicy"),
@@ -65,6 +65,6 @@ impl Rules for RuntimeClass {
     }
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.handler, &self.handler, &root.field("handler"), errors);
+        validate::meta::same(&old.handler, &self.handler, &root.field("handler"), errors);
     }
 }

@@ -27,6 +27,6 @@ impl Rules for VolumeSnapshot {
     }
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::update::same(&old.spec, &self.spec, &root.field("spec"), errors);
+        validate::meta::same(&old.spec, &self.spec, &root.field("spec"), errors);
     }
 }

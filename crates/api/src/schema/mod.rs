@@ -145,6 +145,23 @@ impl Struct {
     }
 }
 
+/// The name of a type as `skep explain` prints it, such as `map[string]string`.
+pub(crate) fn type_name(shape: &Shape) -> String {
+    match shape {
+        Shape::Struct(fields) => fields.name.clone(),
+        Shape::Map(value) => format!("map[string]{}", type_name(value)),
+        Shape::List(item) => format!("[]{}", type_name(item)),
+        Shape::Text | Shape::Choice(_) => "string".to_owned(),
+        Shape::Time => "Time".to_owned(),
+        Shape::Quantity => "Quantity".to_owned(),
+        Shape::Integer(..) => "integer".to_owned(),
+        Shape::Number => "number".to_owned(),
+        Shape::Any => "Object".to_owned(),
+        Shape::Boolean => "boolean".to_owned(),
+        Shape::IntOrString => "IntOrString".to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

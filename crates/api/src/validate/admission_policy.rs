@@ -1,12 +1,14 @@
 //! Validates admission policies and their bindings. The server compiles their expressions.
 
-use super::{meta, selector, webhook};
+use super::{
+    meta, selector,
+    webhook::{self, conditions},
+};
 use crate::{
-    MatchCondition, MatchResources, Reason, ValidatingAdmissionPolicyBindingSpec,
-    ValidatingAdmissionPolicySpec, ValidationAction, errors::Errors, names, path::Path,
+    MatchResources, Reason, ValidatingAdmissionPolicyBindingSpec, ValidatingAdmissionPolicySpec,
+    ValidationAction, errors::Errors, names, path::Path,
 };
 
-const CONDITIONS_MAX: usize = 64;
 const REASONS: [&str; 4] = ["Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized"];
 
 pub(crate) fn policy(spec: &ValidatingAdmissionPolicySpec, path: &Path<'_>, errors: &mut Errors) {
@@ -122,20 +124,6 @@ pub(crate) fn binding(spec: &ValidatingAdmissionPolicyBindingSpec, path: &Path<'
         errors.required(&path, "is missing; write for example [Deny]");
     } else if actions.contains(&ValidationAction::Deny) && actions.contains(&ValidationAction::Warn) {
         errors.invalid(&path, "Deny and Warn exclude each other: write one of them");
-    }
-}
-
-pub(super) fn conditions(conditions: &[MatchCondition], path: &Path<'_>, errors: &mut Errors) {
-    meta::at_most(conditions.len(), CONDITIONS_MAX, path, errors);
-    meta::distinct(conditions, |one| one.name.clone(), path, errors);
-    for (index, condition) in conditions.iter().enumerate() {
-        let path = path.index(index);
-        errors.about(
-            &path.field("name"),
-            &condition.name,
-            names::qualified_name(&condition.name),
-        );
-        meta::required(condition.expression.trim(), &path.field("expression"), errors);
     }
 }
 

@@ -1,6 +1,9 @@
 //! Validates persistent volume claims, their templates, and snapshots.
 
-use super::{meta, selector, storage, update::same};
+use super::{
+    meta::{self, same},
+    selector, storage,
+};
 use crate::{
     Kind, PersistentVolumeClaim, PersistentVolumeClaimSpec, PersistentVolumeClaimTemplate, STORAGE,
     VolumeSnapshot, errors::Errors, names, path::Path,

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use skep_jsonpath::JsonPath;
 
-use super::{meta, structural, update::same, webhook};
+use super::{
+    meta::{self, same},
+    structural, webhook,
+};
 use crate::{
     ConversionStrategy, CustomResourceColumnDefinition as Column, CustomResourceDefinition,
     CustomResourceDefinitionNames as Names, CustomResourceDefinitionSpec as Spec,

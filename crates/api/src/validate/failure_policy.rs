@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use super::meta;
 use crate::{
     JobSpec, PodFailurePolicy, PodFailurePolicyAction, PodFailurePolicyOnExitCodesOperator,
-    PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyRule, RestartPolicy, errors::Errors, names,
-    path::Path,
+    PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyRule, PodReplacementPolicy, RestartPolicy,
+    errors::Errors, names, path::Path,
 };
 
-use super::{job, meta};
+/// The most rules of a policy.
+pub(super) const RULES_MAX: usize = 20;
 
 /// The most exit codes or conditions of a rule.
 const EXIT_CODES_MAX: usize = 255;
@@ -24,13 +26,13 @@ pub(super) fn check(policy: &PodFailurePolicy, spec: &JobSpec, path: &Path<'_>, 
             "must be Never where podFailurePolicy is set",
         );
     }
-    if job::replaces_early(spec) {
+    if replaces_early(spec) {
         let message = "must be Failed where podFailurePolicy is set: a rule looks at how a pod has ended";
         errors.invalid(&path.field("podReplacementPolicy"), message);
     }
     let place = path.field("podFailurePolicy");
     let list = place.field("rules");
-    meta::at_most(policy.rules.len(), job::RULES_MAX, &list, errors);
+    meta::at_most(policy.rules.len(), RULES_MAX, &list, errors);
     for (index, one) in policy.rules.iter().enumerate() {
         rule(one, spec, &list.index(index), errors);
     }
@@ -105,4 +107,9 @@ fn exit_codes(
             errors.invalid(&list.index(index), "0 means success and never matches");
         }
     }
+}
+
+/// True if pods that are being deleted are replaced at once.
+fn replaces_early(spec: &JobSpec) -> bool {
+    spec.pod_replacement_policy == Some(PodReplacementPolicy::TerminatingOrFailed)
 }

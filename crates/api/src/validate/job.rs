@@ -1,9 +1,13 @@
 //! Validates jobs, and which of their fields may change.
 
-use super::{failure_policy, meta, pod, selector, update::same};
+use super::{
+    failure_policy::{self, RULES_MAX},
+    meta::{self, same},
+    pod, selector,
+};
 use crate::{
-    IndexSet, Job, JobSpec, PodReplacementPolicy, PodTemplateSpec, Reason, RestartPolicy, SuccessPolicy,
-    SuccessPolicyRule, errors::Errors, names, path::Path,
+    IndexSet, Job, JobSpec, PodTemplateSpec, Reason, RestartPolicy, SuccessPolicy, SuccessPolicyRule,
+    errors::Errors, names, path::Path,
 };
 
 /// The longest name of a job, which is a label of its pods.
@@ -16,9 +20,6 @@ const FAILED_INDEXES_MAX: i32 = 100_000;
 /// With more completions than this, lower bounds apply if indexes fail on their own.
 const COMPLETIONS_MANY: i32 = 100_000;
 const MAX_OF_MANY: i32 = 10_000;
-
-/// The most rules of a policy.
-pub(super) const RULES_MAX: usize = 20;
 
 /// Checks a job.
 pub(crate) fn check(job: &Job, root: &Path<'_>, errors: &mut Errors) {
@@ -300,9 +301,4 @@ fn placed_like(old: &PodTemplateSpec, new: &PodTemplateSpec) -> PodTemplateSpec 
         spec.affinity.get_or_insert_default().node_affinity = node_affinity;
     }
     template
-}
-
-/// True if pods that are being deleted are replaced at once.
-pub(super) fn replaces_early(spec: &JobSpec) -> bool {
-    spec.pod_replacement_policy == Some(PodReplacementPolicy::TerminatingOrFailed)
 }

@@ -252,3 +252,12 @@ pub(crate) fn base64(text: &str, path: &Path<'_>, errors: &mut Errors) {
         );
     }
 }
+
+pub(crate) fn same<T: PartialEq>(old: &T, new: &T, path: &Path<'_>, errors: &mut Errors) {
+    if old != new {
+        errors.immutable(
+            path,
+            "field is immutable: it may not change; delete the object and create it again",
+        );
+    }
+}

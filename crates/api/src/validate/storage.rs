@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     affinity,
-    meta::{self, exactly_one},
-    update::same,
-    volume::{absolute_path, host_path},
+    meta::{self, exactly_one, same},
 };
 use crate::{
     AccessMode, CsiVolumeSource, NfsVolumeSource, PersistentVolume, PersistentVolumeSpec, Quantity, Reason,
@@ -297,5 +295,25 @@ pub(super) fn size(amounts: &ResourceList, path: &Path<'_>, errors: &mut Errors)
             );
         }
         Some(_) => {}
+    }
+}
+
+fn absolute_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
+    if text.is_empty() {
+        errors.required(path, "is missing");
+    } else if !text.starts_with('/') || text.split('/').any(|part| part == "..") {
+        errors.invalid(path, format!("`{text}` must be absolute and without `..`"));
+    }
+}
+
+pub(super) fn host_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
+    meta::required(text, path, errors);
+    if text.split('/').any(|part| part == "..") {
+        errors.invalid(path, format!("`{text}` must not contain `..`"));
+    } else if !text.is_empty() && !text.starts_with('/') {
+        errors.warn(
+            path,
+            format!("`{text}` is relative: write the whole path, from /"),
+        );
     }
 }

@@ -4,16 +4,17 @@
 use serde_json::Value;
 
 use crate::{
-    Reason, admit,
+    Reason,
     custom::{self, Schema},
     errors::Errors,
     path::Path,
     suggest,
+    value::type_of,
 };
 
 const TYPES: [&str; 6] = ["object", "array", "string", "integer", "number", "boolean"];
 
-/// The keywords, by the type of their value as [`admit::type_of`] names it; empty for several types.
+/// The keywords, by the type of their value as [`type_of`] names it; empty for several types.
 const KEYWORDS: [(&str, &[&str]); 6] = [
     (
         "a string",
@@ -143,7 +144,7 @@ fn node(schema: Schema<'_>, role: Role, path: &Path<'_>, errors: &mut Errors) {
     let Value::Object(keywords) = schema.node() else {
         let message = format!(
             "is {}, should be a schema such as `{{type: string}}`",
-            admit::type_of(schema.node())
+            type_of(schema.node())
         );
         return errors.push(path, Reason::WrongType, message);
     };
@@ -181,7 +182,7 @@ fn keyword(name: &str, value: &Value, role: Role, path: &Path<'_>, errors: &mut 
             "is not allowed in a structural schema: write the fields out under `properties`",
         );
     };
-    let found = admit::type_of(value);
+    let found = type_of(value);
     if !expected.is_empty() && found != *expected {
         errors.push(
             path,

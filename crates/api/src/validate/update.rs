@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::meta::same;
 use crate::{
     ConfigMap, FieldError, Node, Object, ObjectMeta, Pod, PodSpec, Secret, errors::Errors, path::Path,
 };
@@ -52,15 +53,6 @@ fn metadata(old: &ObjectMeta, new: &ObjectMeta, path: &Path<'_>, errors: &mut Er
     for finalizer in added.filter(|_| old.is_deleting()) {
         let message = format!("`{finalizer}` may not be added while the object is being deleted");
         errors.forbidden(&path.field("finalizers"), message);
-    }
-}
-
-pub(crate) fn same<T: PartialEq>(old: &T, new: &T, path: &Path<'_>, errors: &mut Errors) {
-    if old != new {
-        errors.immutable(
-            path,
-            "field is immutable: it may not change; delete the object and create it again",
-        );
     }
 }
 

@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::{
-    DownwardApiVolumeFile, KeyToPath, PodSpec, ProjectedVolumeSource, ServiceAccountTokenProjection, Volume,
-    errors::Errors, names, path::Path,
-};
-
 use super::{
     claim,
     env::{self, Use},
     meta::{self, exactly_one},
-    storage,
+    storage::{self, host_path},
+};
+use crate::{
+    DownwardApiVolumeFile, KeyToPath, PodSpec, ProjectedVolumeSource, ServiceAccountTokenProjection, Volume,
+    errors::Errors, names, path::Path,
 };
 
 pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -134,26 +133,6 @@ fn file(text: &str, mode: Option<i32>, path: &Path<'_>, errors: &mut Errors) {
     env::file_path(text, &path.field("path"), errors);
     if let Some(mode) = mode {
         env::mode(mode, &path.field("mode"), errors);
-    }
-}
-
-pub(super) fn host_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
-    meta::required(text, path, errors);
-    if text.split('/').any(|part| part == "..") {
-        errors.invalid(path, format!("`{text}` must not contain `..`"));
-    } else if !text.is_empty() && !text.starts_with('/') {
-        errors.warn(
-            path,
-            format!("`{text}` is relative: write the whole path, from /"),
-        );
-    }
-}
-
-pub(super) fn absolute_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
-    if text.is_empty() {
-        errors.required(path, "is missing");
-    } else if !text.starts_with('/') || text.split('/').any(|part| part == "..") {
-        errors.invalid(path, format!("`{text}` must be absolute and without `..`"));
     }
 }
 

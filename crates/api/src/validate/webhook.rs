@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use http::{Uri, uri::PathAndQuery};
 
-use super::{admission_policy, meta, selector};
+use super::{meta, selector};
 use crate::{
-    MutatingWebhookConfiguration, RuleWithOperations, ValidatingWebhookConfiguration, Webhook,
-    WebhookClientConfig, WebhookServiceReference, errors::Errors, names, path::Path,
+    MatchCondition, MutatingWebhookConfiguration, RuleWithOperations, ValidatingWebhookConfiguration,
+    Webhook, WebhookClientConfig, WebhookServiceReference, errors::Errors, names, path::Path,
 };
+
+const CONDITIONS_MAX: usize = 64;
 
 pub(crate) fn mutating(configuration: &MutatingWebhookConfiguration, root: &Path<'_>, errors: &mut Errors) {
     webhooks(&configuration.webhooks, &root.field("webhooks"), errors);
@@ -57,7 +59,7 @@ fn webhook(webhook: &Webhook, path: &Path<'_>, errors: &mut Errors) {
         errors,
     );
     selector::check(&webhook.object_selector, &path.field("objectSelector"), errors);
-    admission_policy::conditions(&webhook.match_conditions, &path.field("matchConditions"), errors);
+    conditions(&webhook.match_conditions, &path.field("matchConditions"), errors);
     if webhook.side_effects.is_none() {
         errors.required(
             &path.field("sideEffects"),
@@ -140,5 +142,19 @@ pub(super) fn rule(rule: &RuleWithOperations, path: &Path<'_>, errors: &mut Erro
         for (index, word) in words.iter().enumerate() {
             meta::required(word, &path.field(field).index(index), errors);
         }
+    }
+}
+
+pub(super) fn conditions(conditions: &[MatchCondition], path: &Path<'_>, errors: &mut Errors) {
+    meta::at_most(conditions.len(), CONDITIONS_MAX, path, errors);
+    meta::distinct(conditions, |one| one.name.clone(), path, errors);
+    for (index, condition) in conditions.iter().enumerate() {
+        let path = path.index(index);
+        errors.about(
+            &path.field("name"),
+            &condition.name,
+            names::qualified_name(&condition.name),
+        );
+        meta::required(condition.expression.trim(), &path.field("expression"), errors);
     }
 }

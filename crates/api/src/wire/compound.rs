@@ -4,8 +4,9 @@ use serde::ser::{self, Serialize};
 
 use super::{
     StructError,
+    framing::{Done, begin, end},
     name::Name,
-    write::{Done, ENTRY, Variant, Writer, begin, begin_entry, begin_value, end},
+    write::{ENTRY, Variant, Writer, begin_entry, begin_value},
 };
 
 /// Protobuf key of a list's item.

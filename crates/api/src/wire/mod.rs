@@ -1,6 +1,7 @@
 //! Serde to `google.protobuf.Struct` and back to JSON in one pass, without prost's tree of values in between.
 
 mod compound;
+mod framing;
 mod name;
 mod read;
 mod write;

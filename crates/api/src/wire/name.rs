@@ -4,7 +4,7 @@ use serde::ser::{Impossible, Serialize, Serializer};
 
 use super::{
     StructError,
-    write::{Done, length},
+    framing::{Done, length},
 };
 
 /// Protobuf key of an entry's name.

@@ -7,7 +7,7 @@ use prost::{
 use serde_json::{Map, Value};
 
 use super::write::EXACT_INTEGER;
-use crate::convert::number_value;
+use crate::value::number_value;
 
 /// The deepest nesting that is decoded, so that no message can exhaust the stack.
 const DEPTH_MAX: usize = 64;

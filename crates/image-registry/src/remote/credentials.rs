@@ -6,22 +6,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::Deserialize;
 use skep_api::{DOCKER_CONFIG_JSON_SECRET, Secret, image::DEFAULT_REGISTRY};
 
-use crate::{Reference, Result};
+use crate::Reference;
 
 /// The user name by which Docker marks a password as an OAuth refresh token.
 pub const IDENTITY_TOKEN: &str = "<token>";
-
-/// How a [`Remote`](crate::Remote) authenticates.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Auth {
-    /// Without credentials.
-    #[default]
-    Anonymous,
-    /// As this user, with every registry that the client is used for.
-    Given(Credentials),
-    /// By `config.json` in `DOCKER_CONFIG` or `~/.docker`, and the credential helpers that it names.
-    Machine,
-}
 
 /// A user of a registry.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -76,17 +64,6 @@ pub(super) fn users(configs: &[DockerConfig], image: &Reference) -> Vec<Credenti
         }
     }
     users
-}
-
-impl Auth {
-    /// The current credentials for an image's registry; runs the credential helper each time.
-    pub async fn credentials(&self, image: &Reference) -> Result<Option<Credentials>> {
-        match self {
-            Self::Anonymous => Ok(None),
-            Self::Given(credentials) => Ok(Some(credentials.clone())),
-            Self::Machine => super::helper::of_machine(image).await,
-        }
-    }
 }
 
 impl Credentials {

@@ -1,5 +1,6 @@
 //! The client side of the distribution API.
 
+mod auth;
 mod challenge;
 mod client;
 mod connect;
@@ -10,12 +11,13 @@ mod manifests;
 use async_trait::async_trait;
 use http::{Method, StatusCode};
 
-use self::{client::Call, connect::resolve};
 pub use self::{
+    auth::Auth,
     client::Remote,
-    credentials::{Auth, Credentials, IDENTITY_TOKEN, pull_credentials},
+    credentials::{Credentials, IDENTITY_TOKEN, pull_credentials},
     manifests::ManifestCache,
 };
+use self::{client::Call, connect::resolve};
 use crate::{
     BlobState, ByteStream, Descriptor, Digest, Error, MANIFEST_BYTES_MAX, Manifest, Reference, Result, Sink,
     Source,

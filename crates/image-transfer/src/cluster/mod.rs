@@ -20,11 +20,7 @@ use tonic::{body::Body, codegen::StdError};
 use tower::Service;
 
 use self::transport::Transport;
-use crate::{
-    hub::find,
-    link::{Link, Way},
-    status::answer,
-};
+use crate::{hub::find, status::answer};
 
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -170,14 +166,6 @@ impl Cluster {
             request: Some(request),
         }))
         .await
-    }
-
-    pub(crate) fn link(&self, node: &str, digest: Digest) -> Link {
-        Link {
-            node: node.to_owned(),
-            digest,
-            way: Way::Relayed(self.clone()),
-        }
     }
 
     pub(crate) fn client(&self) -> ImagesClient<Transport> {

@@ -5,12 +5,15 @@ use std::{fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 use skep_api::{
     Application, BackupSchedule, ClaimPhase, Condition, ConditionStatus, DeliveryState, Exposure, Kind,
-    NodeCondition, NodeConditionType, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource, Service,
-    TelemetryExport, Time, duration::human, health::Health, rollout, stack::COMPLETED,
+    NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Pod, Resource, Service,
+    TelemetryExport, Time, duration::human, health::Health, rollout,
 };
 use skep_state::State;
 
-use super::{Summary, count::awake_nodes};
+use super::{
+    Summary,
+    count::{awake_nodes, is_failing},
+};
 
 const FINDINGS_MAX: usize = 20;
 const PROBLEM_CHARS_MAX: usize = 400;
@@ -300,17 +303,6 @@ impl fmt::Display for Attention {
             more => writeln!(f, "  and {more} more"),
         }
     }
-}
-
-/// A service of a stack that has run to its end has no available pod, and is well.
-pub(super) fn is_failing(state: &State, workload: &Object) -> bool {
-    let has_completed = |owner: &Object| owner.meta().annotations.contains_key(COMPLETED);
-    let is_current = |child: &Object| matches!(child, Object::ReplicaSet(set) if set.spec.replicas > 0);
-    workload.health() >= Health::Unavailable
-        && !has_completed(workload)
-        && !state
-            .owned_by(&workload.meta().uid)
-            .any(|child| is_current(child) && has_completed(child))
 }
 
 fn failing<'a>(conditions: &'a [Condition], name: &str) -> Option<&'a Condition> {

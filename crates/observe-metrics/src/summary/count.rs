@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use skep_api::{
     BackupSchedule, Certificate, Ingress, Kind, Namespace, NetworkPolicy, Node, NodeCondition,
-    NodeConditionType, NodePool, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase,
-    PolicyType, Resource, ResourceList, Service, Time, well_known,
+    NodeConditionType, NodePool, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase,
+    PolicyType, Resource, ResourceList, Service, Time, health, stack::COMPLETED, well_known,
 };
 use skep_state::State;
 
-use super::{Backups, Cost, Counts, Health, Policies, Security, Summary, Utilization, attention::is_failing};
+use super::{Backups, Cost, Counts, Health, Policies, Security, Summary, Utilization};
 use crate::{Window, prometheus::float};
 
 const HOURS_PER_MONTH: f64 = 730.0;
@@ -240,4 +240,15 @@ pub(super) fn awake_nodes(state: &State) -> impl Iterator<Item = &Node> {
     state
         .list::<Node>(None)
         .filter(|node| pool_of(state, node).is_none_or(|pool| !pool.is_asleep(&node.metadata.name)))
+}
+
+/// A service of a stack that has run to its end has no available pod, and is well.
+pub(super) fn is_failing(state: &State, workload: &Object) -> bool {
+    let has_completed = |owner: &Object| owner.meta().annotations.contains_key(COMPLETED);
+    let is_current = |child: &Object| matches!(child, Object::ReplicaSet(set) if set.spec.replicas > 0);
+    workload.health() >= health::Health::Unavailable
+        && !has_completed(workload)
+        && !state
+            .owned_by(&workload.meta().uid)
+            .any(|child| is_current(child) && has_completed(child))
 }

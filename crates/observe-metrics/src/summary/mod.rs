@@ -2,6 +2,7 @@
 
 mod attention;
 mod count;
+mod plural;
 mod security;
 mod text;
 

@@ -10,7 +10,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{Health, text::counted};
+use super::{Health, plural::counted};
 
 /// The protections in effect. Counts are of namespaces unless they say otherwise.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -8,7 +8,9 @@ use std::{
 
 use skep_api::duration::human;
 
-use super::{Backups, Cost, Counts, Expiry, Health, Security, StoreHealth, Summary, Utilization};
+use super::{
+    Backups, Cost, Counts, Expiry, Health, Security, StoreHealth, Summary, Utilization, plural::counted,
+};
 
 impl Display for Summary {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -315,10 +317,6 @@ fn money(amount: f64) -> String {
         digits.insert(position, ',');
     }
     digits
-}
-
-pub(super) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 fn or(value: Option<impl Display>, otherwise: &str) -> String {

@@ -4,7 +4,7 @@ use skep_api::{
     HorizontalPodAutoscaler, HpaScalingPolicyType, HpaScalingRules, Machine, NodePool, ScalingPolicySelect,
 };
 
-use super::{labels, names, page::Page, policy::conditions};
+use super::{condition::conditions, labels, names, page::Page};
 use crate::{cells::or_none, table::autoscaler::targets};
 
 pub(super) fn autoscaler(page: &mut Page, autoscaler: &HorizontalPodAutoscaler) {

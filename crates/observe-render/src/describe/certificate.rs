@@ -3,7 +3,7 @@
 use skep_api::{Certificate, IssuerSpec, IssuerStatus, ObjectMeta, Time};
 use skep_controllers::certificates::next_try;
 
-use super::{labels, names, page::Page, policy::conditions};
+use super::{condition::conditions, labels, names, page::Page};
 use crate::{age::date, cells::or_none, table::until};
 
 pub(super) fn certificate(page: &mut Page, certificate: &Certificate, now: Time) {

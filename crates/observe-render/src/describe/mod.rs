@@ -5,6 +5,7 @@ mod address_pool;
 mod application;
 mod autoscaling;
 mod certificate;
+mod condition;
 mod container;
 mod custom;
 mod endpoints;

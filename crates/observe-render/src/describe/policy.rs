@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use skep_api::{
-    Condition, Deployment, LimitRange, Node, NodePool, PodDisruptionBudget, PriorityClass, Quantity,
-    ReplicaSet, ResourceList, ResourceQuota, WorkloadTier, well_known,
+    Deployment, LimitRange, Node, NodePool, PodDisruptionBudget, PriorityClass, Quantity, ReplicaSet,
+    ResourceList, ResourceQuota, WorkloadTier, well_known,
 };
 use skep_state::State;
 
-use super::{labels, names, page::Page};
+use super::{condition::conditions, labels, names, page::Page};
 use crate::{
     cells::{NONE, or_none, selector},
     table::{tier_budget, tier_spread},
@@ -74,14 +74,6 @@ pub(super) fn quota(page: &mut Page, quota: &ResourceQuota) {
     };
     page.table(0, &["Resource", "Used", "Hard"], quota.spec.hard.iter().map(row));
     conditions(page, &quota.status.conditions);
-}
-
-/// Each condition with its message.
-pub(super) fn conditions(page: &mut Page, conditions: &[Condition]) {
-    for condition in conditions {
-        let text = format!("{:?}: {}", condition.status, condition.message);
-        page.field(0, &condition.r#type, text.trim_end_matches(": "));
-    }
 }
 
 pub(super) fn limit_range(page: &mut Page, range: &LimitRange) {

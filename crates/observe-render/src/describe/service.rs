@@ -56,7 +56,7 @@ pub(super) fn service(page: &mut Page, state: &State, service: &Service, now: Ti
         "LoadBalancer Source Ranges",
         spec.load_balancer_source_ranges.join(","),
     );
-    super::policy::conditions(page, &service.status.conditions);
+    super::condition::conditions(page, &service.status.conditions);
 }
 
 fn addresses(page: &mut Page, state: &State, service: &Service) {

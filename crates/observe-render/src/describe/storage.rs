@@ -1,12 +1,12 @@
 //! Storage classes, volumes, claims and snapshots.
 
 use skep_api::{
-    AccessMode, ObjectMeta, PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimSpec, Resource,
-    StatefulSetSpec, StorageClass, VolumeSnapshot, VolumeSnapshotClass,
+    AccessMode, NfsVolumeSource, ObjectMeta, PersistentVolume, PersistentVolumeClaim,
+    PersistentVolumeClaimSpec, Resource, StatefulSetSpec, StorageClass, VolumeSnapshot, VolumeSnapshotClass,
 };
 use skep_state::State;
 
-use super::{labels, names, page::Page, pairs, volume::nfs};
+use super::{labels, names, page::Page, pairs};
 use crate::{cells::or_none, table::storage_phase};
 
 pub(super) fn class(page: &mut Page, class: &StorageClass) {
@@ -156,4 +156,11 @@ fn data(page: &mut Page, volume: &PersistentVolume) {
 fn head(page: &mut Page, meta: &ObjectMeta) {
     names(page, meta);
     labels(page, 0, meta);
+}
+
+pub(super) fn nfs(page: &mut Page, level: usize, export: &NfsVolumeSource) {
+    page.field(level, "Type", "NFS");
+    page.field(level, "Server", &export.server);
+    page.field(level, "Path", &export.path);
+    page.field(level, "ReadOnly", export.read_only.to_string());
 }

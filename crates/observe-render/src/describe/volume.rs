@@ -1,6 +1,6 @@
 //! Volumes of a pod or template.
 
-use skep_api::{HostPathType, NfsVolumeSource, StorageMedium, Volume, VolumeProjection};
+use skep_api::{HostPathType, StorageMedium, Volume, VolumeProjection};
 
 use super::{page::Page, storage};
 use crate::cells::or_none;
@@ -74,7 +74,7 @@ fn source(page: &mut Page, level: usize, volume: &Volume) {
         );
         storage::request(page, level, &ephemeral.volume_claim_template.spec);
     } else if let Some(export) = &volume.nfs {
-        nfs(page, level, export);
+        storage::nfs(page, level, export);
     } else if volume.downward_api.is_some() {
         page.field(
             level,
@@ -119,11 +119,4 @@ fn projection(page: &mut Page, level: usize, source: &VolumeProjection) {
     } else {
         page.field(level, "DownwardAPI", "true");
     }
-}
-
-pub(super) fn nfs(page: &mut Page, level: usize, export: &NfsVolumeSource) {
-    page.field(level, "Type", "NFS");
-    page.field(level, "Server", &export.server);
-    page.field(level, "Path", &export.path);
-    page.field(level, "ReadOnly", export.read_only.to_string());
 }

@@ -1,6 +1,7 @@
 //! Runs `restic`, 0.14 or newer. Dropping a future kills its process. Each run spends half a second on deriving the key.
 
 mod access;
+mod open;
 mod process;
 
 use std::{
@@ -17,13 +18,9 @@ use self::{
     access::Access,
     process::{Process, Supervisor},
 };
-use crate::Backup;
 
 /// restic would try an unreachable server for a quarter of an hour.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Listing many backups may take longer than that. After this time, a second run of restic asks whether the repository answers at all.
-const PROBE_AFTER: Duration = Duration::from_secs(10);
 
 const CHUNK_BYTES: usize = 256 << 10;
 
@@ -108,40 +105,6 @@ impl Repository {
     /// The longest time for which a running operation has made no progress.
     pub fn stalled_for(&self) -> Duration {
         self.supervisor.stalled_for()
-    }
-
-    /// Returns the backups, oldest first.
-    ///
-    /// # Errors
-    /// If the repository does not exist or answer, or the password does not open it.
-    pub async fn open(&self) -> Result<Vec<Backup>, Error> {
-        let help = self.run(&["help"]).await?;
-        self.waits_for_locks
-            .get_or_init(|| String::from_utf8_lossy(&help).contains("--retry-lock"));
-        let probe = async {
-            tokio::time::sleep(PROBE_AFTER).await;
-            self.run_briefly(&["cat", "config", "--no-lock"]).await
-        };
-        tokio::select! {
-            backups = self.backups() => backups,
-            Err(error) = probe => Err(error),
-        }
-    }
-
-    /// As [`Repository::open`], but creates a repository where there is none.
-    ///
-    /// # Errors
-    /// If it can be neither opened nor created.
-    pub async fn open_or_create(&self) -> Result<Vec<Backup>, Error> {
-        match self.open().await {
-            // restic 0.14 asks this if it finds no file `config`; 0.18 keeps trying a missing bucket.
-            Err(Error::Failed { said, .. })
-                if said.contains("Is there a repository") || said.contains("bucket does not exist") =>
-            {
-                self.run_briefly(&["init"]).await.map(|()| Vec::new())
-            }
-            opened => opened,
-        }
     }
 
     /// Removes the locks of processes that have died.

@@ -124,6 +124,14 @@ impl Entry {
     }
 }
 
+impl Definition {
+    /// True if the definition is part of the program, and no object of the cluster.
+    pub fn is_bundled(&self) -> bool {
+        let mut bundled = of_format(crate::format::NEWEST);
+        bundled.any(|one| Arc::ptr_eq(&one.resource, &self.resource))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

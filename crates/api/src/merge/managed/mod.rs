@@ -22,7 +22,7 @@ pub use self::{
     entry::{ManagedFieldsEntry, ManagedFieldsOperation},
     field_set::FieldSet,
 };
-use crate::{FieldError, Kind, Object, Reason, Time, admit::OBJECT_BYTES_MAX};
+use crate::{FieldError, Kind, Object, Reason, Time, value::OBJECT_BYTES_MAX};
 
 /// The first format with `managedFields`.
 pub const SINCE: u32 = 5;

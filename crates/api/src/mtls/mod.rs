@@ -1,8 +1,9 @@
 //! Mutual TLS between workloads: the label and the annotation that configure it, identities, and traffic counters.
 
-use std::fmt;
+mod spiffe_id;
 
-use crate::{Namespace, ObjectKey, Pod, names};
+pub use self::spiffe_id::SpiffeId;
+use crate::Namespace;
 
 /// Namespace label: a [`Mode`], or `disabled`.
 pub const LABEL: &str = "skep.io/mtls";
@@ -13,8 +14,6 @@ pub const PERMISSIVE_PORTS: &str = "skep.io/mtls-permissive-ports";
 /// The most flows that are counted for a pod.
 pub const FLOWS_MAX: usize = 64;
 
-const TRUST_DOMAIN: &str = "spiffe://cluster.local/";
-
 /// How the pods of a namespace with mutual TLS treat other clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -22,15 +21,6 @@ pub enum Mode {
     Permissive,
     /// Plaintext is refused.
     Strict,
-}
-
-/// The identity in a proxy's certificate.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SpiffeId {
-    /// The pods of a ServiceAccount.
-    Account(ObjectKey),
-    /// The processes on a node's own network, such as the Ingress proxy.
-    Node(String),
 }
 
 impl Mode {
@@ -44,35 +34,6 @@ impl Mode {
             "permissive" => Some(Self::Permissive),
             "strict" => Some(Self::Strict),
             _ => None,
-        }
-    }
-}
-
-impl SpiffeId {
-    /// The identity of a pod's ServiceAccount.
-    pub fn of(pod: &Pod) -> Self {
-        Self::Account(ObjectKey::new(&pod.metadata.namespace, pod.spec.account_name()))
-    }
-
-    /// The inverse of `to_string`.
-    pub fn parse(uri: &str) -> Option<Self> {
-        let segments: Vec<&str> = uri.strip_prefix(TRUST_DOMAIN)?.splitn(4, '/').collect();
-        if segments.iter().any(|name| names::dns_subdomain(name).is_some()) {
-            return None;
-        }
-        match segments[..] {
-            ["ns", namespace, "sa", name] => Some(Self::Account(ObjectKey::new(namespace, name))),
-            ["node", name] => Some(Self::Node(name.to_owned())),
-            _ => None,
-        }
-    }
-}
-
-impl fmt::Display for SpiffeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Account(key) => write!(f, "{TRUST_DOMAIN}ns/{}/sa/{}", key.namespace, key.name),
-            Self::Node(name) => write!(f, "{TRUST_DOMAIN}node/{name}"),
         }
     }
 }
