@@ -17,9 +17,9 @@ pub const UNIQUE_PREFIX: &str = "kubernetes.io/csi/";
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct DriverSpec {
-    /// A volume is mounted only once its VolumeAttachment says attached.
+    /// A volume is mounted only once its VolumeAttachment is marked as attached.
     pub attach_required: bool,
-    /// The driver is told the pod's identity.
+    /// The driver receives the pod's identity.
     pub pod_info_on_mount: bool,
     /// CSIStorageCapacities limit the nodes for new volumes.
     pub storage_capacity: bool,
@@ -36,7 +36,7 @@ pub struct DriverSpec {
 /// Which volumes of a driver are given to a pod's `fsGroup`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub enum FsGroupPolicy {
-    /// Those of one node that state a file system.
+    /// Volumes of one node that state a file system.
     #[serde(rename = "ReadWriteOnceWithFSType")]
     ReadWriteOnceWithFsType,
     /// All.

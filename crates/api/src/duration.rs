@@ -7,7 +7,7 @@ const UNITS: [(&str, f64); 4] = [("ms", 0.001), ("s", 1.0), ("m", 60.0), ("h", 3
 /// Parses a duration such as `300ms`, `90s`, `1m30s`, `2h` or `0`; a bare number counts seconds.
 ///
 /// # Errors
-/// The message says how durations are written.
+/// The message explains how durations are written.
 pub fn parse(text: &str) -> Result<Duration, String> {
     parse_with(text, &[])
 }
@@ -15,7 +15,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
 /// As [`parse`], with more units, each with its length in seconds.
 ///
 /// # Errors
-/// The message says how durations are written.
+/// The message explains how durations are written.
 pub fn parse_with(text: &str, more: &[(&str, f64)]) -> Result<Duration, String> {
     let wrong = || format!("`{text}` is not a duration such as 30s, 5m or 1h30m");
     if let Ok(secs) = text.parse::<u64>() {

@@ -11,7 +11,7 @@ pub struct FieldError {
     pub field: String,
     /// The cause, for programs.
     pub reason: Reason,
-    /// What is wrong and how to mend it, for people.
+    /// The problem and its remedy, for people.
     pub message: String,
 }
 

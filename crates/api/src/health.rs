@@ -14,7 +14,7 @@ pub enum Health {
     Healthy,
     /// A rollout with enough available pods, or a Job that runs.
     Updating,
-    /// It has fewer available pods than it wants.
+    /// The workload has fewer available pods than it wants.
     Unavailable,
     /// A Job has failed, or a rollout was given up.
     Failed,
@@ -61,7 +61,7 @@ pub enum Rule {
     Stack,
 }
 
-/// What an incomplete rollout waits for.
+/// The reason why a rollout is incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pending {
     /// The controller has not seen the current spec.

@@ -12,7 +12,7 @@ pub struct ParseSelectorError {
     pub selector: String,
     /// The part that is wrong.
     pub term: String,
-    /// What is wrong with it.
+    /// The description of the problem.
     pub problem: String,
 }
 

@@ -79,7 +79,7 @@ impl ObjectMeta {
         self.owner_references.iter().find(|owner| owner.is_controller())
     }
 
-    /// True if the two differ at most in their revision. The generation tells whether the desired state differs.
+    /// True if the two differ at most in their revision. The generation shows whether the desired state differs.
     pub fn is_same_but_for_revision(&self, other: &Self) -> bool {
         [&self.name, &self.uid] == [&other.name, &other.uid] && self.is_like(other)
     }

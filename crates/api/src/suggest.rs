@@ -7,7 +7,7 @@ use crate::schema::Struct;
 /// The deepest level below a mapping at which a misplaced field is searched for.
 const DEPTH_MAX: usize = 4;
 
-/// Fields of older API versions, by the type that had them, with what says the same now.
+/// Fields of older API versions, by the type that had them, with their replacements.
 const RENAMED: [(&str, &str, &str); 4] = [
     ("IngressSpec", "backend", "defaultBackend"),
     ("IngressBackend", "serviceName", "service.name"),
@@ -15,7 +15,7 @@ const RENAMED: [(&str, &str, &str); 4] = [
     ("Endpoint", "topology", "nodeName"),
 ];
 
-/// What a field of an older API version is called now.
+/// The current name of a field of an older API version.
 pub(crate) fn renamed(owner: &str, field: &str) -> Option<&'static str> {
     let row = RENAMED.iter().find(|(of, old, _)| *of == owner && *old == field);
     row.map(|(_, _, new)| *new)

@@ -22,7 +22,7 @@ struct RpcStatus {
     details: Vec<Any>,
 }
 
-/// A status with this detail; its message is the detail's. What is too long for a trailer is cut, and says so.
+/// A status with this detail; its message is the detail's. Text that is too long for a trailer is truncated, and marked as such.
 pub fn with_detail(code: Code, mut detail: ErrorDetail) -> Status {
     shorten(&mut detail.message);
     drop_causes_beyond_limit(&mut detail.causes);

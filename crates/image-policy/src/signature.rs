@@ -15,7 +15,7 @@ const DSSE_PREFIX: &str = "DSSEv1 28 application/vnd.in-toto+json ";
 const SIGN_PREDICATE: &str = "https://sigstore.dev/cosign/sign/v1";
 const SIMPLE_SIGNING_TYPE: &str = "cosign container image signature";
 
-/// A signature with the exact text that it covers. Proves nothing until [`Signature::proves`] says so.
+/// A signature with the exact text that it covers. Proves nothing until [`Signature::proves`] returns true.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Signature {
     /// A simple-signing document, an encoded DSSE statement, or the image's manifest.

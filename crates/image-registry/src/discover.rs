@@ -12,7 +12,7 @@ const RELATED_IMAGE: &str = "RELATED_IMAGE_";
 /// Image names, as the manifests spell them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct NamedImages {
-    /// Those of containers, at any depth of any kind, and those that are declared as images.
+    /// The images of containers, at any depth of any kind, and those that are declared as images.
     pub required: BTreeSet<String>,
     /// Values with a tag or digest in other fields called `image`, `imageName` or `…Image`, as custom resources have them, and
     /// the words in containers' arguments, in variables and in ConfigMaps that look like images.
@@ -103,7 +103,7 @@ impl NamedImages {
         }
     }
 
-    /// Adds the parts of a setting's value that have a tag or digest, and begin with a registry unless the setting's name says `image`.
+    /// Adds the parts of a setting's value that have a tag or digest, and begin with a registry unless the setting's name contains `image`.
     fn guess(&mut self, name: &str, value: &str) {
         let says_image = name.to_ascii_lowercase().contains("image");
         let is_image = |word: &&str| {

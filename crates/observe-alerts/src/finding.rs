@@ -14,7 +14,7 @@ pub struct Finding {
     pub rule: AlertRule,
     /// The program's path or name; empty if unknown.
     pub program: String,
-    /// What was observed.
+    /// The description of the observed behaviour.
     pub message: String,
     pub(crate) destination: Option<IpAddr>,
     pub(crate) port: Option<u16>,

@@ -10,7 +10,7 @@ use std::{
 pub struct Process {
     /// The path of its executable in the container.
     pub program: String,
-    /// The kernel's `comm`, which tells the applets of BusyBox apart.
+    /// The kernel's `comm`, which distinguishes the applets of BusyBox.
     pub name: String,
     /// True if the executable was changed after the container's start.
     pub is_written: bool,

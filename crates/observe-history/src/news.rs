@@ -1,4 +1,4 @@
-//! Decides which changes are worth telling. Runs for every change, so it compares typed fields and leaves diffs to queries.
+//! Decides which changes are worth listing. Runs for every change, so it compares typed fields and leaves diffs to queries.
 
 use serde::{Deserialize, Serialize};
 use skep_api::{EventType, Kind, Object, ObjectMeta, Pod, PodPhase};

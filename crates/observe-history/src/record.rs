@@ -19,7 +19,7 @@ pub(crate) struct Record {
     pub note: Option<Note>,
 }
 
-/// A change as people are told of it.
+/// A change as `skep changes` lists it.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Note {
     pub news: News,

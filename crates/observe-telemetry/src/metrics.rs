@@ -46,7 +46,7 @@ struct Sample<'a> {
 }
 
 impl Converter {
-    /// `instance` tells this scrape from others of the cluster. `selection` has patterns of names; all families where it is empty.
+    /// `instance` distinguishes this scrape from others of the cluster. `selection` has patterns of names; all families where it is empty.
     pub fn new(common: &Attributes, instance: &str, selection: &[String], now: Time) -> Self {
         Self {
             resource: Resource::new(common, [KeyValue::text("service.instance.id", instance)]),

@@ -73,7 +73,7 @@ impl Outlet {
         self.status.locked().clone()
     }
 
-    /// Ends a pause between attempts: the receiver that has asked for it may no longer be the one.
+    /// Ends a pause between attempts: the receiver that requested it may have been replaced.
     pub fn retry_now(&self) {
         self.reconfigured.notify_one();
     }

@@ -19,7 +19,7 @@ pub struct Create {
 /// Replaces an object or one of its subresources. A stated resourceVersion must be the current one.
 #[derive(Clone, Debug)]
 pub struct Update {
-    /// What is replaced; the document must name the same object.
+    /// The object to replace; the document must name the same object.
     pub target: Target,
     /// The object in the target's version, or a `Scale`.
     pub document: Value,
@@ -30,7 +30,7 @@ pub struct Update {
 /// Patches an object or one of its subresources.
 #[derive(Clone, Debug)]
 pub struct Patch {
-    /// What is patched.
+    /// The object to patch.
     pub target: Target,
     /// How `patch` is read.
     pub r#type: PatchType,
@@ -163,7 +163,7 @@ pub struct WriteOptions {
 pub struct DeleteOptions {
     /// The object's own if `None`.
     pub grace_seconds: Option<i64>,
-    /// What happens to the dependents.
+    /// The propagation of the deletion to the dependents.
     pub propagation: Propagation,
     /// A precondition, unless empty.
     pub uid: String,

@@ -43,7 +43,7 @@ pub enum Input<'a> {
     Null,
     /// These bytes, and then the end of the file.
     Bytes(&'a [u8]),
-    /// These bytes in a pipe that stays open: the end of the file tells the child that its parent has died.
+    /// These bytes in a pipe that stays open: the end of the file signals to the child that its parent has died.
     KeptOpen(&'a [u8]),
 }
 

@@ -1,4 +1,4 @@
-//! What every daemon needs of the system, written once: [`mod@file`] replaces files atomically, [`Backoff`] spaces retries,
+//! The system utilities that every daemon needs, written once: [`mod@file`] replaces files atomically, [`Backoff`] spaces retries,
 //! [`child`] runs a program with a deadline, and [`Locked`] takes mutexes. `clippy.toml` bans the raw calls elsewhere.
 
 mod backoff;

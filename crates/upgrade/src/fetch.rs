@@ -15,7 +15,7 @@ use tokio::{fs::OpenOptions, io::AsyncWriteExt, process::Command, task::spawn_bl
 
 use crate::programs::{BYTES_MAX, Programs, digest};
 
-/// The annotation by which a bundle tells its programs apart.
+/// The annotation by which a bundle distinguishes its programs.
 const ARCHITECTURE: &str = "skep.io/architecture";
 
 /// Each report is a write to the cluster's log.

@@ -16,7 +16,7 @@ pub(crate) const HANDOVER: &str = "SKEP_HANDOVER";
 /// With this exit code, a supervised daemon asks for a restart.
 pub(crate) const RESTART: i32 = 75;
 
-/// What the installed program tells a later one. Fields may be added, never changed.
+/// The data that the installed program passes to a later one. Fields may be added, never changed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Handover {
     pub programs: Programs,

@@ -53,7 +53,7 @@ impl Host {
         }
     }
 
-    /// The daemon does not restart by itself while `check` says that it would then wait for a passphrase.
+    /// The daemon does not restart by itself while `check` reports that it would then wait for a passphrase.
     #[must_use]
     pub fn with_passphrase_check(self, check: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         Self {
@@ -92,7 +92,7 @@ impl Host {
         self.shared.restart.notify_one();
     }
 
-    /// Says whether a second daemon of the process is ready; until it is, no trial passes. See [`accompany`](crate::accompany).
+    /// Records whether a second daemon of the process is ready; until it is, no trial passes. See [`accompany`](crate::accompany).
     pub fn set_companion_ready(&self, is_ready: bool) {
         self.shared.awaits_companion.store(!is_ready, Ordering::Relaxed);
     }

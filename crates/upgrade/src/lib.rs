@@ -1,6 +1,6 @@
 //! Upgrades skep itself, and rolls back when the new program fails.
 //!
-//! The cluster's side is pure: [`plan`] chooses the machines that restart next, and [`order`] tells each its part.
+//! The cluster's side is pure: [`plan`] chooses the machines that restart next, and [`order`] derives each machine's instruction.
 //! On a machine, [`follow`] carries the orders out. The installed program is never replaced: new ones are kept in the data
 //! directory, and the installed one hands over to them in [`launch`], where it also supervises their trial.
 

@@ -7,7 +7,7 @@ use skep_api::{
     well_known,
 };
 
-/// What an administrator does on a machine that cannot upgrade itself.
+/// The instructions for the administrator of a machine that cannot upgrade itself.
 pub const MANUAL_INSTALL: &str =
     "run `tar xf BUNDLE install.sh && sh install.sh BUNDLE` there and restart skep";
 

@@ -16,7 +16,7 @@ use tokio::signal::unix::{SignalKind, signal};
 pub(crate) enum Termination {
     /// The child ended by itself.
     Exited(i32),
-    /// The supervisor was told to stop.
+    /// The supervisor was signalled to stop.
     Stopped(i32),
     /// The child had not passed its trial in time, and was killed.
     TimedOut,

@@ -2,7 +2,7 @@
 //!
 //! A [`Backup`] is several snapshots of one file each, with the same tags. Its last one is a marker: without that, it does not count, and
 //! is removed later. It may share the [`Part::Base`] of a [`Source`] with earlier backups.
-//! [`inventory`] says where the data of a cluster is, and [`objects`] turns the saved objects into those that a restore creates.
+//! [`inventory`] locates the data of a cluster, and [`objects`] turns the saved objects into those that a restore creates.
 
 mod catalog;
 pub mod inventory;

@@ -15,9 +15,9 @@ pub mod ability {
     pub const STATS: i32 = 2;
     /// `NodeExpandVolume`.
     pub const EXPAND: i32 = 3;
-    /// It tells one writer on a node from several.
+    /// The driver distinguishes one writer on a node from several.
     pub const COUNT_WRITERS: i32 = 5;
-    /// It applies a pod's `fsGroup` itself.
+    /// The driver applies a pod's `fsGroup` itself.
     pub const MOUNT_GROUP: i32 = 6;
 }
 
@@ -38,7 +38,7 @@ pub mod access {
 /// The [`Usage::unit`] of space.
 pub const BYTES: i32 = 1;
 
-/// The answer to `GetInfo`.
+/// The response to `GetInfo`.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct PluginInfo {
     /// `CSIPlugin` for a driver.
@@ -66,7 +66,7 @@ pub struct Registration {
     pub error: String,
 }
 
-/// The answer to `NodeGetInfo`.
+/// The response to `NodeGetInfo`.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct NodeInfo {
     /// The node's id at the driver.
@@ -80,7 +80,7 @@ pub struct NodeInfo {
     pub topology: Option<Topology>,
 }
 
-/// The place of a node.
+/// The topology of a node.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Topology {
     /// As labels.
@@ -88,7 +88,7 @@ pub struct Topology {
     pub segments: Map,
 }
 
-/// The answer to `NodeGetCapabilities`.
+/// The response to `NodeGetCapabilities`.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Abilities {
     /// One for each.
@@ -157,7 +157,7 @@ pub struct Stage {
     /// The attacher's result.
     #[prost(btree_map = "string, string", tag = "2")]
     pub publish_context: Map,
-    /// The place of the volume for all pods; empty if the driver does not stage.
+    /// The topology of the volume for all pods; empty if the driver does not stage.
     #[prost(string, tag = "3")]
     pub staging_path: String,
     /// How the volume is used.
@@ -180,10 +180,10 @@ pub struct Publish {
     /// The attacher's result.
     #[prost(btree_map = "string, string", tag = "2")]
     pub publish_context: Map,
-    /// The place of the volume for all pods; empty if the driver does not stage.
+    /// The topology of the volume for all pods; empty if the driver does not stage.
     #[prost(string, tag = "3")]
     pub staging_path: String,
-    /// The place of the volume for one pod.
+    /// The topology of the volume for one pod.
     #[prost(string, tag = "4")]
     pub target_path: String,
     /// How the volume is used.
@@ -217,13 +217,13 @@ pub struct Expand {
     /// The volume's handle.
     #[prost(string, tag = "1")]
     pub volume_id: String,
-    /// The place of the volume for one pod.
+    /// The topology of the volume for one pod.
     #[prost(string, tag = "2")]
     pub target_path: String,
     /// The new size.
     #[prost(message, optional, tag = "3")]
     pub size: Option<Size>,
-    /// The place of the volume for all pods; empty if the driver does not stage.
+    /// The topology of the volume for all pods; empty if the driver does not stage.
     #[prost(string, tag = "4")]
     pub staging_path: String,
     /// How the volume is used.
@@ -248,12 +248,12 @@ pub struct Measure {
     /// The volume's handle.
     #[prost(string, tag = "1")]
     pub volume_id: String,
-    /// The place of the volume for one pod.
+    /// The topology of the volume for one pod.
     #[prost(string, tag = "2")]
     pub target_path: String,
 }
 
-/// The answer to `NodeGetVolumeStats`.
+/// The response to `NodeGetVolumeStats`.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Stats {
     /// One for each unit.

@@ -31,7 +31,7 @@ pub struct Observed {
     pub is_peer_overdue: bool,
 }
 
-/// What a node keeps with the files of its copy.
+/// The state that a node keeps with the files of its copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Stored {
     /// A server that lags cannot take the node back before this.
@@ -41,7 +41,7 @@ pub struct Stored {
     pub is_flushed: bool,
 }
 
-/// What a node does next.
+/// A node's next step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Step {
     /// To be written durably first; if that fails, the step ends.
@@ -84,7 +84,7 @@ pub enum Action {
 }
 
 impl Replica {
-    /// `token` has to be random: it tells this process' claims from those of earlier ones.
+    /// `token` has to be random: it distinguishes this process' claims from those of earlier ones.
     pub fn new(node: &str, token: u64) -> Self {
         Self {
             node: node.to_owned(),

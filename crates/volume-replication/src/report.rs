@@ -1,4 +1,4 @@
-//! What a node sends to the arbiter.
+//! The reports and requests that a node sends to the arbiter.
 
 use serde::{Deserialize, Serialize};
 use skep_api::CopyObservation;

@@ -127,7 +127,7 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
     Some(if harmless { Foreign::Harmless } else { class })
 }
 
-/// What to use instead of the unimplemented fields of the type `owner`, as the end of a message.
+/// The alternative to the unimplemented fields of the type `owner`, as the end of a message.
 pub(super) fn alternative(owner: &str) -> &'static str {
     match owner {
         "AcmeDns01" => {

@@ -11,7 +11,7 @@ use crate::{
 /// A metric of any type, seen alike.
 #[derive(Clone, Copy, Debug)]
 pub struct Metric<'a> {
-    /// What it measures.
+    /// The type of the metric's source.
     pub r#type: MetricSourceType,
     /// The name of the resource or of the custom metric.
     pub name: &'a str,

@@ -24,7 +24,7 @@ const FIELDS: [&str; 8] = [
 /// How a custom metric is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// Who is asked.
+    /// The provider of the metric.
     pub origin: Origin,
     /// PromQL; by default the metric's name and labels.
     pub query: Option<String>,
@@ -34,7 +34,7 @@ pub struct Source {
     pub field: Option<String>,
 }
 
-/// Who is asked for a metric.
+/// The provider that is queried for a metric.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
     /// The source of this name in the servers' configuration.

@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use crate::{Time, names};
 
-/// What the text should be, if it does not have the format.
+/// A description of the format, if the text does not match it.
 pub(super) fn expected(format: &str, text: &str) -> Option<&'static str> {
     let (fits, expected) = match format {
         "date-time" | "datetime" => (

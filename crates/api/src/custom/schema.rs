@@ -72,7 +72,7 @@ impl<'a> Schema<'a> {
         named.or_else(|| self.child("additionalProperties"))
     }
 
-    /// True for the fields that every API object has, whatever the schema says.
+    /// True for the fields that every API object has, regardless of the schema.
     pub(crate) fn is_implicit(self, name: &str) -> bool {
         matches!(name, "apiVersion" | "kind" | "metadata") && (self.is_root || self.is_embedded_resource())
     }

@@ -17,7 +17,7 @@ pub(crate) fn class(class: &mut StorageClass, warnings: &mut Vec<String>) {
     };
     class.volume_binding_mode.get_or_insert(mode);
     class.reclaim_policy.get_or_insert(ReclaimPolicy::Delete);
-    // Any other name may be a CSI driver's; a claim that waits for it says so.
+    // Any other name may be a CSI driver's; a claim that waits for it reports that.
     if driver.is_none() && class.provisioner.starts_with("skep.io/") {
         warnings.push(format!(
             "provisioner: skep has no `{}`, so claims of this class wait for volumes that are created by it or by hand; \

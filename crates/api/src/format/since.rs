@@ -1,6 +1,6 @@
 //! The table of fields and values by the format that introduced them.
 
-/// What each format after 1 added to the kinds before it:
+/// The fields and values that each format after 1 added to the kinds before it:
 ///
 /// * a field, by the type that has it, as `skep explain` names types: `"PodSpec.subdomain"`;
 /// * a value of an enumerated field: `"PodSpec.restartPolicy=Sometimes"`, or `=*` for all values that skep does not know.

@@ -62,12 +62,12 @@ impl Reference {
         self.tag.as_deref()
     }
 
-    /// If present, the digest selects the image, and the tag says nothing.
+    /// If present, the digest selects the image, and the tag is ignored.
     pub fn digest(&self) -> Option<Digest> {
         self.digest
     }
 
-    /// The digest, or else the tag: what a registry is asked for.
+    /// The digest, or else the tag: the reference in requests to a registry.
     pub fn version(&self) -> String {
         let digest = self.digest.map(|digest| digest.to_string());
         digest.or_else(|| self.tag.clone()).unwrap_or_default()

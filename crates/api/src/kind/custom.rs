@@ -108,7 +108,7 @@ impl CustomKind {
 }
 
 impl Description {
-    /// Never fails: a replica has to apply whatever the log says.
+    /// Never fails: a replica has to apply every entry of the log.
     pub(crate) fn intern(self) -> Kind {
         Kind::Custom(Interner::global().intern(self))
     }

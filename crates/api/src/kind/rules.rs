@@ -1,4 +1,4 @@
-//! [`Rules`]: what admission and field selectors need to know of a kind with a Rust type.
+//! [`Rules`]: the defaults, validation and selectable fields of a kind with a Rust type.
 
 use std::borrow::Cow;
 

@@ -234,7 +234,7 @@ impl Schema {
     }
 }
 
-/// True for the values that Go cannot tell from a field that is not set.
+/// True for the values that Go cannot distinguish from a field that is not set.
 pub(crate) fn is_zero(value: &Value) -> bool {
     match value {
         Value::Null => true,

@@ -35,7 +35,7 @@ pub struct ValidatingAdmissionPolicySpec {
     /// All of these have to hold.
     #[serde(skip_serializing_if = "is_default")]
     pub validations: Vec<Validation>,
-    /// What an expression means that cannot be evaluated; Fail where not stated.
+    /// The handling of an expression that cannot be evaluated; Fail where not stated.
     pub failure_policy: WebhookFailurePolicy,
     /// Values for the request's entry in the audit log.
     #[serde(skip_serializing_if = "is_default")]
@@ -191,7 +191,7 @@ pub struct ValidatingAdmissionPolicyBindingSpec {
     /// Narrows the policy's requests.
     #[serde(skip_serializing_if = "is_default")]
     pub match_resources: Option<MatchResources>,
-    /// What happens to a request that violates the policy.
+    /// The actions for a request that violates the policy.
     #[serde(skip_serializing_if = "is_default")]
     pub validation_actions: Vec<ValidationAction>,
 }
@@ -216,7 +216,7 @@ pub struct ParamRef {
     pub parameter_not_found_action: Option<ParameterNotFoundAction>,
 }
 
-/// What happens if a binding finds no parameters.
+/// The action if a binding finds no parameters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ParameterNotFoundAction {

@@ -63,7 +63,7 @@ pub struct APIServiceReference {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct APIServiceStatus {
-    /// `Available` says whether the Service answers.
+    /// `Available` shows whether the Service answers.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ApplicationSource, Condition, Kind, ObjectKey, ObjectMeta, SourceStatus, Time, is_default};
 
-/// What a bundle, chart, stack or set of manifests has installed, with its last releases. The installing commands write it;
+/// The objects that a bundle, chart, stack or set of manifests has installed, with its last releases. The installing commands write it;
 /// with a `source`, the cluster pulls its releases.
 /// Deleting it deletes none of its objects: `skep app rm` does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ pub struct ApplicationSpec {
     /// Where the cluster fetches its releases. Besides `historyLimit`, the only field that people write.
     #[serde(skip_serializing_if = "is_default")]
     pub source: Option<ApplicationSource>,
-    /// What its releases have in common, such as `bundle shop`. A later release finds its application by this.
+    /// The origin that its releases have in common, such as `bundle shop`. A later release finds its application by this.
     #[serde(skip_serializing_if = "is_default")]
     pub origin: String,
     /// How many releases are kept, from 1 to 50; 5 by default. The last one that was deployed is always kept.
@@ -215,7 +215,7 @@ impl ApplicationSpec {
     }
 }
 
-/// Namespace, kind, name and group: what tells objects apart, in the order by which they are sorted.
+/// Namespace, kind, name and group: the identity of an object, in sort order.
 pub type ObjectIdentity<'a> = (&'a str, &'a str, &'a str, &'a str);
 
 impl ApplicationObject {

@@ -52,13 +52,13 @@ pub struct ApplicationSource {
     pub values_files: Vec<String>,
     /// The ServiceAccount with whose rights releases are installed.
     pub service_account_name: String,
-    /// How often the source is looked at, from `1s` to `720h`; `3m` by default, and `10s` for a directory.
+    /// How often the source is polled, from `1s` to `720h`; `3m` by default, and `10s` for a directory.
     #[serde(skip_serializing_if = "is_default")]
     pub interval: String,
     /// With `rollbackOnFailure`: how long each workload has to become ready, up to `1h`; `5m` by default. Also for Helm's hooks.
     #[serde(skip_serializing_if = "is_default")]
     pub timeout: String,
-    /// When releases may be switched and drift mended; always by default. They are fetched at once.
+    /// When releases may be switched and drift corrected; always by default. They are fetched at once.
     #[serde(skip_serializing_if = "is_default")]
     pub window: Option<ReleaseWindow>,
     /// True stops looking at the source.
@@ -145,12 +145,12 @@ pub struct SourceStatus {
 }
 
 impl ApplicationSource {
-    /// Annotation of an Application: a new value has the source looked at now.
+    /// Annotation of an Application: a new value has the source polled now.
     pub const CHECK: &str = "skep.io/check";
-    /// Annotation: a new value has the source's revision installed now, whatever the window and earlier attempts say.
+    /// Annotation: a new value has the source's revision installed now, regardless of the window and earlier attempts.
     pub const SYNC: &str = "skep.io/sync";
 
-    /// The field that says where it is, and its value.
+    /// The field with the source's location, and its value.
     pub fn location(&self) -> (&'static str, &str) {
         match &self.git {
             Some(git) => ("git.url", &git.url),

@@ -6,7 +6,7 @@ use crate::{
     Condition, CrossVersionObjectReference, MetricSpec, MetricStatus, ObjectMeta, Quantity, Time, is_default,
 };
 
-/// Sets the replicas of a workload from metrics. The annotation `skep.io/metrics` says where custom metrics come from, and
+/// Sets the replicas of a workload from metrics. The annotation `skep.io/metrics` specifies where custom metrics come from, and
 /// `skep.io/windows` gives other bounds for certain hours.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -9,7 +9,7 @@ use crate::{LabelSelector, Quantity, is_default};
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricSpec {
-    /// Says which of the other fields is set.
+    /// Indicates which of the other fields is set.
     pub r#type: MetricSourceType,
     /// CPU or memory of the workload's pods.
     #[serde(skip_serializing_if = "is_default")]
@@ -28,7 +28,7 @@ pub struct MetricSpec {
     pub external: Option<ExternalMetricSource>,
 }
 
-/// What a metric measures.
+/// The type of a metric's source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum MetricSourceType {
@@ -121,7 +121,7 @@ pub struct MetricIdentifier {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricTarget {
-    /// Says which of the other fields is set.
+    /// Indicates which of the other fields is set.
     pub r#type: MetricTargetType,
     /// The metric as it is.
     #[serde(skip_serializing_if = "is_default")]
@@ -152,7 +152,7 @@ pub enum MetricTargetType {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct MetricStatus {
-    /// Says which of the other fields is set.
+    /// Indicates which of the other fields is set.
     pub r#type: MetricSourceType,
     /// CPU or memory of the workload's pods.
     #[serde(skip_serializing_if = "is_default")]

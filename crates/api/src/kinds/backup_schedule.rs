@@ -146,7 +146,7 @@ pub struct BackupAttempt {
     /// The part of that which the repository did not have yet, before compression.
     #[serde(skip_serializing_if = "is_default")]
     pub new_bytes: i64,
-    /// What has failed.
+    /// The description of the failure.
     #[serde(skip_serializing_if = "is_default")]
     pub error: String,
     /// The generation of the schedule.

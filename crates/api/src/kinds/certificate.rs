@@ -62,10 +62,10 @@ pub struct CertificateSpec {
     /// True for a certificate that signs others.
     #[serde(skip_serializing_if = "is_default", rename = "isCA")]
     pub is_ca: bool,
-    /// What its key may be used for, such as `server auth`; `digital signature` and `key encipherment` where not stated.
+    /// The usages of the key, such as `server auth`; `digital signature` and `key encipherment` where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub usages: Vec<String>,
-    /// What its key looks like.
+    /// The options of the private key.
     #[serde(skip_serializing_if = "is_default")]
     pub private_key: Option<CertificatePrivateKey>,
     /// How many requests for it are kept; skep keeps none.
@@ -132,7 +132,7 @@ pub struct X509Subject {
     pub serial_number: String,
 }
 
-/// What the key of a certificate looks like.
+/// The options of a certificate's private key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]

@@ -127,7 +127,7 @@ impl Default for Container {
     }
 }
 
-/// What a change of one resource means for a running container.
+/// The effect of resizing one resource of a running container.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]

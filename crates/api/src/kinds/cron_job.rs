@@ -33,7 +33,7 @@ pub struct CronJobSpec {
     /// counts.
     #[serde(skip_serializing_if = "is_default")]
     pub starting_deadline_seconds: Option<i64>,
-    /// What happens while the job before still runs.
+    /// The action while the previous job still runs.
     #[serde(skip_serializing_if = "is_default")]
     pub concurrency_policy: ConcurrencyPolicy,
     /// True starts no new jobs; those that run are left alone.
@@ -74,7 +74,7 @@ pub struct JobTemplateSpec {
     pub spec: JobSpec,
 }
 
-/// What a cron job does while the job before still runs.
+/// The action of a cron job while its previous job still runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ConcurrencyPolicy {
@@ -113,7 +113,7 @@ impl CronJobSpec {
     /// The parsed schedule.
     ///
     /// # Errors
-    /// Says whether the schedule or the time zone is wrong, and why.
+    /// The error states whether the schedule or the time zone is wrong, and why.
     pub fn parsed(&self) -> Result<Schedule, ParseScheduleError> {
         Schedule::new(&self.schedule, &self.time_zone)
     }

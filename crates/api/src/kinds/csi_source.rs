@@ -68,7 +68,7 @@ pub struct NodeCsiDriver {
     /// The node's id at the driver.
     #[serde(rename = "nodeID")]
     pub node_id: String,
-    /// The labels that say which volumes the node reaches.
+    /// The labels that determine which volumes the node reaches.
     #[serde(skip_serializing_if = "is_default")]
     pub topology: BTreeMap<String, String>,
     /// The most volumes on the node; 0 for any number.

@@ -159,7 +159,7 @@ pub struct CustomResourceColumnDefinition {
     /// An OpenAPI format, for clients that read the definition.
     #[serde(skip_serializing_if = "is_default")]
     pub format: String,
-    /// What the column shows.
+    /// The description of the column.
     #[serde(skip_serializing_if = "is_default")]
     pub description: String,
     /// Columns above 0 are shown only with `-o wide`.

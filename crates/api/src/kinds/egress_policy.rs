@@ -23,7 +23,7 @@ pub struct EgressPolicy {
 pub struct EgressPolicySpec {
     /// The pods of the namespace that it is about; all where empty.
     pub pod_selector: LabelSelector,
-    /// What they may connect to.
+    /// The destinations that the pods may connect to.
     pub egress: Vec<EgressRule>,
 }
 

@@ -21,10 +21,10 @@ pub struct Endpoints {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct EndpointSubset {
-    /// Those that take traffic.
+    /// The addresses that take traffic.
     #[serde(skip_serializing_if = "is_default")]
     pub addresses: Vec<EndpointAddress>,
-    /// Those that do not yet, or no longer.
+    /// The addresses that take no traffic yet, or no longer.
     #[serde(skip_serializing_if = "is_default")]
     pub not_ready_addresses: Vec<EndpointAddress>,
     /// Their ports.

@@ -16,7 +16,7 @@ pub struct Event {
     /// Short machine-readable cause, in CamelCase.
     #[serde(skip_serializing_if = "is_default")]
     pub reason: String,
-    /// What happened, in words.
+    /// The description of the event, for people.
     #[serde(skip_serializing_if = "is_default")]
     pub message: String,
     /// The component that reported it.
@@ -40,7 +40,7 @@ pub struct Event {
     /// Repetitions, as clients of `events.k8s.io` count them.
     #[serde(skip_serializing_if = "is_default")]
     pub series: Option<EventSeries>,
-    /// What the reporting controller did or failed to do.
+    /// The action that the reporting controller took or failed to take.
     #[serde(skip_serializing_if = "is_default")]
     pub action: String,
     /// A second object that is involved.

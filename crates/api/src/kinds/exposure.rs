@@ -14,7 +14,7 @@ pub enum Exposure {
 }
 
 impl Exposure {
-    /// The condition of a Service that says whether it is reached from outside.
+    /// The condition of a Service that shows whether it is reached from outside.
     pub const CONDITION: &'static str = "AddressAssigned";
 
     /// The condition of a Service at the nodes' addresses that lists the ports which it has even where a program of the machine
@@ -79,7 +79,7 @@ impl ServicePort {
     }
 }
 
-/// What skep itself serves at this port of the machines. No Service gets such a port at their addresses.
+/// The endpoint that skep itself serves at this port of the machines. No Service gets such a port at their addresses.
 pub fn reserved_port(protocol: Protocol, port: i32) -> Option<&'static str> {
     match (protocol, port) {
         (Protocol::Tcp, 6443) => Some("the API for pods"),

@@ -1,4 +1,4 @@
-//! What the options of an Ingress name beyond its spec: further hosts, Services, secrets, and a URL. Admission and the proxy read
+//! The references in an Ingress's options, beyond its spec: further hosts, Services, secrets, and a URL. Admission and the proxy read
 //! them here, so that both mean the same.
 
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ impl<'a> AuthUrl<'a> {
     /// Splits a URL.
     ///
     /// # Errors
-    /// Says how it is written.
+    /// The error explains the syntax.
     pub fn parse(url: &'a str) -> Result<Self, String> {
         let wrong = || {
             "write a URL such as http://login.shop.svc.cluster.local/check or https://$host/oauth2/auth"

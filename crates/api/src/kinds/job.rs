@@ -60,7 +60,7 @@ pub struct JobSpec {
     /// Another controller, such as `example.com/queue`, which runs the job and writes its status; it may not change.
     #[serde(skip_serializing_if = "is_default")]
     pub managed_by: String,
-    /// What failures of pods mean, by exit code or condition.
+    /// The handling of failed pods, by exit code or condition.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_failure_policy: Option<PodFailurePolicy>,
     /// When an Indexed job is complete before all indexes have succeeded.
@@ -183,7 +183,7 @@ impl Job {
     /// Condition of a job that has failed.
     pub const FAILED: &str = "Failed";
 
-    /// Selects the job's pods: by its uid, or as `selector` says where `manualSelector` is true.
+    /// Selects the job's pods: by its uid, or by `selector` where `manualSelector` is true.
     pub fn selector(&self) -> Cow<'_, LabelSelector> {
         if self.spec.has_manual_selector() {
             return Cow::Borrowed(&self.spec.selector);

@@ -1,10 +1,10 @@
-//! What failures and successes of single pods mean for their job.
+//! The failure and success policies of a job.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{ConditionStatus, is_default};
 
-/// What failures of a job's pods mean. The first rule that matches decides; without one, the failure counts.
+/// The handling of a job's failed pods. The first rule that matches decides; without one, the failure counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -13,12 +13,12 @@ pub struct PodFailurePolicy {
     pub rules: Vec<PodFailurePolicyRule>,
 }
 
-/// What a failure means that has certain exit codes, or a pod with certain conditions; one of both.
+/// A rule for failures with certain exit codes, or for pods with certain conditions; exactly one of the two.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodFailurePolicyRule {
-    /// What the failure means; required.
+    /// The action for a matching failure; required.
     pub action: Option<PodFailurePolicyAction>,
     /// Matches the exit codes of containers.
     #[serde(skip_serializing_if = "is_default")]
@@ -28,7 +28,7 @@ pub struct PodFailurePolicyRule {
     pub on_pod_conditions: Vec<PodFailurePolicyOnPodConditionsPattern>,
 }
 
-/// What the failure of a pod means for its job.
+/// The action of a job when one of its pods fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum PodFailurePolicyAction {

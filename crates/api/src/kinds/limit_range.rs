@@ -29,7 +29,7 @@ pub struct LimitRangeSpec {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct LimitRangeItem {
-    /// What the entry applies to.
+    /// The type of object that the entry applies to.
     #[serde(rename = "type")]
     pub r#type: LimitType,
     /// The highest limit.
@@ -49,7 +49,7 @@ pub struct LimitRangeItem {
     pub max_limit_request_ratio: ResourceList,
 }
 
-/// What limits apply to.
+/// The type of object that limits apply to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum LimitType {

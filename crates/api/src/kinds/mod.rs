@@ -267,7 +267,7 @@ kinds! {
     /// An encrypted Secret that is safe to keep in Git.
     SealedSecret: SealedSecret { status } =
         row("sealedsecrets", "sealedsecret").api("skep.io/v1").yields_name().since(6);
-    /// Says how volumes are provisioned.
+    /// Describes how volumes are provisioned.
     StorageClass: StorageClass =
         row("storageclasses", "storageclass").short(&["sc"]).api("storage.k8s.io/v1").cluster_scoped().since(4);
     /// The abilities of a CSI driver.
@@ -289,7 +289,7 @@ kinds! {
     /// Requests a persistent volume.
     PersistentVolumeClaim: PersistentVolumeClaim { status } =
         row("persistentvolumeclaims", "persistentvolumeclaim").short(&["pvc"]).since(4);
-    /// Says whether the data of snapshots is erased with them.
+    /// Specifies whether the data of snapshots is erased with them.
     VolumeSnapshotClass: VolumeSnapshotClass =
         row("volumesnapshotclasses", "volumesnapshotclass").short(&["vsclass"])
             .api("snapshot.storage.k8s.io/v1").cluster_scoped().since(4);
@@ -358,7 +358,7 @@ kinds! {
     APIService: APIService { status } =
         row("apiservices", "apiservice")
             .api("apiregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(8);
-    /// What a bundle, chart, stack or repository has installed.
+    /// The objects that a bundle, chart, stack or repository has installed.
     Application: Application { status } =
         row("applications", "application").short(&["app", "apps"]).api("skep.io/v1").yields_name().since(12);
     /// Backups that are made by themselves.

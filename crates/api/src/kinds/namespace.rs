@@ -36,7 +36,7 @@ pub struct NamespaceSpec {
 pub struct NamespaceStatus {
     /// Whether objects may be created in it.
     pub phase: NamespacePhase,
-    /// What holds up its deletion.
+    /// The conditions that block the namespace's deletion.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,

@@ -72,14 +72,14 @@ pub struct Taint {
     /// The taint's value.
     #[serde(skip_serializing_if = "is_default")]
     pub value: String,
-    /// What happens to pods that do not tolerate it.
+    /// The effect on pods that do not tolerate the taint.
     pub effect: TaintEffect,
     /// When the taint was added.
     #[serde(skip_serializing_if = "is_default")]
     pub time_added: Option<Time>,
 }
 
-/// What happens to pods that do not tolerate a taint.
+/// The effect on pods that do not tolerate a taint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TaintEffect {

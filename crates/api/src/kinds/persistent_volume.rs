@@ -210,7 +210,7 @@ impl PersistentVolume {
         self.spec.capacity.get(STORAGE).copied().unwrap_or_default()
     }
 
-    /// The size that pods have now: an expansion counts once the node has carried it out. For a CSI driver's, the claim tells that.
+    /// The size that pods have now: an expansion counts once the node has carried it out. For a CSI driver's, the claim reports that.
     pub fn provided_size(&self) -> Quantity {
         let reported = self.status.capacity.filter(|_| self.external().is_none());
         reported.unwrap_or_else(|| self.size())

@@ -89,7 +89,7 @@ pub struct PersistentVolumeClaimStatus {
     /// The size of the volume, as `storage`.
     #[serde(skip_serializing_if = "is_default")]
     pub capacity: ResourceList,
-    /// `Waiting` says why the claim is not bound, expanded or deleted yet.
+    /// `Waiting` explains why the claim is not bound, expanded or deleted yet.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
@@ -160,7 +160,7 @@ impl PersistentVolumeClaimSpec {
 }
 
 impl PersistentVolumeClaim {
-    /// The condition that says why the claim is not bound, expanded or deleted yet.
+    /// The condition that explains why the claim is not bound, expanded or deleted yet.
     pub const WAITING: &'static str = "Waiting";
 
     /// The condition with which a CSI driver's resizer leaves the rest of an expansion to the node.

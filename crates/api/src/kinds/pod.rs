@@ -259,9 +259,9 @@ pub enum DnsPolicy {
     ClusterFirst,
     /// The same, for pods on the node's network.
     ClusterFirstWithHostNet,
-    /// Those of the node.
+    /// The DNS settings of the node.
     Default,
-    /// Those in `dnsConfig`.
+    /// The settings in `dnsConfig`.
     None,
 }
 

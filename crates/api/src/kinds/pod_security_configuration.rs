@@ -40,7 +40,7 @@ pub struct PodSecurityConfigurationSpec {
     /// True fills in the fields that `restricted` requires, as the label `skep.io/harden` does.
     #[serde(skip_serializing_if = "is_default")]
     pub harden: bool,
-    /// Pods that are neither checked nor hardened, whatever the labels say.
+    /// Pods that are neither checked nor hardened, regardless of the labels.
     #[serde(skip_serializing_if = "is_default")]
     pub exemptions: PodSecurityExemptions,
 }

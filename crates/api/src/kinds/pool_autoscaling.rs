@@ -39,7 +39,7 @@ pub struct Machine {
     /// Empty in a pool without zones.
     #[serde(skip_serializing_if = "is_default")]
     pub zone: String,
-    /// The provider that it came from; no other one is asked to delete it.
+    /// The provider that created the machine; no other one is called to delete it.
     pub provider: String,
     /// The provider's id for it; the MAC address for Wake-on-LAN.
     #[serde(skip_serializing_if = "is_default")]
@@ -54,7 +54,7 @@ pub struct Machine {
     /// Since when it could have been removed.
     #[serde(skip_serializing_if = "is_default")]
     pub idle_since: Option<Time>,
-    /// What it waits for, or what keeps it from being removed.
+    /// The reason why the machine waits, or cannot be removed.
     #[serde(skip_serializing_if = "is_default")]
     pub message: String,
 }
@@ -66,9 +66,9 @@ pub enum MachinePhase {
     /// The provider lists it, but the autoscaler has not ordered it and never deletes it.
     #[default]
     Foreign,
-    /// The provider has not been asked yet.
+    /// The provider has not been called yet.
     Ordered,
-    /// The provider is being asked.
+    /// The request to the provider is in progress.
     Requested,
     /// The provider has accepted the order; the node is not ready yet.
     Starting,
@@ -76,9 +76,9 @@ pub enum MachinePhase {
     Running,
     /// Its pods are moving to other nodes.
     Draining,
-    /// The provider is being asked to delete it.
+    /// The request to the provider to delete the machine is in progress.
     Deleting,
-    /// Its agent is being asked to power it off.
+    /// The request to the agent to power the machine off is in progress.
     PoweringOff,
     /// It is powered off; its node is kept.
     Asleep,

@@ -76,10 +76,9 @@ impl Pod {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::PodReadinessGate;
     use crate::{
         ConditionStatus::{False, True},
-        Time,
+        PodReadinessGate, Time,
     };
 
     fn condition(name: &str, status: ConditionStatus, millis: i64) -> Condition {

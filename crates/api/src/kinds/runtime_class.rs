@@ -15,7 +15,7 @@ pub struct RuntimeClass {
     pub metadata: ObjectMeta,
     /// The engine's name of the runtime, such as `runc` or `runsc`; it may not change.
     pub handler: String,
-    /// What each pod of the class needs besides its containers' requests.
+    /// The resources that each pod of the class needs besides its containers' requests.
     #[serde(skip_serializing_if = "is_default")]
     pub overhead: Option<Overhead>,
     /// Keeps the pods on the nodes that have the runtime.
@@ -23,7 +23,7 @@ pub struct RuntimeClass {
     pub scheduling: Option<RuntimeScheduling>,
 }
 
-/// What a runtime needs for each pod.
+/// The resources that a runtime needs for each pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]

@@ -13,7 +13,7 @@ pub struct TopologySpreadConstraint {
     pub max_skew: i32,
     /// Node label that defines the domains: `kubernetes.io/hostname`, `topology.kubernetes.io/zone`, …
     pub topology_key: String,
-    /// What happens to a pod that would exceed the skew; it stays pending where not stated.
+    /// The action for a pod that would exceed the skew; it stays pending where not stated.
     pub when_unsatisfiable: UnsatisfiableConstraintAction,
     /// Selects the pods that are counted; none where left out.
     #[serde(skip_serializing_if = "is_default")]
@@ -44,7 +44,7 @@ impl TopologySpreadConstraint {
     }
 }
 
-/// What happens to a pod that would exceed the skew.
+/// The action for a pod that would exceed the skew.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum UnsatisfiableConstraintAction {

@@ -26,7 +26,7 @@ pub struct Secret {
     /// Text by key, written to `data` when the secret is stored; never read back.
     #[serde(skip_serializing_if = "is_default")]
     pub string_data: BTreeMap<String, String>,
-    /// What the data is for: `Opaque`, `kubernetes.io/dockerconfigjson`, …
+    /// The type of the data: `Opaque`, `kubernetes.io/dockerconfigjson`, …
     #[serde(skip_serializing_if = "is_default", rename = "type")]
     pub r#type: String,
     /// True where the data may never change again.

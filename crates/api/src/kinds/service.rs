@@ -66,7 +66,7 @@ pub struct ServiceSpec {
     /// Which endpoints take traffic to the cluster IP; Cluster where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub internal_traffic_policy: Option<TrafficPolicy>,
-    /// The node port that tells load balancers whether a node has endpoints; only where `externalTrafficPolicy` is Local.
+    /// The node port at which load balancers check whether a node has endpoints; only where `externalTrafficPolicy` is Local.
     #[serde(skip_serializing_if = "is_default")]
     pub health_check_node_port: i32,
     /// True where endpoints count as ready before their pods are.
@@ -187,10 +187,10 @@ pub struct ClientIpConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TrafficPolicy {
-    /// Those of all nodes.
+    /// The endpoints of all nodes.
     #[default]
     Cluster,
-    /// Those of the node that the traffic comes to; it is dropped where there are none.
+    /// The endpoints of the node that the traffic comes to; it is dropped where there are none.
     Local,
 }
 
@@ -198,12 +198,12 @@ pub enum TrafficPolicy {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum TrafficDistribution {
-    /// Those in the client's zone.
+    /// The endpoints in the client's zone.
     #[default]
     PreferClose,
-    /// Those in the client's zone.
+    /// The endpoints in the client's zone.
     PreferSameZone,
-    /// Those on the client's node, then those in its zone.
+    /// The endpoints on the client's node, then those in its zone.
     PreferSameNode,
 }
 
@@ -270,7 +270,7 @@ pub struct PortStatus {
     pub port: i32,
     /// TCP, UDP or SCTP.
     pub protocol: Protocol,
-    /// What is wrong with it, in CamelCase.
+    /// The problem with the port, in CamelCase.
     #[serde(skip_serializing_if = "is_default")]
     pub error: Option<String>,
 }

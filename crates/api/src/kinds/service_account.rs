@@ -33,7 +33,7 @@ impl ServiceAccount {
     pub const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
     /// The lifetime that a pod's default token asks for. It holds for a year all the same, for programs that read it once;
-    /// its holder is told to replace it after this time.
+    /// its holder is expected to replace it after this time.
     pub const TOKEN_SECONDS: i64 = 3607;
 }
 

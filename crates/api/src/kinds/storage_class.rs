@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Node, ObjectMeta, is_default};
 
-/// Says how volumes are provisioned for the claims that name it.
+/// Describes how volumes are provisioned for the claims that name it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -84,7 +84,7 @@ impl StorageDriver {
     /// The drivers that every node has.
     pub const BASIC: [Self; 3] = [Self::Local, Self::Nfs, Self::Docker];
 
-    /// The parameter of replicated volumes that says for how long a node may be away before its copy is rebuilt on another.
+    /// The parameter of replicated volumes that sets how long a node may be away before its copy is rebuilt on another.
     pub const REBUILD_AFTER: &'static str = "rebuildAfter";
 
     /// The name in `provisioner` and `csi.driver`.

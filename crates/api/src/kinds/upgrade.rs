@@ -76,7 +76,7 @@ pub struct UpgradeStatus {
     pub observed_generation: i64,
     /// The phase of the upgrade as a whole; each machine has its own step.
     pub phase: UpgradePhase,
-    /// What the upgrade does or waits for.
+    /// The upgrade's current step, or the reason why it waits.
     #[serde(skip_serializing_if = "is_default")]
     pub message: String,
     /// Why the upgrade was rolled back.
@@ -86,7 +86,7 @@ pub struct UpgradeStatus {
     pub machines: i32,
     /// The number of those that run the new program.
     pub upgraded: i32,
-    /// The machines whose turn it is, as `server/NAME` or `node/NAME`.
+    /// The machines that are being restarted, as `server/NAME` or `node/NAME`.
     #[serde(skip_serializing_if = "is_default")]
     pub restarting: Vec<String>,
     /// Each server's own report, by its name.
@@ -149,7 +149,7 @@ pub enum UpgradeStep {
     Pending,
     /// It downloads the program.
     Fetching,
-    /// It has the program, and waits for its turn.
+    /// The machine has the program, and waits for its restart.
     Staged,
     /// It cannot restart by itself: an administrator has to install the program.
     Manual,

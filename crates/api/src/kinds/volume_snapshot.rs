@@ -74,7 +74,7 @@ pub struct VolumeSnapshotError {
     pub message: String,
 }
 
-/// Says whether the data of snapshots is erased with them.
+/// Specifies whether the data of snapshots is erased with them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]

@@ -11,12 +11,12 @@ use crate::is_default;
 pub struct HostPathVolumeSource {
     /// The absolute path.
     pub path: String,
-    /// What is expected at the path, or created there.
+    /// The type of file that is expected at the path, or created there.
     #[serde(skip_serializing_if = "is_default", rename = "type")]
     pub r#type: HostPathType,
 }
 
-/// What is expected at a host path.
+/// The type of file that is expected at a host path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum HostPathType {

@@ -42,7 +42,7 @@ pub struct Webhook {
     /// The webhook is called if one of these matches.
     #[serde(skip_serializing_if = "is_default")]
     pub rules: Vec<RuleWithOperations>,
-    /// What happens if the webhook gives no usable answer; Fail where not stated.
+    /// The action if the webhook gives no usable answer; Fail where not stated.
     pub failure_policy: WebhookFailurePolicy,
     /// Whether rules also match other versions of a resource; Equivalent where not stated.
     pub match_policy: WebhookMatchPolicy,
@@ -115,7 +115,7 @@ pub struct RuleWithOperations {
     pub scope: RuleScope,
 }
 
-/// What a request does.
+/// The operation of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum OperationType {
@@ -146,11 +146,11 @@ pub enum RuleScope {
     All,
     /// Cluster-scoped ones, including namespaces.
     Cluster,
-    /// Those in namespaces.
+    /// Resources in namespaces.
     Namespaced,
 }
 
-/// What happens if a webhook gives no usable answer.
+/// The action if a webhook gives no usable answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum WebhookFailurePolicy {

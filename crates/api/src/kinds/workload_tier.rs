@@ -62,7 +62,7 @@ pub struct TierSpread {
     pub topology_key: String,
     /// The largest allowed difference between a domain's number of pods and the smallest one; 1 where not stated.
     pub max_skew: i32,
-    /// What happens to a pod that would exceed the skew; it stays pending where not stated.
+    /// The action for a pod that would exceed the skew; it stays pending where not stated.
     pub when_unsatisfiable: UnsatisfiableConstraintAction,
 }
 

@@ -11,7 +11,7 @@ pub(super) fn markers(owner: Option<&Struct>, name: &str) -> Markers {
 }
 
 /// The merge key of an item. For ports it includes the protocol, for spread constraints the action, so that items that
-/// share a port or topology are told apart.
+/// share a port or topology are distinguished.
 pub(super) fn identity(item: &Value, key: &str) -> Option<String> {
     let id = match item.get(key)? {
         Value::String(text) => text.clone(),

@@ -31,7 +31,7 @@ pub enum MergeError {
     Directive {
         /// Path of the directive.
         field: String,
-        /// What is wrong with it.
+        /// The description of the problem.
         problem: String,
     },
     /// An item of a keyed list lacks its merge key.

@@ -31,7 +31,7 @@ pub struct Policy {
     pub min_healthy: Duration,
     /// New pods that may fail; a percentage is of all pods, rounded down.
     pub max_failed_pods: IntOrString,
-    /// What becomes of the old pods during the steps.
+    /// The handling of the old pods during the steps.
     pub strategy: Strategy,
     /// After the last step, the workload's own strategy replaces the remaining pods.
     pub steps: Vec<Step>,
@@ -84,7 +84,7 @@ impl Policy {
             .filter(|_| status.is_leaving_stable())
     }
 
-    /// True if steps, not the number of pods, say how much traffic the new pods get.
+    /// True if steps, not the number of pods, determine how much traffic the new pods get.
     pub fn shifts_traffic(&self) -> bool {
         self.steps.iter().any(|step| matches!(step, Step::Traffic(_)))
     }

@@ -3,7 +3,7 @@
 use super::{REQUEST, RolloutStatus};
 use crate::ObjectMeta;
 
-/// What a person asks of a rollout.
+/// A user's request to a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Request {
     /// End the current pause or check.

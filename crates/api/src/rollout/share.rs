@@ -1,4 +1,4 @@
-//! [`TrafficShare`]: how the controller of EndpointSlices tells proxies about a canary.
+//! [`TrafficShare`]: how the controller of EndpointSlices passes a canary's weight to proxies.
 
 use std::collections::BTreeSet;
 

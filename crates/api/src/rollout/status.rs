@@ -9,7 +9,7 @@ use crate::{Object, Pod, Time, is_default};
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct RolloutStatus {
-    /// What the rollout is doing.
+    /// The phase of the rollout.
     pub phase: RolloutPhase,
     /// The revision of the current template.
     pub revision: String,
@@ -48,18 +48,18 @@ pub struct RolloutStatus {
     pub message: String,
 }
 
-/// What a rollout is doing.
+/// The phase of a rollout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum RolloutPhase {
     /// Pods are being replaced, or new ones are not healthy yet.
     #[default]
     Progressing,
-    /// It waits for a time or for a person.
+    /// The rollout waits for a time or for a person.
     Paused,
     /// A check is running.
     Checking,
-    /// It has failed and is not rolled back. It continues if the pods recover.
+    /// The rollout has failed and is not rolled back. It continues if the pods recover.
     Failed,
     /// Nothing rolls.
     Complete,
@@ -77,7 +77,7 @@ pub struct CheckStatus {
     /// When the last measurement was taken.
     #[serde(skip_serializing_if = "is_default")]
     pub last_time: Option<Time>,
-    /// What the last measurement found.
+    /// The result of the last measurement.
     #[serde(skip_serializing_if = "is_default")]
     pub message: String,
 }

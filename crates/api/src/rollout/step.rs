@@ -24,7 +24,7 @@ pub enum Step {
 /// A repeated measurement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Check {
-    /// What is measured.
+    /// The measurement to take.
     pub measurement: Measurement,
     /// Measurements that have to pass.
     pub count: u16,
@@ -34,7 +34,7 @@ pub struct Check {
     pub failure_limit: u16,
 }
 
-/// What a check measures. The target is always a pod, never an address: see `docs/workloads/rollouts.md`.
+/// The measurement of a check. The target is always a pod, never an address: see `docs/workloads/rollouts.md`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Measurement {
     /// A request to the new pods.
@@ -97,7 +97,7 @@ impl fmt::Display for Step {
     }
 }
 
-/// What becomes of the old pods during the steps.
+/// The handling of the old pods during the steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Strategy {
     /// There are no steps.

@@ -1,4 +1,4 @@
-//! From times on the clocks of a time zone to moments: what happens where clocks are changed.
+//! Converts local times of a time zone to instants, also where clocks are changed.
 
 use jiff::{
     SignedDuration, Timestamp,

@@ -61,7 +61,7 @@ pub enum Restart {
     Never,
 }
 
-/// What a volume ends with.
+/// The lifetime of a volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Lifetime {

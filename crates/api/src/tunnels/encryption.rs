@@ -6,7 +6,7 @@ use crate::{Namespace, Node, ObjectKey};
 /// The most nodes that a description names.
 const NAMED_MAX: usize = 5;
 
-/// Names a set of keys, one for each node: the time at which they were asked for. Nodes only compare it.
+/// Names a set of keys, one for each node: the time at which they were requested. Nodes only compare it.
 pub type Generation = String;
 
 /// How packets travel between nodes; `None` stands for plain text.

@@ -22,7 +22,7 @@ pub const VXLAN_PORT: u16 = 8472;
 /// The UDP ports of WireGuard: a node has two devices while keys are rotated.
 pub const WIREGUARD_PORTS: [u16; 2] = [7446, 7447];
 
-/// What an agent reports of its node's tunnels. A node with a report sends VXLAN from its internal IP; agents of earlier releases
+/// An agent's report of its node's tunnels. A node with a report sends VXLAN from its internal IP; agents of earlier releases
 /// report nothing, and leave the choice of the source address to the kernel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]

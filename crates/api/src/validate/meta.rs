@@ -166,7 +166,7 @@ pub(crate) fn reference(name: &str, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-/// The number may not be below nothing.
+/// The number may not be negative.
 pub(crate) fn non_negative(number: impl Into<i64>, path: &Path<'_>, errors: &mut Errors) {
     let number = number.into();
     if number < 0 {

@@ -7,7 +7,7 @@ use crate::{
     ConfigMap, FieldError, Node, Object, ObjectMeta, Pod, PodSpec, Secret, errors::Errors, path::Path,
 };
 
-/// Everything in `new` that may not replace what `old` says.
+/// The changes from `old` to `new` that are not allowed.
 pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
     let mut errors = Errors::default();
     let root = Path::ROOT;

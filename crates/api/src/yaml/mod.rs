@@ -25,7 +25,7 @@ pub struct YamlError {
     pub line: usize,
     /// Column in characters, from 1; 0 if unknown.
     pub column: usize,
-    /// What is wrong.
+    /// The description of the problem.
     pub message: String,
 }
 

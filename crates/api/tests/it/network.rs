@@ -281,7 +281,7 @@ fn fields_of_a_service_fit_its_type() {
     );
 }
 
-/// What an update from one spec to the other breaks.
+/// The errors of an update from one spec to the other.
 fn update(kind: Kind, old: &str, new: &str, expected: &Expect) {
     let object = |spec| admitted(document(kind, spec)).object;
     let errors = validate::update(&object(old), &object(new));
@@ -453,7 +453,7 @@ fn a_policy_applied_with_new_rules_restricts_their_direction_too() {
     assert_eq!(applied(&live, &before, &after), json!(["Ingress", "Egress"]));
     let live = admitted(after.clone()).object.to_value();
     assert_eq!(applied(&live, &after, &before), json!(["Ingress"]));
-    // Somebody else has closed the other direction, which the manifest says nothing about.
+    // Somebody else has closed the other direction, which the manifest does not mention.
     let mut live = admitted(before.clone()).object.to_value();
     live["spec"]["policyTypes"] = json!(["Ingress", "Egress"]);
     assert_eq!(applied(&live, &before, &before), json!(["Ingress", "Egress"]));

@@ -37,7 +37,7 @@ pub enum ParseScanError {
     Severity(String),
 }
 
-/// The fields that tell the formats apart.
+/// The fields that distinguish the formats.
 #[derive(Deserialize)]
 struct Format {
     #[serde(rename = "SchemaVersion")]
@@ -70,7 +70,7 @@ impl Scan {
     }
 }
 
-/// A finding with a fix is kept beside the same one without, since `ignoreUnfixed` tells them apart.
+/// A finding with a fix is kept beside the same one without, since `ignoreUnfixed` distinguishes them.
 fn condense(spec: &mut ScanReportSpec) {
     let list = &mut spec.vulnerabilities;
     list.sort_by(|a, b| (Reverse(a.severity), &a.id).cmp(&(Reverse(b.severity), &b.id)));

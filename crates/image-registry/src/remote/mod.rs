@@ -29,7 +29,7 @@ use crate::{
 };
 
 impl Remote {
-    /// False also for a refusal: the answer to a GET says why.
+    /// False also for a refusal: the response to a GET has the reason.
     async fn is_current(&self, image: &Reference, path: &str, digest: Digest) -> Result<bool> {
         let call = Call::head(image, path.to_owned()).header("accept", media_type::MANIFESTS.join(", "));
         match self.call(&call).await {

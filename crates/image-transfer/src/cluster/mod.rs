@@ -38,7 +38,7 @@ pub struct Cluster {
 pub struct Resolved {
     /// The pushed or pinned image with this name. For the digest of one platform, the entry of its index.
     pub entry: Option<ImageEntry>,
-    /// No registry outside the cluster may be asked.
+    /// No registry outside the cluster may be contacted.
     pub offline: bool,
 }
 

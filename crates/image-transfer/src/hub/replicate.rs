@@ -57,7 +57,7 @@ impl Hub {
     }
 }
 
-/// The nodes for the missing copies of one image: in a site that has it, to spare thin links, and with the least to fetch.
+/// The nodes for the missing copies of one image: in a zone that has it, to spare thin links, and with the least to fetch.
 fn targets(members: &[Member], survey: &[NodeImages], image: usize, size: u64, copies: usize) -> Vec<usize> {
     let answered = (0..members.len()).filter(|node| !survey[*node].images.is_empty());
     let (holders, mut others): (Vec<_>, Vec<_>) =

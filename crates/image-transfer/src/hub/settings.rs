@@ -15,11 +15,11 @@ const BYTES_PER_SECOND_MIN: u64 = 1000;
 /// Settings of the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// No registry outside the cluster is asked.
+    /// No registry outside the cluster is contacted.
     pub offline: bool,
     /// How many connected nodes hold each pushed or pinned image.
     pub copies: u32,
-    /// Bytes per second into a site, by zone; `*` stands for each of the others.
+    /// Bytes per second into a zone, by its name; `*` stands for each of the others.
     pub limits: BTreeMap<String, u64>,
 }
 

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 pub(crate) const RENEW_INTERVAL: Duration = Duration::from_secs(3);
 pub(super) const LEASE: Duration = Duration::from_secs(20);
 
-/// The sites of the connected nodes, by node.
+/// The zones of the connected nodes, by node.
 pub(super) type Sites<'a> = BTreeMap<&'a str, &'a str>;
 
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl Swarm {
         self.fetchers.iter().any(|fetcher| fetcher.node == node)
     }
 
-    /// The best parent. A fetcher stays with its present one. Otherwise the own site comes first, so a blob enters a site
+    /// The best parent. A fetcher stays with its present one. Otherwise the own zone comes first, so a blob enters a zone
     /// once; then the fewest children, which makes a chain.
     pub(super) fn parent(&self, request: &LocateBlobRequest, sites: &Sites<'_>) -> Option<String> {
         let present = self.fetchers.iter().find(|fetcher| fetcher.node == request.node);
@@ -98,7 +98,7 @@ impl Swarm {
         }
     }
 
-    /// The number of transfers into a site.
+    /// The number of transfers into a zone.
     pub(super) fn inbound(&self, site: &str, sites: &Sites<'_>) -> u64 {
         let is_inside = |node: &str| sites.get(node) == Some(&site);
         let enters = |fetcher: &&Fetcher| {
@@ -112,7 +112,7 @@ impl Swarm {
 mod tests {
     use super::*;
 
-    /// The first letter of a node is its site. Returns the parents.
+    /// The first letter of a node is its zone. Returns the parents.
     fn join(swarm: &mut Swarm, nodes: &str, avoid: &str) -> String {
         let sites = ["a1", "a2", "a3", "a4", "b1", "b2", "c1"]
             .map(|node| (node, &node[..1]))

@@ -1,4 +1,4 @@
-//! Tracks the blobs in transfer, in memory. The nodes are asked who has a blob when it is first wanted, so an idle cluster
+//! Tracks the blobs in transfer, in memory. The nodes are queried for a blob when it is first wanted, so an idle cluster
 //! exchanges nothing, and a new leader needs no handover.
 
 use std::{

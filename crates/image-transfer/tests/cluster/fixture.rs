@@ -47,7 +47,7 @@ pub(crate) struct State {
 struct Server(Mutex<State>, Tracker);
 
 impl Fixture {
-    /// The first letter of a node is its site. Without certificates, all bytes pass through the server.
+    /// The first letter of a node is its zone. Without certificates, all bytes pass through the server.
     pub(crate) fn new(nodes: &str) -> Self {
         Self::with_certificates(nodes, |_| None)
     }

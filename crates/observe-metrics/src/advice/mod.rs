@@ -39,7 +39,7 @@ pub struct Advice {
     pub namespace: String,
     /// Such as `deployment/web`.
     pub workload: String,
-    /// Those that were measured, or killed for lack of memory.
+    /// The containers that were measured, or killed for lack of memory.
     pub containers: Vec<ContainerAdvice>,
     /// True if a HorizontalPodAutoscaler scales the workload.
     pub autoscaled: bool,

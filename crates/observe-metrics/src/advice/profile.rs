@@ -1,4 +1,4 @@
-//! What the containers of a workload have used: a decaying histogram of CPU, and daily peaks of memory.
+//! The usage of a workload's containers: a decaying histogram of CPU, and daily peaks of memory.
 
 use std::collections::{BTreeMap, HashMap};
 

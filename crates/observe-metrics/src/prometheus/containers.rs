@@ -78,7 +78,7 @@ impl<'a> NodeReading<'a> {
         let own = self.report.machine.as_ref().zip(self.report.network.as_ref());
         let own = own.map(|(machine, usage)| (self.root().and(&[("interface", &machine.interface)]), usage));
         let pods = self.pods.iter().filter_map(|&(pod, used)| {
-            // Queries tell a pod's interface from the node's by `image!=""`.
+            // Queries distinguish a pod's interface from the node's by `image!=""`.
             let labels = self.container_labels(pod, "", &pod.spec.containers.first()?.image);
             Some((labels.and(&[("interface", "eth0")]), used.network.as_ref()?))
         });

@@ -52,7 +52,7 @@ fn of_slice(state: &State, slice: &EndpointSlice) -> Option<Vec<Value>> {
     Some(groups.collect())
 }
 
-/// What the annotations of an object ask for.
+/// The scrape settings in the annotations of an object.
 struct Scrape {
     ports: BTreeSet<u16>,
     labels: BTreeMap<String, String>,

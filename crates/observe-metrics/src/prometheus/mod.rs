@@ -1,4 +1,4 @@
-//! What Prometheus scrapes, under the names of kube-state-metrics, cAdvisor and the kubelet where the meaning is the same.
+//! The metrics that Prometheus scrapes, under the names of kube-state-metrics, cAdvisor and the kubelet where the meaning is the same.
 
 mod cluster;
 mod containers;

@@ -18,7 +18,7 @@ use super::{
 const FINDINGS_MAX: usize = 20;
 const PROBLEM_CHARS_MAX: usize = 400;
 
-/// A backup that is due may wait this long for a leader, or for its turn.
+/// A backup that is due may wait this long for a leader, or for other backups.
 const BACKUP_DELAY_MAX: Duration = Duration::from_hours(1);
 
 /// The verdict on a cluster.

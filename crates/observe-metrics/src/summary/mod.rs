@@ -87,7 +87,7 @@ pub struct Summary {
 pub struct Health {
     /// All objects.
     pub total: u64,
-    /// Those that need attention.
+    /// The objects that need attention.
     pub failing: u64,
     /// The names of the first few of them.
     pub examples: Vec<String>,
@@ -137,7 +137,7 @@ pub struct Policies {
     pub unenforcing_nodes: u64,
 }
 
-/// What the present nodes cost in a month of 730 hours, in the currency of the pools' prices.
+/// The cost of the present nodes for a month of 730 hours, in the currency of the pools' prices.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cost {

@@ -12,7 +12,7 @@ use skep_state::State;
 
 use super::{Health, plural::counted};
 
-/// The protections in effect. Counts are of namespaces unless they say otherwise.
+/// The protections in effect. Counts are of namespaces unless stated otherwise.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Security {

@@ -1,4 +1,4 @@
-//! What the window keeps, and for how long.
+//! The retention of samples in the window.
 
 use serde_json::json;
 use skep_observe_metrics::{Window, report::check, resource_api};

@@ -172,7 +172,7 @@ fn a_service_is_explained_with_its_endpoints() {
     );
 }
 
-/// What the service `web` is waiting for.
+/// The reasons why the service `web` waits.
 fn waits(manifest: &str, pods: Vec<Object>) -> String {
     let state = cluster(manifest, pods);
     let web = state.get(&ObjectKey::new("default", "web")).expect("it is there");

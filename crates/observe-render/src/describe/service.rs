@@ -79,7 +79,7 @@ fn addresses(page: &mut Page, state: &State, service: &Service) {
     page.field_if(0, "Announced By", announced.collect::<Vec<_>>().join(", "));
 }
 
-/// The node that announces an address of an AddressPool. One that was lost may still say so: the last to change counts.
+/// The node that announces an address of an AddressPool. One that was lost may still claim it: the last to change counts.
 fn announcer<'a>(state: &'a State, address: &str) -> Option<&'a str> {
     let nodes = state.list::<Node>(None);
     let announcing = nodes.filter(|node| {

@@ -136,7 +136,7 @@ fn http_probe() -> Probe {
     }
 }
 
-/// What the pod is waiting for, one line each.
+/// The reasons why the pod waits, one line each.
 fn waits(state: &State, pod: &Pod) -> String {
     waiting::pod(state, pod, at(60)).join("\n")
 }

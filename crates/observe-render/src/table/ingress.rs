@@ -120,7 +120,7 @@ pub(super) fn issuer_row(meta: &ObjectMeta, conditions: &[Condition], now: Time)
     ]
 }
 
-/// The status and message of the condition `Ready`; both empty as long as nobody has looked.
+/// The status and message of the condition `Ready`; both empty until a controller has set it.
 fn readiness(conditions: &[Condition]) -> (String, String) {
     let ready = Condition::find(conditions, "Ready");
     ready.map_or_else(Default::default, |ready| {

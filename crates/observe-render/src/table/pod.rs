@@ -103,7 +103,7 @@ impl Summary {
             summary.look_at_containers(pod);
         }
         if status.phase == PodPhase::Failed && !status.reason.is_empty() {
-            // The pod's own reason says more than those of its containers.
+            // The pod's own reason is more specific than those of its containers.
             summary.status.clone_from(&status.reason);
         }
         if pod.metadata.is_deleting() {

@@ -60,7 +60,7 @@ impl World {
             .to_owned()
     }
 
-    /// Plans and obeys until no machine has a turn.
+    /// Plans and executes until no machine is restarting.
     fn run(&mut self) -> String {
         let mut lines = vec![self.plan()];
         while !self.upgrade.status.restarting.is_empty() {

@@ -18,7 +18,7 @@ const COMPLETE: &str = "complete";
 const PARTIAL: &str = "partial";
 const DAMAGED: &str = "damaged";
 
-/// The tags of a source's file, if its node has said whether it has files.
+/// The tags of a source's file, if its node has reported whether it has files.
 const FILES: &str = "content=files";
 const EMPTY: &str = "content=empty";
 
@@ -34,7 +34,7 @@ pub struct Backup {
     pub is_complete: bool,
     /// True if its check has found the repository damaged, and no check of all data has passed since.
     pub is_damaged: bool,
-    /// Counts the backups of its series, whatever the clock says. Those of earlier releases have none.
+    /// Counts the backups of its series, regardless of the clock. Those of earlier releases have none.
     pub number: Option<u32>,
     /// Snapshot ids by the path of their file, with the bases of earlier backups that it needs.
     files: BTreeMap<String, String>,
@@ -44,7 +44,7 @@ pub struct Backup {
     contents: BTreeMap<Source, bool>,
 }
 
-/// What goes into the marker of a backup.
+/// The content of a backup's marker.
 #[derive(Clone, Copy, Debug)]
 pub struct Outcome<'a> {
     /// Any error makes it partial.
@@ -123,7 +123,7 @@ impl Repository {
     /// of the `earlier` has found damage, all data is read: a new backup refers to the same damaged pieces.
     ///
     /// # Errors
-    /// What is damaged.
+    /// The error describes the damage.
     pub async fn verify(&self, earlier: &[Backup], number: u32, percent: u32) -> Result<(), Error> {
         if !earlier.iter().any(|backup| backup.is_damaged) {
             return self.check(share(number, percent)).await;
@@ -208,7 +208,7 @@ impl Backup {
         self.sources.get(source)?.as_deref()
     }
 
-    /// The same, if the next backup may build on it: not after a failed check, as only data that is read again can mend a repository.
+    /// The same, if the next backup may build on it: not after a failed check, as only data that is read again can repair a repository.
     pub fn reusable_base(&self, source: &Source) -> Option<&str> {
         let has_listing = self.files.contains_key(&Part::Listing(source.clone()).path());
         self.base(source).filter(|_| has_listing && !self.is_damaged)

@@ -57,7 +57,7 @@ impl Repository {
     }
 }
 
-/// The complete backups of a series that stay whatever restic says, which goes by a clock that may have been set back.
+/// The complete backups of a series that stay regardless of restic's policy, which goes by a clock that may have been set back.
 pub(super) fn protected(complete: &[Backup], last: usize, now: Time) -> BTreeSet<Label> {
     let shrinks = |pair: &&[Backup]| {
         pair[0].beyond(&pair[1]).next().is_some() || pair[0].has_images() && !pair[1].has_images()

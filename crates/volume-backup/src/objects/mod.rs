@@ -213,7 +213,7 @@ impl<'a> Index<'a> {
             "PersistentVolumeClaim" if self.mounted.contains(&key(object)) => false,
             _ if TRANSIENT.contains(&kind) || !meta["deletionTimestamp"].is_null() => true,
             _ if DERIVED.contains(&kind) && controller.is_some() => true,
-            // It would run again.
+            // The object would run again.
             "Pod" => has_ended(object),
             "PersistentVolume" => self.renewed.contains(name(object)),
             "PersistentVolumeClaim" => controller.is_some_and(|owner| owner["kind"] == "Pod"),

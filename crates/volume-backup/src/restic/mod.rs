@@ -39,15 +39,15 @@ pub enum Error {
     /// The program is missing.
     #[error("restic is not installed on this machine: install the package restic")]
     NotInstalled,
-    /// It has failed.
+    /// restic has failed.
     #[error("restic {command} failed: {said}")]
     Failed {
         /// The subcommand of restic.
         command: String,
-        /// Its complaints, shortened.
+        /// Its error output, shortened.
         said: String,
     },
-    /// It was ended, on request or as it made no progress.
+    /// restic was ended, on request or as it made no progress.
     #[error("{0}")]
     Aborted(String),
     /// The data that was to be saved did not arrive whole.
@@ -137,7 +137,7 @@ impl Repository {
         let mut ended = Box::pin(process.output(None));
         let feed = async {
             let mut content = std::pin::pin!(content);
-            // If restic stops reading, its own message says why.
+            // If restic stops reading, its own message has the reason.
             while let Some(chunk) = content.next().await
                 && input.write_all(&chunk?).await.is_ok()
             {}
@@ -166,7 +166,7 @@ impl Repository {
     ) -> Result<impl Stream<Item = Result<Vec<u8>, Error>> + use<>, Error> {
         let mut process = self.spawn(&["dump", "--no-lock", snapshot, path])?;
         let stdout = process.child.stdout.take().expect("it is piped");
-        // Its complaints are read meanwhile, so that their pipe does not fill. It ends when nobody reads its output any more.
+        // Its error output are read meanwhile, so that their pipe does not fill. It ends when nobody reads its output any more.
         let ended = tokio::spawn(process.output(None));
         Ok(stream::try_unfold(
             (stdout, ended),
@@ -230,7 +230,7 @@ mod tests {
     async fn a_check_tells_a_foreign_lock_from_damage() {
         let directory = tempfile::tempdir().unwrap();
         let password = |key: &str| (key == PASSWORD).then(|| "secret".to_owned());
-        // It is never opened, and so does not wait for locks.
+        // The repository is never opened, and so does not wait for locks.
         let repository = Repository::new(directory.path().to_str().unwrap(), password).unwrap();
         repository.run(&["init"]).await.unwrap();
         let check = async {

@@ -17,9 +17,9 @@ pub(crate) struct Side {
     /// The last write is only in the disk's cache.
     pub(crate) is_unflushed: bool,
     is_inconsistent: bool,
-    /// It has begun a new generation of the data, by writing alone.
+    /// This side has begun a new generation of the data, by writing alone.
     is_ahead: bool,
-    /// It was primary when the connection ended, and may have writes that the peer has not.
+    /// This side was primary when the connection ended, and may have writes that the peer has not.
     is_dirty: bool,
     discards: bool,
 }

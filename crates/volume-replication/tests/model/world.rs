@@ -56,7 +56,7 @@ pub(crate) enum Bug {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// An agent looks at its device and decides, with or without patience for its peer.
+    /// An agent observes its device and decides, before or after the timeout for its peer.
     Decide(usize, bool),
     Act(usize),
     /// An agent receives the log's record.
@@ -78,7 +78,7 @@ pub(crate) enum Event {
 pub(crate) enum Fault {
     BreakLink,
     CutPower(usize),
-    /// The new process hears first from a server that lags by so many records.
+    /// The new process reads first from a server that lags by so many records.
     RestartAgent(usize, usize),
     Handover(Handover),
     DeleteNode(usize),

@@ -26,7 +26,7 @@ enum Node<'a> {
     Root(&'a Struct, Option<&'a Value>),
     Metadata(&'a Struct),
     Struct(&'a Struct),
-    /// A struct whose field `type` says which of the others it has.
+    /// A struct whose field `type` indicates which of the others it has.
     Union(&'a Struct),
     Map(&'a Shape),
     Keyed(&'a Shape, &'static str),

@@ -13,7 +13,7 @@ use crate::{FieldError, Reason, path::Path};
 /// Which new paths count as members.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Members {
-    /// Atomic values, empty mappings and the items of lists: what an applier states.
+    /// Atomic values, empty mappings and the items of lists: the fields that an applier states.
     Leaves,
     /// Also the mappings and lists around them.
     All,

@@ -1,4 +1,4 @@
-//! What keeps requests for an ingress from being answered, besides services and secrets that are missing: its rules show those.
+//! The reasons why requests for an ingress are not answered, besides services and secrets that are missing: its rules show those.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use skep_state::{Claim, State};
 
 use super::service;
 
-/// As many nodes as are told of one by one.
+/// The most nodes that are listed individually.
 const NODES_MAX: usize = 5;
 
-/// What has to happen before all requests for the ingress are answered; nothing where another program serves it.
+/// The reasons why some requests for the ingress are not answered; empty where another program serves it.
 pub(crate) fn ingress(state: &State, ingress: &Ingress, now: Time) -> Vec<String> {
     if !serves(state, ingress) {
         return Vec::new();

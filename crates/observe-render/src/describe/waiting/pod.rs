@@ -14,7 +14,7 @@ use crate::{
     describe::{container::question, lookup},
 };
 
-/// What keeps the pod from becoming ready or terminating; empty if nothing does.
+/// The reasons why the pod does not become ready or terminate, if any.
 pub(crate) fn waits(state: &State, pod: &Pod, now: Time) -> Vec<String> {
     if pod.metadata.is_deleting() {
         return vec![ending(pod, now)];

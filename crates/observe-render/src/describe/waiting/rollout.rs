@@ -14,7 +14,7 @@ use crate::describe::lookup;
 /// The most different reasons that are listed.
 const REASONS_MAX: usize = 5;
 
-/// What the deployment's rollout is waiting for; empty if it is complete.
+/// The reasons why the deployment's rollout waits; empty if it is complete.
 pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> Vec<String> {
     let meta = &deployment.metadata;
     let spec = &deployment.spec;
@@ -64,7 +64,7 @@ pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> V
     waits
 }
 
-/// What the replica set is waiting for; empty if all its pods are available.
+/// The reasons why the replica set waits; empty if all its pods are available.
 pub(crate) fn replica_set(state: &State, replica_set: &ReplicaSet, now: Time) -> Vec<String> {
     let spec = &replica_set.spec;
     let status = &replica_set.status;
@@ -98,7 +98,7 @@ pub(super) fn failures(conditions: &[Condition]) -> Vec<String> {
     stuck.into_iter().chain(failed).collect()
 }
 
-/// What the owner's pods are waiting for; equal reasons share a line.
+/// The reasons why the owner's pods wait; equal reasons share a line.
 pub(super) fn pods(state: &State, owner: &ObjectMeta, min_ready_seconds: i32, now: Time) -> Vec<String> {
     let mut troubles: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for pod in lookup::dependents::<Pod>(state, owner) {

@@ -9,10 +9,10 @@ use skep_state::State;
 use super::pod;
 use crate::describe::endpoints;
 
-/// As many pods as are told of one by one.
+/// The most pods that are listed individually.
 const PODS_MAX: usize = 5;
 
-/// What has to happen before the service's ports have endpoints; nothing where all of them have, or it needs none.
+/// The reasons why ports of the service lack endpoints; empty if all have some, or it needs none.
 pub(crate) fn service(state: &State, service: &Service, now: Time) -> Vec<String> {
     let spec = &service.spec;
     let lacks = |port: &&ServicePort| endpoints::of_port(state, service, port).is_empty();
@@ -52,7 +52,7 @@ fn has(pod: &Pod, (key, value): (&String, &String)) -> bool {
     pod.metadata.labels.get(key) == Some(value)
 }
 
-/// Says which labels of the selector no pod has: mostly one of them is mistyped.
+/// Names the labels of the selector that no pod has: mostly one of them is mistyped.
 fn no_pod(selector: &BTreeMap<String, String>, pods: &[&Pod]) -> String {
     let text = |label: (&String, &String)| format!("{}={}", label.0, label.1);
     let all: Vec<String> = selector.iter().map(text).collect();

@@ -10,7 +10,7 @@ use super::rollout::{counted, failures, pods, step};
 /// Condition of a stateful set with pods on a lost node.
 const WAITING_FOR_NODE: &str = "WaitingForNode";
 
-/// What the stateful set is waiting for; empty if all its pods are available and up to date.
+/// The reasons why the stateful set waits; empty if all its pods are available and up to date.
 pub(crate) fn stateful_set(state: &State, set: &StatefulSet, now: Time) -> Vec<String> {
     let meta = &set.metadata;
     let spec = &set.spec;
@@ -47,7 +47,7 @@ pub(crate) fn stateful_set(state: &State, set: &StatefulSet, now: Time) -> Vec<S
     waits
 }
 
-/// What the daemon set is waiting for; empty if each of its nodes has an available pod of the current template.
+/// The reasons why the daemon set waits; empty if each of its nodes has an available pod of the current template.
 pub(crate) fn daemon_set(state: &State, set: &DaemonSet, now: Time) -> Vec<String> {
     let meta = &set.metadata;
     let spec = &set.spec;

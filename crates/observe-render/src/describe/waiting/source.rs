@@ -31,7 +31,7 @@ pub(super) fn missing(state: &State, pod: &Pod) -> Vec<String> {
 }
 
 impl Source<'_> {
-    /// What is missing; `None` if nothing is.
+    /// Names the missing part; `None` if nothing is missing.
     fn explain(&self, state: &State, namespace: &str) -> Option<String> {
         let object = ObjectKey::new(namespace, self.name);
         let word = if self.kind == Kind::Secret {

@@ -38,7 +38,7 @@ impl World {
         world
     }
 
-    /// Those that are not lost.
+    /// The nodes that are not lost.
     pub(super) fn machines(&self) -> impl Iterator<Item = usize> {
         let lost = self.nodes.and_then(|nodes| nodes.lost);
         (0..2).filter(move |node| Some(*node) != lost)
