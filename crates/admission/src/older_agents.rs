@@ -69,7 +69,7 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
             .retain(|volume| !volume.name.starts_with("kube-api-access-"));
     }
     pod.metadata.managed_fields = Default::default();
-    format::asked_beyond(&pod.into(), format).map(|newer| newer.field)
+    format::requested_beyond(&pod.into(), format).map(|newer| newer.field)
 }
 
 /// True if the containers' own limits do not keep them within the pod's.

@@ -99,14 +99,14 @@ impl Cidr {
     }
 
     /// The index of an IPv4 address; `None` if it is outside the block.
-    pub fn place(self, address: IpAddr) -> Option<u64> {
+    pub fn index_of(self, address: IpAddr) -> Option<u64> {
         let offset = ipv4_bits(address)?.checked_sub(ipv4_bits(self.address)?)?;
         (offset < self.blocks(32)).then_some(offset)
     }
 
     /// The indexes of the IPv4 subnets that overlap another block.
-    pub fn places(self, prefix: u8, other: Self) -> Range<u64> {
-        match self.place(other.address) {
+    pub fn overlapping_subnets(self, prefix: u8, other: Self) -> Range<u64> {
+        match self.index_of(other.address) {
             _ if other.covers(self) => 0..self.blocks(prefix),
             Some(first) if self.blocks(prefix) > 0 => {
                 let last = first + other.blocks(32) - 1;
@@ -235,23 +235,23 @@ mod tests {
     }
 
     #[test]
-    fn places_are_those_that_share_an_address() {
+    fn overlapping_subnets_share_an_address() {
         let cluster = cidr("10.244.0.0/16");
-        assert_eq!(cluster.places(24, cidr("10.244.7.0/24")), 7..8);
-        assert_eq!(cluster.places(24, cidr("10.244.8.0/22")), 8..12);
-        assert_eq!(cluster.places(24, cidr("10.244.7.128/25")), 7..8);
-        assert_eq!(cluster.places(24, cidr("10.0.0.0/8")), 0..256);
-        assert_eq!(cluster.places(24, cidr("10.245.0.0/24")), 0..0);
+        assert_eq!(cluster.overlapping_subnets(24, cidr("10.244.7.0/24")), 7..8);
+        assert_eq!(cluster.overlapping_subnets(24, cidr("10.244.8.0/22")), 8..12);
+        assert_eq!(cluster.overlapping_subnets(24, cidr("10.244.7.128/25")), 7..8);
+        assert_eq!(cluster.overlapping_subnets(24, cidr("10.0.0.0/8")), 0..256);
+        assert_eq!(cluster.overlapping_subnets(24, cidr("10.245.0.0/24")), 0..0);
     }
 
     #[test]
-    fn each_address_has_a_place() {
+    fn each_address_has_an_index() {
         let services = cidr("10.96.0.0/12");
         let resolver = Ipv4Addr::new(10, 96, 0, 10);
         assert_eq!(services.nth(10), Some(resolver));
-        assert_eq!(services.place(resolver.into()), Some(10));
+        assert_eq!(services.index_of(resolver.into()), Some(10));
         for other in [Ipv4Addr::new(10, 95, 0, 1), Ipv4Addr::new(10, 112, 0, 0)] {
-            assert_eq!(services.place(other.into()), None);
+            assert_eq!(services.index_of(other.into()), None);
         }
     }
 }

@@ -30,12 +30,12 @@ pub enum ExplainError {
         hint: String,
     },
     /// The path names a field that does not exist.
-    #[error("`{field}` is not a field of {place}{hint}")]
+    #[error("`{field}` is not a field of {parent_path}{hint}")]
     UnknownField {
         /// As written.
         field: String,
         /// The path up to that field.
-        place: String,
+        parent_path: String,
         /// A suggestion of what was meant.
         hint: String,
     },
@@ -61,19 +61,19 @@ pub fn explain_in(catalog: &Catalog, path: &str, recursive: bool) -> Result<Stri
     let segments = fields.split('.').filter(|segment| !segment.is_empty());
     let segments = segments.skip_while(|segment| *segment == kind.version());
     let mut text = head(kind);
-    let mut place = kind.singular().to_owned();
-    let mut at = At {
+    let mut parent_path = kind.singular().to_owned();
+    let mut at = Cursor {
         description: &root.description,
         fields: Some(root),
         root: true,
         shape: None,
     };
     for segment in segments {
-        at = at.step(segment, &place)?;
-        let _ = write!(place, ".{segment}");
+        at = at.step(segment, &parent_path)?;
+        let _ = write!(parent_path, ".{segment}");
     }
     if let Some(shape) = at.shape {
-        let name = place.rsplit('.').next().unwrap_or_default();
+        let name = parent_path.rsplit('.').next().unwrap_or_default();
         let _ = writeln!(text, "FIELD: {name} <{}>\n", type_name(shape));
         text.push_str(&choices(shape, ""));
     }
@@ -97,17 +97,17 @@ pub fn explain_in(catalog: &Catalog, path: &str, recursive: bool) -> Result<Stri
 }
 
 /// The position in the schema that a path has reached.
-struct At<'a> {
+struct Cursor<'a> {
     description: &'a str,
     fields: Option<&'a Struct>,
     shape: Option<&'a Shape>,
     root: bool,
 }
 
-impl<'a> At<'a> {
-    fn step(&self, name: &str, place: &str) -> Result<Self, ExplainError> {
+impl<'a> Cursor<'a> {
+    fn step(&self, name: &str, parent_path: &str) -> Result<Self, ExplainError> {
         if let Some((_, description)) = HEAD.iter().find(|(head, _)| self.root && *head == name) {
-            return Ok(At {
+            return Ok(Cursor {
                 description,
                 fields: None,
                 shape: Some(&Shape::Text),
@@ -124,12 +124,12 @@ impl<'a> At<'a> {
             let hint = hint(suggest::closest(name, names));
             return Err(ExplainError::UnknownField {
                 field: name.to_owned(),
-                place: place.to_owned(),
+                parent_path: parent_path.to_owned(),
                 hint,
             });
         };
         let fields = field.shape.inner_struct().map(AsRef::as_ref);
-        Ok(At {
+        Ok(Cursor {
             description: &field.description,
             fields,
             shape: Some(&field.shape),

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_ascending_is_refused() {
+    fn indexes_out_of_order_are_refused() {
         for wrong in [
             "a",
             "1,",

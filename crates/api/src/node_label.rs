@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_agent_says_what_its_machine_is_and_not_what_it_is_trusted_with() {
+    fn an_agent_reports_what_its_machine_is_and_not_what_it_is_trusted_with() {
         for (key, value) in [
             ("disk", "fast"),
             ("example.com/rack", "r1"),

@@ -32,7 +32,7 @@ enum Format {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseQuantityError {
     /// The number is missing, or the suffix is unknown.
-    #[error("`{0}` is not a quantity: write {hint}", hint = meant(.0))]
+    #[error("`{0}` is not a quantity: write {hint}", hint = suggestion(.0))]
     Malformed(String),
     /// The amount is beyond ±2^63.
     #[error("`{0}` is out of range: a quantity lies between -2^63 and 2^63")]
@@ -40,7 +40,7 @@ pub enum ParseQuantityError {
 }
 
 /// Suggests the spelling of a malformed quantity; people used to Docker write `512mb` and `1g`.
-fn meant(text: &str) -> String {
+fn suggestion(text: &str) -> String {
     let end = text
         .find(|c: char| !c.is_ascii_digit() && c != '.')
         .unwrap_or(text.len());
@@ -191,8 +191,8 @@ impl FromStr for Quantity {
     type Err = ParseQuantityError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let malformed = || ParseQuantityError::Malformed(shown(text));
-        let out_of_range = || ParseQuantityError::OutOfRange(shown(text));
+        let malformed = || ParseQuantityError::Malformed(truncated(text));
+        let out_of_range = || ParseQuantityError::OutOfRange(truncated(text));
         let (negative, unsigned) = match text.as_bytes().first() {
             Some(b'-') => (true, &text[1..]),
             Some(b'+') => (false, &text[1..]),
@@ -216,9 +216,9 @@ impl FromStr for Quantity {
         let digits = format!("{whole}{fraction}")
             .parse::<i128>()
             .map_err(|_| out_of_range())?;
-        let places = i32::try_from(fraction.len()).map_err(|_| malformed())?;
+        let decimals = i32::try_from(fraction.len()).map_err(|_| malformed())?;
         let scaled = digits.checked_mul(multiplier).ok_or_else(out_of_range)?;
-        let nanos = scale(scaled, exponent - places + 9).ok_or_else(out_of_range)?;
+        let nanos = scale(scaled, exponent - decimals + 9).ok_or_else(out_of_range)?;
         if nanos > i128::from(i64::MAX) * NANOS {
             return Err(out_of_range());
         }
@@ -230,7 +230,7 @@ impl FromStr for Quantity {
 }
 
 /// Shortens a long text for an error message.
-fn shown(text: &str) -> String {
+fn truncated(text: &str) -> String {
     if text.chars().count() <= DIGITS_MAX {
         return text.to_owned();
     }

@@ -136,7 +136,7 @@ fn check_link(ctx: &Context, address: IpAddr, nodes: &[Node], own: &[LocalNetwor
         return Ok(());
     };
     ensure!(
-        link.place(address)
+        link.index_of(address)
             .is_none_or(|place| 0 < place && place < link.blocks(32) - 1),
         "{address} is the network or broadcast address of {link}: choose one between them that no machine has"
     );

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_long_for_a_trailer_is_cut() {
+    fn text_too_long_for_a_trailer_is_cut() {
         let mut long = invalid(10_000);
         long.message = "ä".repeat(5000);
         let status = with_detail(Code::InvalidArgument, long);

@@ -41,7 +41,7 @@ pub struct Checker<'a> {
 
 /// The result of a check.
 #[derive(Debug, Default)]
-pub struct Verdict {
+pub struct PolicyDecision {
     /// The digest that has to run, if an enforced policy depends on it.
     pub pin: Option<Digest>,
     /// The signatures that satisfy enforced policies.
@@ -64,8 +64,8 @@ pub struct Violation {
 impl Checker<'_> {
     /// Checks an image as a pod names it. A tag is resolved at most once, and never in a registry that a policy refuses.
     /// Without a lookup, the check never waits, and missing evidence is a violation.
-    pub async fn check(&self, image: &str, lookup: Option<Lookup<'_>>) -> Verdict {
-        let mut verdict = Verdict::default();
+    pub async fn check(&self, image: &str, lookup: Option<Lookup<'_>>) -> PolicyDecision {
+        let mut decision = PolicyDecision::default();
         let mut remaining = Vec::new();
         for policy in self
             .policies
@@ -74,26 +74,26 @@ impl Checker<'_> {
         {
             match rules::check_name(&policy.spec, image) {
                 Ok(reference) => remaining.extend(policy.spec.needs_digest().then_some((*policy, reference))),
-                Err(reason) => verdict.violate(policy, image, reason),
+                Err(reason) => decision.violate(policy, image, reason),
             }
         }
-        let (Some((_, reference)), None) = (remaining.first(), verdict.refusal()) else {
-            return verdict;
+        let (Some((_, reference)), None) = (remaining.first(), decision.refusal()) else {
+            return decision;
         };
         let resolved = self.resolve(reference, lookup).await;
         for (policy, _) in &remaining {
             let checked = match &resolved {
                 Ok(digest) => {
-                    self.check_content(&policy.spec, reference, *digest, lookup, &mut verdict)
+                    self.check_content(&policy.spec, reference, *digest, lookup, &mut decision)
                         .await
                 }
                 Err(reason) => Err(reason.clone()),
             };
             if let Err(reason) = checked {
-                verdict.violate(policy, image, reason);
+                decision.violate(policy, image, reason);
             }
         }
-        verdict
+        decision
     }
 
     async fn resolve(&self, image: &Reference, lookup: Option<Lookup<'_>>) -> Result<Digest, String> {
@@ -116,7 +116,7 @@ impl Checker<'_> {
         image: &Reference,
         digest: Digest,
         lookup: Option<Lookup<'_>>,
-        verdict: &mut Verdict,
+        decision: &mut PolicyDecision,
     ) -> Result<(), String> {
         let signature = match &policy.signatures {
             Some(rule) => Some(self.signature(rule, image, digest, lookup).await?),
@@ -130,8 +130,8 @@ impl Checker<'_> {
             )?;
         }
         if policy.is_enforced() {
-            verdict.pin = Some(digest);
-            verdict.signatures.extend(signature);
+            decision.pin = Some(digest);
+            decision.signatures.extend(signature);
         }
         Ok(())
     }
@@ -160,7 +160,7 @@ impl Checker<'_> {
     }
 }
 
-impl Verdict {
+impl PolicyDecision {
     /// The first violation of an enforced policy.
     pub fn refusal(&self) -> Option<&Violation> {
         self.violations.iter().find(|violation| violation.is_enforced)

@@ -13,7 +13,7 @@ pub mod scan;
 mod signature;
 
 pub use annotation::Signatures;
-pub use checker::{Checker, Evidence, Lookup, Verdict, Violation};
+pub use checker::{Checker, Evidence, Lookup, PolicyDecision, Violation};
 pub use cosign::{VerifyError, verify};
 pub use first_of::FirstOf;
 pub use impact::{ScanReports, violating_pods};

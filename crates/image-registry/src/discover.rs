@@ -105,12 +105,12 @@ impl NamedImages {
 
     /// Adds the parts of a setting's value that have a tag or digest, and begin with a registry unless the setting's name contains `image`.
     fn guess(&mut self, name: &str, value: &str) {
-        let says_image = name.to_ascii_lowercase().contains("image");
+        let names_image = name.to_ascii_lowercase().contains("image");
         let is_image = |word: &&str| {
             let (registry, path) = word.split_once('/').unwrap_or(("", word));
             let is_versioned = path.rsplit('/').next().is_some_and(|last| last.contains(':'));
             let begins_well = word.starts_with(|first: char| first.is_ascii_alphanumeric());
-            (says_image || registry.contains('.'))
+            (names_image || registry.contains('.'))
                 && is_versioned
                 && begins_well
                 && word.parse::<crate::Reference>().is_ok()

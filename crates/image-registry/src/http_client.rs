@@ -75,12 +75,12 @@ pub(crate) async fn successful(
         return Ok(response);
     }
     let body = json(response).await.unwrap_or_default();
-    let said = body["errors"][0]["message"].as_str().or(body["message"].as_str());
-    let said = said.map_or_else(
+    let detail = body["errors"][0]["message"].as_str().or(body["message"].as_str());
+    let detail = detail.map_or_else(
         || status.to_string(),
-        |said| said.chars().filter(|c| !c.is_control()).take(400).collect(),
+        |detail| detail.chars().filter(|c| !c.is_control()).take(400).collect(),
     );
-    let message = format!("{subject}: {said}");
+    let message = format!("{subject}: {detail}");
     Err(match status.as_u16() {
         404 => Error::NotFound(message),
         401 | 403 => Error::Denied(message),

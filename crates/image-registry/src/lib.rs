@@ -33,5 +33,5 @@ pub use skep_api::image::{Digest, Reference};
 pub use source::{
     BlobState, Sink, Source, attached_to, attachment, fetch_manifest, platform_manifest, read_blob,
 };
-pub use store::{Store, StoredBlob, Sweep, Swept};
+pub use store::{Store, StoredBlob, Sweep, SweepOutcome};
 pub use stream::{ByteStream, bytes_stream, file_stream, verified};

@@ -7,8 +7,8 @@ mod cluster;
 mod hub;
 mod link;
 mod node;
-mod pace;
 mod status;
+mod throttle;
 
 pub use cluster::{Cluster, Resolved};
 pub use hub::{Access, Backend, Hub, Member, RunningImages, Settings, Tracker, object_name};

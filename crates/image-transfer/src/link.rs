@@ -12,8 +12,8 @@ use tonic::transport::Channel;
 
 use crate::{
     Cluster,
-    pace::Pace,
-    status::{answer, from_reply},
+    status::{await_response, from_reply},
+    throttle::Throttle,
 };
 
 const PIECES_IN_FLIGHT: usize = 8;
@@ -25,11 +25,11 @@ pub(crate) const STALL_MAX: Duration = Duration::from_secs(30 * 60);
 pub(crate) struct Link {
     pub node: String,
     pub digest: Digest,
-    pub way: Way,
+    pub connection: Connection,
 }
 
 #[derive(Clone)]
-pub(crate) enum Way {
+pub(crate) enum Connection {
     Relayed(Cluster),
     Direct { channel: Channel, ticket: Vec<u8> },
 }
@@ -39,63 +39,68 @@ impl Cluster {
         Link {
             node: node.to_owned(),
             digest,
-            way: Way::Relayed(self.clone()),
+            connection: Connection::Relayed(self.clone()),
         }
     }
 }
 
 impl Link {
-    pub(crate) async fn ask(&self, operation: Operation) -> Result<BlobReply> {
+    pub(crate) async fn send(&self, operation: Operation) -> Result<BlobReply> {
         let request = |ticket| BlobRequest {
             digest: self.digest.to_string(),
             ticket,
             operation: Some(operation),
         };
-        let reply = match &self.way {
-            Way::Relayed(cluster) => cluster.relay(&self.node, request(Vec::new())).await,
-            Way::Direct { channel, ticket } => {
-                answer(BlobsClient::new(channel.clone()).ask(request(ticket.clone()))).await
+        let reply = match &self.connection {
+            Connection::Relayed(cluster) => cluster.relay(&self.node, request(Vec::new())).await,
+            Connection::Direct { channel, ticket } => {
+                await_response(BlobsClient::new(channel.clone()).ask(request(ticket.clone()))).await
             }
         };
         from_reply(&self.node, reply?)
     }
 
     pub(crate) async fn stat(&self) -> Result<BlobReply> {
-        self.ask(Operation::Stat(ImagesDone {})).await
+        self.send(Operation::Stat(ImagesDone {})).await
     }
 
     /// Has the node discard its copy if that is damaged.
     pub(crate) async fn report_damage(&self) {
-        if let Err(error) = self.ask(Operation::Verify(ImagesDone {})).await {
+        if let Err(error) = self.send(Operation::Verify(ImagesDone {})).await {
             tracing::warn!(%error, "a node has sent a damaged blob");
         }
     }
 
     /// Reads a range of the blob, or of its patch for a signature.
-    pub(crate) fn read(&self, mut range: Range<u64>, patch: Option<Digest>, pace: &Pace) -> ByteStream {
+    pub(crate) fn read(
+        &self,
+        mut range: Range<u64>,
+        patch: Option<Digest>,
+        throttle: &Throttle,
+    ) -> ByteStream {
         let link = self.clone();
-        let pace = pace.clone();
+        let throttle = throttle.clone();
         let patch = patch.as_ref().map(Digest::to_string).unwrap_or_default();
         let pieces = std::iter::from_fn(move || {
-            let length = range.end.saturating_sub(range.start).min(pace.piece_bytes());
+            let length = range.end.saturating_sub(range.start).min(throttle.piece_bytes());
             let read = ReadBlob {
                 offset: range.start,
                 length: length as u32,
                 patch: patch.clone(),
             };
             range.start += length;
-            (length > 0).then(|| link.clone().piece(read, pace.clone()))
+            (length > 0).then(|| link.clone().piece(read, throttle.clone()))
         });
         stream::iter(pieces).buffered(PIECES_IN_FLIGHT).boxed()
     }
 
-    async fn piece(self, read: ReadBlob, pace: Pace) -> Result<Bytes> {
-        pace.admit(read.length.into()).await;
+    async fn piece(self, read: ReadBlob, throttle: Throttle) -> Result<Bytes> {
+        throttle.admit(read.length.into()).await;
         let began = Instant::now();
         while began.elapsed() < STALL_MAX {
-            let data = self.ask(Operation::Read(read.clone())).await?.data;
+            let data = self.send(Operation::Read(read.clone())).await?.data;
             if data.len() == read.length as usize {
-                pace.measure(read.length.into(), began.elapsed());
+                throttle.measure(read.length.into(), began.elapsed());
                 return Ok(data.into());
             }
         }

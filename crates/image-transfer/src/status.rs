@@ -35,7 +35,7 @@ fn to_error(code: Code, why: String) -> Error {
 }
 
 /// Awaits a call, with a timeout.
-pub(crate) async fn answer<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T> {
+pub(crate) async fn await_response<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T> {
     match tokio::time::timeout(CALL_TIMEOUT, call).await {
         Ok(Ok(response)) => Ok(response.into_inner()),
         Ok(Err(status)) => Err(to_error(status.code(), status.message().to_owned())),

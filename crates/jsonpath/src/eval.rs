@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Comparison, JsonPathError, Node, Operand, Path, Step, show};
 
-type Found<'v> = Result<Vec<&'v Value>, JsonPathError>;
+type Matches<'v> = Result<Vec<&'v Value>, JsonPathError>;
 
 /// The most results for each value in the document: nested ranges multiply.
 const VALUES_PER_VALUE_MAX: usize = 64;
@@ -15,20 +15,20 @@ const VALUES_PER_VALUE_MAX: usize = 64;
 const VALUES_MIN: usize = 1 << 16;
 
 /// The document, and the remaining number of results.
-struct Reach<'v> {
+struct Context<'v> {
     root: &'v Value,
     max: usize,
     found: Cell<usize>,
 }
 
-impl<'v> Reach<'v> {
+impl<'v> Context<'v> {
     fn new(root: &'v Value) -> Self {
         let max = VALUES_MIN.saturating_add(count(root).saturating_mul(VALUES_PER_VALUE_MAX));
         let found = Cell::new(0);
         Self { root, max, found }
     }
 
-    fn note(&self, found: usize) -> Result<(), JsonPathError> {
+    fn count_results(&self, found: usize) -> Result<(), JsonPathError> {
         self.found.set(self.found.get().saturating_add(found));
         if self.found.get() > self.max {
             return Err(JsonPathError::TooMuch { max: self.max });
@@ -49,13 +49,13 @@ fn count(value: &Value) -> usize {
 /// Renders a template for a document.
 pub(super) fn render(nodes: &[Node], root: &Value) -> Result<String, JsonPathError> {
     let mut text = String::new();
-    render_at(nodes, &Reach::new(root), root, &mut text)?;
+    render_at(nodes, &Context::new(root), root, &mut text)?;
     Ok(text)
 }
 
 fn render_at<'v>(
     nodes: &[Node],
-    reach: &Reach<'v>,
+    context: &Context<'v>,
     current: &'v Value,
     text: &mut String,
 ) -> Result<(), JsonPathError> {
@@ -63,12 +63,12 @@ fn render_at<'v>(
         match node {
             Node::Text(literal) => text.push_str(literal),
             Node::Path(path) => {
-                let shown: Vec<_> = walk(path, reach, current)?.into_iter().map(show).collect();
+                let shown: Vec<_> = walk(path, context, current)?.into_iter().map(show).collect();
                 text.push_str(&shown.join(" "));
             }
             Node::Range(path, body) => {
-                for item in walk(path, reach, current)? {
-                    render_at(body, reach, item, text)?;
+                for item in walk(path, context, current)? {
+                    render_at(body, context, item, text)?;
                 }
             }
         }
@@ -77,19 +77,19 @@ fn render_at<'v>(
 }
 
 /// The values selected by the template's paths.
-pub(super) fn find<'v>(nodes: &[Node], root: &'v Value) -> Found<'v> {
-    find_at(nodes, &Reach::new(root), root)
+pub(super) fn find<'v>(nodes: &[Node], root: &'v Value) -> Matches<'v> {
+    find_at(nodes, &Context::new(root), root)
 }
 
-fn find_at<'v>(nodes: &[Node], reach: &Reach<'v>, current: &'v Value) -> Found<'v> {
+fn find_at<'v>(nodes: &[Node], context: &Context<'v>, current: &'v Value) -> Matches<'v> {
     let mut found = Vec::new();
     for node in nodes {
         match node {
             Node::Text(_) => {}
-            Node::Path(path) => found.extend(walk(path, reach, current)?),
+            Node::Path(path) => found.extend(walk(path, context, current)?),
             Node::Range(path, body) => {
-                for item in walk(path, reach, current)? {
-                    found.extend(find_at(body, reach, item)?);
+                for item in walk(path, context, current)? {
+                    found.extend(find_at(body, context, item)?);
                 }
             }
         }
@@ -97,14 +97,14 @@ fn find_at<'v>(nodes: &[Node], reach: &Reach<'v>, current: &'v Value) -> Found<'
     Ok(found)
 }
 
-fn walk<'v>(path: &Path, reach: &Reach<'v>, current: &'v Value) -> Found<'v> {
+fn walk<'v>(path: &Path, context: &Context<'v>, current: &'v Value) -> Matches<'v> {
     let mut values = vec![current];
     for step in &path.0 {
         let mut next = Vec::new();
         for value in values {
             let before = next.len();
-            take(step, reach, value, &mut next)?;
-            reach.note(next.len() - before)?;
+            take(step, context, value, &mut next)?;
+            context.count_results(next.len() - before)?;
         }
         values = next;
     }
@@ -113,12 +113,12 @@ fn walk<'v>(path: &Path, reach: &Reach<'v>, current: &'v Value) -> Found<'v> {
 
 fn take<'v>(
     step: &Step,
-    reach: &Reach<'v>,
+    context: &Context<'v>,
     value: &'v Value,
     next: &mut Vec<&'v Value>,
 ) -> Result<(), JsonPathError> {
     match step {
-        Step::Root => next.push(reach.root),
+        Step::Root => next.push(context.root),
         Step::Field(name) => next.extend(value.get(name)),
         Step::Wildcard => next.extend(children(value)),
         Step::Recursive => descend(value, next),
@@ -126,12 +126,12 @@ fn take<'v>(
         Step::Slice(from, to, step) => slice(list(value)?, *from, *to, *step, next),
         Step::Union(steps) => {
             for step in steps {
-                take(step, reach, value, next)?;
+                take(step, context, value, next)?;
             }
         }
         Step::Filter(left, comparison) => {
             for item in list(value)? {
-                if passes(left, comparison.as_ref(), reach, item)? {
+                if passes(left, comparison.as_ref(), context, item)? {
                     next.push(item);
                 }
             }
@@ -209,25 +209,25 @@ fn as_signed(length: usize) -> i64 {
 fn passes<'v>(
     left: &Operand,
     comparison: Option<&(Comparison, Operand)>,
-    reach: &Reach<'v>,
+    context: &Context<'v>,
     item: &'v Value,
 ) -> Result<bool, JsonPathError> {
-    let left = operand(left, reach, item)?;
+    let left = operand(left, context, item)?;
     let (Some(left), Some((comparison, right))) = (&left, comparison) else {
         return Ok(left.is_some());
     };
-    Ok(operand(right, reach, item)?.is_some_and(|right| compare(*comparison, left, &right)))
+    Ok(operand(right, context, item)?.is_some_and(|right| compare(*comparison, left, &right)))
 }
 
 /// The first value of an operand; `None` if its path selects nothing.
 fn operand<'v>(
     operand: &Operand,
-    reach: &Reach<'v>,
+    context: &Context<'v>,
     item: &'v Value,
 ) -> Result<Option<Value>, JsonPathError> {
     match operand {
         Operand::Literal(value) => Ok(Some(value.clone())),
-        Operand::Path(path) => Ok(walk(path, reach, item)?.first().map(|value| (*value).clone())),
+        Operand::Path(path) => Ok(walk(path, context, item)?.first().map(|value| (*value).clone())),
     }
 }
 

@@ -60,7 +60,7 @@ fn several_results_are_joined_by_spaces() {
 }
 
 #[test]
-fn what_is_missing_leaves_no_text() {
+fn a_missing_field_leaves_no_text() {
     assert_eq!(render("<{.nothing.here}>"), "<>");
     assert_eq!(render("{.items[*].spec.nodeName}"), "one");
     assert_eq!(render("{.nothing[0]}{.nothing[*]}{.nothing[?(@.a)]}"), "");
@@ -118,7 +118,7 @@ fn filters_compare_with_a_literal() {
 }
 
 #[test]
-fn filters_ask_whether_a_field_is_there() {
+fn filters_test_whether_a_field_is_there() {
     assert_eq!(render("{.items[?(@.spec.nodeName)].metadata.name}"), "a");
 }
 
@@ -132,7 +132,7 @@ fn filters_compare_two_fields() {
 }
 
 #[test]
-fn a_filter_never_passes_what_lacks_the_field() {
+fn a_filter_never_passes_an_item_without_the_field() {
     assert_eq!(render("{.items[?(@.spec.nodeName!='two')].metadata.name}"), "a");
 }
 
@@ -203,7 +203,7 @@ fn lists_and_mappings_are_shown_as_json() {
 }
 
 #[test]
-fn malformed_templates_say_what_is_wrong() {
+fn malformed_templates_name_the_error() {
     for (template, problem) in [
         ("{.kind", "a `{` is not closed"),
         ("{.items[0}", "`]` is missing before `}`"),

@@ -11,10 +11,10 @@ const ALERTS_PER_WINDOW_MAX: usize = 10;
 
 /// Deduplicates and rate-limits alerts. Times are of a monotonic clock.
 #[derive(Debug, Default)]
-pub struct Limiter(BTreeMap<(String, AlertRule), Recent>);
+pub struct Limiter(BTreeMap<(String, AlertRule), RecentAlerts>);
 
 #[derive(Debug, Default)]
-struct Recent {
+struct RecentAlerts {
     alerts: Vec<Duration>,
     /// The reported conditions, with the time when each was last seen.
     conditions: BTreeMap<String, Duration>,

@@ -206,7 +206,7 @@ impl Scan<'_> {
 }
 
 fn escape(process: &Process) -> Option<Finding> {
-    let place = match (process.outside_cgroup, process.in_node_mounts) {
+    let location = match (process.outside_cgroup, process.in_node_mounts) {
         (true, _) => "outside the container's cgroup, without its limits",
         (_, true) => "in the node's mount namespace",
         _ => return None,
@@ -215,7 +215,7 @@ fn escape(process: &Process) -> Option<Finding> {
     Some(Finding::condition(
         AlertRule::LimitBreach,
         program,
-        &format!("{program} runs {place}"),
+        &format!("{program} runs {location}"),
     ))
 }
 

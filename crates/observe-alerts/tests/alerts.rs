@@ -87,7 +87,7 @@ fn an_ordinary_server_raises_nothing() {
 }
 
 #[test]
-fn each_finding_says_what_was_seen() {
+fn each_finding_describes_its_observation() {
     let processes = [
         Process {
             name: "sh".to_owned(),

@@ -12,9 +12,9 @@ use skep_api::Time;
 use skep_proto::{ChangesResponse, HistoryGap, ObjectRef, RecordedChange};
 
 use crate::{
+    change_kind::ChangeKind,
     diff::{differences, shortened},
-    news::News,
-    record::{Note, Record, Subject},
+    record::{ChangeEntry, Record, Subject},
 };
 
 /// A cause without an effect for this long has no further ones.
@@ -81,21 +81,21 @@ impl<'a> Timeline<'a> {
     }
 
     pub(crate) fn add(&mut self, record: &Record, may_list: &mut impl FnMut(Scope<'_>) -> bool) {
-        let Some(note) = &record.note else { return };
+        let Some(entry) = &record.entry else { return };
         let time = record.mark.time;
-        let cause = self.cause_of(note, time);
-        let selected = cause.is_some() || note.lineage().any(|subject| self.query.selects(subject));
+        let cause = self.cause_of(entry, time);
+        let selected = cause.is_some() || entry.lineage().any(|subject| self.query.selects(subject));
         let scope = Scope {
-            group: &note.group,
-            resource: &note.resource,
-            namespace: &note.namespace,
+            group: &entry.group,
+            resource: &entry.resource,
+            namespace: &entry.namespace,
         };
         if !selected || !may_list(scope) {
             return;
         }
-        match (described(record, note), cause) {
-            (Some(change), Some(serial)) => self.add_effect(serial, change, note, time),
-            (Some(change), None) => self.add_cause(change, note, time),
+        match (described(record, entry), cause) {
+            (Some(change), Some(serial)) => self.add_effect(serial, change, entry, time),
+            (Some(change), None) => self.add_cause(change, entry, time),
             (None, _) => {}
         }
     }
@@ -108,11 +108,13 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn cause_of(&self, note: &Note, time: Time) -> Option<usize> {
-        if !note.user.is_empty() || (matches!(note.news, News::Changed(_)) && note.owners.is_empty()) {
+    fn cause_of(&self, entry: &ChangeEntry, time: Time) -> Option<usize> {
+        if !entry.user.is_empty()
+            || (matches!(entry.change_kind, ChangeKind::Changed(_)) && entry.owners.is_empty())
+        {
             return None;
         }
-        let serial = *note
+        let serial = *entry
             .lineage()
             .filter_map(|subject| self.touched.get(&subject.uid))
             .max()?;
@@ -120,8 +122,8 @@ impl<'a> Timeline<'a> {
         (time.since(cause.last_effect) < SETTLED_AFTER).then_some(serial)
     }
 
-    fn add_effect(&mut self, serial: usize, change: RecordedChange, note: &Note, time: Time) {
-        self.touch(&note.subject, serial);
+    fn add_effect(&mut self, serial: usize, change: RecordedChange, entry: &ChangeEntry, time: Time) {
+        self.touch(&entry.subject, serial);
         let cause = &mut self.causes[serial - self.omitted];
         cause.last_effect = time;
         if cause.change.effects.len() < EFFECTS_MAX {
@@ -131,11 +133,11 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn add_cause(&mut self, change: RecordedChange, note: &Note, time: Time) {
+    fn add_cause(&mut self, change: RecordedChange, entry: &ChangeEntry, time: Time) {
         let serial = self.omitted + self.causes.len();
-        self.touch(&note.subject, serial);
+        self.touch(&entry.subject, serial);
         // Through the owner, the replacement of a deleted pod is found.
-        if let (News::Deleted, Some(owner)) = (&note.news, note.owners.first()) {
+        if let (ChangeKind::Deleted, Some(owner)) = (&entry.change_kind, entry.owners.first()) {
             self.touch(owner, serial);
         }
         self.causes.push_back(Cause {
@@ -157,12 +159,12 @@ impl<'a> Timeline<'a> {
 }
 
 /// `None` for an update that changed only the status or bookkeeping.
-fn described(record: &Record, note: &Note) -> Option<RecordedChange> {
-    let (summary, mut fields) = match &note.news {
-        News::Created => ("created", Vec::new()),
-        News::Deleted => ("deleted", Vec::new()),
-        News::Observed(text) => (text.as_str(), Vec::new()),
-        News::Changed(before) => {
+fn described(record: &Record, entry: &ChangeEntry) -> Option<RecordedChange> {
+    let (summary, mut fields) = match &entry.change_kind {
+        ChangeKind::Created => ("created", Vec::new()),
+        ChangeKind::Deleted => ("deleted", Vec::new()),
+        ChangeKind::Observed(text) => (text.as_str(), Vec::new()),
+        ChangeKind::Changed(before) => {
             let fields = differences(before, record.document.as_ref()?);
             (!fields.is_empty()).then_some(("changed", fields))?
         }
@@ -172,13 +174,13 @@ fn described(record: &Record, note: &Note) -> Option<RecordedChange> {
     Some(RecordedChange {
         time_millis: record.mark.time.as_millis(),
         r#ref: Some(ObjectRef {
-            kind: note.subject.kind.clone(),
-            namespace: note.subject.namespace.clone(),
-            name: note.subject.name.clone(),
+            kind: entry.subject.kind.clone(),
+            namespace: entry.subject.namespace.clone(),
+            name: entry.subject.name.clone(),
         }),
         summary: shortened(summary.to_owned()),
-        user: note.user.clone(),
-        manager: note.manager.clone(),
+        user: entry.user.clone(),
+        manager: entry.manager.clone(),
         fields,
         fields_omitted,
         ..RecordedChange::default()

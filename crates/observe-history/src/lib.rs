@@ -5,12 +5,12 @@
 //! `now` instead of reading a clock.
 
 mod archive;
+mod change_kind;
 mod changes;
 mod diff;
 mod error;
 mod file;
 mod journal;
-mod news;
 mod record;
 mod redact;
 mod segment;

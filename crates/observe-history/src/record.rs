@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use skep_api::{Object, Time};
 use skep_state::{State, StateEvent};
 
-use crate::{news::News, redact};
+use crate::{change_kind::ChangeKind, redact};
 
 /// Ends cycles of owner references.
 const OWNERS_MAX: usize = 4;
@@ -16,13 +16,13 @@ pub(crate) struct Record {
     /// The new version as JSON; `None` if the object was removed.
     pub document: Option<String>,
     /// `None` for changes that `skep changes` leaves out.
-    pub note: Option<Note>,
+    pub entry: Option<ChangeEntry>,
 }
 
 /// A change as `skep changes` lists it.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Note {
-    pub news: News,
+pub(crate) struct ChangeEntry {
+    pub change_kind: ChangeKind,
     pub user: String,
     pub manager: String,
     /// API group, resource and namespace of the changed object, for authorization.
@@ -56,9 +56,9 @@ impl Record {
             },
             uid: object.meta().uid.clone(),
             document: event.after.as_deref().filter(|_| recorded).map(redact::document),
-            note: News::of(event)
+            entry: ChangeKind::of(event)
                 .filter(|_| recorded)
-                .map(|news| Note::of(news, event, object, state)),
+                .map(|change_kind| ChangeEntry::of(change_kind, event, object, state)),
         }
     }
 
@@ -68,8 +68,8 @@ impl Record {
     }
 }
 
-impl Note {
-    fn of(news: News, event: &StateEvent, object: &Object, state: &State) -> Self {
+impl ChangeEntry {
+    fn of(change_kind: ChangeKind, event: &StateEvent, object: &Object, state: &State) -> Self {
         let subject = Subject::of(object);
         let owned = match object {
             Object::Event(_) => state.by_uid(&subject.uid).map(AsRef::as_ref),
@@ -77,7 +77,7 @@ impl Note {
         };
         let author = event.author.as_deref();
         Self {
-            news,
+            change_kind,
             user: author.map(|author| author.user.clone()).unwrap_or_default(),
             manager: author.map(|author| author.manager.clone()).unwrap_or_default(),
             group: event.kind.group().to_owned(),

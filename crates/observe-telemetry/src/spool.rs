@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 
 use crate::{
     batch::{BYTES_MAX, Batch},
-    wire::Verdict,
+    wire::SendOutcome,
 };
 
 /// The least space that a file takes.
@@ -29,7 +29,7 @@ pub(crate) struct Spool {
     /// The batches that were evicted, damaged or could not be written.
     pub dropped: u64,
     /// The requests that had no answer yet when their batches were queued, by the file's number.
-    pub in_flight: BTreeMap<u64, JoinHandle<Verdict>>,
+    pub in_flight: BTreeMap<u64, JoinHandle<SendOutcome>>,
 }
 
 impl Spool {

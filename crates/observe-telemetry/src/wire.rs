@@ -30,7 +30,7 @@ const PAUSE_MAX: Duration = Duration::from_mins(10);
 
 /// The result of one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SendOutcome {
     /// The receiver has all of the data.
     Accepted,
     /// The receiver has found fault with the data or a part of it, so it is not sent again.
@@ -73,12 +73,12 @@ pub fn request(spec: &TelemetryExportSpec, signal: Signal, batch: &Batch) -> htt
 }
 
 /// Judges a response whose trailers are among its headers.
-pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdict {
+pub fn outcome(protocol: TelemetryProtocol, response: &Response<Bytes>) -> SendOutcome {
     let text = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
     let pause = text("retry-after")
         .and_then(|seconds| seconds.parse().ok())
         .map(Duration::from_secs);
-    let later = |why: String| Verdict::Later(why, pause.unwrap_or_default().min(PAUSE_MAX));
+    let later = |why: String| SendOutcome::Later(why, pause.unwrap_or_default().min(PAUSE_MAX));
     let status = response.status();
     let body = response.body();
     let is_page = text("content-type").is_some_and(|media| media.starts_with("text/html"));
@@ -90,11 +90,11 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
         );
         return match status {
             // nginx and Go answer plain HTTP on a port for TLS with 400.
-            StatusCode::BAD_REQUEST if !is_page && !why.contains("HTTPS") => Verdict::Refused(why),
+            StatusCode::BAD_REQUEST if !is_page && !why.contains("HTTPS") => SendOutcome::Refused(why),
             StatusCode::CONFLICT
             | StatusCode::PAYLOAD_TOO_LARGE
             | StatusCode::UNPROCESSABLE_ENTITY
-            | StatusCode::INTERNAL_SERVER_ERROR => Verdict::Failed(why),
+            | StatusCode::INTERNAL_SERVER_ERROR => SendOutcome::Failed(why),
             _ => later(why),
         };
     }
@@ -107,7 +107,7 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
         (TelemetryProtocol::Grpc, Some("0")) => match body.split_at_checked(5) {
             Some(([0, ..], message)) => partial(message),
             Some((_, compressed)) => partial(&decompress_start(compressed)),
-            None => Verdict::Accepted,
+            None => SendOutcome::Accepted,
         },
         (TelemetryProtocol::Grpc, Some(code)) => {
             let why = with_detail(
@@ -115,11 +115,11 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
                 text("grpc-message").unwrap_or_default(),
             );
             if code == INVALID_ARGUMENT {
-                Verdict::Refused(why)
+                SendOutcome::Refused(why)
             } else if FAILURES.contains(&code)
                 || code == RESOURCE_EXHAUSTED && text("grpc-status-details-bin").is_none()
             {
-                Verdict::Failed(why)
+                SendOutcome::Failed(why)
             } else {
                 later(why)
             }
@@ -139,15 +139,15 @@ fn decompress_start(compressed: &[u8]) -> Vec<u8> {
     read.map(|_| start).unwrap_or_default()
 }
 
-fn partial(response: &[u8]) -> Verdict {
+fn partial(response: &[u8]) -> SendOutcome {
     let rejection = otlp::Response::decode(response)
         .ok()
         .and_then(|response| response.partial_success);
     match rejection.filter(|rejection| rejection.count > 0) {
         Some(rejection) => {
-            Verdict::Refused(with_detail("the receiver has refused a part", &rejection.message))
+            SendOutcome::Refused(with_detail("the receiver has refused a part", &rejection.message))
         }
-        None => Verdict::Accepted,
+        None => SendOutcome::Accepted,
     }
 }
 
@@ -170,12 +170,12 @@ fn with_detail(summary: &str, detail: &str) -> String {
 mod tests {
     use super::*;
 
-    fn judged(protocol: TelemetryProtocol, status: u16, header: (&str, &str), body: Vec<u8>) -> String {
+    fn outcome_text(protocol: TelemetryProtocol, status: u16, header: (&str, &str), body: Vec<u8>) -> String {
         let response = Response::builder()
             .status(status)
             .header(header.0, header.1)
             .body(body.into());
-        format!("{:?}", verdict(protocol, &response.unwrap()))
+        format!("{:?}", outcome(protocol, &response.unwrap()))
     }
 
     #[test]
@@ -200,30 +200,33 @@ mod tests {
         }
         .encode_to_vec();
         let cases = [
-            (judged(Http, 200, ("a", ""), vec![]), "Accepted"),
+            (outcome_text(Http, 200, ("a", ""), vec![]), "Accepted"),
             (
-                judged(Http, 200, ("a", ""), partial.clone()),
+                outcome_text(Http, 200, ("a", ""), partial.clone()),
                 r#"Refused("the receiver has refused a part: too old")"#,
             ),
             (
-                judged(Http, 400, ("a", ""), b"out of order\n".into()),
+                outcome_text(Http, 400, ("a", ""), b"out of order\n".into()),
                 r#"Refused("the receiver answers 400 Bad Request: out of order")"#,
             ),
             (
-                judged(Http, 401, ("a", ""), vec![]),
+                outcome_text(Http, 401, ("a", ""), vec![]),
                 r#"Later("the receiver answers 401 Unauthorized", 0ns)"#,
             ),
             (
-                judged(Http, 429, ("retry-after", "9"), vec![]),
+                outcome_text(Http, 429, ("retry-after", "9"), vec![]),
                 r#"Later("the receiver answers 429 Too Many Requests", 9s)"#,
             ),
-            (judged(Http, 200, ("content-type", "text/html"), vec![]), "Later"),
             (
-                judged(Grpc, 200, ("grpc-status", "0"), [vec![0; 5], partial].concat()),
+                outcome_text(Http, 200, ("content-type", "text/html"), vec![]),
+                "Later",
+            ),
+            (
+                outcome_text(Grpc, 200, ("grpc-status", "0"), [vec![0; 5], partial].concat()),
                 "Refused",
             ),
             (
-                judged(
+                outcome_text(
                     Http,
                     400,
                     ("a", ""),
@@ -231,14 +234,14 @@ mod tests {
                 ),
                 "Later",
             ),
-            (judged(Grpc, 200, ("grpc-status", "3"), vec![]), "Refused"),
-            (judged(Grpc, 200, ("grpc-status", "16"), vec![]), "Later"),
-            (judged(Http, 500, ("a", ""), vec![]), "Failed"),
-            (judged(Http, 422, ("a", ""), vec![]), "Failed"),
-            (judged(Http, 503, ("a", ""), vec![]), "Later"),
-            (judged(Grpc, 200, ("grpc-status", "8"), vec![]), "Failed"),
-            (judged(Grpc, 200, ("grpc-status", "13"), vec![]), "Failed"),
-            (judged(Grpc, 200, ("a", ""), vec![]), "Later"),
+            (outcome_text(Grpc, 200, ("grpc-status", "3"), vec![]), "Refused"),
+            (outcome_text(Grpc, 200, ("grpc-status", "16"), vec![]), "Later"),
+            (outcome_text(Http, 500, ("a", ""), vec![]), "Failed"),
+            (outcome_text(Http, 422, ("a", ""), vec![]), "Failed"),
+            (outcome_text(Http, 503, ("a", ""), vec![]), "Later"),
+            (outcome_text(Grpc, 200, ("grpc-status", "8"), vec![]), "Failed"),
+            (outcome_text(Grpc, 200, ("grpc-status", "13"), vec![]), "Failed"),
+            (outcome_text(Grpc, 200, ("a", ""), vec![]), "Later"),
         ];
         for (found, expected) in cases {
             assert!(found.starts_with(expected), "{found} is not {expected}");

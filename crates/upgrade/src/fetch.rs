@@ -77,7 +77,7 @@ async fn download(
 ) -> Result<(), FetchError> {
     let mut file = OpenOptions::new().create(true).append(true).open(path).await?;
     let mut bytes = file.metadata().await?.len();
-    check_room(
+    check_free_space(
         path,
         layer.size.saturating_sub(bytes) + UNPACKED_FACTOR * layer.size,
     )?;
@@ -101,7 +101,7 @@ async fn download(
 }
 
 /// The download must not fill the disk that the daemon writes to.
-fn check_room(path: &Path, needed: u64) -> io::Result<()> {
+fn check_free_space(path: &Path, needed: u64) -> io::Result<()> {
     let disk = nix::sys::statvfs::statvfs(path)?;
     if disk.blocks_available().saturating_mul(disk.fragment_size()) >= needed {
         return Ok(());
@@ -250,8 +250,8 @@ mod tests {
     }
 
     #[test]
-    fn missing_room_is_named() {
-        let error = check_room(Path::new("/"), 1 << 60).unwrap_err();
+    fn missing_space_is_named() {
+        let error = check_free_space(Path::new("/"), 1 << 60).unwrap_err();
         assert_eq!(
             error.to_string(),
             "the data directory needs 1099511627776 MiB of free space"

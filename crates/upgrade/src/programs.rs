@@ -48,13 +48,13 @@ impl Programs {
         let mut file = Draft::unique(&self.downloads()?.join(RECORD), Mode::PRIVATE)?;
         file.write_all(&serde_json::to_vec_pretty(record)?)?;
         file.commit(&self.directory.join(RECORD), Durability::Synced)?;
-        if let Err(error) = self.tidy(record) {
+        if let Err(error) = self.remove_unused(record) {
             tracing::warn!(%error, directory = %self.directory.display(), "cannot remove unused programs");
         }
         Ok(())
     }
 
-    fn tidy(&self, record: &Record) -> io::Result<()> {
+    fn remove_unused(&self, record: &Record) -> io::Result<()> {
         let link = self.downloads()?.join(PROGRAM);
         let linked = symlink(self.path(record, &record.current), &link)
             .and_then(|()| rename(&link, self.directory.join(PROGRAM), Durability::Cached));

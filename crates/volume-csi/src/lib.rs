@@ -16,13 +16,14 @@ use tonic::{
 use tonic_prost::ProstCodec;
 
 use self::messages::{
-    Abilities, Expand, Measure, NodeInfo, PluginInfo, Publish, Registration, Stage, Stats, Undo,
+    Expand, NodeCapabilities, NodeInfo, PluginInfo, Publish, Registration, Stage, Stats, StatsRequest,
+    Teardown,
 };
 
 /// For calls that change a volume; the kubelet's.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
 
-const QUESTION_TIMEOUT: Duration = Duration::from_secs(10);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 const MESSAGE_BYTES_MAX: usize = 1024;
 
@@ -70,12 +71,12 @@ impl CallError {
 impl Socket {
     /// Asks a registrar for its driver.
     pub async fn plugin_info(&self) -> Result<PluginInfo> {
-        self.call(REGISTRATION, "GetInfo", (), QUESTION_TIMEOUT).await
+        self.call(REGISTRATION, "GetInfo", (), QUERY_TIMEOUT).await
     }
 
     /// Tells a registrar the result.
     pub async fn notify(&self, result: Registration) -> Result<()> {
-        self.call(REGISTRATION, "NotifyRegistrationStatus", result, QUESTION_TIMEOUT)
+        self.call(REGISTRATION, "NotifyRegistrationStatus", result, QUERY_TIMEOUT)
             .await
     }
 
@@ -85,8 +86,8 @@ impl Socket {
     }
 
     /// The optional calls that the driver has.
-    pub async fn abilities(&self) -> Result<Abilities> {
-        self.call(NODE, "NodeGetCapabilities", (), QUESTION_TIMEOUT).await
+    pub async fn capabilities(&self) -> Result<NodeCapabilities> {
+        self.call(NODE, "NodeGetCapabilities", (), QUERY_TIMEOUT).await
     }
 
     /// Prepares a volume for the node's pods; idempotent.
@@ -101,13 +102,13 @@ impl Socket {
     }
 
     /// Undoes [`Self::publish`].
-    pub async fn unpublish(&self, request: Undo) -> Result<()> {
+    pub async fn unpublish(&self, request: Teardown) -> Result<()> {
         self.call(NODE, "NodeUnpublishVolume", request, CHANGE_TIMEOUT)
             .await
     }
 
     /// Undoes [`Self::stage`].
-    pub async fn unstage(&self, request: Undo) -> Result<()> {
+    pub async fn unstage(&self, request: Teardown) -> Result<()> {
         self.call(NODE, "NodeUnstageVolume", request, CHANGE_TIMEOUT)
             .await
     }
@@ -118,8 +119,8 @@ impl Socket {
     }
 
     /// The usage of a published volume.
-    pub async fn stats(&self, request: Measure) -> Result<Stats> {
-        self.call(NODE, "NodeGetVolumeStats", request, QUESTION_TIMEOUT)
+    pub async fn stats(&self, request: StatsRequest) -> Result<Stats> {
+        self.call(NODE, "NodeGetVolumeStats", request, QUERY_TIMEOUT)
             .await
     }
 
@@ -195,7 +196,7 @@ mod tests {
     #[tokio::test]
     async fn a_missing_socket_is_named() {
         let error = Socket("/nonexistent/csi.sock".into())
-            .abilities()
+            .capabilities()
             .await
             .unwrap_err();
         assert_eq!(

@@ -7,8 +7,8 @@ use prost::Message;
 /// A map of texts.
 pub type Map = BTreeMap<String, String>;
 
-/// Values of [`Ability`].
-pub mod ability {
+/// Values of [`NodeCapability`].
+pub mod node_capability {
     /// A volume is staged once for a node, before it is published for pods.
     pub const STAGE: i32 = 1;
     /// `NodeGetVolumeStats`.
@@ -90,24 +90,24 @@ pub struct Topology {
 
 /// The response to `NodeGetCapabilities`.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Abilities {
+pub struct NodeCapabilities {
     /// One for each.
     #[prost(message, repeated, tag = "1")]
-    pub entries: Vec<AbilityEntry>,
+    pub entries: Vec<NodeCapabilityEntry>,
 }
 
-/// An entry of [`Abilities`].
+/// An entry of [`NodeCapabilities`].
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct AbilityEntry {
+pub struct NodeCapabilityEntry {
     /// The only sort of entry.
     #[prost(message, optional, tag = "1")]
-    pub rpc: Option<Ability>,
+    pub rpc: Option<NodeCapability>,
 }
 
 /// An optional part of the node service.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Ability {
-    /// One of [`ability`].
+pub struct NodeCapability {
+    /// One of [`node_capability`].
     #[prost(int32, tag = "1")]
     pub kind: i32,
 }
@@ -135,7 +135,7 @@ pub struct Mount {
     /// Mount options.
     #[prost(string, repeated, tag = "2")]
     pub flags: Vec<String>,
-    /// The pod's `fsGroup`, with [`ability::MOUNT_GROUP`].
+    /// The pod's `fsGroup`, with [`node_capability::MOUNT_GROUP`].
     #[prost(string, tag = "3")]
     pub group: String,
 }
@@ -202,7 +202,7 @@ pub struct Publish {
 
 /// The request of `NodeUnpublishVolume` or `NodeUnstageVolume`.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Undo {
+pub struct Teardown {
     /// The volume's handle.
     #[prost(string, tag = "1")]
     pub volume_id: String,
@@ -244,7 +244,7 @@ pub struct Size {
 
 /// The request of `NodeGetVolumeStats`.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Measure {
+pub struct StatsRequest {
     /// The volume's handle.
     #[prost(string, tag = "1")]
     pub volume_id: String,
@@ -275,8 +275,8 @@ pub struct Usage {
     pub unit: i32,
 }
 
-impl Abilities {
-    /// True if the driver has this one of [`ability`].
+impl NodeCapabilities {
+    /// True if the driver has this one of [`node_capability`].
     pub fn has(&self, kind: i32) -> bool {
         self.entries
             .iter()

@@ -5,7 +5,7 @@
 
 use skep_api::{CopyDisk, CopyState, Handover, VolumeCopy, VolumeReplication};
 
-use crate::{Report, Request, Seen};
+use crate::{LatestRecord, Report, Request};
 
 /// Added to the epoch when the primary changes. After a restore of the cluster's state, a stale primary goes on counting from the restored
 /// epoch, and must not catch up with the node that has taken over since.
@@ -109,7 +109,7 @@ pub fn force(record: &mut VolumeReplication, node: &str) {
 }
 
 /// Takes the word of the node with the latest epoch on who was the primary, and trusts no other copy.
-fn recover(record: &mut VolumeReplication, node: &str, seen: Seen) {
+fn recover(record: &mut VolumeReplication, node: &str, seen: LatestRecord) {
     if seen.is_primary {
         activate(record, node);
     }
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_copy_gives_way_unless_it_is_the_last() {
+    fn a_failed_copy_is_retired_unless_it_is_the_last() {
         let record = after(after(redundant(), "a", Request::Failed), "b", Request::Failed);
         assert_eq!(shown(&record), "b in 3: a outdated, b current");
     }
@@ -241,7 +241,7 @@ mod tests {
     #[test]
     fn a_takeover_outlasts_the_claims_of_a_stale_primary_after_a_restore() {
         let claim = || Request::Claim("1".to_owned());
-        let seen = Seen {
+        let seen = LatestRecord {
             epoch: after(redundant(), "b", claim()).epoch,
             is_primary: true,
         };
@@ -265,7 +265,7 @@ mod tests {
 
     #[test]
     fn after_a_restore_the_latest_epoch_of_a_node_counts() {
-        let recover = |epoch, is_primary| Request::Recover(Seen { epoch, is_primary });
+        let recover = |epoch, is_primary| Request::Recover(LatestRecord { epoch, is_primary });
         let record = after(redundant(), "a", recover(5, true));
         assert_eq!(shown(&record), "a in 5: a current, b outdated");
         let record = after(after(record, "b", recover(7, true)), "a", recover(6, true));

@@ -11,4 +11,4 @@ mod report;
 
 pub use device::{Device, Link};
 pub use replica::{Action, Observed, Replica, Step, Stored};
-pub use report::{Report, Request, Seen};
+pub use report::{LatestRecord, Report, Request};

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use skep_api::{CopyDisk, CopyObservation, CopyState, Handover, VolumeCopy, VolumeReplication};
 
-use crate::{Device, Link, Request, Seen};
+use crate::{Device, LatestRecord, Link, Request};
 
 /// One copy of a volume, for the life of an agent's process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -35,7 +35,7 @@ pub struct Observed {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Stored {
     /// A server that lags cannot take the node back before this.
-    pub seen: Seen,
+    pub seen: LatestRecord,
     /// True if the copy has not been connected as a secondary since it was last primary. DRBD acknowledges a flush before the secondary has
     /// carried it out, so any other copy may lack the last writes after a power cut.
     pub is_flushed: bool,
@@ -99,7 +99,7 @@ impl Replica {
             let is_primary = observed.device.is_some_and(|device| device.is_primary);
             let seen = record
                 .filter(|record| record.epoch > stored.seen.epoch)
-                .map(|record| Seen {
+                .map(|record| LatestRecord {
                     epoch: record.epoch,
                     is_primary: record.primary == self.node,
                 });
@@ -124,7 +124,7 @@ impl Replica {
             return act(release(observed));
         };
         if stored.seen.epoch > record.epoch {
-            return ask(Request::Recover(stored.seen));
+            return request_step(Request::Recover(stored.seen));
         }
         let Some(device) = observed.device else {
             return without_device(record, own, observed);
@@ -176,11 +176,11 @@ impl Replica {
             };
         if is_peer_ready && !observed.is_link_stale {
             match record.handover {
-                Handover::Planned => ask(Request::Yield),
+                Handover::Planned => request_step(Request::Yield),
                 _ => act(Action::Promote { alone: false }),
             }
         } else if !self.is_granted(record) {
-            ask(self.claim())
+            request_step(self.claim())
         } else if device.link == Link::Off {
             act(Action::Promote { alone: true })
         } else {
@@ -238,18 +238,18 @@ fn without_device(record: &VolumeReplication, own: &VolumeCopy, observed: &Obser
     let is_new = own.observed == CopyObservation::default();
     match (own.state, observed.stored.is_some()) {
         (CopyState::Retired, true) => act(is_spare.then_some(Action::Erase)),
-        (CopyState::Retired, false) => ask(Request::Erased),
+        (CopyState::Retired, false) => request_step(Request::Erased),
         (CopyState::Outdated, true) if is_new && has_source => act(Action::Create),
         (_, true) => act(Action::Up),
         (CopyState::Outdated, false) => act(has_source.then_some(Action::Create)),
-        (CopyState::Current, false) => ask(Request::Failed),
+        (CopyState::Current, false) => request_step(Request::Failed),
     }
 }
 
 /// A copy that is not whole leaves the volume to the other one, and is resynchronized; a failed disk is attached anew.
 fn damaged(record: &VolumeReplication, own: &VolumeCopy, device: Device, observed: &Observed) -> Step {
     if own.is_current() && record.is_redundant() {
-        ask(Request::Failed)
+        request_step(Request::Failed)
     } else if device.is_primary {
         act(Action::Abandon)
     } else if device.disk == CopyDisk::Diskless {
@@ -273,7 +273,7 @@ fn act(action: impl Into<Option<Action>>) -> Step {
     }
 }
 
-fn ask(request: Request) -> Step {
+fn request_step(request: Request) -> Step {
     Step {
         request: Some(request),
         ..Step::default()
@@ -310,7 +310,7 @@ mod tests {
         record.copies[1].state = CopyState::Current;
         assert_eq!(
             [step(&record, "a"), step(&record, "b")],
-            [ask(Request::Failed), ask(Request::Failed)]
+            [request_step(Request::Failed), request_step(Request::Failed)]
         );
     }
 }

@@ -29,12 +29,12 @@ pub enum Request {
     /// From a retired copy: its data is gone.
     Erased,
     /// The node has acted on a later record than the log has, as the cluster's state was restored from a backup.
-    Recover(Seen),
+    Recover(LatestRecord),
 }
 
 /// The latest record that a node has acted on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Seen {
+pub struct LatestRecord {
     /// The record's epoch.
     pub epoch: i64,
     /// True if the node was its primary.

@@ -26,8 +26,8 @@ use hyper_util::{
 use nix::mount::{MsFlags, mount, umount};
 use prost::Message;
 use skep_volume_csi::messages::{
-    Abilities, Ability, AbilityEntry, BYTES, Expand, NodeInfo, PluginInfo, Publish, Registration, Stage,
-    Stats, Topology, Undo, Usage, ability,
+    BYTES, Expand, NodeCapabilities, NodeCapability, NodeCapabilityEntry, NodeInfo, PluginInfo, Publish,
+    Registration, Stage, Stats, Teardown, Topology, Usage, node_capability,
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -185,7 +185,7 @@ fn call(method: &str, request: &[u8]) -> Outcome<Vec<u8>> {
     match method {
         "GetInfo" => return Ok(plugin_info().encode_to_vec()),
         "NodeGetInfo" => return Ok(node_info().encode_to_vec()),
-        "NodeGetCapabilities" => return Ok(abilities().encode_to_vec()),
+        "NodeGetCapabilities" => return Ok(capabilities().encode_to_vec()),
         "NodeGetVolumeStats" => {
             let usage = vec![Usage {
                 available: 5 << 20,
@@ -234,18 +234,20 @@ fn node_info() -> NodeInfo {
     }
 }
 
-fn abilities() -> Abilities {
+fn capabilities() -> NodeCapabilities {
     let kinds = [
-        ability::STAGE,
-        ability::STATS,
-        ability::EXPAND,
-        ability::COUNT_WRITERS,
+        node_capability::STAGE,
+        node_capability::STATS,
+        node_capability::EXPAND,
+        node_capability::COUNT_WRITERS,
     ];
-    let group = store("mount-group").exists().then_some(ability::MOUNT_GROUP);
-    let entry = |kind| AbilityEntry {
-        rpc: Some(Ability { kind }),
+    let group = store("mount-group")
+        .exists()
+        .then_some(node_capability::MOUNT_GROUP);
+    let entry = |kind| NodeCapabilityEntry {
+        rpc: Some(NodeCapability { kind }),
     };
-    Abilities {
+    NodeCapabilities {
         entries: kinds.into_iter().chain(group).map(entry).collect(),
     }
 }
@@ -289,7 +291,7 @@ fn publish(request: &Publish) -> Outcome<()> {
     bind(Path::new(&request.staging_path), target)
 }
 
-fn undo(request: &Undo, is_staging: bool) -> Outcome<()> {
+fn undo(request: &Teardown, is_staging: bool) -> Outcome<()> {
     if is_mounted(&request.path)? {
         umount(request.path.as_str())?;
     }

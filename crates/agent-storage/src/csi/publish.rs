@@ -11,7 +11,7 @@ use skep_proto::VolumeReport;
 use skep_sys::Locked;
 use skep_volume_csi::{
     CallError, Socket,
-    messages::{Abilities, Expand, Map, Publish, Size, Stage, ability},
+    messages::{Expand, Map, NodeCapabilities, Publish, Size, Stage, node_capability},
 };
 
 use super::{
@@ -36,7 +36,7 @@ pub(super) struct Calls<'a> {
     pub(super) storage: &'a Arc<Storage>,
     pub(super) wanted: &'a Wanted,
     pub(super) socket: Socket,
-    pub(super) abilities: Abilities,
+    pub(super) capabilities: NodeCapabilities,
 }
 
 /// Idempotent.
@@ -91,7 +91,7 @@ pub(crate) async fn publish(storage: &Arc<Storage>, wanted: &Wanted, record: &Us
     }
     Ok(Published {
         path: publication.target,
-        takes_fs_group: wanted.takes_fs_group(&calls.abilities),
+        takes_fs_group: wanted.takes_fs_group(&calls.capabilities),
     })
 }
 
@@ -126,15 +126,15 @@ impl<'a> Calls<'a> {
     pub(super) async fn new(storage: &'a Arc<Storage>, wanted: &'a Wanted) -> Result<Self> {
         let driver = wanted.source.driver.clone();
         let socket = storage.csi.socket(&driver)?;
-        let abilities = socket
-            .abilities()
+        let capabilities = socket
+            .capabilities()
             .await
             .map_err(|error| StorageError::Driver { driver, error })?;
         Ok(Self {
             storage,
             wanted,
             socket,
-            abilities,
+            capabilities,
         })
     }
 
@@ -189,7 +189,7 @@ impl<'a> Calls<'a> {
             publish_context,
             staging_path: staging_path(publication),
             target_path: publication.target.display().to_string(),
-            capability: Some(self.wanted.capability(&self.abilities)),
+            capability: Some(self.wanted.capability(&self.capabilities)),
             read_only,
             secrets: secrets(
                 self.storage,
@@ -204,7 +204,7 @@ impl<'a> Calls<'a> {
             volume_id: publication.handle.clone(),
             publish_context,
             staging_path: staging_path(publication),
-            capability: Some(self.wanted.capability(&self.abilities)),
+            capability: Some(self.wanted.capability(&self.capabilities)),
             secrets: secrets(self.storage, self.wanted.source.node_stage_secret_ref.as_deref())?,
             volume_context: self.wanted.source.volume_attributes.clone(),
         })
@@ -222,7 +222,8 @@ impl<'a> Calls<'a> {
         Ok(Publication {
             driver: self.wanted.source.driver.clone(),
             handle: self.wanted.source.volume_handle.clone(),
-            staging: (self.abilities.has(ability::STAGE) && self.wanted.bound.is_some()).then_some(staging),
+            staging: (self.capabilities.has(node_capability::STAGE) && self.wanted.bound.is_some())
+                .then_some(staging),
             target,
             is_block: self.wanted.is_block(),
             needs_attachment: self.needs_attachment(),
@@ -270,7 +271,7 @@ pub(super) async fn expand(calls: &Calls<'_>, publication: &Publication) -> Resu
         return Ok(());
     };
     let expanded = async {
-        if !calls.abilities.has(ability::EXPAND) {
+        if !calls.capabilities.has(node_capability::EXPAND) {
             return Err(StorageError::NotNow(format!(
                 "the CSI driver {} cannot expand volumes on a node",
                 publication.driver
@@ -283,7 +284,7 @@ pub(super) async fn expand(calls: &Calls<'_>, publication: &Publication) -> Resu
                 required_bytes: volume.size().units(),
             }),
             staging_path: staging_path(publication),
-            capability: Some(wanted.capability(&calls.abilities)),
+            capability: Some(wanted.capability(&calls.capabilities)),
             secrets: secrets(storage, wanted.source.node_expand_secret_ref.as_deref())?,
         };
         calls

@@ -6,7 +6,7 @@ use nix::mount::{MntFlags, umount2};
 use skep_agent_node::volumes::tmpfs::is_mount_point;
 use skep_agent_runtime::blocking::blocking;
 use skep_sys::Locked;
-use skep_volume_csi::{CallError, messages::Undo};
+use skep_volume_csi::{CallError, messages::Teardown};
 
 use super::{
     Slot, directory,
@@ -114,8 +114,8 @@ async fn is_mounted(path: &Path) -> Result<bool> {
     Ok(blocking(move || is_mount_point(&path)).await?)
 }
 
-fn undo(publication: &Publication, path: &Path) -> Undo {
-    Undo {
+fn undo(publication: &Publication, path: &Path) -> Teardown {
+    Teardown {
         volume_id: publication.handle.clone(),
         path: path.display().to_string(),
     }

@@ -7,7 +7,7 @@ use skep_agent_runtime::{RunState, blocking::joined};
 use skep_api::{PersistentVolume, Quantity, STORAGE, Volume};
 use skep_proto::VolumeUsage;
 use skep_sys::{Backoff, Locked};
-use skep_volume_csi::messages::{BYTES, Measure, ability};
+use skep_volume_csi::messages::{BYTES, StatsRequest, node_capability};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
@@ -83,14 +83,14 @@ pub(crate) async fn usage(storage: &Storage, volume: &PersistentVolume) -> Resul
     let socket = storage.csi.socket(&publication.driver)?;
     let none = || StorageError::NotNow(format!("the CSI driver {} reports no usage", publication.driver));
     if !socket
-        .abilities()
+        .capabilities()
         .await
         .map_err(|error| publication.failed(error))?
-        .has(ability::STATS)
+        .has(node_capability::STATS)
     {
         return Err(none());
     }
-    let request = Measure {
+    let request = StatsRequest {
         volume_id: publication.handle.clone(),
         target_path: publication.target.display().to_string(),
     };

@@ -9,7 +9,7 @@ use skep_api::{
     SecretReference, Volume, VolumeMode,
     csi::{DriverSpec, FsGroupPolicy, Lifecycle},
 };
-use skep_volume_csi::messages::{Abilities, Access, Capability, Map, Mount, ability, access};
+use skep_volume_csi::messages::{Access, Capability, Map, Mount, NodeCapabilities, access, node_capability};
 
 use super::Slot;
 use crate::{Result, Storage, StorageError};
@@ -72,18 +72,21 @@ impl Wanted {
             .is_some_and(|volume| volume.spec.volume_mode == VolumeMode::Block)
     }
 
-    pub(super) fn capability(&self, abilities: &Abilities) -> Capability {
+    pub(super) fn capability(&self, capabilities: &NodeCapabilities) -> Capability {
         let first = self
             .volume()
             .and_then(|volume| volume.spec.access_modes.first().copied());
-        let mode = match (first.unwrap_or_default(), abilities.has(ability::COUNT_WRITERS)) {
+        let mode = match (
+            first.unwrap_or_default(),
+            capabilities.has(node_capability::COUNT_WRITERS),
+        ) {
             (AccessMode::ReadWriteMany, _) => access::MANY_NODES_WRITE,
             (AccessMode::ReadOnlyMany, _) => access::MANY_NODES_READ,
             (AccessMode::ReadWriteOnce, true) => access::PODS_OF_ONE_NODE,
             (AccessMode::ReadWriteOncePod, true) => access::ONE_POD,
             (_, false) => access::ONE_NODE,
         };
-        let group = fs_group(&self.pod).filter(|_| abilities.has(ability::MOUNT_GROUP));
+        let group = fs_group(&self.pod).filter(|_| capabilities.has(node_capability::MOUNT_GROUP));
         let mount = Mount {
             fs_type: self.source.fs_type.clone(),
             flags: self
@@ -100,7 +103,7 @@ impl Wanted {
     }
 
     /// True if the agent gives the files to the pod's `fsGroup`.
-    pub(super) fn takes_fs_group(&self, abilities: &Abilities) -> bool {
+    pub(super) fn takes_fs_group(&self, capabilities: &NodeCapabilities) -> bool {
         let has_one_node = self.volume().is_none_or(|volume| {
             let mut modes = volume.spec.access_modes.iter();
             modes.any(|mode| matches!(mode, AccessMode::ReadWriteOnce | AccessMode::ReadWriteOncePod))
@@ -110,7 +113,7 @@ impl Wanted {
             FsGroupPolicy::File => true,
             FsGroupPolicy::None => false,
         };
-        is_wanted && !self.is_block() && !abilities.has(ability::MOUNT_GROUP)
+        is_wanted && !self.is_block() && !capabilities.has(node_capability::MOUNT_GROUP)
     }
 
     /// The volume's attributes, with the pod's identity and tokens if the driver requests them.

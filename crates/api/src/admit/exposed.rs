@@ -133,15 +133,15 @@ mod tests {
             ]
         );
         let url = json!({ "name": "URL", "value": "postgres://web:$(PASSWORD)@db" });
-        let by_way = warned(json!({ "env": [secret, url], "command": ["web", "$(URL)"] }));
-        assert!(by_way[0].starts_with("spec.containers[0].command[1]: $(URL) comes from the secret db"));
+        let indirect = warned(json!({ "env": [secret, url], "command": ["web", "$(URL)"] }));
+        assert!(indirect[0].starts_with("spec.containers[0].command[1]: $(URL) comes from the secret db"));
         let whole = json!([{ "prefix": "DB_", "secretRef": { "name": "db" } }]);
         let whole = warned(json!({ "envFrom": whole, "args": ["$(DB_PASSWORD)", "$(OTHER)"] }));
         assert_eq!(whole.len(), 1, "{whole:?}");
     }
 
     #[test]
-    fn what_is_no_secret_on_a_command_line_is_not_warned_of() {
+    fn other_variables_on_a_command_line_get_no_warning() {
         let secret = json!({ "name": "PASSWORD", "valueFrom": { "secretKeyRef": { "name": "db", "key": "password" } } });
         let plain = json!({ "name": "NAME", "value": "web" });
         let harmless = json!({ "env": [secret, plain], "args": ["$(NAME)", "$$(PASSWORD)", "$PASSWORD", "$(", "$(UNKNOWN)"] });

@@ -121,8 +121,9 @@ fn decode_built_in(
         let known = validate::object(live);
         wrong.retain(|error| !known.contains(error));
     }
-    let is_told = |error: &FieldError| error.reason == Reason::Required && has_foreign_choice(error, &errors);
-    let wrong: Vec<_> = wrong.into_iter().filter(|error| !is_told(error)).collect();
+    let is_reported =
+        |error: &FieldError| error.reason == Reason::Required && has_foreign_choice(error, &errors);
+    let wrong: Vec<_> = wrong.into_iter().filter(|error| !is_reported(error)).collect();
     errors.extend(wrong);
     if errors.is_empty() {
         Ok(Decoded { object, warnings })

@@ -80,13 +80,13 @@ pub(super) fn template_at(
     if template.metadata.labels.is_empty() && !selector.match_labels.is_empty() {
         template.metadata.labels.clone_from(&selector.match_labels);
         let metadata = path.field("metadata");
-        let place = metadata.field("labels");
+        let labels_path = metadata.field("labels");
         let taken = LabelSelector {
             match_labels: selector.match_labels.clone(),
             ..LabelSelector::default()
         };
         warnings.push(format!(
-            "{place}: left out; taken from spec.selector.matchLabels ({taken})"
+            "{labels_path}: left out; taken from spec.selector.matchLabels ({taken})"
         ));
     }
     pod::spec(&mut template.spec, &path.field("spec"), warnings);

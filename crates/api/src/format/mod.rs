@@ -54,7 +54,7 @@ impl fmt::Display for Newer {
 }
 
 /// The first field that needs a newer format and was set by the author of the object, not by defaults.
-pub fn asked_beyond(object: &Object, format: u32) -> Option<Newer> {
+pub fn requested_beyond(object: &Object, format: u32) -> Option<Newer> {
     if let Object::ControllerRevision(revision) = object
         && format < UNTYPED_REVISIONS_SINCE
         && revision.data.stated().is_some()
@@ -79,7 +79,7 @@ pub fn asked_beyond(object: &Object, format: u32) -> Option<Newer> {
     if format < AS_STATED_SINCE {
         object.drop_implied();
     }
-    BUILT_IN.asked_beyond(&object, format)
+    BUILT_IN.requested_beyond(&object, format)
 }
 
 /// The object without the fields that need a newer format.

@@ -61,7 +61,7 @@ impl Table {
         Object::from_value(document).map_err(|_| first)
     }
 
-    pub(super) fn asked_beyond(&self, object: &Object, format: u32) -> Option<Newer> {
+    pub(super) fn requested_beyond(&self, object: &Object, format: u32) -> Option<Newer> {
         let mut document = object.to_value();
         let first = self
             .prune(object.kind(), &mut document, format, was_ignored)
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_format_does_not_have_is_named_and_left_out() {
+    fn fields_beyond_a_format_are_named_and_left_out() {
         let found = |format| -> Vec<_> {
             let found = LATER.prune(Kind::Deployment, &mut deployment(), format, |_, _| false);
             found
@@ -262,15 +262,18 @@ mod tests {
         const PULLED: Table = Table(&[(2, &["Container.imagePullPolicy"])]);
         let mut object = Object::from_value(deployment()).unwrap();
         default::apply(&mut object);
-        assert_eq!(PULLED.asked_beyond(&object, 1), None);
+        assert_eq!(PULLED.requested_beyond(&object, 1), None);
         let Object::Deployment(deployment) = &mut object else {
             unreachable!("it is one")
         };
         let first = &mut deployment.spec.template.spec.containers[0];
         first.image_pull_policy = Some(crate::ImagePullPolicy::Never);
-        let asked = PULLED.asked_beyond(&object, 1).unwrap();
-        assert_eq!(asked.field, "spec.template.spec.containers[0].imagePullPolicy");
-        assert_eq!(PULLED.asked_beyond(&object, 2), None);
+        let requested = PULLED.requested_beyond(&object, 1).unwrap();
+        assert_eq!(
+            requested.field,
+            "spec.template.spec.containers[0].imagePullPolicy"
+        );
+        assert_eq!(PULLED.requested_beyond(&object, 2), None);
     }
 
     #[test]
@@ -283,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_format_lists_what_it_has() {
+    fn a_format_lists_its_members() {
         let old = LATER.members(1);
         let new = LATER.members(2);
         let between: Vec<_> = new.difference(&old).map(String::as_str).collect();
@@ -296,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_names_only_what_there_is() {
+    fn the_table_names_only_existing_members() {
         let all = BUILT_IN.members(NEWEST);
         for (since, members) in SINCE {
             assert!((2..=NEWEST).contains(since), "format {since}");

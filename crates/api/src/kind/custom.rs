@@ -114,8 +114,8 @@ impl Description {
     }
 
     /// False if the description is new and the table is full.
-    pub(crate) fn has_room(&self) -> bool {
-        Interner::global().has_room(self)
+    pub(crate) fn can_intern(&self) -> bool {
+        Interner::global().can_intern(self)
     }
 }
 
@@ -125,7 +125,7 @@ impl Interner {
         GLOBAL.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn has_room(&self, description: &Description) -> bool {
+    fn can_intern(&self, description: &Description) -> bool {
         self.0.len() < INTERNED_MAX || self.0.contains_key(description)
     }
 
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_table_has_room_only_for_the_names_in_it() {
+    fn a_full_table_accepts_only_the_names_in_it() {
         let numbered = |number: usize| Description {
             kind: format!("Kind{number}"),
             ..Description::default()
@@ -204,10 +204,10 @@ mod tests {
         let mut interner = Interner::default();
         let first = interner.intern(numbered(0));
         for number in 0..INTERNED_MAX {
-            assert!(interner.has_room(&numbered(number)));
+            assert!(interner.can_intern(&numbered(number)));
             interner.intern(numbered(number));
         }
-        assert!(interner.has_room(&numbered(0)) && !interner.has_room(&numbered(INTERNED_MAX)));
+        assert!(interner.can_intern(&numbered(0)) && !interner.can_intern(&numbered(INTERNED_MAX)));
         assert!(interner.intern(numbered(0)).is_identical(first));
     }
 }

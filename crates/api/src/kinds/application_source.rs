@@ -216,7 +216,7 @@ impl ReleaseWindow {
         let length = i64::try_from(duration::parse(&self.duration).ok()?.as_millis()).ok()?;
         let since = Time::from_millis(now.as_millis().saturating_sub(length));
         let opening = schedule.next(since, since).filter(|opening| *opening > now)?;
-        Some((opening, schedule.told(opening)))
+        Some((opening, schedule.format_time(opening)))
     }
 }
 

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_fixed_host_or_that_of_the_request_is_asked_for_logins() {
+    fn only_a_fixed_host_or_that_of_the_request_is_used_for_logins() {
         let parts = |url| {
             AuthUrl::parse(url)
                 .map(|url| (url.host, url.port, url.target))

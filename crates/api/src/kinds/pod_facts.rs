@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn pod_as_a_whole_may_ask_for_more_and_overhead_comes_on_top() {
+    fn pod_as_a_whole_may_request_more_and_overhead_comes_on_top() {
         let mut spec = pod(
             vec![],
             vec![container(&[("cpu", "250m"), ("memory", "128Mi")], &[])],

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_service_keeps_what_it_was_given() {
+    fn a_changed_service_keeps_its_allocations() {
         let mut live = service(
             ServiceType::NodePort,
             vec![port("a", 80, 30_001), port("b", 81, 30_002)],

@@ -140,8 +140,10 @@ impl Budget {
         if placed.is_some_and(|value| path.count() + depth(value) > DEPTH_MAX) {
             return Err(format!("its result is nested more than {DEPTH_MAX} levels deep"));
         }
-        let places = from.into_iter().chain([path.as_str()]);
-        self.shifted_items += places.map(|place| items_after(document, place)).sum::<usize>();
+        let pointers = from.into_iter().chain([path.as_str()]);
+        self.shifted_items += pointers
+            .map(|location| items_after(document, location))
+            .sum::<usize>();
         if self.shifted_items > SHIFTED_ITEMS_MAX {
             return Err(format!(
                 "it shifts more than {SHIFTED_ITEMS_MAX} items of lists: replace the lists as a whole"

@@ -58,7 +58,7 @@ fn named(shape: &Shape) -> Option<&Struct> {
 pub(super) fn interleave<T>(
     ordered: Vec<T>,
     others: Vec<T>,
-    place_before: impl Fn(&T) -> Option<usize>,
+    position_before: impl Fn(&T) -> Option<usize>,
 ) -> Vec<T> {
     let mut merged = Vec::with_capacity(ordered.len() + others.len());
     let mut ordered = ordered.into_iter().peekable();
@@ -68,7 +68,7 @@ pub(super) fn interleave<T>(
             (None, None) => return merged,
             (None, Some(_)) => true,
             (Some(_), None) => false,
-            (Some(item), Some(other)) => match (place_before(other), place_before(item)) {
+            (Some(item), Some(other)) => match (position_before(other), position_before(item)) {
                 (Some(other), Some(item)) => other < item,
                 _ => false,
             },

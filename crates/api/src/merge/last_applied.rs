@@ -135,8 +135,8 @@ mod tests {
     fn entries_of_unknown_origin_are_named_for_large_manifests_alone() {
         let stored = json!({ "data": { "mine": "1", "theirs": "2" } });
         let document = |size: usize| json!({ "data": { "mine": "x".repeat(size) } });
-        let told = unknown_origin(None, &stored, &document(BYTES_MAX));
-        assert!(told.unwrap().starts_with("theirs stay"));
+        let warning = unknown_origin(None, &stored, &document(BYTES_MAX));
+        assert!(warning.unwrap().starts_with("theirs stay"));
         assert_eq!(unknown_origin(None, &stored, &document(1)), None);
         assert_eq!(
             unknown_origin(Some(&json!({})), &stored, &document(BYTES_MAX)),

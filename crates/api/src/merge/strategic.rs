@@ -199,12 +199,12 @@ impl List<'_> {
             .iter()
             .map(|item| (identity(item, key), Some(item.clone())))
             .collect();
-        let places: BTreeMap<_, _> = items
+        let positions: BTreeMap<_, _> = items
             .iter()
             .enumerate()
-            .filter_map(|(place, (id, _))| Some((id.clone()?, place)))
+            .filter_map(|(position, (id, _))| Some((id.clone()?, position)))
             .collect();
-        let mut now = places.clone();
+        let mut now = positions.clone();
         let mut patched = Vec::new();
         for (index, change) in self
             .changes
@@ -213,13 +213,13 @@ impl List<'_> {
             .filter(|(_, change)| !replaces(change))
         {
             let id = self.identity(change, key, index)?;
-            let place = *now.entry(id.clone()).or_insert_with(|| {
+            let position = *now.entry(id.clone()).or_insert_with(|| {
                 items.push((Some(id.clone()), None));
                 items.len() - 1
             });
-            let current = items[place].1.take();
+            let current = items[position].1.take();
             if change[PATCH] != "delete" {
-                items[place].1 = Some(self.merge_item(current, change, index)?);
+                items[position].1 = Some(self.merge_item(current, change, index)?);
                 patched.push(id);
             }
         }
@@ -228,7 +228,7 @@ impl List<'_> {
         let rank = |id: &Option<String>| rank_of(&ranks, id.as_ref()?, key);
         let (mut ordered, others): (Vec<_>, Vec<_>) = items.partition(|(id, _)| rank(id).is_some());
         ordered.sort_by_key(|(id, _)| rank(id));
-        let merged = interleave(ordered, others, |(id, _)| places.get(id.as_ref()?).copied());
+        let merged = interleave(ordered, others, |(id, _)| positions.get(id.as_ref()?).copied());
         Ok(merged.into_iter().map(|(_, item)| item).collect())
     }
 
@@ -237,12 +237,12 @@ impl List<'_> {
             field: self.path.index(index).to_string(),
             key,
         };
-        identity(self.namesake(item, key).unwrap_or(item), key).ok_or_else(missing)
+        identity(self.item_with_same_key(item, key).unwrap_or(item), key).ok_or_else(missing)
     }
 
     /// Kubernetes' patches name a port by its number alone. Such an item means the only port with that number, whatever its
     /// protocol. So does an item with another protocol, if the order has the number once: then the protocol is what changes.
-    fn namesake(&self, item: &Value, key: &str) -> Option<&Value> {
+    fn item_with_same_key(&self, item: &Value, key: &str) -> Option<&Value> {
         /// The search is quadratic.
         const ITEMS_MAX: usize = 4096;
         let items = self.before.len() + self.changes.len() + self.order.map_or(0, <[Value]>::len);

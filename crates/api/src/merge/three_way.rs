@@ -183,8 +183,8 @@ impl Lists<'_> {
             .live
             .iter()
             .filter(|word| !self.desired.contains(word) && !self.last.contains(word));
-        let place = |word: &Value| self.live.iter().position(|other| other == word);
-        interleave(self.desired.to_vec(), others.cloned().collect(), place)
+        let position = |word: &Value| self.live.iter().position(|other| other == word);
+        interleave(self.desired.to_vec(), others.cloned().collect(), position)
     }
 
     fn merge_items(&self, key: &str) -> Vec<Value> {
@@ -201,7 +201,7 @@ impl Lists<'_> {
         let id = |item: &Value| identity(item, key).unwrap_or_default();
         let ordered = self.desired.iter().map(|wanted| {
             let id = id(wanted);
-            match (live.get(&id).map(|place| &self.live[*place]), wanted) {
+            match (live.get(&id).map(|position| &self.live[*position]), wanted) {
                 (Some(Value::Object(there)), Value::Object(wanted)) => {
                     let last = last.get(&id).copied();
                     Value::Object(merge_choice(last, there, wanted, self.item, self.retains))
@@ -217,11 +217,11 @@ impl Lists<'_> {
 
 /// The position of each item by its key; `None` if a key is missing or not unique.
 fn by_identity(items: &[Value], key: &str) -> Option<BTreeMap<String, usize>> {
-    let mut places = BTreeMap::new();
-    for (place, item) in items.iter().enumerate() {
-        if places.insert(identity(item, key)?, place).is_some() {
+    let mut positions = BTreeMap::new();
+    for (position, item) in items.iter().enumerate() {
+        if positions.insert(identity(item, key)?, position).is_some() {
             return None;
         }
     }
-    Some(places)
+    Some(positions)
 }

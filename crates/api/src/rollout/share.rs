@@ -26,7 +26,7 @@ impl TrafficShare {
     }
 
     /// Sets the annotation for the slice's own endpoints, or removes it.
-    pub fn note(share: Option<&Self>, slice: &mut EndpointSlice) {
+    pub fn annotate(share: Option<&Self>, slice: &mut EndpointSlice) {
         let addresses = slice
             .endpoints
             .iter()

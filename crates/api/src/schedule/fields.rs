@@ -43,7 +43,7 @@ impl Fields {
     }
 
     /// False if no day matches, as with 30 February.
-    pub(super) fn ever(&self) -> bool {
+    pub(super) fn matches_any_day(&self) -> bool {
         let first_day = self.days.trailing_zeros();
         let has_day = |month: u32| {
             let length = match month {

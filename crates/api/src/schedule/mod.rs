@@ -60,7 +60,7 @@ impl Schedule {
 
     /// False if the schedule names no day that exists.
     pub fn ever_runs(&self) -> bool {
-        !matches!(&self.rule, Rule::Times(fields) if !fields.ever())
+        !matches!(&self.rule, Rule::Times(fields) if !fields.matches_any_day())
     }
 
     /// The first run after `after`, for a cron job that ran last at `since` or was created then.
@@ -96,7 +96,7 @@ impl Schedule {
     }
 
     /// A time in words, on the clocks of the schedule's time zone: `Wed 2026-12-23 02:00 CET`.
-    pub fn told(&self, time: Time) -> String {
+    pub fn format_time(&self, time: Time) -> String {
         let time = Timestamp::from(time);
         let local = self
             .zone

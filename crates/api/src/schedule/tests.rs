@@ -17,7 +17,7 @@ fn runs(text: &str, zone: &str, after: &str, count: usize) -> Vec<String> {
     let mut last = time(after);
     let run = || {
         last = schedule.next(last, last)?;
-        Some(schedule.told(last))
+        Some(schedule.format_time(last))
     };
     std::iter::from_fn(run).take(count).collect()
 }
@@ -130,7 +130,7 @@ fn the_latest_of_many_missed_runs_is_found() {
 }
 
 #[test]
-fn a_wrong_schedule_is_refused_with_what_would_be_right() {
+fn a_wrong_schedule_is_refused_with_a_hint() {
     expect_test::expect![[r#"
         schedule has 6 fields, should have 5: minute, hour, day of the month, month, weekday, such as `30 4 * * mon-fri`
         schedule has the minute `60`, which is not between 0 and 59
@@ -226,7 +226,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn runs_are_those_that_a_look_at_every_minute_finds(
+    fn runs_match_a_scan_of_every_minute(
         model in model(),
         (zone, change) in prop::sample::select(vec![
             ("Europe/Berlin", "2026-03-29T01:00:00Z"),

@@ -198,8 +198,8 @@ impl HealthCheck {
             return Some(serde_json::json!({"startupProbe": startup, "readinessProbe": lasting}));
         }
         // The time after which Docker would give up. The first probe runs at once, hence one more.
-        let patience = check.interval_seconds.saturating_mul(check.retries);
-        let failures = patience
+        let retry_seconds = check.interval_seconds.saturating_mul(check.retries);
+        let failures = retry_seconds
             .saturating_add(check.start_period_seconds)
             .div_ceil(check.start_interval_seconds);
         let startup = probe(check.start_interval_seconds, failures.saturating_add(1));

@@ -25,15 +25,15 @@ pub(crate) fn policy(spec: &ValidatingAdmissionPolicySpec, path: &Path<'_>, erro
             names::service_name(&kind.kind.to_ascii_lowercase()),
         );
     }
-    let place = path.field("matchConstraints");
+    let field_path = path.field("matchConstraints");
     match spec
         .match_constraints
         .as_ref()
         .filter(|wanted| !wanted.resource_rules.is_empty())
     {
-        Some(wanted) => resources(wanted, &place, errors),
+        Some(wanted) => resources(wanted, &field_path, errors),
         None => errors.required(
-            &place.field("resourceRules"),
+            &field_path.field("resourceRules"),
             "is missing; name the resources that the policy concerns",
         ),
     }

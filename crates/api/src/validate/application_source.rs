@@ -32,7 +32,7 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
         name.parse::<Reference>().err().map(|error| error.to_string())
     });
     about("folder", &source.folder, &|directory| {
-        (!directory.starts_with('/') || climbs(directory))
+        (!directory.starts_with('/') || has_parent_segment(directory))
             .then(|| "must be an absolute path without `..`".to_owned())
     });
     about("path", &source.path, &|path| {
@@ -232,10 +232,11 @@ pub(super) fn within(text: &str, seconds: RangeInclusive<u64>) -> Option<String>
 }
 
 fn relative(path: &str) -> Option<String> {
-    (path.starts_with('/') || climbs(path)).then(|| "must be a relative path without `..`".to_owned())
+    (path.starts_with('/') || has_parent_segment(path))
+        .then(|| "must be a relative path without `..`".to_owned())
 }
 
-fn climbs(path: &str) -> bool {
+fn has_parent_segment(path: &str) -> bool {
     path.split('/').any(|part| part == "..")
 }
 

@@ -45,13 +45,13 @@ fn annotations(autoscaler: &HorizontalPodAutoscaler, path: &Path<'_>, errors: &m
     let extensions = Extensions::parse(autoscaler, path, errors);
     for (name, source) in &extensions.sources {
         let mut metrics = autoscaler.spec.metrics.iter().filter_map(MetricSpec::metric);
-        let asks_pods = matches!(source.origin, Origin::Pods(_));
+        let queries_pods = matches!(source.origin, Origin::Pods(_));
         let problem = match metrics.find(|metric| metric.custom.is_some() && metric.name == name) {
             None => "is not the name of a Pods, Object or External metric in spec.metrics",
-            Some(metric) if asks_pods && !metric.is_per_pod() => {
+            Some(metric) if queries_pods && !metric.is_per_pod() => {
                 "has podPort, which is for metrics of type Pods"
             }
-            Some(metric) if !asks_pods && metric.is_per_pod() && source.path.is_some() => {
+            Some(metric) if !queries_pods && metric.is_per_pod() && source.path.is_some() => {
                 "needs a value for each pod: write podPort in place of service"
             }
             Some(_) => continue,

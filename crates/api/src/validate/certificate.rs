@@ -132,19 +132,19 @@ pub(super) fn not_email(text: &str) -> Option<String> {
 
 fn life(spec: &CertificateSpec, path: &Path<'_>, errors: &mut Errors) {
     let life = span(spec.duration.as_deref(), HOUR, &path.field("duration"), errors);
-    let place = path.field("renewBefore");
-    let renewal = span(spec.renew_before.as_deref(), RENEWAL_MIN, &place, errors);
+    let field_path = path.field("renewBefore");
+    let renewal = span(spec.renew_before.as_deref(), RENEWAL_MIN, &field_path, errors);
     if renewal.is_some_and(|renewal| renewal >= life.unwrap_or(LIFE)) {
         errors.invalid(
-            &place,
+            &field_path,
             "must be shorter than duration, which is 2160h where not stated",
         );
     }
     if let Some(percent) = spec.renew_before_percentage {
-        let place = path.field("renewBeforePercentage");
-        meta::between(percent, 1, 99, &place, errors);
+        let field_path = path.field("renewBeforePercentage");
+        meta::between(percent, 1, 99, &field_path, errors);
         if renewal.is_some() {
-            errors.invalid(&place, "excludes renewBefore: write one of them");
+            errors.invalid(&field_path, "excludes renewBefore: write one of them");
         }
     }
     if let Some(limit) = spec.revision_history_limit {

@@ -47,7 +47,7 @@ pub(crate) fn check(resource: &CustomResourceDefinition, root: &Path<'_>, errors
     }
     group(&spec.group, &path.field("group"), errors);
     kind_names(&spec.names, &path.field("names"), errors);
-    if !resource.description().has_room() {
+    if !resource.description().can_intern() {
         errors.forbidden(
             &path.field("names"),
             "this server has seen too many different names of custom kinds since it started: restart it",

@@ -19,10 +19,10 @@ const CONDITIONS_MAX: usize = 20;
 /// Checks the policy of a job whose spec is found at `path`.
 pub(super) fn check(policy: &PodFailurePolicy, spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     if spec.template.spec.restart_policy != RestartPolicy::Never {
-        let place = path.field("template");
-        let place = place.field("spec");
+        let field_path = path.field("template");
+        let field_path = field_path.field("spec");
         errors.invalid(
-            &place.field("restartPolicy"),
+            &field_path.field("restartPolicy"),
             "must be Never where podFailurePolicy is set",
         );
     }
@@ -30,8 +30,8 @@ pub(super) fn check(policy: &PodFailurePolicy, spec: &JobSpec, path: &Path<'_>, 
         let message = "must be Failed where podFailurePolicy is set: a rule looks at how a pod has ended";
         errors.invalid(&path.field("podReplacementPolicy"), message);
     }
-    let place = path.field("podFailurePolicy");
-    let list = place.field("rules");
+    let field_path = path.field("podFailurePolicy");
+    let list = field_path.field("rules");
     meta::at_most(policy.rules.len(), RULES_MAX, &list, errors);
     for (index, one) in policy.rules.iter().enumerate() {
         rule(one, spec, &list.index(index), errors);
@@ -61,11 +61,11 @@ fn rule(rule: &PodFailurePolicyRule, spec: &JobSpec, path: &Path<'_>, errors: &m
             meta::at_most(conditions.len(), CONDITIONS_MAX, &list, errors);
             for (index, condition) in conditions.iter().enumerate() {
                 let path = list.index(index);
-                let place = path.field("type");
-                meta::required(&condition.r#type, &place, errors);
+                let field_path = path.field("type");
+                meta::required(&condition.r#type, &field_path, errors);
                 if !condition.r#type.is_empty() {
                     errors.about(
-                        &place,
+                        &field_path,
                         &condition.r#type,
                         names::qualified_name(&condition.r#type),
                     );

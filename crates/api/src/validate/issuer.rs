@@ -7,16 +7,16 @@ use crate::{AcmeIssuer, AcmeSolver, IssuerSpec, errors::Errors, path::Path};
 
 /// Checks the spec of an issuer of either kind, which is found at `path`.
 pub(crate) fn check(spec: &IssuerSpec, path: &Path<'_>, errors: &mut Errors) {
-    let ways = [
+    let methods = [
         ("acme", spec.acme.is_some()),
         ("ca", spec.ca.is_some()),
         ("selfSigned", spec.self_signed.is_some()),
     ];
-    let ways: Vec<&str> = ways
+    let methods: Vec<&str> = methods
         .into_iter()
-        .filter_map(|(way, is_set)| is_set.then_some(way))
+        .filter_map(|(method, is_set)| is_set.then_some(method))
         .collect();
-    match ways.as_slice() {
+    match methods.as_slice() {
         [] => errors.required(
             path,
             "needs one of acme, ca and selfSigned, such as `selfSigned: {}`",

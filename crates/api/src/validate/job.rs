@@ -103,10 +103,10 @@ fn indexes(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     };
     let never = spec.template.spec.restart_policy == RestartPolicy::Never;
     if per_index && !never {
-        let place = path.field("template");
-        let place = place.field("spec");
+        let field_path = path.field("template");
+        let field_path = field_path.field("spec");
         errors.invalid(
-            &place.field("restartPolicy"),
+            &field_path.field("restartPolicy"),
             "must be Never where backoffLimitPerIndex is set",
         );
     }
@@ -162,16 +162,16 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
     if rule.succeeded_indexes.is_empty() && rule.succeeded_count.is_none() {
         return errors.required(path, "needs succeededIndexes, succeededCount, or both");
     }
-    let place = path.field("succeededIndexes");
+    let field_path = path.field("succeededIndexes");
     let mut counted = completions;
     match rule.succeeded_indexes.parse::<IndexSet>() {
-        Err(error) => errors.invalid(&place, format!("`{}` {error}", rule.succeeded_indexes)),
+        Err(error) => errors.invalid(&field_path, format!("`{}` {error}", rule.succeeded_indexes)),
         Ok(indexes) if indexes.last().is_some_and(|last| last >= completions) => {
             let message = format!(
                 "`{indexes}` goes beyond the last index, {}",
                 completions.saturating_sub(1)
             );
-            errors.invalid(&place, message);
+            errors.invalid(&field_path, message);
         }
         Ok(indexes) if !indexes.is_empty() => counted = indexes.len(),
         Ok(_) => {}
@@ -188,23 +188,23 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
 }
 
 fn selection(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
-    let place = path.field("selector");
+    let field_path = path.field("selector");
     if !spec.has_manual_selector() {
         if !spec.selector.is_empty() {
             let message = "must be left out, as every job finds its own pods; manualSelector: true uses it all the same";
-            errors.forbidden(&place, message);
+            errors.forbidden(&field_path, message);
         }
         return;
     }
     if spec.selector.is_empty() {
-        return errors.required(&place, "is missing; manualSelector needs it");
+        return errors.required(&field_path, "is missing; manualSelector needs it");
     }
-    selector::check(&spec.selector, &place, errors);
+    selector::check(&spec.selector, &field_path, errors);
     if !spec.selector.matches(&spec.template.metadata.labels) {
         let message = format!("must match spec.selector ({})", spec.selector);
-        let place = path.field("template");
-        let place = place.field("metadata");
-        errors.invalid(&place.field("labels"), message);
+        let field_path = path.field("template");
+        let field_path = field_path.field("metadata");
+        errors.invalid(&field_path.field("labels"), message);
     }
 }
 
@@ -271,7 +271,7 @@ pub(crate) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors)
     let allowed = if has_run {
         was.template.clone()
     } else {
-        placed_like(&was.template, &is.template)
+        with_placement_of(&was.template, &is.template)
     };
     if !allowed.is_equivalent(&is.template) {
         let message = "field is immutable: delete the job and create it again; labels and placement may change while the job is \
@@ -281,7 +281,7 @@ pub(crate) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors)
 }
 
 /// The old template with the labels and placement of the new one.
-fn placed_like(old: &PodTemplateSpec, new: &PodTemplateSpec) -> PodTemplateSpec {
+fn with_placement_of(old: &PodTemplateSpec, new: &PodTemplateSpec) -> PodTemplateSpec {
     let mut template = old.clone();
     template.metadata.labels.clone_from(&new.metadata.labels);
     template

@@ -46,7 +46,7 @@ pub(crate) fn quota(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors)
         .iter()
         .flat_map(|s| &s.match_expressions);
     for (index, requirement) in requirements.enumerate() {
-        let place = list.index(index);
+        let field_path = list.index(index);
         let lists = matches!(
             requirement.operator,
             ScopeSelectorOperator::In | ScopeSelectorOperator::NotIn
@@ -59,14 +59,14 @@ pub(crate) fn quota(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors)
             && requirement.operator != ScopeSelectorOperator::Exists
         {
             let message = "must be Exists for scopes other than PriorityClass";
-            errors.invalid(&place.field("operator"), message);
+            errors.invalid(&field_path.field("operator"), message);
         } else if lists == requirement.values.is_empty() {
             let message = if lists {
                 "is missing; In and NotIn need at least one priority class"
             } else {
                 "must be left out for Exists and DoesNotExist"
             };
-            errors.invalid(&place.field("values"), message);
+            errors.invalid(&field_path.field("values"), message);
         }
     }
 }

@@ -43,11 +43,11 @@ pub(super) fn check(object: &Object, root: &Path<'_>, errors: &mut Errors) {
 
 fn annotation(object: &Object, key: &str, value: &str, path: &Path<'_>, errors: &mut Errors) {
     if !SETTINGS.contains(&key) {
-        if let Some(meant) = meant(key) {
+        if let Some(suggestion) = suggestion(key) {
             errors.push(
                 path,
                 Reason::Unknown,
-                format!("is not a known setting; did you mean `{PREFIX}{meant}`?"),
+                format!("is not a known setting; did you mean `{PREFIX}{suggestion}`?"),
             );
         }
     } else if [AUTO_ROLLBACK, ROLL_ON_CONFIG_CHANGE, AUTOSCALED].contains(&key)
@@ -60,7 +60,7 @@ fn annotation(object: &Object, key: &str, value: &str, path: &Path<'_>, errors: 
 }
 
 /// The setting that an annotation is a misspelling of, without the prefix.
-fn meant(key: &str) -> Option<&'static str> {
+fn suggestion(key: &str) -> Option<&'static str> {
     let name = key.strip_prefix(PREFIX)?;
     let mut names = SETTINGS.into_iter().filter_map(|key| key.strip_prefix(PREFIX));
     suggest::closest(name, names.clone()).or_else(|| names.find(|known| name.starts_with(known)))

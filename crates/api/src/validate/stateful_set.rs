@@ -29,9 +29,9 @@ pub(crate) fn check(set: &StatefulSet, root: &Path<'_>, errors: &mut Errors) {
         errors.about(&path.field("serviceName"), &spec.service_name, problem);
     }
     let retention = &spec.persistent_volume_claim_retention_policy;
-    let place = path.field("persistentVolumeClaimRetentionPolicy");
-    storage::not_recycled(retention.when_deleted, &place.field("whenDeleted"), errors);
-    storage::not_recycled(retention.when_scaled, &place.field("whenScaled"), errors);
+    let field_path = path.field("persistentVolumeClaimRetentionPolicy");
+    storage::not_recycled(retention.when_deleted, &field_path.field("whenDeleted"), errors);
+    storage::not_recycled(retention.when_scaled, &field_path.field("whenScaled"), errors);
     strategy(&spec.update_strategy, &path.field("updateStrategy"), errors);
     claim::templates(
         &spec.volume_claim_templates,

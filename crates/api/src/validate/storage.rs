@@ -95,12 +95,12 @@ pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Er
         path,
         errors,
     );
-    let place = path.field("nodeAffinity");
+    let field_path = path.field("nodeAffinity");
     if let Some(nodes) = &spec.node_affinity {
-        affinity::node_selector(&nodes.required, &place.field("required"), errors);
+        affinity::node_selector(&nodes.required, &field_path.field("required"), errors);
     } else if spec.local.is_some() || matches!(driver, Some((StorageDriver::Local, _))) {
         errors.required(
-            &place,
+            &field_path,
             "is missing; a local volume has to select its node, for example by kubernetes.io/hostname",
         );
     }

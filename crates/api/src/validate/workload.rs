@@ -43,15 +43,15 @@ pub(crate) fn pods(
     path: &Path<'_>,
     errors: &mut Errors,
 ) {
-    let place = path.field("selector");
+    let field_path = path.field("selector");
     let template_path = path.field("template");
     if selector.is_empty() {
         errors.required(
-            &place,
+            &field_path,
             "is missing; write matchLabels with labels of the template",
         );
     } else {
-        selector::check(selector, &place, errors);
+        selector::check(selector, &field_path, errors);
         if !selector.matches(&template.metadata.labels) {
             let message = format!("must match spec.selector ({selector})");
             errors.invalid(&template_path.field("metadata").field("labels"), message);

@@ -4,7 +4,7 @@ use serde::ser::{self, Serialize};
 
 use super::{
     StructError,
-    framing::{Done, begin, end},
+    framing::{WriteResult, begin, end},
     name::Name,
     write::{ENTRY, Variant, Writer, begin_entry, begin_value},
 };
@@ -23,7 +23,7 @@ pub(super) struct Items<'a> {
 }
 
 impl Items<'_> {
-    fn item<T: Serialize + ?Sized>(&mut self, value: &T) -> Done {
+    fn item<T: Serialize + ?Sized>(&mut self, value: &T) -> WriteResult {
         self.out.push(ITEM);
         let begun = begin(self.out);
         value.serialize(Writer {
@@ -53,12 +53,12 @@ pub(super) struct Fields<'a> {
 }
 
 impl Fields<'_> {
-    fn field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Done {
+    fn field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> WriteResult {
         self.entry = begin_entry(self.out, name);
         self.value(value)
     }
 
-    fn value<T: Serialize + ?Sized>(&mut self, value: &T) -> Done {
+    fn value<T: Serialize + ?Sized>(&mut self, value: &T) -> WriteResult {
         let begun = begin_value(self.out);
         value.serialize(Writer {
             out: self.out,
@@ -85,11 +85,11 @@ macro_rules! items {
             type Ok = ();
             type Error = StructError;
 
-            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Done {
+            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> WriteResult {
                 self.item(value)
             }
 
-            fn end(self) -> Done {
+            fn end(self) -> WriteResult {
                 self.finish();
                 Ok(())
             }
@@ -108,14 +108,14 @@ macro_rules! fields {
             type Ok = ();
             type Error = StructError;
 
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> Done {
+            fn serialize_field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> WriteResult {
                 if key == MANAGED_FIELDS {
                     return Ok(());
                 }
                 self.field(key, value)
             }
 
-            fn end(self) -> Done {
+            fn end(self) -> WriteResult {
                 self.finish();
                 Ok(())
             }
@@ -129,17 +129,17 @@ impl ser::SerializeMap for Fields<'_> {
     type Ok = ();
     type Error = StructError;
 
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Done {
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> WriteResult {
         self.out.push(ENTRY);
         self.entry = begin(self.out);
         key.serialize(Name(self.out))
     }
 
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Done {
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> WriteResult {
         self.value(value)
     }
 
-    fn end(self) -> Done {
+    fn end(self) -> WriteResult {
         self.finish();
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::StructError;
 
-pub(super) type Done = Result<(), StructError>;
+pub(super) type WriteResult = Result<(), StructError>;
 
 /// Reserves one byte for a length prefix; returns the offset after it.
 pub(super) fn begin(out: &mut Vec<u8>) -> usize {

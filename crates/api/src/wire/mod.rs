@@ -153,7 +153,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_what_protobuf_calls_a_struct(value in json()) {
+        fn the_encoding_is_a_protobuf_struct(value in json()) {
             let fields = Map::from_iter([("x".to_owned(), value)]);
             let bytes = Struct::of(&fields).unwrap().encode_to_vec();
             prop_assert_eq!(theirs::Struct::decode(&bytes[..]).unwrap(), theirs(fields.clone()));
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nests_too_deep_is_refused() {
+    fn too_deep_nesting_is_refused() {
         let mut value = Value::Null;
         for _ in 0..1000 {
             value = json!([value]);

@@ -4,7 +4,7 @@ use serde::ser::{Impossible, Serialize, Serializer};
 
 use super::{
     StructError,
-    framing::{Done, length},
+    framing::{WriteResult, length},
 };
 
 /// Protobuf key of an entry's name.
@@ -25,7 +25,7 @@ fn no_name<T>() -> Result<T, StructError> {
 
 macro_rules! no_names {
     ($($name:ident $type:ty),*) => {
-        $(fn $name(self, _: $type) -> Done {
+        $(fn $name(self, _: $type) -> WriteResult {
             no_name()
         })*
     };
@@ -48,32 +48,32 @@ impl Serializer for Name<'_> {
         serialize_f64 f64, serialize_bytes &[u8], serialize_unit_struct &'static str
     );
 
-    fn serialize_char(self, value: char) -> Done {
+    fn serialize_char(self, value: char) -> WriteResult {
         self.serialize_str(value.encode_utf8(&mut [0; 4]))
     }
 
-    fn serialize_str(self, value: &str) -> Done {
+    fn serialize_str(self, value: &str) -> WriteResult {
         write(self.0, value);
         Ok(())
     }
 
-    fn serialize_none(self) -> Done {
+    fn serialize_none(self) -> WriteResult {
         no_name()
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Done {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> WriteResult {
         value.serialize(self)
     }
 
-    fn serialize_unit(self) -> Done {
+    fn serialize_unit(self) -> WriteResult {
         no_name()
     }
 
-    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Done {
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> WriteResult {
         self.serialize_str(variant)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Done {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> WriteResult {
         value.serialize(self)
     }
 
@@ -83,7 +83,7 @@ impl Serializer for Name<'_> {
         _: u32,
         _: &'static str,
         _: &T,
-    ) -> Done {
+    ) -> WriteResult {
         no_name()
     }
 

@@ -12,14 +12,14 @@ use crate::value::number_value;
 /// The deepest nesting that is decoded, so that no message can exhaust the stack.
 const DEPTH_MAX: usize = 64;
 
-type Read<T> = Result<T, DecodeError>;
+type ReadResult<T> = Result<T, DecodeError>;
 
 /// Decodes a `Struct`.
-pub(super) fn fields(bytes: &[u8]) -> Read<Map<String, Value>> {
+pub(super) fn fields(bytes: &[u8]) -> ReadResult<Map<String, Value>> {
     fields_within(bytes, 0)
 }
 
-fn fields_within(mut bytes: &[u8], depth: usize) -> Read<Map<String, Value>> {
+fn fields_within(mut bytes: &[u8], depth: usize) -> ReadResult<Map<String, Value>> {
     let mut fields = Map::new();
     while !bytes.is_empty() {
         match key(&mut bytes)? {
@@ -31,7 +31,7 @@ fn fields_within(mut bytes: &[u8], depth: usize) -> Read<Map<String, Value>> {
 }
 
 /// Decodes an entry of a `Struct`.
-pub(super) fn entry(mut bytes: &[u8], fields: &mut Map<String, Value>, depth: usize) -> Read<()> {
+pub(super) fn entry(mut bytes: &[u8], fields: &mut Map<String, Value>, depth: usize) -> ReadResult<()> {
     let mut name = String::new();
     let mut value = Value::Null;
     while !bytes.is_empty() {
@@ -45,7 +45,7 @@ pub(super) fn entry(mut bytes: &[u8], fields: &mut Map<String, Value>, depth: us
     Ok(())
 }
 
-fn value_within(mut bytes: &[u8], depth: usize) -> Read<Value> {
+fn value_within(mut bytes: &[u8], depth: usize) -> ReadResult<Value> {
     if depth >= DEPTH_MAX {
         return Err(damaged());
     }
@@ -83,7 +83,7 @@ fn value_within(mut bytes: &[u8], depth: usize) -> Read<Value> {
     Ok(value)
 }
 
-fn list(mut bytes: &[u8], depth: usize) -> Read<Vec<Value>> {
+fn list(mut bytes: &[u8], depth: usize) -> ReadResult<Vec<Value>> {
     let mut values = Vec::new();
     while !bytes.is_empty() {
         match key(&mut bytes)? {
@@ -94,22 +94,22 @@ fn list(mut bytes: &[u8], depth: usize) -> Read<Vec<Value>> {
     Ok(values)
 }
 
-fn key(bytes: &mut &[u8]) -> Read<(u32, WireType)> {
+fn key(bytes: &mut &[u8]) -> ReadResult<(u32, WireType)> {
     decode_key(bytes)
 }
 
-fn skip(bytes: &mut &[u8], (tag, wire_type): (u32, WireType)) -> Read<()> {
+fn skip(bytes: &mut &[u8], (tag, wire_type): (u32, WireType)) -> ReadResult<()> {
     skip_field(wire_type, tag, bytes, DecodeContext::default())
 }
 
-fn piece<'a>(bytes: &mut &'a [u8]) -> Read<&'a [u8]> {
+fn piece<'a>(bytes: &mut &'a [u8]) -> ReadResult<&'a [u8]> {
     let length = usize::try_from(decode_varint(bytes)?).unwrap_or(usize::MAX);
     let (piece, rest) = bytes.split_at_checked(length).ok_or_else(damaged)?;
     *bytes = rest;
     Ok(piece)
 }
 
-fn text(bytes: &[u8]) -> Read<String> {
+fn text(bytes: &[u8]) -> ReadResult<String> {
     let text = std::str::from_utf8(bytes).map_err(|_| damaged())?;
     Ok(text.to_owned())
 }

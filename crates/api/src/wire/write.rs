@@ -7,7 +7,7 @@ use serde::ser::{self, Serialize, Serializer};
 use super::{
     StructError,
     compound::{Fields, Items},
-    framing::{Done, begin, end, length},
+    framing::{WriteResult, begin, end, length},
     name,
 };
 
@@ -46,7 +46,7 @@ pub(super) struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     /// Only mappings are allowed at the top level.
-    fn scalar(self, write: impl FnOnce(&mut Vec<u8>)) -> Done {
+    fn scalar(self, write: impl FnOnce(&mut Vec<u8>)) -> WriteResult {
         if self.top {
             return Err(StructError("a document must be a mapping".to_owned()));
         }
@@ -54,7 +54,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn number(self, number: f64) -> Done {
+    fn number(self, number: f64) -> WriteResult {
         if !number.is_finite() {
             return self.serialize_unit();
         }
@@ -148,7 +148,7 @@ impl ser::Error for StructError {
 
 macro_rules! numbers {
     ($($name:ident $type:ty),*) => {
-        $(fn $name(self, number: $type) -> Done {
+        $(fn $name(self, number: $type) -> WriteResult {
             #[expect(clippy::allow_attributes, reason = "lossless for some of the types")]
             #[allow(clippy::cast_precision_loss, clippy::cast_lossless, reason = "a document's numbers are doubles")]
             self.number(number as f64)
@@ -173,7 +173,7 @@ impl<'a> Serializer for Writer<'a> {
         serialize_f32 f32, serialize_f64 f64
     );
 
-    fn serialize_i64(self, number: i64) -> Done {
+    fn serialize_i64(self, number: i64) -> WriteResult {
         self.scalar(|out| {
             out.push(NUMBER);
             out.extend_from_slice(&(number as f64).to_le_bytes());
@@ -183,22 +183,22 @@ impl<'a> Serializer for Writer<'a> {
         })
     }
 
-    fn serialize_u64(self, number: u64) -> Done {
+    fn serialize_u64(self, number: u64) -> WriteResult {
         match i64::try_from(number) {
             Ok(signed) => self.serialize_i64(signed),
             Err(_) => self.number(number as f64),
         }
     }
 
-    fn serialize_bool(self, value: bool) -> Done {
+    fn serialize_bool(self, value: bool) -> WriteResult {
         self.scalar(|out| out.extend_from_slice(&[BOOL, u8::from(value)]))
     }
 
-    fn serialize_char(self, value: char) -> Done {
+    fn serialize_char(self, value: char) -> WriteResult {
         self.serialize_str(value.encode_utf8(&mut [0; 4]))
     }
 
-    fn serialize_str(self, value: &str) -> Done {
+    fn serialize_str(self, value: &str) -> WriteResult {
         self.scalar(|out| {
             out.push(TEXT);
             length(out, value.len());
@@ -206,31 +206,31 @@ impl<'a> Serializer for Writer<'a> {
         })
     }
 
-    fn serialize_bytes(self, value: &[u8]) -> Done {
+    fn serialize_bytes(self, value: &[u8]) -> WriteResult {
         value.serialize(self)
     }
 
-    fn serialize_none(self) -> Done {
+    fn serialize_none(self) -> WriteResult {
         self.serialize_unit()
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Done {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> WriteResult {
         value.serialize(self)
     }
 
-    fn serialize_unit(self) -> Done {
+    fn serialize_unit(self) -> WriteResult {
         self.scalar(|out| out.extend_from_slice(&[NULL, 0]))
     }
 
-    fn serialize_unit_struct(self, _: &'static str) -> Done {
+    fn serialize_unit_struct(self, _: &'static str) -> WriteResult {
         self.serialize_unit()
     }
 
-    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Done {
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> WriteResult {
         self.serialize_str(variant)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Done {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> WriteResult {
         value.serialize(self)
     }
 
@@ -240,7 +240,7 @@ impl<'a> Serializer for Writer<'a> {
         _: u32,
         variant: &'static str,
         value: &T,
-    ) -> Done {
+    ) -> WriteResult {
         let (begun, out) = self.variant(variant);
         value.serialize(Writer { out, top: false })?;
         begun.end(out);

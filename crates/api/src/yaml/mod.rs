@@ -12,7 +12,7 @@ use serde_saphyr::{DuplicateKeyPolicy, MessageFormatter as _, UserMessageFormatt
 pub use self::text::{decode, hint, without_marks};
 use self::{
     document::Document,
-    text::{strange_key, strange_line},
+    text::{suspicious_key, suspicious_line},
 };
 
 /// Why a text cannot be parsed as a list of documents.
@@ -76,10 +76,10 @@ pub fn manifests(text: &str) -> Result<Vec<Value>, YamlError> {
 pub fn manifests_as(text: &str, dialect: Dialect) -> Result<Vec<Value>, YamlError> {
     let documents = parse(text, dialect)?;
     for (index, document) in documents.iter().enumerate() {
-        if let Some(message) = strange_key(document) {
+        if let Some(message) = suspicious_key(document) {
             return Err(YamlError {
                 document: index + 1,
-                line: strange_line(text),
+                line: suspicious_line(text),
                 column: 1,
                 message,
             });
@@ -110,14 +110,14 @@ fn yaml_documents(text: &str, dialect: Dialect) -> Result<Vec<Document>, YamlErr
         annotations::as_written(text, documents);
     }
     parsed.map_err(|error| {
-        let place = error.location();
+        let location = error.location();
         let number = |number: u64| usize::try_from(number).unwrap_or(0);
-        let line = place.map_or(0, |place| number(place.line()));
+        let line = location.map_or(0, |location| number(location.line()));
         let at = |line: usize| text.lines().nth(line.saturating_sub(1)).unwrap_or_default();
         YamlError {
             document: document_at(text, line),
             line,
-            column: place.map_or(0, |place| number(place.column())),
+            column: location.map_or(0, |location| number(location.column())),
             message: hint(at(line), at(line.saturating_sub(1))).unwrap_or_else(|| {
                 let message = UserMessageFormatter.format_message(error.without_snippet());
                 message.into_owned()

@@ -47,23 +47,23 @@ pub fn without_marks(text: &str) -> Cow<'_, str> {
 }
 
 /// Detects a key that no manifest has and explains what it is a sign of.
-pub(super) fn strange_key(document: &Value) -> Option<String> {
+pub(super) fn suspicious_key(document: &Value) -> Option<String> {
     match document {
         Value::Object(fields) => fields
             .iter()
-            .find_map(|(key, value)| strange_start(key).or_else(|| strange_key(value))),
-        Value::Array(items) => items.iter().find_map(strange_key),
+            .find_map(|(key, value)| suspicious_start(key).or_else(|| suspicious_key(value))),
+        Value::Array(items) => items.iter().find_map(suspicious_key),
         _ => None,
     }
 }
 
 /// The first line that begins with such a key, from 1; 0 if there is none.
-pub(super) fn strange_line(text: &str) -> usize {
-    let begins = |line: &str| strange_start(line.trim_start_matches([' ', '\t'])).is_some();
+pub(super) fn suspicious_line(text: &str) -> usize {
+    let begins = |line: &str| suspicious_start(line.trim_start_matches([' ', '\t'])).is_some();
     text.lines().position(begins).map_or(0, |line| line + 1)
 }
 
-fn strange_start(text: &str) -> Option<String> {
+fn suspicious_start(text: &str) -> Option<String> {
     if text.starts_with(is_odd_blank) {
         return Some(odd_blanks());
     }

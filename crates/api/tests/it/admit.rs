@@ -127,7 +127,7 @@ fn smallest_pod_gets_defaults() {
 }
 
 #[test]
-fn everything_wrong_is_said_at_once() {
+fn all_errors_are_reported_at_once() {
     let document = with(
         deployment(),
         &json!({ "spec": {
@@ -177,7 +177,7 @@ fn port_out_of_range_is_named_by_its_path() {
 }
 
 #[test]
-fn unknown_fields_are_all_named_with_what_was_meant() {
+fn unknown_fields_are_all_named_with_suggestions() {
     let document = with(
         deployment(),
         &json!({ "metdata": {}, "spec": { "replcias": 2, "containers": [], "nonsense": 1,
@@ -498,7 +498,7 @@ fn volumes_have_one_source_and_mounts_a_volume() {
 }
 
 #[test]
-fn variables_come_from_one_place() {
+fn variables_come_from_one_source() {
     let document = with(
         pod(),
         &json!({ "spec": { "containers": [{

@@ -126,8 +126,11 @@ fn quantities_are_written_in_canonical_form() {
     }
     // YAML numbers are expanded to all of their digits.
     let long = format!("{}", 1e99);
-    let told = long.parse::<Quantity>().expect_err("it is too large").to_string();
-    assert!(told.contains("out of range") && told.len() < 120, "{told}");
+    let reported = long.parse::<Quantity>().expect_err("it is too large").to_string();
+    assert!(
+        reported.contains("out of range") && reported.len() < 120,
+        "{reported}"
+    );
 }
 
 fn quantity_text() -> impl Strategy<Value = String> {
@@ -319,7 +322,7 @@ proptest! {
     }
 
     #[test]
-    fn no_document_makes_the_door_panic(value in plausible(), kind in prop::sample::select(Kind::ALL.to_vec()), mode in 0..3_usize) {
+    fn no_document_makes_admission_panic(value in plausible(), kind in prop::sample::select(Kind::ALL.to_vec()), mode in 0..3_usize) {
         let mut value = value;
         if let Some(fields) = value.as_object_mut() {
             fields.insert("apiVersion".to_owned(), kind.api_version().into());

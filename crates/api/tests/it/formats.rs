@@ -63,13 +63,13 @@ fn older_formats_take_only_the_template_of_a_revision() {
     assert_eq!(foreign.to_value()["data"], json!({ "size": 3, "none": null }));
     assert_eq!(format::fitted(foreign.clone(), 7), Ok(foreign.clone()));
     assert_eq!(
-        format::asked_beyond(&foreign, 6).map(|newer| newer.since),
+        format::requested_beyond(&foreign, 6).map(|newer| newer.since),
         Some(7)
     );
 
     let spec = json!({ "containers": [{ "name": "a", "image": "a" }] });
     let exported = revision(json!({ "spec": { "template": { "$patch": "replace", "spec": spec } } }));
-    assert_eq!(format::asked_beyond(&exported, 6), None);
+    assert_eq!(format::requested_beyond(&exported, 6), None);
     let fitted = format::fitted(exported, 6).unwrap().to_value();
     let template = &fitted["data"]["spec"]["template"];
     assert!(template["$patch"].is_null() && template["spec"]["containers"][0]["image"] == "a");
@@ -125,7 +125,7 @@ fn values_that_format_4_ignored_are_left_out_and_not_refused() {
     let pod =
         |spec| Object::from_value(json!({ "apiVersion": "v1", "kind": "Pod", "spec": spec })).expect("a pod");
     let exported = pod(json!({ "serviceAccountName": "default", "automountServiceAccountToken": false }));
-    assert_eq!(format::asked_beyond(&exported, 4), None);
+    assert_eq!(format::requested_beyond(&exported, 4), None);
     assert_eq!(format::fitted(exported, 4), Ok(pod(json!({}))));
-    assert!(format::asked_beyond(&pod(json!({ "serviceAccountName": "reader" })), 4).is_some());
+    assert!(format::requested_beyond(&pod(json!({ "serviceAccountName": "reader" })), 4).is_some());
 }

@@ -51,7 +51,7 @@ fn check(document: Value, expected: &Expect) {
 }
 
 #[test]
-fn a_job_runs_one_pod_unless_it_says_more() {
+fn a_job_runs_one_pod_unless_it_specifies_more() {
     let numbers = |spec: Value| {
         let spec = admitted(job(&spec)).spec;
         (spec.parallelism, spec.completions, spec.backoff_limit)
@@ -64,7 +64,7 @@ fn a_job_runs_one_pod_unless_it_says_more() {
 }
 
 #[test]
-fn what_a_kubernetes_server_wrote_into_a_job_is_left_out() {
+fn job_fields_generated_by_kubernetes_are_left_out() {
     let mut exported = job(&json!({
         "selector": { "matchLabels": { "batch.kubernetes.io/controller-uid": "1" } },
         "managedBy": "kubernetes.io/job-controller",

@@ -87,14 +87,14 @@ fn a_volume_without_a_source_is_an_empty_directory() {
 
 #[test]
 fn a_source_without_a_driver_is_stored_with_a_warning() {
-    let (pod, told) = admitted(&pod("  volumes: [{name: d, fc: {wwids: [a]}}]\n"));
+    let (pod, reported) = admitted(&pod("  volumes: [{name: d, fc: {wwids: [a]}}]\n"));
     assert_eq!(
         pod["spec"]["volumes"],
         json!([{ "name": "d", "fc": { "wwids": ["a"] } }])
     );
     assert!(
-        told[0].contains("volumes[0].fc: skep has no such driver"),
-        "{told:?}"
+        reported[0].contains("volumes[0].fc: skep has no such driver"),
+        "{reported:?}"
     );
 }
 
@@ -133,10 +133,10 @@ fn capabilities_are_known_in_any_case() {
         capabilities,
         &json!({ "drop": ["all"], "add": ["net_admin", "CAP_CHOWN"] })
     );
-    let (_, told) = admitted(&container(
+    let (_, reported) = admitted(&container(
         "securityContext: {capabilities: {drop: [everything]}}",
     ));
-    assert!(told[0].ends_with("is not a capability"), "{told:?}");
+    assert!(reported[0].ends_with("is not a capability"), "{reported:?}");
     let errors = refused(&container(
         "securityContext: {allowPrivilegeEscalation: false, capabilities: {add: [CAP_SYS_ADMIN]}}",
     ));
@@ -144,27 +144,27 @@ fn capabilities_are_known_in_any_case() {
 }
 
 #[test]
-fn bounds_on_what_there_is_not_are_accepted_and_named() {
+fn bounds_on_unknown_resources_are_accepted_and_named() {
     let hard = "{pods: '10', services: '5', services.nodeports: '0', count/robots: '4', requests.storage: 20Gi, count/jobs.batch: '1'}";
-    let (quota, told) = admitted(&format!(
+    let (quota, reported) = admitted(&format!(
         "apiVersion: v1\nkind: ResourceQuota\nmetadata: {{name: a}}\nspec: {{hard: {hard}}}"
     ));
     assert_eq!(quota["spec"]["hard"].as_object().unwrap().len(), 6);
-    assert_eq!(told.len(), 1);
+    assert_eq!(reported.len(), 1);
     assert!(
-        told[0].contains("robots") && !told[0].contains("storage"),
-        "{told:?}"
+        reported[0].contains("robots") && !reported[0].contains("storage"),
+        "{reported:?}"
     );
 }
 
 #[test]
-fn parts_of_a_byte_are_told() {
-    let (_, told) = admitted(&container("resources: {limits: {memory: 512m}}"));
+fn parts_of_a_byte_get_a_warning() {
+    let (_, reported) = admitted(&container("resources: {limits: {memory: 512m}}"));
     assert!(
-        told[0].starts_with("spec.containers[0].resources.limits[memory]: 512m is a part of a byte"),
-        "{told:?}"
+        reported[0].starts_with("spec.containers[0].resources.limits[memory]: 512m is a part of a byte"),
+        "{reported:?}"
     );
-    assert!(told[0].ends_with("512Mi"), "{told:?}");
+    assert!(reported[0].ends_with("512Mi"), "{reported:?}");
     for (written, meant) in [
         ("512mb", "512Mi"),
         ("1g", "1Gi"),
@@ -197,22 +197,22 @@ fn files_put_together_are_several_documents() {
 }
 
 #[test]
-fn text_from_elsewhere_is_known_for_what_it_is() {
-    let told = |text: &str| yaml::manifests(text).unwrap_err().to_string();
-    let template = told("a: 1\ntoken: {{ API_TOKEN }}\n");
+fn text_from_elsewhere_is_recognized() {
+    let reported = |text: &str| yaml::manifests(text).unwrap_err().to_string();
+    let template = reported("a: 1\ntoken: {{ API_TOKEN }}\n");
     assert!(
         template.starts_with("document 1, line 2") && template.contains("`{{ API_TOKEN }}` is a template"),
         "{template}"
     );
-    assert!(told("a: 1\n{{- if .Values.b }}\nb: 2\n{{- end }}\n").contains("helm template"));
-    let blanks = told("metadata:\n\u{a0} \u{a0} name: from-a-web-page\n");
+    assert!(reported("a: 1\n{{- if .Values.b }}\nb: 2\n{{- end }}\n").contains("helm template"));
+    let blanks = reported("metadata:\n\u{a0} \u{a0} name: from-a-web-page\n");
     assert!(
         blanks.starts_with("document 1, line 2") && blanks.contains("no-break spaces"),
         "{blanks}"
     );
-    assert!(told("kind:\u{a0}Pod\nmetadata: {name: a}\n").contains("no-break spaces"));
-    assert!(told("```yaml\nkind: Pod\n```\n").contains("Markdown"));
-    let comment = told("{\n  // what it is\n  \"kind\": \"ConfigMap\"\n}\n");
+    assert!(reported("kind:\u{a0}Pod\nmetadata: {name: a}\n").contains("no-break spaces"));
+    assert!(reported("```yaml\nkind: Pod\n```\n").contains("Markdown"));
+    let comment = reported("{\n  // what it is\n  \"kind\": \"ConfigMap\"\n}\n");
     assert!(
         comment.contains("line 2") && comment.contains("JSON has no comments"),
         "{comment}"

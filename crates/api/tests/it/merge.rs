@@ -204,7 +204,7 @@ fn applying_again_changes_nothing() {
 }
 
 #[test]
-fn what_was_applied_and_is_left_out_goes_away() {
+fn applied_fields_that_are_left_out_are_removed() {
     let live = stored(deployment());
     let mut desired = deployment();
     desired["metadata"].as_object_mut().unwrap().remove("annotations");
@@ -221,7 +221,7 @@ fn what_was_applied_and_is_left_out_goes_away() {
 }
 
 #[test]
-fn what_others_added_stays() {
+fn fields_of_other_writers_stay() {
     let mut live = stored(deployment());
     live["metadata"]["annotations"]["other"] = "y".into();
     live["spec"]["replicas"] = 5.into();

@@ -263,10 +263,10 @@ fn fields_of_a_service_fit_its_type() {
             spec.ipFamilies: must be left out where the type is ExternalName
             spec.externalName: is missing; write the DNS name that the service stands for"#]],
     );
-    let told = admitted(service("{type: ExternalName, externalName: 10.0.0.7}")).warnings;
+    let reported = admitted(service("{type: ExternalName, externalName: 10.0.0.7}")).warnings;
     assert!(
-        told[0].starts_with("spec.externalName: `10.0.0.7` is an address"),
-        "{told:?}"
+        reported[0].starts_with("spec.externalName: `10.0.0.7` is an address"),
+        "{reported:?}"
     );
     refused(
         service(
@@ -583,7 +583,7 @@ fn guards_of_an_ingress_are_left_to_the_server_and_its_two_classes_have_to_agree
 }
 
 #[test]
-fn manifests_of_older_versions_are_told_what_to_write() {
+fn manifests_of_older_versions_get_a_migration_hint() {
     let old = |version: &str, spec: &str| {
         read(&format!(
             "apiVersion: {version}\nkind: Ingress\nmetadata: {{name: a}}\nspec: {spec}"
@@ -704,7 +704,7 @@ fn a_certificate_is_sound() {
 }
 
 #[test]
-fn an_issuer_signs_in_one_way() {
+fn an_issuer_has_one_signing_method() {
     let acme = "{acme: {server: 'https://acme.example.com/directory', email: a@example.com, privateKeySecretRef: {name: a},
       solvers: [{http01: {ingress: {ingressClassName: nginx, podTemplate: {spec: {}}}}}]}}";
     for spec in ["{selfSigned: {}}", "{ca: {secretName: ca}}", acme] {

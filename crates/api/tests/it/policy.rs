@@ -113,7 +113,7 @@ fn a_budget_takes_counts_and_percentages_and_nothing_else() {
 }
 
 #[test]
-fn a_quota_bounds_what_there_is_to_bound() {
+fn a_quota_bounds_known_resources() {
     accepted(spec(
         Kind::ResourceQuota,
         json!({
@@ -195,7 +195,7 @@ fn the_clusters_own_priorities_are_out_of_reach() {
 }
 
 #[test]
-fn a_pool_says_what_its_nodes_have_in_common() {
+fn a_pool_reports_what_its_nodes_have_in_common() {
     let pool = accepted(spec(
         Kind::NodePool,
         json!({
@@ -219,7 +219,7 @@ fn a_pool_says_what_its_nodes_have_in_common() {
 }
 
 #[test]
-fn pods_of_a_tier_keep_their_requests_open_and_others_ask_for_their_limits() {
+fn pods_of_a_tier_keep_their_requests_open_and_others_request_their_limits() {
     let pod = |labels: Value| {
         let container = json!({ "name": "web", "image": "web:v1", "resources": { "limits": { "cpu": 2 } } });
         let document = json!({

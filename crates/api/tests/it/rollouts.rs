@@ -92,7 +92,7 @@ fn lists_of_steps_that_make_no_sense_are_refused() {
         &many,
         &long,
     ];
-    let told = canaries.map(|steps| refused(CANARY, steps)).concat()
+    let reported = canaries.map(|steps| refused(CANARY, steps)).concat()
         + &refused(BLUE_GREEN, "{keepold: 1m, before: [{pods: 1}]}");
     expect![[r#"
         metadata.annotations[skep.io/canary]: should be one YAML document
@@ -105,7 +105,7 @@ fn lists_of_steps_that_make_no_sense_are_refused() {
         metadata.annotations[skep.io/canary]: is 20000 bytes long, 16384 are allowed
         metadata.annotations[skep.io/blue-green].keepold: is not a known field; did you mean `keepOld`?
         metadata.annotations[skep.io/blue-green].before[0].pods: is a canary step: blue/green starts all new pods at once
-    "#]].assert_eq(&told);
+    "#]].assert_eq(&reported);
 }
 
 #[test]

@@ -228,21 +228,21 @@ fn limit_of_the_pod_as_a_whole_needs_no_limits_of_its_containers() {
 fn gates_may_go_and_not_come_and_the_selector_gets_narrower_meanwhile() {
     let gated =
         json!({ "schedulingGates": [{ "name": "a" }, { "name": "b" }], "nodeSelector": { "disk": "ssd" } });
-    let told = |old: &Value, new: &Value| -> String {
+    let reported = |old: &Value, new: &Value| -> String {
         let errors = validate::update(&accepted(old).into(), &accepted(new).into());
         errors.iter().map(|error| format!("{error}\n")).collect()
     };
     let narrower =
         json!({ "schedulingGates": [{ "name": "b" }], "nodeSelector": { "disk": "ssd", "zone": "a" } });
-    assert_eq!(told(&gated, &narrower), "");
+    assert_eq!(reported(&gated, &narrower), "");
     expect![[r#"
         spec.nodeSelector.zone: may not change: of a pod only images, activeDeadlineSeconds (shorter), tolerations (more), schedulingGates (fewer) and terminationGracePeriodSeconds may; delete it and create it again
         spec.schedulingGates: may not change: of a pod only images, activeDeadlineSeconds (shorter), tolerations (more), schedulingGates (fewer) and terminationGracePeriodSeconds may; delete it and create it again
-    "#]].assert_eq(&told(&narrower, &gated));
+    "#]].assert_eq(&reported(&narrower, &gated));
     let free = json!({ "nodeSelector": { "disk": "ssd" } });
     expect![[r#"
         spec.nodeSelector.zone: may not change: of a pod only images, activeDeadlineSeconds (shorter), tolerations (more), schedulingGates (fewer) and terminationGracePeriodSeconds may; delete it and create it again
-    "#]].assert_eq(&told(
+    "#]].assert_eq(&reported(
         &free,
         &json!({ "nodeSelector": { "disk": "ssd", "zone": "a" } }),
     ));

@@ -66,8 +66,8 @@ fn stateful_set_is_called_so_that_its_pods_can_have_host_names() {
         "#]],
     );
     let long = decode(set("StatefulSet", &"w".repeat(53), json!({})), Validation::Strict);
-    let told = long.unwrap().warnings;
-    assert!(told[1].starts_with("metadata.name: "), "{told:?}");
+    let reported = long.unwrap().warnings;
+    assert!(reported[1].starts_with("metadata.name: "), "{reported:?}");
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn selector_of_a_deployment_may_not_change() {
 }
 
 #[test]
-fn what_the_server_set_may_be_left_out_and_not_be_changed() {
+fn fields_set_by_the_server_may_be_left_out_and_not_be_changed() {
     check(
         pod(),
         |pod| pod["metadata"] = json!({ "name": "web" }),

@@ -94,7 +94,7 @@ fn anchors_and_merge_keys_are_expanded() {
 }
 
 #[test]
-fn mistakes_are_named_with_their_place() {
+fn mistakes_are_named_with_their_location() {
     refused(
         "a: 1\n---\nb: 1\nb: 2\n",
         &expect!["document 2, line 4, column 1: duplicate mapping key `b` is not allowed here"],
@@ -216,7 +216,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_written_is_read_back(value in value()) {
+    fn written_yaml_is_read_back(value in value()) {
         let document = json!({ "document": value });
         let text = to_string(&document);
         prop_assert_eq!(documents(&text).map_err(|error| TestCaseError::fail(format!("{error}\n{text}")))?, vec![document], "{}", text);

@@ -36,7 +36,7 @@ impl Range {
     fn place(self, address: IpAddr) -> Option<u64> {
         let counterpart = self.prefix.map_or(address, |prefix| prefix.ipv4(address));
         self.ipv4
-            .place(counterpart)
+            .index_of(counterpart)
             .filter(|_| self.block().contains(address))
     }
 }

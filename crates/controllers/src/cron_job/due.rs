@@ -60,7 +60,7 @@ pub(super) fn times(
     if limit.is_some_and(|limit| now.since(due) > limit) {
         let message = format!(
             "Missed the start of a job for {}: it is too late now",
-            schedule.told(due)
+            schedule.format_time(due)
         );
         result
             .events

@@ -62,7 +62,7 @@ fn start(
         if !controlled_by(&present.metadata, &cron_job.metadata.uid) {
             let message = format!(
                 "Did not start a job for {}: another job {name} exists",
-                schedule.told(due)
+                schedule.format_time(due)
             );
             result
                 .events
@@ -79,7 +79,7 @@ fn start(
         result.again_at(ctx.now, ctx.now.plus(RETRY_AFTER));
         return false;
     }
-    let message = format!("Created job {name} for {}", schedule.told(due));
+    let message = format!("Created job {name} for {}", schedule.format_time(due));
     result
         .events
         .push(EventNote::normal(cron_job, NAME, "SuccessfulCreate", message));

@@ -145,7 +145,7 @@ impl Slices<'_> {
             ports,
         };
         slice.metadata.labels.clone_from(labels);
-        TrafficShare::note(self.share.as_ref(), &mut slice);
+        TrafficShare::annotate(self.share.as_ref(), &mut slice);
         (slice != *before).then(|| Change::update(slice))
     }
 
@@ -179,7 +179,7 @@ impl Slices<'_> {
             endpoints: group.endpoints,
             ports: group.ports,
         };
-        TrafficShare::note(self.share.as_ref(), &mut slice);
+        TrafficShare::annotate(self.share.as_ref(), &mut slice);
         slice
     }
 }

@@ -76,7 +76,9 @@ impl Addresses {
             .collect();
         let blocks = nodes().flat_map(|node| node.spec.pod_cidrs.iter().chain([&node.spec.pod_cidr]));
         let blocks = blocks.filter_map(|block| Cidr::parse_ipv4(block).ok());
-        let mut taken: BTreeSet<u64> = blocks.flat_map(|block| cluster.places(prefix, block)).collect();
+        let mut taken: BTreeSet<u64> = blocks
+            .flat_map(|block| cluster.overlapping_subnets(prefix, block))
+            .collect();
         let mut given = BTreeMap::new();
         for node in &waiting {
             // A node that was deleted and has returned still runs pods with addresses of its former block.
@@ -109,5 +111,5 @@ fn former(ctx: &Context<'_>, node: &str) -> Option<u64> {
     let prefix = ctx.settings.node_cidr_prefix;
     let running = ctx.state.pods_on(node).filter(|pod| !pod.is_terminal());
     let mut addresses = running.filter_map(|pod| Cidr::new(pod.status.address_number()?.into(), 32));
-    addresses.find_map(|address| cluster.places(prefix, address).next())
+    addresses.find_map(|address| cluster.overlapping_subnets(prefix, address).next())
 }

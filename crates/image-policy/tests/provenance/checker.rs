@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, from_value, json};
 use skep_api::{ImagePolicy, ScanReport, Time};
-use skep_image_policy::{Checker, Evidence, Lookup, Signature, Verdict};
+use skep_image_policy::{Checker, Evidence, Lookup, PolicyDecision, Signature};
 use skep_image_registry::{ByteStream, Descriptor, Digest, Manifest, Reference, Result, Source};
 use tokio::time::Instant;
 
@@ -33,7 +33,7 @@ impl Evidence for Scanned {
     }
 }
 
-async fn check(specs: &[Value], image: &str, report: &Value) -> Verdict {
+async fn check(specs: &[Value], image: &str, report: &Value) -> PolicyDecision {
     let policies: Vec<ImagePolicy> = specs
         .iter()
         .map(|spec| from_value(json!({"spec": spec})).unwrap())
@@ -91,7 +91,7 @@ async fn names_match_by_whole_components_after_normalization() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_registry_is_not_asked_and_a_silent_one_times_out() {
+async fn a_refused_registry_is_not_contacted_and_a_silent_one_times_out() {
     let specs = [
         json!({"pinDigests": true}),
         json!({"registries": ["registry.internal"]}),
@@ -104,9 +104,9 @@ async fn a_refused_registry_is_not_asked_and_a_silent_one_times_out() {
             .is_some()
     );
     assert_eq!(start.elapsed(), Duration::ZERO);
-    let verdict = check(&specs, "registry.internal/web:1", &json!({})).await;
+    let decision = check(&specs, "registry.internal/web:1", &json!({})).await;
     assert!(
-        verdict
+        decision
             .refusal()
             .unwrap()
             .to_string()
@@ -146,9 +146,9 @@ async fn findings_block_above_the_severity_and_reports_above_the_age() {
     ] {
         let report =
             json!({"scannedAt": Time::from_secs(0), "vulnerabilities": findings, "omitted": omitted});
-        let verdict = check(&[json!({"scan": rule})], &pinned("web"), &report).await;
+        let decision = check(&[json!({"scan": rule})], &pinned("web"), &report).await;
         assert_eq!(
-            verdict.refusal().is_none(),
+            decision.refusal().is_none(),
             is_allowed,
             "{rule} with {omitted} omitted"
         );

@@ -147,8 +147,8 @@ impl Assembly {
     fn next_chunk(&mut self) -> io::Result<Bytes> {
         let mut chunk = Vec::with_capacity(CHUNK_BYTES);
         loop {
-            let room = (CHUNK_BYTES - chunk.len()) as u64;
-            self.current.by_ref().take(room).read_to_end(&mut chunk)?;
+            let free_bytes = (CHUNK_BYTES - chunk.len()) as u64;
+            self.current.by_ref().take(free_bytes).read_to_end(&mut chunk)?;
             if chunk.len() == CHUNK_BYTES {
                 return Ok(chunk.into());
             }

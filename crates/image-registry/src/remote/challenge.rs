@@ -49,8 +49,11 @@ impl Challenge {
         let Self::Bearer { realm, service } = self else {
             return Ok(credentials.map(Credentials::basic));
         };
-        let asked = query(&[("service", service), ("scope", scope)]);
-        let with_query = format!("{realm}{}{asked}", if realm.contains('?') { '&' } else { '?' });
+        let requested = query(&[("service", service), ("scope", scope)]);
+        let with_query = format!(
+            "{realm}{}{requested}",
+            if realm.contains('?') { '&' } else { '?' }
+        );
         let (url, request, body) = match credentials {
             Some(user) if user.username == IDENTITY_TOKEN => {
                 let grant = query(&[
@@ -61,7 +64,7 @@ impl Challenge {
                 let request = Request::builder()
                     .method(Method::POST)
                     .header("content-type", "application/x-www-form-urlencoded");
-                (realm, request, Bytes::from(format!("{asked}&{grant}")))
+                (realm, request, Bytes::from(format!("{requested}&{grant}")))
             }
             Some(user) => (
                 &with_query,

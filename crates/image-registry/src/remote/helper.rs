@@ -38,7 +38,7 @@ pub(super) async fn of_machine(image: &Reference) -> Result<Option<Credentials>>
         return Ok(users(&[config], image).into_iter().next());
     };
     let program = format!("docker-credential-{helper}");
-    let answer = timeout(TIMEOUT, ask(&program, &Credentials::server(image)))
+    let answer = timeout(TIMEOUT, run_helper(&program, &Credentials::server(image)))
         .await
         .unwrap_or_else(|late| Err(late.into()));
     answer.map_err(|error| {
@@ -49,7 +49,7 @@ pub(super) async fn of_machine(image: &Reference) -> Result<Option<Credentials>>
     })
 }
 
-async fn ask(program: &str, server: &str) -> io::Result<Option<Credentials>> {
+async fn run_helper(program: &str, server: &str) -> io::Result<Option<Credentials>> {
     let mut child = Command::new(program)
         .arg("get")
         .stdin(Stdio::piped())

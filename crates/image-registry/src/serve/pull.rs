@@ -46,8 +46,8 @@ impl Server {
         let unknown = || Error::NotFound(format!("{digest} is not in a manifest that was pulled from here"));
         let blob = self.offers.get(digest).ok_or_else(unknown)?;
         let size = blob.size;
-        let asked = header(&request.headers, "range").and_then(|range| byte_range(range, size));
-        let head = match &asked {
+        let requested = header(&request.headers, "range").and_then(|range| byte_range(range, size));
+        let head = match &requested {
             None => content(200, &blob.media_type, digest, size).header("accept-ranges", "bytes"),
             Some(range) if range.is_empty() => {
                 return Ok(empty(
@@ -60,7 +60,7 @@ impl Server {
         if request.method == Method::HEAD {
             return Ok(empty(head));
         }
-        let Range { start, end } = asked.unwrap_or(0..size);
+        let Range { start, end } = requested.unwrap_or(0..size);
         let bytes = self.source.blob(image, &blob, start).await?;
         Ok(finish(head, streamed(slice(bytes, 0, end - start))))
     }

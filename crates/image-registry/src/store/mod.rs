@@ -18,7 +18,7 @@ use std::{
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt};
 
-pub use self::sweep::{Sweep, Swept};
+pub use self::sweep::{Sweep, SweepOutcome};
 use crate::{
     BlobState, ByteStream, Descriptor, Digest, Error, MANIFEST_BYTES_MAX, Manifest, Reference, Result, Sink,
     Source, file_stream,

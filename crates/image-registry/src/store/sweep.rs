@@ -29,7 +29,7 @@ pub struct Sweep {
 
 /// The outcome of a sweep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Swept {
+pub struct SweepOutcome {
     /// The size of the removed blobs.
     pub freed_bytes: u64,
     /// Garbage remains that is too young: sweep again later.
@@ -38,7 +38,7 @@ pub struct Swept {
 
 impl Store {
     /// Removes the blobs that are neither kept nor cached, and then cached ones as needed.
-    pub async fn sweep(&self, sweep: &Sweep, now: SystemTime) -> Result<Swept> {
+    pub async fn sweep(&self, sweep: &Sweep, now: SystemTime) -> Result<SweepOutcome> {
         let mut blobs = self.blobs()?;
         blobs.retain(|blob| !sweep.kept.contains(&blob.digest));
         let finished = self.of_images(&blobs).await;
@@ -47,13 +47,13 @@ impl Store {
             partials.filter(|blob| !sweep.kept.contains(&blob.digest) && self.size(blob.digest).is_none()),
         );
         blobs.sort_by_key(|blob| (sweep.cached.contains(&blob.digest), blob.used));
-        let mut swept = Swept::default();
+        let mut swept = SweepOutcome::default();
         for blob in blobs {
-            let needs_room = swept.freed_bytes < sweep.bytes_to_free;
-            if sweep.cached.contains(&blob.digest) && !needs_room {
+            let needs_space = swept.freed_bytes < sweep.bytes_to_free;
+            if sweep.cached.contains(&blob.digest) && !needs_space {
                 break;
             }
-            let age_min = match (finished.contains(&blob.digest), needs_room) {
+            let age_min = match (finished.contains(&blob.digest), needs_space) {
                 (true, _) => sweep.age_min,
                 (false, true) => UNFINISHED_AGE_MIN_ON_FULL_DISK,
                 (false, false) => UNFINISHED_AGE_MIN,

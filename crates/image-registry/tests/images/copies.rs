@@ -9,10 +9,10 @@ use skep_image_registry::{
 use crate::fixture::{EVERYTHING, TestStore, name};
 
 /// Cuts every transfer after this many bytes.
-struct Cutting(Store, usize);
+struct TruncatingSource(Store, usize);
 
 #[async_trait]
-impl Source for Cutting {
+impl Source for TruncatingSource {
     async fn manifest(&self, image: &Reference) -> Result<Manifest> {
         self.0.manifest(image).await
     }
@@ -34,7 +34,7 @@ async fn a_copy_survives_cuts_as_long_as_it_advances() {
     from.image("web", "layer").await;
     let cut_after = async |bytes| {
         copy(
-            &Cutting(from.clone(), bytes),
+            &TruncatingSource(from.clone(), bytes),
             &*to,
             &name("web"),
             &EVERYTHING,

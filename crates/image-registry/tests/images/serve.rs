@@ -87,9 +87,9 @@ async fn pushes_need_a_password_and_pulls_do_not() {
     let there = name(&format!("{}/shop/web:1", registry.address));
     let progress = Progress::default();
     let plan = Plan::read(&*from, &name("web"), &EVERYTHING).await.unwrap();
-    for stranger in [Remote::new(Auth::Anonymous), client("wrong")] {
+    for unauthorized in [Remote::new(Auth::Anonymous), client("wrong")] {
         assert!(matches!(
-            plan.copy(&*from, &stranger, &there, &progress).await,
+            plan.copy(&*from, &unauthorized, &there, &progress).await,
             Err(Error::Denied(_))
         ));
     }

@@ -12,7 +12,7 @@ use skep_sys::Locked;
 use tokio::time::Instant;
 
 use super::Cluster;
-use crate::{link::Link, pace::Pace, status::parse};
+use crate::{link::Link, status::parse, throttle::Throttle};
 
 const HOLDERS_TRIED_MAX: usize = 8;
 
@@ -82,7 +82,7 @@ impl Source for Cluster {
                 return Err(Error::Invalid(format!("{digest} is too large for a manifest")));
             }
             let content = verified(
-                link.read(0..size, None, &Pace::new()),
+                link.read(0..size, None, &Throttle::new()),
                 &Descriptor::new("", digest, size),
             );
             match content.try_collect::<Vec<Bytes>>().await {
@@ -94,7 +94,7 @@ impl Source for Cluster {
 
     async fn blob(&self, _: &Reference, blob: &Descriptor, offset: u64) -> Result<ByteStream> {
         let (link, _) = self.holder(blob.digest, &mut Vec::new()).await?;
-        Ok(link.read(offset..blob.size, None, &Pace::new()))
+        Ok(link.read(offset..blob.size, None, &Throttle::new()))
     }
 }
 
@@ -117,10 +117,10 @@ impl Sink for Cluster {
         mut content: ByteStream,
     ) -> Result<()> {
         let link = self.upload_link(blob.digest).await?;
-        let pace = Pace::new();
+        let throttle = Throttle::new();
         let mut buffer = BytesMut::new();
         loop {
-            let length = blob.size.saturating_sub(offset).min(pace.piece_bytes());
+            let length = blob.size.saturating_sub(offset).min(throttle.piece_bytes());
             while buffer.len() < length as usize {
                 let cut = || Error::Unavailable(format!("the source of {} ended early", blob.digest));
                 buffer.extend_from_slice(&content.try_next().await?.ok_or_else(cut)?);
@@ -129,14 +129,14 @@ impl Sink for Cluster {
             let last = offset + length >= blob.size;
             let began = Instant::now();
             if link
-                .ask(Operation::Write(WriteBlob { offset, data, last }))
+                .send(Operation::Write(WriteBlob { offset, data, last }))
                 .await?
                 .complete
                 || last
             {
                 return Ok(());
             }
-            pace.measure(length, began.elapsed());
+            throttle.measure(length, began.elapsed());
             offset += length;
         }
     }

@@ -20,7 +20,7 @@ use tonic::{body::Body, codegen::StdError};
 use tower::Service;
 
 use self::transport::Transport;
-use crate::{hub::find, status::answer};
+use crate::{hub::find, status::await_response};
 
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -85,12 +85,12 @@ impl Cluster {
 
     /// Removes names with their signatures, and has the nodes collect the blobs.
     pub async fn remove(&self, request: RemoveImagesRequest) -> Result<Vec<ImageEntry>> {
-        Ok(answer(self.client().remove(request)).await?.images)
+        Ok(await_response(self.client().remove(request)).await?.images)
     }
 
     /// Pins or unpins an image with its signatures.
     pub async fn pin(&self, image: &Reference, pinned: bool) -> Result<()> {
-        answer(self.client().pin(PinImageRequest {
+        await_response(self.client().pin(PinImageRequest {
             reference: image.to_string(),
             pinned,
         }))
@@ -100,27 +100,27 @@ impl Cluster {
 
     /// Changes the settings that are set, and returns all.
     pub async fn configure(&self, changes: ImageSettings) -> Result<ImageSettings> {
-        answer(self.client().configure(changes)).await
+        await_response(self.client().configure(changes)).await
     }
 
     /// The free space of nodes (of all, if none is named), and how much of these images they have.
     pub async fn survey(&self, images: &[Reference], nodes: &[String]) -> Result<Vec<NodeImages>> {
-        self.ask_nodes(images, nodes, false).await
+        self.query_nodes(images, nodes, false).await
     }
 
     /// As [`Cluster::survey`]; the nodes also fetch the rest, in the background.
     pub async fn prefetch(&self, images: &[Reference], nodes: &[String]) -> Result<Vec<NodeImages>> {
-        self.ask_nodes(images, nodes, true).await
+        self.query_nodes(images, nodes, true).await
     }
 
-    async fn ask_nodes(
+    async fn query_nodes(
         &self,
         images: &[Reference],
         nodes: &[String],
         fetch: bool,
     ) -> Result<Vec<NodeImages>> {
         let references = images.iter().map(Reference::to_string).collect();
-        Ok(answer(self.client().survey(SurveyImagesRequest {
+        Ok(await_response(self.client().survey(SurveyImagesRequest {
             references,
             nodes: nodes.to_vec(),
             fetch,
@@ -130,7 +130,7 @@ impl Cluster {
     }
 
     pub(crate) async fn repository(&self, repository: &str) -> Result<ImageList> {
-        answer(self.client().list(ListImagesRequest {
+        await_response(self.client().list(ListImagesRequest {
             repository: repository.to_owned(),
         }))
         .await
@@ -150,18 +150,21 @@ impl Cluster {
             origin: self.origin.clone(),
             token: token.to_owned(),
         };
-        while !answer(self.client().register(request.clone())).await?.complete {
+        while !await_response(self.client().register(request.clone()))
+            .await?
+            .complete
+        {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     pub(crate) async fn locate(&self, request: LocateBlobRequest) -> Result<BlobRoute> {
-        answer(self.client().locate(request)).await
+        await_response(self.client().locate(request)).await
     }
 
     pub(crate) async fn relay(&self, node: &str, request: BlobRequest) -> Result<BlobReply> {
-        answer(self.client().relay(RelayBlobRequest {
+        await_response(self.client().relay(RelayBlobRequest {
             node: node.to_owned(),
             request: Some(request),
         }))

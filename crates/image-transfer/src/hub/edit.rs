@@ -84,7 +84,7 @@ impl Hub {
             fetch: false,
             all_platforms: true,
         };
-        let survey = self.hold_on(&self.connected(), &hold).await;
+        let survey = self.hold_on_nodes(&self.connected(), &hold).await;
         if survey
             .iter()
             .flat_map(|node| &node.images)

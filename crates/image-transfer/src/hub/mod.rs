@@ -67,7 +67,7 @@ pub trait Backend: Send + Sync {
     fn members(&self) -> Vec<Member>;
 
     /// Sends a request to a node, through whichever server has its session.
-    async fn ask(&self, node: &str, request: BlobRequest) -> Result<BlobReply, Status>;
+    async fn send(&self, node: &str, request: BlobRequest) -> Result<BlobReply, Status>;
 
     /// Calls [`Hub::route`] on the leader; `None` if that is this server, or does not answer.
     async fn route_on_leader(&self, request: &LocateBlobRequest) -> Option<BlobRoute>;
@@ -82,7 +82,7 @@ pub struct Member {
     /// The name of its Node object.
     pub name: String,
     /// Its zone; may be empty.
-    pub site: String,
+    pub zone: String,
     /// Why it cannot take part.
     pub unavailable: Option<&'static str>,
     /// Uploads go to the node with the lowest rank.

@@ -22,25 +22,25 @@ impl Hub {
             fetch: false,
             all_platforms: true,
         };
-        let mut survey = self.hold_on(&members, &request).await;
-        let mut orders: BTreeMap<usize, Vec<ImageEntry>> = BTreeMap::new();
+        let mut survey = self.hold_on_nodes(&members, &request).await;
+        let mut assignments: BTreeMap<usize, Vec<ImageEntry>> = BTreeMap::new();
         for (index, image) in request.images.iter().enumerate() {
             for node in targets(&members, &survey, index, image.size, copies) {
                 survey[node].free_bytes = survey[node].free_bytes.saturating_sub(image.size);
-                orders.entry(node).or_default().push(image.clone());
+                assignments.entry(node).or_default().push(image.clone());
             }
         }
-        let is_settled = orders.is_empty() && survey.iter().all(|node| node.unavailable.is_empty());
+        let is_settled = assignments.is_empty() && survey.iter().all(|node| node.unavailable.is_empty());
         join_all(
-            orders
+            assignments
                 .into_iter()
-                .map(|(node, images)| self.order_copies(&members[node].name, images)),
+                .map(|(node, images)| self.request_copies(&members[node].name, images)),
         )
         .await;
         Ok(is_settled)
     }
 
-    async fn order_copies(&self, node: &str, images: Vec<ImageEntry>) {
+    async fn request_copies(&self, node: &str, images: Vec<ImageEntry>) {
         let held = self
             .hold(
                 node,
@@ -69,7 +69,7 @@ fn targets(members: &[Member], survey: &[NodeImages], image: usize, size: u64, c
     others.sort_by_key(|&node| {
         let is_remote = holders
             .iter()
-            .all(|holder| members[*holder].site != members[node].site);
+            .all(|holder| members[*holder].zone != members[node].zone);
         (
             is_remote,
             Reverse(survey[node].images[image].done_bytes),

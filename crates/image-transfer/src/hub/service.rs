@@ -12,7 +12,7 @@ use tonic::{Request, Response, Status};
 use super::{Access, Hub, catalog};
 use crate::status::{parse, to_status};
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 impl Hub {
     async fn admit<T>(&self, request: Request<T>, access: fn(&T) -> Access<'_>) -> Result<T, Status> {
@@ -54,7 +54,7 @@ impl Hub {
 
 #[async_trait]
 impl Images for Hub {
-    async fn list(&self, request: Request<ListImagesRequest>) -> Answer<ImageList> {
+    async fn list(&self, request: Request<ListImagesRequest>) -> RpcResult<ImageList> {
         let repository = self.admit(request, |_| Access::List).await?.repository;
         let mut images = self.0.catalog().await?;
         if repository.is_empty() {
@@ -68,14 +68,14 @@ impl Images for Hub {
         Ok(self.listed(images))
     }
 
-    async fn register(&self, request: Request<RegisterImageRequest>) -> Answer<ImageProgress> {
+    async fn register(&self, request: Request<RegisterImageRequest>) -> RpcResult<ImageProgress> {
         let (_, caller, request) = request.into_parts();
         let token = Some(request.token.as_str()).filter(|token| !token.is_empty());
         let user = self.0.authorize(&caller, token, Access::Push).await?;
         self.name_image(&request, &user).await.map(Response::new)
     }
 
-    async fn record(&self, request: Request<ImageEntry>) -> Answer<ImagesDone> {
+    async fn record(&self, request: Request<ImageEntry>) -> RpcResult<ImagesDone> {
         self.record_pull(
             self.admit(request, |entry| Access::Node(&entry.pulled_by))
                 .await?,
@@ -84,14 +84,14 @@ impl Images for Hub {
         Ok(Response::new(ImagesDone {}))
     }
 
-    async fn login(&self, request: Request<ImageLogin>) -> Answer<ImagesDone> {
+    async fn login(&self, request: Request<ImageLogin>) -> RpcResult<ImagesDone> {
         self.0
             .authorize(request.extensions(), Some(&request.get_ref().token), Access::Push)
             .await?;
         Ok(Response::new(ImagesDone {}))
     }
 
-    async fn pin(&self, request: Request<PinImageRequest>) -> Answer<ImageList> {
+    async fn pin(&self, request: Request<PinImageRequest>) -> RpcResult<ImageList> {
         let request = self.admit(request, |_| Access::Pin).await?;
         let image = parse(&request.reference).map_err(to_status)?;
         if request.pinned {
@@ -104,7 +104,7 @@ impl Images for Hub {
         ))
     }
 
-    async fn remove(&self, request: Request<RemoveImagesRequest>) -> Answer<ImageList> {
+    async fn remove(&self, request: Request<RemoveImagesRequest>) -> RpcResult<ImageList> {
         let request = self.admit(request, |_| Access::Remove).await?;
         // Only `prune --all` and `rm` without `--force` depend on whether a pushed image is in use.
         let spares_pushed = if request.force {
@@ -130,7 +130,7 @@ impl Images for Hub {
         Ok(self.listed(removed))
     }
 
-    async fn configure(&self, request: Request<ImageSettings>) -> Answer<ImageSettings> {
+    async fn configure(&self, request: Request<ImageSettings>) -> RpcResult<ImageSettings> {
         let changes = self
             .admit(request, |changes| {
                 if *changes == ImageSettings::default() {
@@ -148,7 +148,7 @@ impl Images for Hub {
         Ok(Response::new(settings.into()))
     }
 
-    async fn survey(&self, request: Request<SurveyImagesRequest>) -> Answer<ImageSurvey> {
+    async fn survey(&self, request: Request<SurveyImagesRequest>) -> RpcResult<ImageSurvey> {
         let request = self
             .admit(
                 request,
@@ -161,12 +161,12 @@ impl Images for Hub {
             all_platforms: false,
         };
         let nodes = self
-            .hold_on(&self.select(&request.nodes).map_err(to_status)?, &hold)
+            .hold_on_nodes(&self.select(&request.nodes).map_err(to_status)?, &hold)
             .await;
         Ok(Response::new(ImageSurvey { nodes }))
     }
 
-    async fn locate(&self, request: Request<LocateBlobRequest>) -> Answer<BlobRoute> {
+    async fn locate(&self, request: Request<LocateBlobRequest>) -> RpcResult<BlobRoute> {
         let request = self
             .admit(request, |request| {
                 match (request.digest.as_str(), request.node.as_str()) {
@@ -185,12 +185,12 @@ impl Images for Hub {
         }
     }
 
-    async fn relay(&self, request: Request<RelayBlobRequest>) -> Answer<BlobReply> {
+    async fn relay(&self, request: Request<RelayBlobRequest>) -> RpcResult<BlobReply> {
         let (_, caller, RelayBlobRequest { node, request }) = request.into_parts();
         let request = request.unwrap_or_default();
         let access = Access::of(&request)
             .ok_or_else(|| Status::permission_denied("only reads and writes of blobs are relayed"))?;
         self.0.authorize(&caller, None, access).await?;
-        self.0.ask(&node, request).await.map(Response::new)
+        self.0.send(&node, request).await.map(Response::new)
     }
 }

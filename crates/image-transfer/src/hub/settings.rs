@@ -7,7 +7,7 @@ use skep_image_registry::{Error, Result};
 use skep_proto::ImageSettings;
 
 const LIMIT_KEY: &str = "bytesPerSecond";
-const ALL_SITES: &str = "*";
+const ALL_ZONES: &str = "*";
 const COPIES_DEFAULT: u32 = 2;
 const COPIES_MAX: u32 = 16;
 const BYTES_PER_SECOND_MIN: u64 = 1000;
@@ -27,11 +27,11 @@ impl Settings {
     /// Unreadable numbers count as absent; any `offline` but `false` counts as true.
     pub fn from_data(data: &BTreeMap<String, String>) -> Self {
         let limit = |(key, value): (&String, &String)| {
-            let site = match key.strip_prefix(LIMIT_KEY)? {
-                "" => ALL_SITES,
+            let zone = match key.strip_prefix(LIMIT_KEY)? {
+                "" => ALL_ZONES,
                 rest => rest.strip_prefix('.')?,
             };
-            Some((site.to_owned(), value.parse().ok()?))
+            Some((zone.to_owned(), value.parse().ok()?))
         };
         Self {
             offline: data.get("offline").is_some_and(|value| value != "false"),
@@ -45,9 +45,9 @@ impl Settings {
 
     /// The inverse of [`Settings::from_data`].
     pub fn to_data(&self) -> BTreeMap<String, String> {
-        let limits = self.limits.iter().map(|(site, rate)| match site.as_str() {
-            ALL_SITES => (LIMIT_KEY.to_owned(), rate.to_string()),
-            site => (format!("{LIMIT_KEY}.{site}"), rate.to_string()),
+        let limits = self.limits.iter().map(|(zone, rate)| match zone.as_str() {
+            ALL_ZONES => (LIMIT_KEY.to_owned(), rate.to_string()),
+            zone => (format!("{LIMIT_KEY}.{zone}"), rate.to_string()),
         });
         let others = [
             ("offline".to_owned(), self.offline.to_string()),
@@ -56,10 +56,10 @@ impl Settings {
         limits.chain(others).collect()
     }
 
-    pub(super) fn limit(&self, site: &str) -> u64 {
+    pub(super) fn limit(&self, zone: &str) -> u64 {
         self.limits
-            .get(site)
-            .or(self.limits.get(ALL_SITES))
+            .get(zone)
+            .or(self.limits.get(ALL_ZONES))
             .copied()
             .unwrap_or(0)
     }
@@ -73,13 +73,13 @@ impl Settings {
                 self.copies
             )));
         }
-        for (site, rate) in changes.site_bytes_per_second {
-            if let Some(problem) = names::label_value(&site).filter(|_| site != ALL_SITES) {
-                return Err(Error::Invalid(format!("limit: the zone {site:?} {problem}")));
+        for (zone, rate) in changes.site_bytes_per_second {
+            if let Some(problem) = names::label_value(&zone).filter(|_| zone != ALL_ZONES) {
+                return Err(Error::Invalid(format!("limit: the zone {zone:?} {problem}")));
             }
             match rate {
-                0 => self.limits.remove(&site),
-                BYTES_PER_SECOND_MIN.. => self.limits.insert(site, rate),
+                0 => self.limits.remove(&zone),
+                BYTES_PER_SECOND_MIN.. => self.limits.insert(zone, rate),
                 _ => return Err(Error::Invalid("limit: must be at least 8kbit".to_owned())),
             };
         }

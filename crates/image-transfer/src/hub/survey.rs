@@ -66,7 +66,7 @@ impl Hub {
         let calls: Vec<_> = nodes
             .iter()
             .map(|node| async move {
-                timeout(BROADCAST_TIMEOUT, self.0.ask(&node.name, request.clone()))
+                timeout(BROADCAST_TIMEOUT, self.0.send(&node.name, request.clone()))
                     .await
                     .ok()?
                     .ok()
@@ -75,7 +75,7 @@ impl Hub {
         stream::iter(calls).buffered(PARALLEL_NODES).collect().await
     }
 
-    pub(super) async fn hold_on(&self, nodes: &[Member], request: &HoldImages) -> Vec<NodeImages> {
+    pub(super) async fn hold_on_nodes(&self, nodes: &[Member], request: &HoldImages) -> Vec<NodeImages> {
         let calls: Vec<_> = nodes
             .iter()
             .map(|node| async move {
@@ -106,7 +106,7 @@ impl Hub {
             let operation = Some(Operation::Hold(HoldImages { images, ..*request }));
             match timeout(
                 HOLD_TIMEOUT,
-                self.0.ask(
+                self.0.send(
                     node,
                     BlobRequest {
                         operation,

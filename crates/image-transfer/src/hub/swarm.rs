@@ -13,7 +13,7 @@ pub(crate) const RENEW_INTERVAL: Duration = Duration::from_secs(3);
 pub(super) const LEASE: Duration = Duration::from_secs(20);
 
 /// The zones of the connected nodes, by node.
-pub(super) type Sites<'a> = BTreeMap<&'a str, &'a str>;
+pub(super) type Zones<'a> = BTreeMap<&'a str, &'a str>;
 
 #[derive(Default)]
 pub(super) struct Swarm {
@@ -44,7 +44,7 @@ impl Swarm {
 
     /// The best parent. A fetcher stays with its present one. Otherwise the own zone comes first, so a blob enters a zone
     /// once; then the fewest children, which makes a chain.
-    pub(super) fn parent(&self, request: &LocateBlobRequest, sites: &Sites<'_>) -> Option<String> {
+    pub(super) fn parent(&self, request: &LocateBlobRequest, zones: &Zones<'_>) -> Option<String> {
         let present = self.fetchers.iter().find(|fetcher| fetcher.node == request.node);
         if present.is_some_and(|fetcher| fetcher.parent.is_none()) && request.has_origin {
             return None;
@@ -53,13 +53,13 @@ impl Swarm {
         for parent in self.fetchers.iter().filter_map(|fetcher| fetcher.parent.as_ref()) {
             *children.entry(parent).or_default() += 1;
         }
-        let site = sites.get(request.node.as_str());
+        let zone = zones.get(request.node.as_str());
         let cost = |node: &&String| {
             let is_new = present.is_none_or(|fetcher| fetcher.parent.as_ref() != Some(*node));
-            let is_remote = sites.get(node.as_str()) != site;
+            let is_remote = zones.get(node.as_str()) != zone;
             let is_partial = !self.holders.contains(*node);
             // A fetcher elsewhere is behind a thin link of its own, and no fetcher can compute a patch.
-            let needs_holder = is_remote || (request.has_base && site == Some(&""));
+            let needs_holder = is_remote || (request.has_base && zone == Some(&""));
             (
                 is_new,
                 is_remote,
@@ -74,7 +74,7 @@ impl Swarm {
             .map(|fetcher| &fetcher.node)
             .take_while(|node| !request.node.is_empty() && **node != request.node);
         let is_usable = |node: &&String| {
-            **node != request.node && sites.contains_key(node.as_str()) && !request.avoid.contains(node)
+            **node != request.node && zones.contains_key(node.as_str()) && !request.avoid.contains(node)
         };
         self.holders
             .iter()
@@ -99,8 +99,8 @@ impl Swarm {
     }
 
     /// The number of transfers into a zone.
-    pub(super) fn inbound(&self, site: &str, sites: &Sites<'_>) -> u64 {
-        let is_inside = |node: &str| sites.get(node) == Some(&site);
+    pub(super) fn inbound(&self, zone: &str, zones: &Zones<'_>) -> u64 {
+        let is_inside = |node: &str| zones.get(node) == Some(&zone);
         let enters = |fetcher: &&Fetcher| {
             is_inside(&fetcher.node) && !fetcher.parent.as_deref().is_some_and(is_inside)
         };
@@ -114,7 +114,7 @@ mod tests {
 
     /// The first letter of a node is its zone. Returns the parents.
     fn join(swarm: &mut Swarm, nodes: &str, avoid: &str) -> String {
-        let sites = ["a1", "a2", "a3", "a4", "b1", "b2", "c1"]
+        let zones = ["a1", "a2", "a3", "a4", "b1", "b2", "c1"]
             .map(|node| (node, &node[..1]))
             .into();
         let parents = nodes.split(' ').map(|node| {
@@ -124,7 +124,7 @@ mod tests {
                 has_origin: true,
                 ..Default::default()
             };
-            let parent = swarm.parent(&request, &sites);
+            let parent = swarm.parent(&request, &zones);
             swarm.join(node, parent.clone(), Instant::now());
             parent.unwrap_or("origin".to_owned())
         });
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blob_enters_each_site_once_from_a_holder() {
+    fn a_blob_enters_each_zone_once_from_a_holder() {
         let mut swarm = Swarm {
             holders: ["a1".to_owned()].into(),
             ..Swarm::default()

@@ -14,7 +14,7 @@ use tonic::Status;
 
 use super::{
     Hub, Member,
-    swarm::{LEASE, Sites, Swarm},
+    swarm::{LEASE, Swarm, Zones},
 };
 use crate::status::{parse, to_status};
 
@@ -76,30 +76,30 @@ impl Hub {
             return Ok(BlobRoute::default());
         }
         let members = self.connected();
-        let sites: Sites<'_> = members
+        let zones: Zones<'_> = members
             .iter()
-            .map(|member| (member.name.as_str(), member.site.as_str()))
+            .map(|member| (member.name.as_str(), member.zone.as_str()))
             .collect();
         let parent = self
-            .assign(digest, request, &members, &sites)
+            .assign(digest, request, &members, &zones)
             .await
             .unwrap_or_default();
-        let site = sites.get(request.node.as_str()).copied().unwrap_or_default();
-        let is_inside = sites.get(parent.as_str()) == Some(&site);
+        let zone = zones.get(request.node.as_str()).copied().unwrap_or_default();
+        let is_inside = zones.get(parent.as_str()) == Some(&zone);
         let limit = if is_inside {
             0
         } else {
-            self.0.settings().limit(site)
+            self.0.settings().limit(zone)
         };
         let inbound: u64 = tracker
             .0
             .locked()
             .values()
-            .map(|tracked| tracked.swarm.inbound(site, &sites))
+            .map(|tracked| tracked.swarm.inbound(zone, &zones))
             .sum();
         Ok(BlobRoute {
             node: parent,
-            same_site: is_inside && !site.is_empty(),
+            same_site: is_inside && !zone.is_empty(),
             bytes_per_second: limit.div_ceil(inbound.max(1)),
         })
     }
@@ -109,7 +109,7 @@ impl Hub {
         digest: Digest,
         request: &LocateBlobRequest,
         members: &[Member],
-        sites: &Sites<'_>,
+        zones: &Zones<'_>,
     ) -> Option<String> {
         let tracker = self.0.tracker();
         let arrived = Instant::now();
@@ -118,7 +118,7 @@ impl Hub {
             .lock_owned()
             .await;
         let has_source = tracker.with(digest, |Tracked { swarm, .. }| {
-            swarm.parent(request, sites).is_some() || (request.has_origin && swarm.is_fetching(&request.node))
+            swarm.parent(request, zones).is_some() || (request.has_origin && swarm.is_fetching(&request.node))
         });
         if searched.is_none_or(|began| !has_source && began <= arrived) {
             let began = Instant::now();
@@ -135,7 +135,7 @@ impl Hub {
             *searched = Some(began);
         }
         tracker.with(digest, |Tracked { swarm, .. }| {
-            let parent = swarm.parent(request, sites);
+            let parent = swarm.parent(request, zones);
             if !request.node.is_empty() && (parent.is_some() || request.has_origin) {
                 swarm.join(&request.node, parent.clone(), Instant::now());
             }

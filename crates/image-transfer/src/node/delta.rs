@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::{Node, disk};
 use crate::{
     link::{Link, STALL_MAX},
-    pace::Pace,
+    throttle::Throttle,
 };
 
 impl Node {
@@ -77,7 +77,7 @@ impl Node {
         link: &Link,
         blob: &Descriptor,
         bases: &[PathBuf],
-        pace: &Pace,
+        throttle: &Throttle,
     ) -> Result<()> {
         if !link.stat().await?.complete {
             return Err(Error::NotFound(format!(
@@ -86,7 +86,7 @@ impl Node {
             )));
         }
         let root = self.store().root();
-        disk::need_room(
+        disk::require_free_space(
             root,
             3 * (blob.size + bases.iter().map(|base| disk::length(base)).sum::<u64>()),
         )?;
@@ -103,7 +103,7 @@ impl Node {
         let patch = self.store().partial_path(digest_of(
             format!("{} {signature} {bytes}", blob.digest).as_bytes(),
         ));
-        let mut pieces = link.read(disk::length(&patch)..bytes, Some(signature), pace);
+        let mut pieces = link.read(disk::length(&patch)..bytes, Some(signature), throttle);
         while let Some(piece) = pieces.try_next().await? {
             disk::write_at(&patch, disk::length(&patch), piece).await?;
         }
@@ -132,12 +132,12 @@ async fn request_patch(link: &Link, signature: &[u8]) -> Result<u64> {
         patch: digest_of(signature).to_string(),
         ..ReadBlob::default()
     });
-    if Error::optional(link.ask(poll.clone()).await)?.is_none() {
-        link.ask(Operation::Diff(signature.to_vec())).await?;
+    if Error::optional(link.send(poll.clone()).await)?.is_none() {
+        link.send(Operation::Diff(signature.to_vec())).await?;
     }
     let began = Instant::now();
     while began.elapsed() < STALL_MAX {
-        let state = link.ask(poll.clone()).await?;
+        let state = link.send(poll.clone()).await?;
         if state.complete {
             return Ok(state.size);
         }

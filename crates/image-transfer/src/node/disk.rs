@@ -20,7 +20,7 @@ pub fn free_bytes(path: &Path) -> u64 {
     })
 }
 
-pub(super) fn need_room(path: &Path, bytes: u64) -> Result<()> {
+pub(super) fn require_free_space(path: &Path, bytes: u64) -> Result<()> {
     let free = free_bytes(path);
     if free >= bytes {
         return Ok(());

@@ -14,7 +14,7 @@ use skep_sys::{Backoff, Locked};
 use tokio::{sync::OwnedMutexGuard, time::sleep};
 
 use super::{Node, disk};
-use crate::{Cluster, hub::RENEW_INTERVAL, pace::Pace};
+use crate::{Cluster, hub::RENEW_INTERVAL, throttle::Throttle};
 
 /// Attempts in a row without a further byte, after which a fetch fails.
 const STALLED_ATTEMPTS_MAX: u32 = 6;
@@ -31,7 +31,7 @@ struct Fetch<'a> {
     origin: Option<&'a dyn Source>,
     bases: Vec<PathBuf>,
     avoid: Vec<String>,
-    pace: Pace,
+    throttle: Throttle,
 }
 
 impl Fetches {
@@ -68,7 +68,7 @@ impl Node {
             self.store().touch(blob.digest);
             return Ok(());
         };
-        disk::need_room(self.store().root(), blob.size - offset)?;
+        disk::require_free_space(self.store().root(), blob.size - offset)?;
         let bases = self.bases(image, blob).await;
         let mut fetch = Fetch {
             node: self,
@@ -77,7 +77,7 @@ impl Node {
             origin,
             bases,
             avoid: Vec::new(),
-            pace: Pace::new(),
+            throttle: Throttle::new(),
         };
         let result = fetch.run().await;
         let end = if result.is_ok() {
@@ -150,7 +150,7 @@ impl Fetch<'_> {
             end: end.into(),
         };
         let route = self.node.cluster()?.locate(request).await?;
-        self.pace.limit(route.bytes_per_second);
+        self.throttle.limit(route.bytes_per_second);
         Ok(route)
     }
 
@@ -174,7 +174,7 @@ impl Fetch<'_> {
         }
         let link = node.link(&route.node, blob).await?;
         if offset == 0 && !route.same_site && !self.bases.is_empty() {
-            match node.fetch_delta(&link, blob, &self.bases, &self.pace).await {
+            match node.fetch_delta(&link, blob, &self.bases, &self.throttle).await {
                 result @ (Ok(()) | Err(Error::Unavailable(_))) => return result,
                 Err(error) => {
                     tracing::info!(%error, blob = %blob.digest, "no delta: fetching the whole blob");
@@ -183,7 +183,7 @@ impl Fetch<'_> {
         }
         let result = node
             .store()
-            .write(blob, offset, link.read(offset..blob.size, None, &self.pace))
+            .write(blob, offset, link.read(offset..blob.size, None, &self.throttle))
             .await;
         match &result {
             Ok(()) => {
@@ -197,14 +197,14 @@ impl Fetch<'_> {
 
     async fn download(&self, offset: u64) -> Result<()> {
         let origin = self.origin.ok_or_else(|| Cluster::lacks(self.blob.digest))?;
-        let pace = self.pace.clone();
+        let throttle = self.throttle.clone();
         let content = origin
             .blob(self.image, self.blob, offset)
             .await?
             .and_then(move |chunk| {
-                let pace = pace.clone();
+                let throttle = throttle.clone();
                 async move {
-                    pace.admit(chunk.len() as u64).await;
+                    throttle.admit(chunk.len() as u64).await;
                     Ok(chunk)
                 }
             })

@@ -27,7 +27,7 @@ pub use self::{disk::free_bytes, peers::Peering};
 use crate::{
     Cluster, Resolved,
     hub::is_kept,
-    status::{answer, parse},
+    status::{await_response, parse},
 };
 
 /// Fetches blobs into a store, and serves them to other nodes. It opens no port and starts no task until it is used.
@@ -124,12 +124,14 @@ impl Node {
         };
         let held = self.progress(&entry, true).await?;
         (entry.manifests, entry.size) = (held.manifests, held.total_bytes);
-        answer(self.cluster()?.client().record(entry)).await.map(drop)
+        await_response(self.cluster()?.client().record(entry))
+            .await
+            .map(drop)
     }
 
     /// Fails unless the user of this bearer token may push.
     pub async fn login(&self, token: &str) -> Result<()> {
-        answer(self.cluster()?.client().login(ImageLogin {
+        await_response(self.cluster()?.client().login(ImageLogin {
             token: token.to_owned(),
         }))
         .await

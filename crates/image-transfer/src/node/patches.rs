@@ -83,10 +83,10 @@ impl Node {
     }
 
     async fn compute_patch(&self, blob: Digest, signature: Vec<u8>) -> Result<Arc<File>> {
-        let _turn = self.0.patches.computing.lock().await;
+        let _guard = self.0.patches.computing.lock().await;
         let path = self.store().path(blob);
         let scratch = self.store().root().to_owned();
-        disk::need_room(&scratch, 4 * disk::length(&path))?;
+        disk::require_free_space(&scratch, 4 * disk::length(&path))?;
         let computed = disk::blocking(move || {
             let patch = tempfile::tempfile_in(&scratch)?;
             skep_image_delta::diff(&signature, &File::open(path)?, &scratch, &patch).map(|()| Arc::new(patch))

@@ -34,7 +34,7 @@ use tonic::{Request, Response, Status, codegen::StdError};
 use super::Node;
 use crate::{
     Access,
-    link::{Link, Way},
+    link::{Connection, Link},
 };
 
 /// Smaller blobs are not worth a handshake.
@@ -59,12 +59,12 @@ pub struct Peering {
 
 #[derive(Default)]
 pub(super) struct Peers {
-    listening: tokio::sync::Mutex<Option<Listening>>,
+    listening: tokio::sync::Mutex<Option<OpenPort>>,
     unreachable: Mutex<BTreeMap<String, Instant>>,
 }
 
 /// An open port; dropping this closes it.
-struct Listening {
+struct OpenPort {
     address: SocketAddr,
     tickets: hmac::Key,
     _close: DropGuard,
@@ -88,7 +88,7 @@ impl Node {
         let Some(peering) = self.peering().filter(|_| is_worth_trying) else {
             return Ok(relayed);
         };
-        let Some(introduction) = Error::optional(relayed.ask(Operation::Introduce(ImagesDone {})).await)?
+        let Some(introduction) = Error::optional(relayed.send(Operation::Introduce(ImagesDone {})).await)?
         else {
             return Ok(relayed);
         };
@@ -142,7 +142,7 @@ impl Node {
         };
         let close = CancellationToken::new();
         let accepting = service.accept(listener, tls.server_config().into());
-        *listening = Some(Listening {
+        *listening = Some(OpenPort {
             address,
             tickets: key.clone(),
             _close: close.clone().drop_guard(),
@@ -158,12 +158,12 @@ async fn connect(peering: &Peering, relayed: &Link, introduction: BlobReply) -> 
     let address: SocketAddr = introduction.address.parse().map_err(io::Error::other)?;
     let connector = Connector::new(peering.tls.node_client_config(&relayed.node)).over(&peering.wire);
     let endpoint = skep_pki::endpoint(&address.to_string()).map_err(io::Error::other)?;
-    let way = Way::Direct {
+    let connection = Connection::Direct {
         channel: endpoint.connect_with_connector_lazy(connector),
         ticket: introduction.ticket,
     };
     let link = Link {
-        way,
+        connection,
         ..relayed.clone()
     };
     // In TLS 1.3, only the first answer shows that the peer accepts this node's certificate.

@@ -8,8 +8,8 @@ use tokio::time::{Instant, sleep};
 
 use super::{Node, disk};
 use crate::{
-    pace::PIECE_BYTES_MAX,
     status::{parse, to_reply},
+    throttle::PIECE_BYTES_MAX,
 };
 
 /// How long a request waits for work in progress before it is answered with the state so far.

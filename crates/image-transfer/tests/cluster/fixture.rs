@@ -190,13 +190,13 @@ impl Backend for Server {
     fn members(&self) -> Vec<Member> {
         let member = |name: &String| Member {
             name: name.clone(),
-            site: name[..1].to_owned(),
+            zone: name[..1].to_owned(),
             ..Member::default()
         };
         self.state().nodes.keys().map(member).collect()
     }
 
-    async fn ask(&self, name: &str, request: BlobRequest) -> Result<BlobReply, Status> {
+    async fn send(&self, name: &str, request: BlobRequest) -> Result<BlobReply, Status> {
         let node = self.state().nodes.get(name).cloned();
         let reply = node
             .ok_or_else(|| Status::unavailable("gone"))?

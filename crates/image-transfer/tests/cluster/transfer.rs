@@ -26,7 +26,7 @@ fn of_node(ca: &Ca, name: &str) -> Tls {
 }
 
 #[tokio::test]
-async fn an_image_enters_a_site_once_and_its_next_version_as_a_delta() {
+async fn an_image_enters_a_zone_once_and_its_next_version_as_a_delta() {
     let fixture = Fixture::new("a1 b1 b2 b3");
     let first = noise(1, 2 * MB);
     push(&fixture.cluster, "web:1", &first).await;
@@ -84,7 +84,7 @@ async fn an_upload_resumes_and_is_verified() {
 }
 
 #[tokio::test]
-async fn concurrent_transfers_share_the_limit_of_their_site() {
+async fn concurrent_transfers_share_the_limit_of_their_zone() {
     let fixture = Fixture::new("a1 b1");
     let site_bytes_per_second = [("b".to_owned(), MB as u64)].into();
     fixture

@@ -37,7 +37,7 @@ fn lines(change: &RecordedChange, indent: &str) -> String {
     std::iter::once(head).chain(fields).chain(effects).collect()
 }
 
-fn story() -> Server {
+fn server_with_history() -> Server {
     let mut server = Server::new();
     let web = deployment("web", 1).build();
     let set = replica_set("web-1", 1).owned_by(&web).build();
@@ -55,7 +55,10 @@ fn story() -> Server {
 
 #[test]
 fn effects_stand_under_their_cause_until_it_has_settled() {
-    let found = story().archive().changes(&query("Deployment"), |_| true).unwrap();
+    let found = server_with_history()
+        .archive()
+        .changes(&query("Deployment"), |_| true)
+        .unwrap();
     expect![[r"
         web created [deployer]
             web-1 created []
@@ -79,7 +82,7 @@ fn period_limit_and_rights_narrow_the_answer() {
         limit: 1,
         ..query("")
     };
-    let found = story()
+    let found = server_with_history()
         .archive()
         .changes(&narrow, |scope| scope.resource == "pods")
         .unwrap();

@@ -45,7 +45,7 @@ fn expired_changes_leave_the_disk_and_other_files_stay() {
 }
 
 #[test]
-fn the_oldest_states_make_room() {
+fn the_oldest_states_are_pruned_for_space() {
     let mut server = Server::new();
     let mode = |seconds: u64| noise(&seconds.to_string(), 8000);
     for seconds in 11..70 {

@@ -27,12 +27,15 @@ impl Vault for Keys {
         self.0[0].key_id()
     }
 
-    fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {
-        self.0[0].seal(place, plain)
+    fn seal(&self, associated_data: &[u8], plain: &[u8]) -> Vec<u8> {
+        self.0[0].seal(associated_data, plain)
     }
 
-    fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
-        let plain = self.0.iter().find_map(|key| key.open(place, sealed).ok());
+    fn open(&self, associated_data: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
+        let plain = self
+            .0
+            .iter()
+            .find_map(|key| key.open(associated_data, sealed).ok());
         plain.ok_or(VaultError::NoKey(String::new()))
     }
 }

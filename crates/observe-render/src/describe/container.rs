@@ -61,9 +61,9 @@ fn one(page: &mut Page, level: usize, container: &Container, status: Option<&Con
         ("Readiness", &container.readiness_probe),
         ("Startup", &container.startup_probe),
     ];
-    for (label, asked) in probes {
-        if let Some(asked) = asked {
-            page.field(level, label, probe(asked));
+    for (label, configured) in probes {
+        if let Some(configured) = configured {
+            page.field(level, label, probe(configured));
         }
     }
     environment(page, level, container);
@@ -140,7 +140,7 @@ fn terminated(page: &mut Page, level: usize, end: &ContainerStateTerminated) {
 pub(super) fn probe(probe: &Probe) -> String {
     format!(
         "{} delay={}s timeout={}s period={}s #success={} #failure={}",
-        question(probe),
+        probe_action(probe),
         probe.initial_delay_seconds,
         probe.timeout_seconds,
         probe.period_seconds,
@@ -150,7 +150,7 @@ pub(super) fn probe(probe: &Probe) -> String {
 }
 
 /// A probe's action, such as `http-get http://:8080/healthz`.
-pub(super) fn question(probe: &Probe) -> String {
+pub(super) fn probe_action(probe: &Probe) -> String {
     if let Some(http) = &probe.http_get {
         let scheme = if http.scheme == UriScheme::Https {
             "https"

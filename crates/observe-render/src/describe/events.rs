@@ -17,11 +17,11 @@ const WRITTEN_WITHIN: Duration = Duration::from_secs(10);
 /// The object's events, oldest first; repetitions are one line with a count.
 pub(super) fn events(page: &mut Page, state: &State, object: &Object, now: Time) {
     let mut events = lookup::events(state, object.kind(), object.meta());
-    let told = match object {
-        Object::Pod(pod) => told_with_others(state, pod, &events),
+    let binding = match object {
+        Object::Pod(pod) => batched_binding_event(state, pod, &events),
         _ => None,
     };
-    events.extend(&told);
+    events.extend(&binding);
     events.sort_by_key(|event| lookup::last_seen(event));
     if events.is_empty() {
         page.list(0, "Events", [""; 0]);
@@ -40,7 +40,7 @@ pub(super) fn placed_at(pod: &Pod) -> Option<Time> {
 }
 
 /// Describes the pod's binding if it was reported together with others, in an event of the pods' owner.
-fn told_with_others(state: &State, pod: &Pod, own: &[&Event]) -> Option<Event> {
+fn batched_binding_event(state: &State, pod: &Pod, own: &[&Event]) -> Option<Event> {
     if own.iter().any(|event| event.reason == SCHEDULED) {
         return None;
     }

@@ -127,8 +127,12 @@ fn next(cron_job: &CronJob, now: Time) -> String {
         && spec.concurrency_policy == ConcurrencyPolicy::Forbid
     {
         let active = &active.name;
-        let missed = schedule.told(missed);
+        let missed = schedule.format_time(missed);
         return format!("when job {active} has ended, for {missed}");
     }
-    format!("in {}, {}", duration::human(next.since(now)), schedule.told(next))
+    format!(
+        "in {}, {}",
+        duration::human(next.since(now)),
+        schedule.format_time(next)
+    )
 }

@@ -77,19 +77,19 @@ fn head(page: &mut Page, state: &State, meta: &ObjectMeta, selector: &LabelSelec
 }
 
 /// The words for a direction.
-struct Words {
+struct DirectionLabels {
     name: &'static str,
     peer: &'static str,
     other_end: &'static str,
 }
 
-const INGRESS: Words = Words {
+const INGRESS: DirectionLabels = DirectionLabels {
     name: "ingress",
     peer: "From",
     other_end: "source",
 };
 
-const EGRESS: Words = Words {
+const EGRESS: DirectionLabels = DirectionLabels {
     name: "egress",
     peer: "To",
     other_end: "destination",
@@ -97,8 +97,8 @@ const EGRESS: Words = Words {
 
 type Rule<'a> = (&'a Vec<NetworkPolicyPort>, &'a Vec<NetworkPolicyPeer>);
 
-fn direction(page: &mut Page, restricts: bool, words: &Words, rules: Vec<Rule<'_>>) {
-    let Words {
+fn direction(page: &mut Page, restricts: bool, words: &DirectionLabels, rules: Vec<Rule<'_>>) {
+    let DirectionLabels {
         name,
         peer,
         other_end,

@@ -53,7 +53,7 @@ endpoints:
 ";
 
 #[test]
-fn an_ingress_says_what_keeps_it_from_answering_and_what_it_has_answered() {
+fn an_ingress_reports_what_keeps_it_from_answering_and_what_it_has_answered() {
     let manifests = "
 apiVersion: v1
 kind: Service
@@ -180,7 +180,7 @@ fn waits(manifest: &str, pods: Vec<Object>) -> String {
 }
 
 #[test]
-fn a_service_without_endpoints_says_why() {
+fn a_service_without_endpoints_reports_why() {
     expect!["a pod with the labels app=web,tier=front: there is no pod in its namespace"]
         .assert_eq(&waits(WEB, vec![]));
     let front = |name: &str| pod(name).label("tier", "front").label("app", "web").node("a");

@@ -133,18 +133,18 @@ fn system_info(page: &mut Page, node: &Node) {
 
 /// Describes which pods the node's taints evict, and why others stay.
 fn evicted(page: &mut Page, pods: &[&Pod], evictions: &Evictions<'_>) {
-    let told = pods
+    let lines = pods
         .iter()
         .filter_map(|pod| Some((pod.key(), evictions.outlook(pod)?)));
-    let mut told: Vec<String> = told
+    let mut lines: Vec<String> = lines
         .take(EVICTIONS_MAX + 1)
         .map(|(pod, outlook)| format!("{pod} {outlook}"))
         .collect();
-    if told.len() > EVICTIONS_MAX {
-        told[EVICTIONS_MAX] = "more pods: see each by `skep describe pod`".to_owned();
+    if lines.len() > EVICTIONS_MAX {
+        lines[EVICTIONS_MAX] = "more pods: see each by `skep describe pod`".to_owned();
     }
-    if !told.is_empty() {
-        page.list(0, "Evictions", told);
+    if !lines.is_empty() {
+        page.list(0, "Evictions", lines);
     }
 }
 

@@ -20,10 +20,10 @@ pub(super) fn served(page: &mut Page, state: &State, object: &CustomObject, now:
             .iter()
             .map(|key| format!("Gateway {key}, which does not exist")),
     );
-    let mut places = Vec::new();
+    let mut locations = Vec::new();
     for parent in &route.parents {
         match &parent.attachments {
-            Ok(all) => places.extend(
+            Ok(all) => locations.extend(
                 all.iter()
                     .map(|one| format!("Gateway {}, listener {}", one.gateway, one.listener)),
             ),
@@ -31,7 +31,7 @@ pub(super) fn served(page: &mut Page, state: &State, object: &CustomObject, now:
         }
     }
     if let Some(plan) = route.into_plan() {
-        page.list(0, "Served At", places);
+        page.list(0, "Served At", locations);
         page.heading(0, "Rules As Served");
         for (index, rule) in plan.rules.iter().enumerate() {
             page.heading(1, &format!("rules[{index}]"));

@@ -74,7 +74,7 @@ fn event<R: Resource>(about: &R, reason: &str, message: &str, secs: u64) -> Even
 }
 
 #[test]
-fn a_pod_that_got_its_node_with_many_others_says_so_itself() {
+fn a_pod_that_got_its_node_with_many_others_reports_it_itself() {
     let set = replica_set("web", 40).build();
     let mut web = pod("web-0").owned_by(&set).node("a").ready().build();
     for condition in &mut web.status.conditions {
@@ -152,7 +152,7 @@ fn a_pod_is_explained_from_its_node_to_its_events() {
         .owned_by(&replica_set("web-5d4f", 1).build())
         .ready()
         .build();
-    dress(&mut web);
+    fill_in_status(&mut web);
     let scheduled = event(&web, "Scheduled", "assigned default/web-0 to a", 0);
     let mut unhealthy = event(&web, "Unhealthy", "Readiness probe failed: HTTP 503", 10);
     (unhealthy.count, unhealthy.last_timestamp) = (3, Some(at(55)));
@@ -216,7 +216,7 @@ fn a_pod_is_explained_from_its_node_to_its_events() {
     .assert_eq(&described(&state, &web.into(), at(60)));
 }
 
-fn dress(pod: &mut Pod) {
+fn fill_in_status(pod: &mut Pod) {
     pod.status.pod_ip = "10.244.0.7".into();
     pod.status.host_ip = "192.0.2.1".into();
     pod.spec.tolerations.push(Toleration {
@@ -291,7 +291,7 @@ fn ended(exit_code: i32, reason: &str) -> ContainerState {
 }
 
 #[test]
-fn a_pod_without_a_node_gives_the_schedulers_words() {
+fn a_pod_without_a_node_gives_the_schedulers_message() {
     let mut pending = pod("web").build();
     assert_eq!(waits(&state([]), &pending), "the scheduler to choose a node");
     let words = "0/1 nodes fit: 1 has too little cpu (8 wanted, 4 free at most)";
@@ -301,7 +301,7 @@ fn a_pod_without_a_node_gives_the_schedulers_words() {
 }
 
 #[test]
-fn a_pod_that_is_being_moved_says_where_to_and_why() {
+fn a_pod_that_is_being_moved_reports_where_to_and_why() {
     let mark = r#"{"since":"2026-01-01T00:00:00Z","to":"b","why":"a uses 92% of its cpu","overfull":true}"#;
     let pod = bound("web")
         .annotation("skep.io/rebalance-move", mark)
@@ -332,7 +332,7 @@ fn a_pod_on_a_lost_node_waits_for_the_node() {
 #[test]
 fn a_missing_config_map_or_key_is_named() {
     let mut pod = bound("web").waiting("CreateContainerConfigError", "").build();
-    dress(&mut pod);
+    fill_in_status(&mut pod);
     pod.status.container_statuses[0].restart_count = 0;
     expect![[r#"
         the config map "web", which does not exist in namespace "default"
@@ -353,7 +353,7 @@ fn a_missing_config_map_or_key_is_named() {
 }
 
 #[test]
-fn an_image_that_cannot_be_pulled_gives_the_engines_words() {
+fn an_image_that_cannot_be_pulled_gives_the_engines_message() {
     let pod = bound("web")
         .image("nowhere/web:v9")
         .waiting("ImagePullBackOff", "Back-off pulling image")
@@ -369,7 +369,7 @@ fn an_image_that_cannot_be_pulled_gives_the_engines_words() {
 }
 
 #[test]
-fn a_crashing_container_says_how_it_ended() {
+fn a_crashing_container_reports_how_it_ended() {
     let mut pod = bound("web")
         .waiting(
             "CrashLoopBackOff",
@@ -428,7 +428,7 @@ fn a_pod_waits_for_its_init_containers_first() {
 }
 
 #[test]
-fn a_pod_that_ends_says_how_long_it_may_take() {
+fn a_pod_that_ends_reports_how_long_it_may_take() {
     let pod = bound("web").ready().deleting(at(80)).build();
     assert_eq!(
         waits(&state([]), &pod),
@@ -523,7 +523,7 @@ fn a_deployment_is_explained_with_its_replica_sets() {
 }
 
 #[test]
-fn a_rollout_that_is_stuck_says_so() {
+fn a_rollout_that_is_stuck_reports_it() {
     let (mut web, objects) = rollout();
     let state = state(objects);
     let words = "ReplicaSet \"web-2\" has timed out progressing.";
@@ -543,7 +543,7 @@ fn a_rollout_that_is_stuck_says_so() {
 }
 
 #[test]
-fn a_paused_rollout_says_how_to_go_on() {
+fn a_paused_rollout_reports_how_to_go_on() {
     let (mut web, objects) = rollout();
     web.spec.paused = true;
     expect![[r#"
@@ -729,7 +729,7 @@ fn a_config_map_shows_its_data() {
 }
 
 #[test]
-fn a_namespace_that_ends_says_what_is_left_in_it() {
+fn a_namespace_that_ends_reports_what_is_left_in_it() {
     let mut shop = namespace("default").terminating().build();
     shop.status.phase = NamespacePhase::Terminating;
     let state = state([config_map("a").object(), pod("web").object(), pod("api").object()]);

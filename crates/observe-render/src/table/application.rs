@@ -19,7 +19,7 @@ pub(super) fn row(app: &Application, now: Time) -> Vec<String> {
     let release = app.spec.releases.last();
     let health = app.health();
     let synced = Condition::find(&app.status.conditions, Application::SYNCED);
-    let trouble = synced
+    let problem = synced
         .filter(|synced| !matches!(&*synced.reason, "Synced" | "Absent"))
         .or(health);
     vec![
@@ -29,6 +29,6 @@ pub(super) fn row(app: &Application, now: Time) -> Vec<String> {
         health.map_or("Unknown", |health| &health.reason).to_owned(),
         synced.map_or("<none>", |synced| &synced.reason).to_owned(),
         age(now, app.metadata.creation_timestamp),
-        trouble.map(|trouble| trouble.message.clone()).unwrap_or_default(),
+        problem.map(|problem| problem.message.clone()).unwrap_or_default(),
     ]
 }

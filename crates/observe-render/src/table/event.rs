@@ -44,9 +44,9 @@ fn object(reference: &ObjectReference) -> String {
 
 /// `agent, node-1`.
 fn source(event: &Event) -> String {
-    let places = [&event.source.host, &event.reporting_instance];
-    match places.into_iter().find(|place| !place.is_empty()) {
-        Some(place) => format!("{}, {place}", event.reporter()),
+    let hosts = [&event.source.host, &event.reporting_instance];
+    match hosts.into_iter().find(|host| !host.is_empty()) {
+        Some(host) => format!("{}, {host}", event.reporter()),
         None => event.reporter().to_owned(),
     }
 }

@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_job_says_how_far_it_is() {
+    fn a_job_reports_how_far_it_is() {
         let mut job = job("sum").size(5, 2).created(start()).build();
         job.status.start_time = Some(start());
         job.status.succeeded = 2;
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cron_job_says_when_it_runs() {
+    fn a_cron_job_reports_when_it_runs() {
         let mut cron_job = cron_job("sum", "0 3 * * *").created(start()).build();
         cron_job.status.scheduled_from = Some(start());
         let cells = |cron_job: &CronJob| cron_job_row(cron_job, at(3600))[..8].join(" | ");

@@ -98,9 +98,9 @@ impl Summary {
             of_sidecars: 0,
             last_restart: None,
         };
-        let initializing = summary.look_at_init_containers(pod);
+        let initializing = summary.add_init_containers(pod);
         if !initializing || Condition::is_true(&status.conditions, "Initialized") {
-            summary.look_at_containers(pod);
+            summary.add_containers(pod);
         }
         if status.phase == PodPhase::Failed && !status.reason.is_empty() {
             // The pod's own reason is more specific than those of its containers.
@@ -117,7 +117,7 @@ impl Summary {
     }
 
     /// Takes the status from the first init container that has not succeeded; true if there is one.
-    fn look_at_init_containers(&mut self, pod: &Pod) -> bool {
+    fn add_init_containers(&mut self, pod: &Pod) -> bool {
         let containers = &pod.spec.init_containers;
         for (index, container) in pod.status.init_container_statuses.iter().enumerate() {
             self.count(container);
@@ -146,7 +146,7 @@ impl Summary {
     }
 
     /// Takes the status from the first container that is not running.
-    fn look_at_containers(&mut self, pod: &Pod) {
+    fn add_containers(&mut self, pod: &Pod) {
         self.restarts = self.of_sidecars;
         let mut running = false;
         for container in pod.status.container_statuses.iter().rev() {

@@ -204,7 +204,7 @@ fn a_node_that_reports_nothing_is_unknown() {
 }
 
 #[test]
-fn a_pod_says_what_it_is_doing_in_one_word() {
+fn a_pod_reports_what_it_is_doing_in_one_word() {
     check_pod(&pod("web").build(), "0/1 Pending 0");
     let mut gated = pod("web")
         .condition("PodScheduled", ConditionStatus::False)
@@ -246,14 +246,14 @@ fn a_pod_without_a_reason_shows_exit_code_or_signal() {
 }
 
 #[test]
-fn a_pod_that_was_made_to_end_says_why() {
+fn a_pod_that_was_made_to_end_reports_why() {
     let mut evicted = pod("web").failed(143).build();
     evicted.status.reason = "Evicted".into();
     check_pod(&evicted, "0/1 Evicted 0");
 }
 
 #[test]
-fn restarts_say_when_the_last_one_was() {
+fn restarts_report_when_the_last_one_was() {
     let mut crashing = pod("web").waiting("CrashLoopBackOff", "").build();
     crashing.status.phase = PodPhase::Running;
     crashing.status.container_statuses[0].restart_count = 3;

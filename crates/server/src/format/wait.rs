@@ -13,7 +13,7 @@ use crate::{failure::Failure, membership::Membership, replica::Replica};
 /// # Errors
 /// Names the field, and the servers that have to be upgraded.
 async fn check(membership: &Membership, object: &Object) -> Result<(), Failure> {
-    match format::asked_beyond(object, membership.replica.view().format()) {
+    match format::requested_beyond(object, membership.replica.view().format()) {
         None => Ok(()),
         Some(newer) => {
             let field = match newer.field.as_str() {

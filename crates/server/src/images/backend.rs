@@ -118,7 +118,7 @@ impl Backend for Server {
             let is_full = NodeCondition::is_true(&node.status.conditions, NodeConditionType::DiskPressure);
             Member {
                 name: name.clone(),
-                site: node
+                zone: node
                     .metadata
                     .labels
                     .get(well_known::ZONE)
@@ -134,7 +134,7 @@ impl Backend for Server {
         state.list::<Node>(None).map(member).collect()
     }
 
-    async fn ask(&self, node: &str, request: BlobRequest) -> Result<BlobReply, Status> {
+    async fn send(&self, node: &str, request: BlobRequest) -> Result<BlobReply, Status> {
         let Some(server) = session_holder(&self.0.streams.agents, &self.0.replica.view(), node).await else {
             return streams::blob_here(&self.0.streams, node, request).await;
         };

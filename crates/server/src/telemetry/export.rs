@@ -16,8 +16,8 @@ use skep_api::{
 use skep_controllers::SYSTEM_NAMESPACE;
 use skep_http::{Options, Trust};
 use skep_observe_telemetry::{
-    Attributes, Batch, Outlet, OutletStatus, Receiver,
-    wire::{self, Verdict},
+    Attributes, Batch, QueueStatus, Receiver, SendingQueue,
+    wire::{self, SendOutcome},
 };
 use skep_state::{Change, Precondition};
 use skep_sys::Locked;
@@ -44,7 +44,7 @@ pub(crate) struct Export {
     key: ObjectKey,
     uid: String,
     spec: Mutex<Arc<TelemetryExportSpec>>,
-    outlets: BTreeMap<Signal, Outlet>,
+    outlets: BTreeMap<Signal, SendingQueue>,
     directory: PathBuf,
 }
 
@@ -57,7 +57,7 @@ impl Export {
         let outlet = |signal| {
             (
                 signal,
-                Outlet::open(directory.join(format!("{signal:?}").to_lowercase())),
+                SendingQueue::open(directory.join(format!("{signal:?}").to_lowercase())),
             )
         };
         Self {
@@ -79,7 +79,7 @@ impl Export {
     pub(super) fn configure(&self, object: &TelemetryExport) {
         if *self.spec() != object.spec {
             *self.spec.locked() = Arc::new(object.spec.clone());
-            self.outlets.values().for_each(Outlet::retry_now);
+            self.outlets.values().for_each(SendingQueue::retry_now);
         }
     }
 
@@ -145,7 +145,7 @@ impl Export {
     }
 
     /// The status of each signal that is sent, or still has a queue.
-    pub(super) fn statuses(&self) -> Vec<(Signal, OutletStatus)> {
+    pub(super) fn statuses(&self) -> Vec<(Signal, QueueStatus)> {
         let spec = self.spec();
         let all = self
             .outlets
@@ -261,12 +261,12 @@ impl Export {
 }
 
 impl Receiver for Link {
-    async fn send(&self, batch: &Batch) -> Verdict {
+    async fn send(&self, batch: &Batch) -> SendOutcome {
         let export = &self.0;
         let spec = self.0.spec();
         let request = match export.request(&spec, self.1, batch) {
             Ok(request) => request,
-            Err(why) => return Verdict::Later(why, Duration::ZERO),
+            Err(why) => return SendOutcome::Later(why, Duration::ZERO),
         };
         let options = Options {
             trust: Trust::of_bundle(spec.ca_pem().unwrap_or_default()),
@@ -277,9 +277,9 @@ impl Receiver for Link {
         let sending = outbound::send(&export.handles.streams, &route, request, &options);
         // A request can be a task of its own, which must not outlive the export.
         match export.stop.run_until_cancelled(sending).await {
-            Some(Ok(response)) => wire::verdict(spec.protocol, &response),
-            Some(Err(error)) => Verdict::Later(error.to_string(), Duration::ZERO),
-            None => Verdict::Later("the export has stopped".to_owned(), Duration::ZERO),
+            Some(Ok(response)) => wire::outcome(spec.protocol, &response),
+            Some(Err(error)) => SendOutcome::Later(error.to_string(), Duration::ZERO),
+            None => SendOutcome::Later("the export has stopped".to_owned(), Duration::ZERO),
         }
     }
 

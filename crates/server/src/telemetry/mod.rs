@@ -16,7 +16,7 @@ use std::{
 
 use futures::future::join_all;
 use skep_api::{Signal, TelemetryExport};
-use skep_observe_telemetry::OutletStatus;
+use skep_observe_telemetry::QueueStatus;
 use skep_proto::{LogShipping, ShipLogsRequest};
 use skep_state::State;
 use skep_sys::Locked;
@@ -103,7 +103,7 @@ impl Telemetry {
     }
 
     /// The name of each export, with the status of its signals.
-    pub(crate) fn statuses(&self) -> Vec<(String, Signal, OutletStatus)> {
+    pub(crate) fn statuses(&self) -> Vec<(String, Signal, QueueStatus)> {
         let exports = self.exports.locked().clone();
         let of = |export: &Arc<Export>| {
             let statuses = export.statuses().into_iter();

@@ -73,8 +73,8 @@ pub fn rollback_obstacle(status: &UpgradeStatus, format: u32) -> Option<String> 
 
 /// The order for the machine with this [id](Role::id).
 pub fn order(upgrade: &Upgrade, id: &str) -> UpgradeOrder {
-    let has_turn = upgrade.status.restarting.iter().any(|one| one == id);
-    let action = match (upgrade.status.phase, has_turn) {
+    let is_restarting = upgrade.status.restarting.iter().any(|one| one == id);
+    let action = match (upgrade.status.phase, is_restarting) {
         (Phase::Running | Phase::Waiting, true) => Action::Switch,
         (Phase::Running | Phase::Waiting, false) => Action::Fetch,
         (Phase::RollingBack | Phase::RolledBack, true) => Action::Revert,
@@ -125,7 +125,7 @@ impl<'a> Planner<'a> {
 
     /// Returns the machines that the upgrade waits for.
     fn forward(&mut self) -> Vec<&'a Machine> {
-        self.end_turns(&[Step::Upgraded, Step::Failed, Step::Manual]);
+        self.finish_restarts(&[Step::Upgraded, Step::Failed, Step::Manual]);
         let is_open = |machine: &Machine| !matches!(machine.step, Step::Upgraded | Step::Failed);
         let servers = self.servers(is_open);
         if !servers.is_empty() {
@@ -156,7 +156,7 @@ impl<'a> Planner<'a> {
 
     /// Returns the machines that the rollback waits for.
     fn backward(&mut self) -> Vec<&'a Machine> {
-        self.end_turns(&[Step::Reverted, Step::Failed]);
+        self.finish_restarts(&[Step::Reverted, Step::Failed]);
         let is_open = |machine: &Machine| matches!(machine.step, Step::Upgraded | Step::Trying);
         let nodes = self.nodes(is_open);
         if !nodes.is_empty() {
@@ -171,12 +171,12 @@ impl<'a> Planner<'a> {
     }
 
     /// A node that stays silent for twice the timeout was switched off: it would have rolled back and reported by then.
-    fn end_turns(&mut self, last_steps: &[Step]) {
-        let patience = 2 * Duration::from_secs(self.spec.ready_timeout_seconds.unsigned_abs().into());
+    fn finish_restarts(&mut self, last_steps: &[Step]) {
+        let timeout = 2 * Duration::from_secs(self.spec.ready_timeout_seconds.unsigned_abs().into());
         let busy = self.select(|machine| {
-            self.has_turn(machine)
+            self.is_restarting(machine)
                 && !last_steps.contains(&machine.step)
-                && machine.away.is_none_or(|away| away < patience)
+                && machine.away.is_none_or(|away| away < timeout)
         });
         self.status
             .restarting
@@ -204,7 +204,7 @@ impl<'a> Planner<'a> {
     fn restart_nodes(&mut self, nodes: Vec<&'a Machine>, from: Step) -> Vec<&'a Machine> {
         let parallel = usize::try_from(self.spec.max_parallel).unwrap_or(1);
         for node in nodes.iter().filter(|node| node.step == from) {
-            if self.status.restarting.len() < parallel && !self.has_turn(node) && !self.is_paused() {
+            if self.status.restarting.len() < parallel && !self.is_restarting(node) && !self.is_paused() {
                 self.status.restarting.push(node.id.clone());
             }
         }
@@ -222,14 +222,14 @@ impl<'a> Planner<'a> {
     }
 
     fn is_awaited(&self, machine: &Machine, is_open: impl Fn(&Machine) -> bool) -> bool {
-        self.has_turn(machine) || (is_open(machine) && (machine.votes || machine.away.is_none()))
+        self.is_restarting(machine) || (is_open(machine) && (machine.votes || machine.away.is_none()))
     }
 
     fn select(&self, matches: impl Fn(&Machine) -> bool) -> Vec<&'a Machine> {
         self.machines.iter().filter(|machine| matches(machine)).collect()
     }
 
-    fn has_turn(&self, machine: &Machine) -> bool {
+    fn is_restarting(&self, machine: &Machine) -> bool {
         self.status.restarting.contains(&machine.id)
     }
 

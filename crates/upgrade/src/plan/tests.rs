@@ -143,7 +143,7 @@ fn a_node_that_was_away_follows_later_and_fails_alone() {
 }
 
 #[test]
-fn a_node_that_is_switched_off_in_its_turn_holds_it_for_twice_the_timeout() {
+fn a_node_that_is_switched_off_during_its_restart_is_awaited_for_twice_the_timeout() {
     let mut world = World::new();
     world.machines.retain(|machine| machine.role == Role::Node);
     world.plan();
@@ -165,7 +165,7 @@ fn a_node_that_missed_the_rollback_returns_later() {
 }
 
 #[test]
-fn a_rollback_waits_for_the_machine_whose_turn_it_was() {
+fn a_rollback_waits_for_the_restarting_machine() {
     let mut world = World::new();
     world.plan();
     world.upgrade.spec.rollback = true;

@@ -310,12 +310,13 @@ fn backups(snapshots: &[Snapshot]) -> Vec<Backup> {
 /// Reorders the numbered backups of each series among themselves; the others keep their places.
 fn in_order_of_numbers(mut backups: Vec<Backup>) -> Vec<Backup> {
     let series = |backup: &Backup| (backup.label.cluster.clone(), backup.label.schedule.clone());
-    let mut places = Vec::from_iter((0..backups.len()).filter(|place| backups[*place].number.is_some()));
-    places.sort_by_cached_key(|place| series(&backups[*place]));
-    let mut numbered = Vec::from_iter(places.iter().map(|place| backups[*place].clone()));
+    let mut positions =
+        Vec::from_iter((0..backups.len()).filter(|position| backups[*position].number.is_some()));
+    positions.sort_by_cached_key(|position| series(&backups[*position]));
+    let mut numbered = Vec::from_iter(positions.iter().map(|position| backups[*position].clone()));
     numbered.sort_by_cached_key(|backup| (series(backup), backup.number));
-    for (place, backup) in places.into_iter().zip(numbered) {
-        backups[place] = backup;
+    for (position, backup) in positions.into_iter().zip(numbered) {
+        backups[position] = backup;
     }
     backups
 }

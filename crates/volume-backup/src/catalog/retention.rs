@@ -19,7 +19,7 @@ const IDS_MAX: usize = 1000;
 
 /// An entry of `restic forget --json`.
 #[derive(Debug, Deserialize)]
-struct Verdict {
+struct ForgetGroup {
     keep: Option<Vec<Snapshot>>,
 }
 
@@ -38,13 +38,13 @@ impl Repository {
             .into_iter()
             .chain(rules.iter().map(String::as_str));
         let args = Vec::from_iter(args);
-        let (verdicts, snapshots) = tokio::try_join!(self.json::<Vec<Verdict>>(&args), self.snapshots())?;
+        let (groups, snapshots) = tokio::try_join!(self.json::<Vec<ForgetGroup>>(&args), self.snapshots())?;
         let mut complete = backups(&snapshots);
         complete.retain(|backup| backup.is_complete && backup.label.is_of_same_series(latest));
         let mut kept = protected(&complete, retention.last.unsigned_abs() as usize, now);
-        let by_rules = verdicts
+        let by_rules = groups
             .into_iter()
-            .flat_map(|verdict| verdict.keep.unwrap_or_default());
+            .flat_map(|group| group.keep.unwrap_or_default());
         kept.extend(by_rules.filter_map(|marker| marker.label()));
         let expired = expired(&snapshots, latest, kept);
         let mut batches = expired.chunks(IDS_MAX).peekable();

@@ -123,18 +123,18 @@ fn of_claim(claim: &Claim<'_>, spec: &BackupScheduleSpec) -> Decision {
 fn of_path(inventory: &Inventory<'_>, own: &NodePath, used: &PathUse, spec: &BackupScheduleSpec) -> Decision {
     let is_in = |roots: &[String]| roots.iter().any(|root| is_within(&own.path, root));
     let homes = || used.homes.iter().filter_map(|key| inventory.claims.get(key));
-    let is_asked = is_in(&spec.host_paths);
-    if !is_asked && !used.is_own && used.homes.is_empty() {
+    let is_requested = is_in(&spec.host_paths);
+    if !is_requested && !used.is_own && used.homes.is_empty() {
         Decision::Skip
     } else if is_in(&spec.exclude_paths) {
         Decision::LeaveOut("it is in spec.excludePaths")
     } else if !names::is_selected(&spec.namespaces, &own.namespace)
-        || !is_asked && homes().any(|home| !spec.covers(home.object))
+        || !is_requested && homes().any(|home| !spec.covers(home.object))
     {
         UNSELECTED
-    } else if !is_asked && used.homes.is_empty() {
+    } else if !is_requested && used.homes.is_empty() {
         Decision::LeaveOut("name it in spec.hostPaths to save it")
-    } else if !is_asked && !used.is_own {
+    } else if !is_requested && !used.is_own {
         Decision::LeaveOut("the stack only reads it; name it in spec.hostPaths to save it")
     } else if spec.has_directory() && is_within(&spec.repository, &own.path) {
         Decision::Fail("it contains the repository: move that, or name the path in spec.excludePaths")

@@ -40,12 +40,12 @@ pub enum Error {
     #[error("restic is not installed on this machine: install the package restic")]
     NotInstalled,
     /// restic has failed.
-    #[error("restic {command} failed: {said}")]
+    #[error("restic {command} failed: {message}")]
     Failed {
         /// The subcommand of restic.
         command: String,
         /// Its error output, shortened.
-        said: String,
+        message: String,
     },
     /// restic was ended, on request or as it made no progress.
     #[error("{0}")]
@@ -58,7 +58,7 @@ pub enum Error {
 impl Error {
     /// True if a check with this error may have found damage. It has not if it was ended, or another process had the lock.
     pub fn may_be_damage(&self) -> bool {
-        matches!(self, Self::Failed { said, .. } if !said.contains("repository is already locked"))
+        matches!(self, Self::Failed { message, .. } if !message.contains("repository is already locked"))
     }
 }
 
@@ -213,10 +213,10 @@ impl Repository {
     }
 }
 
-fn failed(command: &str, said: &str) -> Error {
+fn failed(command: &str, message: &str) -> Error {
     Error::Failed {
         command: command.to_owned(),
-        said: said.to_owned(),
+        message: message.to_owned(),
     }
 }
 
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_check_tells_a_foreign_lock_from_damage() {
+    async fn a_check_distinguishes_a_foreign_lock_from_damage() {
         let directory = tempfile::tempdir().unwrap();
         let password = |key: &str| (key == PASSWORD).then(|| "secret".to_owned());
         // The repository is never opened, and so does not wait for locks.

@@ -34,8 +34,8 @@ impl Repository {
     pub async fn open_or_create(&self) -> Result<Vec<Backup>, Error> {
         match self.open().await {
             // restic 0.14 asks this if it finds no file `config`; 0.18 keeps trying a missing bucket.
-            Err(Error::Failed { said, .. })
-                if said.contains("Is there a repository") || said.contains("bucket does not exist") =>
+            Err(Error::Failed { message, .. })
+                if message.contains("Is there a repository") || message.contains("bucket does not exist") =>
             {
                 self.run_briefly(&["init"]).await.map(|()| Vec::new())
             }

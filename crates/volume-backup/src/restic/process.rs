@@ -60,7 +60,7 @@ impl Supervisor {
             .unwrap_or_default()
     }
 
-    async fn abortion(&self) -> String {
+    async fn wait_for_abort(&self) -> String {
         let mut reason = self.aborted.subscribe();
         let why = reason.wait_for(Option::is_some).await;
         why.ok().and_then(|why| why.clone()).unwrap_or_default()
@@ -120,7 +120,7 @@ impl Process {
         let location = &self.access.location;
         let status = tokio::select! {
             ended = ended => ended.map_err(|error| failed(&self.subcommand, &error.to_string()))?.0,
-            why = self.supervisor.abortion() => return Err(Error::Aborted(why)),
+            why = self.supervisor.wait_for_abort() => return Err(Error::Aborted(why)),
             () = sleep(timeout.unwrap_or(Duration::MAX)) => {
                 let seconds = timeout.unwrap_or_default().as_secs();
                 let why = format!("{location} could not be opened within {seconds} s. {}", self.words(&complaints));

@@ -241,11 +241,11 @@ impl World {
                 .map(|_| nodes::observation(node, device.disk))
                 .unwrap_or_default(),
         };
-        let is_news = agent
+        let is_newer = agent
             .record
             .copy(NODES[node])
             .is_some_and(|own| own.observed != report.observed);
-        if report.request.is_some() || is_news {
+        if report.request.is_some() || is_newer {
             self.send(node, report);
         }
     }

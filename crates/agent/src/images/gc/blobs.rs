@@ -9,7 +9,7 @@ use std::{
 use skep_agent_node::gauges::disk;
 use skep_agent_runtime::{HOLDER_IMAGE, Runtime, blocking::blocking, engine_ids};
 use skep_image_registry::{
-    Digest, Error, Platform, Reference, Result, Sweep, Swept, attached_to, platform_manifest,
+    Digest, Error, Platform, Reference, Result, Sweep, SweepOutcome, attached_to, platform_manifest,
 };
 use tokio::time::timeout;
 
@@ -66,7 +66,7 @@ impl Sweeper {
     }
 }
 
-async fn sweep(handles: &Handles, bytes_to_free: u64) -> Result<Swept> {
+async fn sweep(handles: &Handles, bytes_to_free: u64) -> Result<SweepOutcome> {
     let node = &handles.exchange;
     let store = handles.exchange.store();
     let query = async { Ok::<_, Error>((node.cluster()?.list().await?, node.kept().await?)) };

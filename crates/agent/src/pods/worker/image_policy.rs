@@ -7,7 +7,7 @@ use skep_agent_node::{clock, objects::PolicyInputs, spec::pull_credentials};
 use skep_api::{
     Container, ImagePolicy, Kind, ObjectKey, ObjectMeta, Resource as _, ScanReport, image::Digest,
 };
-use skep_image_policy::{Checker, Evidence, FirstOf, Lookup, Signature, Signatures, Verdict};
+use skep_image_policy::{Checker, Evidence, FirstOf, Lookup, PolicyDecision, Signature, Signatures};
 use tokio::time::Instant;
 
 use super::{
@@ -28,12 +28,12 @@ struct Assigned<'a> {
 }
 
 /// Queries a registry only for a pod that is older than a policy or a key.
-pub(super) async fn check(job: &Job, container: &Container) -> Result<Verdict, Problem> {
+pub(super) async fn check(job: &Job, container: &Container) -> Result<PolicyDecision, Problem> {
     let assigned = Assigned::of(job);
     let image = &container.image;
     let policies = assigned.policies(image);
     if policies.is_empty() {
-        return Ok(Verdict::default());
+        return Ok(PolicyDecision::default());
     }
     let checker = Checker {
         policies: &policies,

@@ -97,34 +97,34 @@ fn merged_items(
     path: &Path<'_>,
 ) -> Result<Value, FieldError> {
     let steps = unique_steps(stated, at, path)?;
-    let mut places = Vec::new();
+    let mut positions = Vec::new();
     let mut shared = BTreeMap::new();
     for item in live {
         let step = at.step(&item);
         if !steps.contains(&step) {
-            places.push(Some(item));
+            positions.push(Some(item));
         } else if shared.insert(step, item).is_none() {
-            places.push(None);
+            positions.push(None);
         }
     }
-    let mut places = places.into_iter();
+    let mut positions = positions.into_iter();
     let mut items = Vec::new();
     let mut pending = Vec::new();
     for (index, item) in stated.iter().enumerate() {
         let before = shared.remove(&at.step(item));
-        let has_place = before.is_some();
+        let has_position = before.is_some();
         pending.push(merged(
             before.unwrap_or_default(),
             item,
             at.item(),
             &path.index(index),
         )?);
-        if has_place {
-            items.extend(places.by_ref().map_while(|place| place));
+        if has_position {
+            items.extend(positions.by_ref().map_while(|position| position));
             items.append(&mut pending);
         }
     }
-    items.extend(places.flatten().chain(pending));
+    items.extend(positions.flatten().chain(pending));
     Ok(items.into())
 }
 

@@ -36,7 +36,7 @@ fn the_canary_gets_no_traffic_before_its_step_and_the_share_ends_with_the_steps(
         assert_eq!(web.run(90), "3 v2");
         assert_eq!(share(web), None);
         assert_eq!(
-            format::asked_beyond(web.object(), 10).map(|newer| newer.since),
+            format::requested_beyond(web.object(), 10).map(|newer| newer.since),
             Some(11)
         );
     });

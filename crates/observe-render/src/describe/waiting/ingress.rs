@@ -17,7 +17,7 @@ pub(crate) fn ingress(state: &State, ingress: &Ingress, now: Time) -> Vec<String
         return Vec::new();
     }
     let mut waits = nodes(state);
-    waits.extend(taken(state, ingress));
+    waits.extend(conflicts(state, ingress));
     let own = ingress
         .services()
         .into_iter()
@@ -49,7 +49,7 @@ fn nodes(state: &State) -> Vec<String> {
         .iter()
         .flat_map(|(_, ingress)| [ingress.http_port, ingress.https_port])
         .collect();
-    let taken = ports.into_iter().filter_map(|port| {
+    let conflicts = ports.into_iter().filter_map(|port| {
         let claim = Claim::NodePort(Protocol::Tcp, u16::try_from(port).ok()?);
         let holder = state.holder(claim)?;
         Some(format!("port {port} of the nodes, which Service {holder} has"))
@@ -58,12 +58,12 @@ fn nodes(state: &State) -> Vec<String> {
     troubled
         .take(NODES_MAX)
         .map(|(node, ingress)| format!("node {}: {}", node.metadata.name, ingress.message))
-        .chain(taken)
+        .chain(conflicts)
         .collect()
 }
 
 /// Paths that an older ingress has already.
-fn taken(state: &State, ingress: &Ingress) -> Vec<String> {
+fn conflicts(state: &State, ingress: &Ingress) -> Vec<String> {
     if is_canary(ingress) {
         return Vec::new();
     }
@@ -75,7 +75,7 @@ fn taken(state: &State, ingress: &Ingress) -> Vec<String> {
     let mut waits = Vec::new();
     for (host, route) in routes(ingress) {
         let is_same = |(other_host, other): (&str, &HttpIngressPath)| {
-            host.eq_ignore_ascii_case(other_host) && place(route) == place(other)
+            host.eq_ignore_ascii_case(other_host) && route_key(route) == route_key(other)
         };
         if let Some(owner) = older.iter().find(|other| routes(other).any(is_same)) {
             let host = if host.is_empty() { "every host" } else { host };
@@ -105,7 +105,7 @@ fn routes(ingress: &Ingress) -> impl Iterator<Item = (&str, &HttpIngressPath)> {
 
 /// Two routes of a host with the same place exclude each other: an exact path, or a prefix. That of the type `Prefix` ends with
 /// a slash.
-fn place(route: &HttpIngressPath) -> (bool, String) {
+fn route_key(route: &HttpIngressPath) -> (bool, String) {
     let path = match route.path.as_str() {
         path if route.path_type == PathType::Prefix || path.is_empty() => {
             format!("{}/", path.trim_end_matches('/'))

@@ -11,7 +11,7 @@ use skep_state::State;
 use super::source;
 use crate::{
     age::age,
-    describe::{container::question, lookup},
+    describe::{container::probe_action, lookup},
 };
 
 /// The reasons why the pod does not become ready or terminate, if any.
@@ -245,10 +245,10 @@ impl View<'_> {
 
     /// A failed image pull, in the engine's words.
     fn image(&self, title: &str, container: &Container, message: String) -> String {
-        let said = self.last_event(container, |event| is_pull_failed(&event.message));
-        let said = said.map(|event| event.message.trim().to_owned());
+        let reported = self.last_event(container, |event| is_pull_failed(&event.message));
+        let reported = reported.map(|event| event.message.trim().to_owned());
         let words = parse_pull_cause(&message).unwrap_or_default();
-        let said = said.filter(|said| words.is_empty() || !said.contains(words));
+        let reported = reported.filter(|reported| words.is_empty() || !reported.contains(words));
         let tried = self.last_event(container, |event| event.reason == "Pulling");
         let tried = tried.map(|event| {
             format!(
@@ -256,7 +256,7 @@ impl View<'_> {
                 age(self.now, event.last_timestamp)
             )
         });
-        let parts = [message, said.unwrap_or_default(), tried.unwrap_or_default()];
+        let parts = [message, reported.unwrap_or_default(), tried.unwrap_or_default()];
         format!("the image \"{}\" of {title}: {}", container.image, joined(parts))
     }
 
@@ -286,10 +286,10 @@ impl View<'_> {
 
     /// A probe that has not succeeded, with its last result.
     fn probe(&self, name: &str, title: &str, container: &Container, probe: &Probe) -> String {
-        let asked = format!(
+        let awaited = format!(
             "the {name} probe of container \"{}\" ({}) to succeed",
             container.name,
-            question(probe)
+            probe_action(probe)
         );
         let failure = |event: &Event| event.reason == "Unhealthy" && is_about_probe(&event.message, title);
         match self.last_event(container, failure) {
@@ -300,12 +300,12 @@ impl View<'_> {
                     String::new()
                 };
                 format!(
-                    "{asked}; {} ago{times}: {}",
+                    "{awaited}; {} ago{times}: {}",
                     age(self.now, event.last_timestamp),
                     event.message.trim()
                 )
             }
-            None => format!("{asked}; it has not failed yet"),
+            None => format!("{awaited}; it has not failed yet"),
         }
     }
 

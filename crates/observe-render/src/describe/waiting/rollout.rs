@@ -113,10 +113,10 @@ pub(super) fn pods(state: &State, owner: &ObjectMeta, min_ready_seconds: i32, no
     let shown = troubles
         .into_iter()
         .take(REASONS_MAX)
-        .map(|(trouble, names)| match names.as_slice() {
-            [name] => format!("pod {name}, which waits for {trouble}"),
+        .map(|(problem, names)| match names.as_slice() {
+            [name] => format!("pod {name}, which waits for {problem}"),
             names => format!(
-                "{} pods such as {}, which wait for {trouble}",
+                "{} pods such as {}, which wait for {problem}",
                 names.len(),
                 names[0]
             ),

@@ -7,7 +7,7 @@ use skep_state::StateEvent;
 use crate::redact;
 
 #[derive(Serialize, Deserialize)]
-pub(crate) enum News {
+pub(crate) enum ChangeKind {
     Created,
     /// With the previous version as JSON.
     Changed(String),
@@ -17,7 +17,7 @@ pub(crate) enum News {
     Observed(String),
 }
 
-impl News {
+impl ChangeKind {
     pub(crate) fn of(event: &StateEvent) -> Option<Self> {
         let by_user = event.author.is_some();
         match (event.before.as_deref(), event.after.as_deref()) {

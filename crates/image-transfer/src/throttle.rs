@@ -17,7 +17,7 @@ const PIECE_TIME: Duration = Duration::from_secs(1);
 
 /// Clones share their state.
 #[derive(Clone)]
-pub(crate) struct Pace(Arc<Mutex<State>>);
+pub(crate) struct Throttle(Arc<Mutex<State>>);
 
 struct State {
     piece_bytes: u64,
@@ -27,7 +27,7 @@ struct State {
     due: Instant,
 }
 
-impl Pace {
+impl Throttle {
     pub(crate) fn new() -> Self {
         Self(Arc::new(Mutex::new(State {
             piece_bytes: PIECE_BYTES_FIRST,

@@ -1,4 +1,4 @@
-//! [`Outlet`]: sends the batches of one signal, and queues them on disk while the receiver is away.
+//! [`SendingQueue`]: sends the batches of one signal, and queues them on disk while the receiver is away.
 
 use std::{
     convert::Infallible,
@@ -13,34 +13,34 @@ use skep_api::DeliveryState;
 use skep_sys::{Backoff, Locked};
 use tokio::sync::Notify;
 
-use crate::{Batch, spool::Spool, wire::Verdict};
+use crate::{Batch, spool::Spool, wire::SendOutcome};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
-/// After this many [`Verdict::Failed`] without a success, each batch that fails is given up. The count is not per batch, or a
+/// After this many [`SendOutcome::Failed`] without a success, each batch that fails is given up. The count is not per batch, or a
 /// backlog that is too old for the receiver could grow faster than it is worked off.
 const FAILURES_MAX: u32 = 4;
 
 /// Sends batches to an OTLP endpoint, with the export's present settings.
 pub trait Receiver: Clone + Send + Sync + 'static {
     /// Makes one request.
-    fn send(&self, batch: &Batch) -> impl Future<Output = Verdict> + Send;
+    fn send(&self, batch: &Batch) -> impl Future<Output = SendOutcome> + Send;
 
     /// The disk space of the queue.
     fn queue_bytes_max(&self) -> u64;
 }
 
 /// While the queue is empty, batches are sent from memory, so a working link costs no write to the disk.
-pub struct Outlet {
+pub struct SendingQueue {
     spool: Arc<Mutex<Spool>>,
-    status: Arc<Mutex<OutletStatus>>,
+    status: Arc<Mutex<QueueStatus>>,
     queued: Notify,
     reconfigured: Notify,
 }
 
 /// The result of the last request, and the queue's figures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct OutletStatus {
+pub struct QueueStatus {
     /// `Dropping` lasts until a request succeeds.
     pub state: DeliveryState,
     /// The cause of the last failure.
@@ -53,14 +53,14 @@ pub struct OutletStatus {
     pub refused: u64,
 }
 
-impl Outlet {
+impl SendingQueue {
     /// Takes over the queue in a directory, which need not exist.
     pub fn open(directory: PathBuf) -> Self {
         let spool = Spool::open(directory);
         Self {
-            status: Arc::new(Mutex::new(OutletStatus {
+            status: Arc::new(Mutex::new(QueueStatus {
                 queued_bytes: spool.bytes,
-                ..OutletStatus::default()
+                ..QueueStatus::default()
             })),
             spool: Arc::new(Mutex::new(spool)),
             queued: Notify::new(),
@@ -69,7 +69,7 @@ impl Outlet {
     }
 
     /// The present status.
-    pub fn status(&self) -> OutletStatus {
+    pub fn status(&self) -> QueueStatus {
         self.status.locked().clone()
     }
 
@@ -92,7 +92,7 @@ impl Outlet {
                 let request = tokio::spawn(async move { receiver.send(&batch).await });
                 let answer = in_flight.insert(request).await;
                 in_flight = None;
-                let is_settled = answer.is_ok_and(|verdict| self.note(verdict).is_none());
+                let is_settled = answer.is_ok_and(|outcome| self.record_outcome(outcome).is_none());
                 if !is_settled {
                     break;
                 }
@@ -126,7 +126,7 @@ impl Outlet {
         let mut failures = 0;
         let mut merge_from = 0;
         loop {
-            let (verdict, last) = match self.front(merge_from).await {
+            let (outcome, last) = match self.front(merge_from).await {
                 Ok(Some((batch, last))) => (receiver.send(&batch).await, last),
                 Ok(None) => {
                     failures = 0;
@@ -134,25 +134,25 @@ impl Outlet {
                     continue;
                 }
                 Err(error) => (
-                    Verdict::Later(format!("cannot read the queue: {error}"), Duration::ZERO),
+                    SendOutcome::Later(format!("cannot read the queue: {error}"), Duration::ZERO),
                     0,
                 ),
             };
-            let verdict = match verdict {
+            let outcome = match outcome {
                 // The batches of the request are repeated one by one, so that only the faulty one is lost.
-                Verdict::Failed(_) if last >= merge_from => {
+                SendOutcome::Failed(_) if last >= merge_from => {
                     merge_from = last + 1;
                     continue;
                 }
-                Verdict::Failed(why) if failures == FAILURES_MAX => Verdict::Refused(why),
+                SendOutcome::Failed(why) if failures == FAILURES_MAX => SendOutcome::Refused(why),
                 other => other,
             };
-            match verdict {
-                Verdict::Accepted => failures = 0,
-                Verdict::Failed(_) => failures += 1,
-                Verdict::Refused(_) | Verdict::Later(..) => {}
+            match outcome {
+                SendOutcome::Accepted => failures = 0,
+                SendOutcome::Failed(_) => failures += 1,
+                SendOutcome::Refused(_) | SendOutcome::Later(..) => {}
             }
-            match self.note(verdict) {
+            match self.record_outcome(outcome) {
                 Some(pause) => {
                     let pause = backoff.next_jittered().max(pause);
                     tokio::time::timeout(pause, self.reconfigured.notified())
@@ -178,27 +178,30 @@ impl Outlet {
                 ControlFlow::Continue(request) => request,
                 ControlFlow::Break(front) => return front,
             };
-            if request.await.is_ok_and(|verdict| self.note(verdict).is_none()) {
+            if request
+                .await
+                .is_ok_and(|outcome| self.record_outcome(outcome).is_none())
+            {
                 self.with_spool(move |spool| spool.remove(number)).await;
             }
         }
     }
 
     /// Returns the least pause if the batch has to be sent again.
-    fn note(&self, verdict: Verdict) -> Option<Duration> {
-        let again = match verdict {
-            Verdict::Accepted | Verdict::Refused(_) => None,
-            Verdict::Failed(_) => Some(Duration::ZERO),
-            Verdict::Later(_, pause) => Some(pause),
+    fn record_outcome(&self, outcome: SendOutcome) -> Option<Duration> {
+        let again = match outcome {
+            SendOutcome::Accepted | SendOutcome::Refused(_) => None,
+            SendOutcome::Failed(_) => Some(Duration::ZERO),
+            SendOutcome::Later(_, pause) => Some(pause),
         };
         let mut status = self.status.locked();
-        (status.state, status.message) = match verdict {
-            Verdict::Accepted => (DeliveryState::Sent, String::new()),
-            Verdict::Refused(why) => {
+        (status.state, status.message) = match outcome {
+            SendOutcome::Accepted => (DeliveryState::Sent, String::new()),
+            SendOutcome::Refused(why) => {
                 status.refused += 1;
                 (DeliveryState::Refused, why)
             }
-            Verdict::Failed(why) | Verdict::Later(why, _) => {
+            SendOutcome::Failed(why) | SendOutcome::Later(why, _) => {
                 let is_dropping = status.state == DeliveryState::Dropping;
                 (
                     if is_dropping {
@@ -253,17 +256,17 @@ mod tests {
     }
 
     impl Receiver for Arc<Link> {
-        async fn send(&self, batch: &Batch) -> Verdict {
+        async fn send(&self, batch: &Batch) -> SendOutcome {
             sleep(Duration::from_millis(700)).await;
             if self.is_down.load(Relaxed) {
-                return Verdict::Later("no route".to_owned(), self.retry_after);
+                return SendOutcome::Later("no route".to_owned(), self.retry_after);
             }
             let data = batch.decompress().unwrap();
             if data.contains(&b'!') {
-                return Verdict::Failed("too old".to_owned());
+                return SendOutcome::Failed("too old".to_owned());
             }
             self.received.locked().extend(data);
-            Verdict::Accepted
+            SendOutcome::Accepted
         }
 
         fn queue_bytes_max(&self) -> u64 {
@@ -274,13 +277,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn after_an_hour_without_a_link_nothing_is_missing_doubled_or_out_of_order() {
         let directory = tempfile::tempdir().unwrap();
-        let outlet = Outlet::open(directory.path().join("logs"));
+        let queue = SendingQueue::open(directory.path().join("logs"));
         let link = Arc::new(Link::default());
         let lines = Vec::from_iter((0..400).map(|number| format!("{number}\n")));
-        let story = async {
+        let scenario = async {
             for (number, line) in lines.iter().enumerate() {
                 link.is_down.store((20..380).contains(&number), Relaxed);
-                outlet
+                queue
                     .submit(&link, vec![Batch::compress(line.as_bytes())], pending::<()>())
                     .await;
                 assert_eq!(directory.path().join("logs").exists(), number >= 20);
@@ -288,42 +291,42 @@ mod tests {
             }
         };
         tokio::select! {
-            () = story => {}
-            never = outlet.drain(&link) => match never {},
+            () = scenario => {}
+            never = queue.drain(&link) => match never {},
         }
         assert_eq!(*link.received.locked(), lines.concat().as_bytes());
         assert_eq!(
-            outlet.status(),
-            OutletStatus {
+            queue.status(),
+            QueueStatus {
                 state: DeliveryState::Sent,
-                ..OutletStatus::default()
+                ..QueueStatus::default()
             }
         );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_change_of_the_export_ends_the_pause_that_a_receiver_has_asked_for() {
+    async fn a_change_of_the_export_ends_the_pause_that_a_receiver_has_requested() {
         let directory = tempfile::tempdir().unwrap();
-        let outlet = Outlet::open(directory.path().join("logs"));
+        let queue = SendingQueue::open(directory.path().join("logs"));
         let link = Arc::new(Link {
             is_down: true.into(),
             retry_after: Duration::from_secs(600),
             ..Link::default()
         });
-        outlet
+        queue
             .submit(&link, vec![Batch::compress(b"line")], pending::<()>())
             .await;
-        let story = async {
+        let scenario = async {
             sleep(Duration::from_secs(10)).await;
             link.is_down.store(false, Relaxed);
             sleep(Duration::from_secs(100)).await;
-            assert_eq!(outlet.status().state, DeliveryState::Queued);
-            outlet.retry_now();
+            assert_eq!(queue.status().state, DeliveryState::Queued);
+            queue.retry_now();
             sleep(Duration::from_secs(1)).await;
         };
         tokio::select! {
-            () = story => {}
-            never = outlet.drain(&link) => match never {},
+            () = scenario => {}
+            never = queue.drain(&link) => match never {},
         }
         assert_eq!(*link.received.locked(), b"line");
     }
@@ -331,10 +334,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_receiver_holds_up_no_sender_and_gets_each_batch_once() {
         let directory = tempfile::tempdir().unwrap();
-        let outlet = Outlet::open(directory.path().join("logs"));
+        let queue = SendingQueue::open(directory.path().join("logs"));
         let link = Arc::new(Link::default());
         for line in [b"a", b"b"] {
-            outlet
+            queue
                 .submit(
                     &link,
                     vec![Batch::compress(line)],
@@ -343,24 +346,24 @@ mod tests {
                 .await;
         }
         assert!(link.received.locked().is_empty());
-        timeout(Duration::from_secs(60), outlet.drain(&link))
+        timeout(Duration::from_secs(60), queue.drain(&link))
             .await
             .unwrap_err();
         assert_eq!(*link.received.locked(), b"ab");
-        assert_eq!(outlet.status().queued_bytes, 0);
+        assert_eq!(queue.status().queued_bytes, 0);
     }
 
     #[tokio::test(start_paused = true)]
     async fn batches_that_always_fail_are_given_up_and_their_neighbours_arrive() {
         let directory = tempfile::tempdir().unwrap();
-        let outlet = Outlet::open(directory.path().join("logs"));
+        let queue = SendingQueue::open(directory.path().join("logs"));
         let link = Arc::new(Link::default());
         let batches = b"!a!!!!!!!!!bc".chunks(1).map(Batch::compress).collect();
-        outlet.submit(&link, batches, pending::<()>()).await;
-        timeout(Duration::from_secs(90), outlet.drain(&link))
+        queue.submit(&link, batches, pending::<()>()).await;
+        timeout(Duration::from_secs(90), queue.drain(&link))
             .await
             .unwrap_err();
         assert_eq!(*link.received.locked(), b"abc");
-        assert_eq!((outlet.status().refused, outlet.status().queued_bytes), (10, 0));
+        assert_eq!((queue.status().refused, queue.status().queued_bytes), (10, 0));
     }
 }
