@@ -6,12 +6,13 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{EventType, Kind, Object, ObjectKey, ObjectMeta, ObjectReference, Pod, Resource, Time};
+use skep_api::{Kind, ObjectKey, Pod, Time};
 use skep_scheduler::Scheduler;
 use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Settings,
+    event_note::EventNote,
     load_balancer::Vacancies,
     node::{Addresses, Elsewhere, Outages},
 };
@@ -69,6 +70,11 @@ pub struct Shared {
 }
 
 impl Context<'_> {
+    /// The duration of a node's lease in a cluster of this size.
+    pub(crate) fn lease_duration(&self) -> Duration {
+        self.settings.lease(self.state.count(Kind::Node))
+    }
+
     /// The end of a time limit for progress that began at `since`. A new leader cannot tell for how long no server led, and
     /// nothing could progress then, so it grants the whole limit again.
     pub(crate) fn progress_deadline(&self, since: Time, limit: Duration) -> Time {
@@ -114,89 +120,5 @@ impl Reconciled {
     pub(crate) fn again_at(&mut self, now: Time, time: Time) {
         let wait = time.since(now);
         self.again_in = Some(self.again_in.map_or(wait, |earlier| earlier.min(wait)));
-    }
-}
-
-/// An event to record about an object.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EventNote {
-    /// The object that the event is about.
-    pub regarding: ObjectReference,
-    /// Normal or Warning.
-    pub r#type: EventType,
-    /// Short machine-readable cause, in CamelCase.
-    pub reason: String,
-    /// What happened, for people.
-    pub message: String,
-    /// The reporting component, such as `scheduler`.
-    pub component: String,
-}
-
-impl EventNote {
-    /// An event of type Normal.
-    pub fn normal<R: Resource>(
-        object: &R,
-        component: &str,
-        reason: &str,
-        message: impl Into<String>,
-    ) -> Self {
-        Self::new(
-            (R::KIND, object.meta()),
-            EventType::Normal,
-            component,
-            reason,
-            message.into(),
-        )
-    }
-
-    /// An event about an object of any kind.
-    pub(crate) fn about(
-        object: &Object,
-        r#type: EventType,
-        component: &str,
-        reason: &str,
-        message: String,
-    ) -> Self {
-        Self::new((object.kind(), object.meta()), r#type, component, reason, message)
-    }
-
-    pub(crate) fn new(
-        (kind, meta): (Kind, &ObjectMeta),
-        r#type: EventType,
-        component: &str,
-        reason: &str,
-        message: String,
-    ) -> Self {
-        Self {
-            regarding: reference(kind, meta),
-            r#type,
-            reason: reason.to_owned(),
-            message,
-            component: component.to_owned(),
-        }
-    }
-
-    /// An event of type Warning.
-    pub fn warning<R: Resource>(
-        object: &R,
-        component: &str,
-        reason: &str,
-        message: impl Into<String>,
-    ) -> Self {
-        Self {
-            r#type: EventType::Warning,
-            ..Self::normal(object, component, reason, message)
-        }
-    }
-}
-
-pub(crate) fn reference(kind: Kind, meta: &ObjectMeta) -> ObjectReference {
-    ObjectReference {
-        api_version: kind.api_version().to_owned(),
-        kind: kind.as_str().to_owned(),
-        namespace: meta.namespace.clone(),
-        name: meta.name.clone(),
-        uid: meta.uid.clone(),
-        ..ObjectReference::default()
     }
 }

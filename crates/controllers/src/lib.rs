@@ -22,6 +22,7 @@ mod deployment;
 mod disruption;
 mod endpoints;
 mod event_garbage;
+mod event_note;
 pub mod events;
 mod failed_pods;
 mod forecast;
@@ -53,19 +54,23 @@ mod settings;
 mod start_order;
 mod stateful_set;
 mod status_warnings;
+mod step;
 mod storage;
 mod tier_budget;
 mod transaction;
 
+pub use skep_admission::{owners::topmost_owner, plugins::ingress::serves};
 use skep_api::Kind;
+pub use skep_scheduler::Scoring;
 
 pub use access::missing_default_account;
 pub use allocation::{Allocation, ServiceRanges};
-pub use controller::{Context, Controller, EventNote, Lease, Reconciled, Shared};
+pub use controller::{Context, Controller, Lease, Reconciled, Shared};
 pub use defaults::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, missing_defaults};
+pub use event_note::EventNote;
 pub use forecast::{Forecast, Placed, Preempted, forecast};
 pub use job::retries_at;
-pub use manager::{Draft, Fate, Manager, Moment, Observer, Origin, Step, Work};
+pub use manager::{Draft, Fate, Manager, Moment, Observer, Origin, Work};
 pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_renewal};
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use pods::status_change;
@@ -75,9 +80,8 @@ pub use replacement::{Replacement, keep_up, replaceable, replacement};
 pub use replicated::Replicated;
 pub use rollout::checks;
 pub use settings::{Rebalancing, Settings, heartbeat};
-pub use skep_admission::{owners::topmost_owner, plugins::ingress::serves};
-pub use skep_scheduler::Scoring;
 pub use status_warnings::status_warnings;
+pub use step::Step;
 pub use transaction::Transaction;
 
 /// All controllers.

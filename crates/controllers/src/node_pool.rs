@@ -11,9 +11,10 @@ use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled,
-    node_autoscaler::SCALING_ACTIVE,
     pods::{status_change, versions},
 };
+
+pub(crate) const SCALING_ACTIVE: &str = "ScalingActive";
 
 const WITHIN_BOUNDS: &str = "WithinBounds";
 

@@ -7,10 +7,11 @@ use skep_api::Pod;
 use crate::{
     decision::{Outcome, Victim},
     explain::Explanation,
-    group::{Group, Touched},
+    group::Group,
     preempt::Plan,
     tables::Tables,
     template::alike,
+    touched::Touched,
 };
 
 /// The groups of a batch, and the nodes that it has changed so far.

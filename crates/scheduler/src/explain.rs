@@ -7,7 +7,8 @@ use std::{
 };
 
 use crate::{
-    filter::{Obstacle, Rejection},
+    filter::Rejection,
+    obstacle::Obstacle,
     preempt::Useless,
     resource::{PODS, Resources, written},
     rules::Rules,

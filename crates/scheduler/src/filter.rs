@@ -1,9 +1,8 @@
 //! The feasibility check: whether a pod may be placed on a node, and if not, why.
 
-use skep_api::TaintEffect;
-
 use crate::{
     load::HostPort,
+    obstacle::Obstacle,
     resource::{PODS, ResourceId},
     rules::Rules,
     tables::Tables,
@@ -78,29 +77,6 @@ pub enum Rejection {
         /// The topology key.
         topology: String,
     },
-}
-
-/// A failed check. Cheap to create: it is converted to words only when an explanation is needed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Obstacle<'a> {
-    OtherNode,
-    Cordoned,
-    NotReady,
-    Label(&'a str, &'a str),
-    NodeAffinity,
-    Taint(&'a str, &'a str, &'static str),
-    Resource(ResourceId),
-    HostPort(&'a HostPort),
-    /// A term.
-    NotNear(usize),
-    /// A term.
-    NotApart(usize),
-    /// A term.
-    KeptAway(usize),
-    /// A term.
-    NoPlace(usize),
-    /// A term, the largest skew, and how many places there should be.
-    Uneven(usize, i64, u32),
 }
 
 impl Tables {
@@ -256,13 +232,4 @@ impl Tables {
 fn taint_text(key: &str, value: &str, effect: &str) -> String {
     let equals = if value.is_empty() { "" } else { "=" };
     format!("{key}{equals}{value}:{effect}")
-}
-
-/// The name of a taint's effect.
-pub(crate) fn effect_text(effect: TaintEffect) -> &'static str {
-    match effect {
-        TaintEffect::NoSchedule => "NoSchedule",
-        TaintEffect::PreferNoSchedule => "PreferNoSchedule",
-        TaintEffect::NoExecute => "NoExecute",
-    }
 }

@@ -49,6 +49,7 @@ mod load;
 mod look;
 mod making;
 mod node;
+mod obstacle;
 mod owner;
 mod pods;
 mod preempt;
@@ -63,6 +64,7 @@ mod tables;
 mod template;
 mod term;
 mod topology;
+mod touched;
 
 pub use balance::{Fullness, Misplaced, NodeFullness, Relocation, Unmoved, WHOLE};
 pub use decision::{Decision, Outcome, Victim};

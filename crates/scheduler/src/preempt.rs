@@ -4,12 +4,12 @@ use std::{cmp::Reverse, collections::BinaryHeap};
 
 use crate::{
     budget::Left,
-    group::Touched,
     load::{HostPort, Load},
     resource::ResourceId,
     rules::Rules,
     tables::Tables,
     template::Template,
+    touched::Touched,
 };
 
 /// The nodes on which a group could preempt pods, the cheapest first.

@@ -1,6 +1,6 @@
 //! A template's constraints and preferences about other pods.
 
-use crate::{filter::Obstacle, score, tables::Tables, template::Template, topology::NOWHERE};
+use crate::{obstacle::Obstacle, score, tables::Tables, template::Template, topology::NOWHERE};
 
 /// A template's current constraints and preferences about other pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

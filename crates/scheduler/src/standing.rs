@@ -10,8 +10,8 @@ use skep_api::{
 
 use crate::{
     bits::Bits,
-    filter::{Obstacle, effect_text},
     node::NodeRow,
+    obstacle::{Obstacle, effect_text},
     score,
     slab::Slab,
 };

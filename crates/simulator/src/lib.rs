@@ -7,9 +7,11 @@
 mod admit;
 mod agents;
 mod autoscaling;
+mod error;
 mod load;
 mod observer;
 mod report;
+mod scalars;
 mod scenario;
 mod simulation;
 mod stamp;
@@ -18,9 +20,11 @@ mod waits;
 mod what_if;
 
 pub use autoscaling::{AutoscalerReport, CostReport, ScalingReport};
+pub use error::ScenarioError;
 pub use load::Load;
 pub use report::{PendingGroup, PoolReport, Report, WorkloadReport};
-pub use scenario::{Named, NodeGroup, Policy, Scale, Scenario, ScenarioError, Span, Step, Timing};
+pub use scalars::{Named, Span};
+pub use scenario::{NodeGroup, Policy, Scale, Scenario, Step, Timing};
 pub use simulation::Simulation;
 pub use waits::Waits;
 pub use what_if::{Impact, Live, Obstacle, Prediction, WhatIf, WhatIfError};

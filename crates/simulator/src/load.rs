@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use skep_api::{Quantity, Time, duration};
 
-use crate::{Span, scenario::Named};
+use crate::{Span, scalars::Named};
 
 /// A time since the beginning, and the load from then on; `None` while the metric does not answer.
 type Point = (Span, Option<Quantity>);

@@ -2,12 +2,17 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use serde::{Deserialize, Deserializer, de};
+use serde::Deserialize;
 use serde_json::Value;
-use skep_api::{Object, PoolScoring, Quantity, Taint, duration, yaml};
+use skep_api::{Object, PoolScoring, Quantity, Taint, yaml};
 use skep_controllers::{Rebalancing, Scoring, Settings};
 
-use crate::{Load, admit::admit};
+use crate::{
+    Load,
+    admit::admit,
+    error::ScenarioError,
+    scalars::{Named, Span},
+};
 
 /// The most nodes in a group.
 const NODES_MAX: u32 = 100_000;
@@ -139,44 +144,6 @@ pub struct Scale {
     pub target: Named,
     /// Number of replicas.
     pub replicas: i32,
-}
-
-/// Names an object as `KIND/NAME` or `KIND/NAMESPACE/NAME`, such as `deployment/web`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Named {
-    /// Its kind.
-    pub kind: skep_api::Kind,
-    /// Its namespace and name.
-    pub key: skep_api::ObjectKey,
-}
-
-/// A duration, such as `90s` or `1h30m`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Span(pub Duration);
-
-/// Why a scenario is invalid.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ScenarioError {
-    /// The text is not YAML.
-    #[error(transparent)]
-    Text(#[from] yaml::YamlError),
-    /// A field is invalid.
-    #[error("{place}: {why}")]
-    Field {
-        /// Path of the field, such as `steps[2]`.
-        place: String,
-        /// What is wrong, and what would be right.
-        why: String,
-    },
-}
-
-impl ScenarioError {
-    pub(crate) fn at(place: impl Into<String>, why: impl Into<String>) -> Self {
-        Self::Field {
-            place: place.into(),
-            why: why.into(),
-        }
-    }
 }
 
 impl Default for Timing {
@@ -324,38 +291,5 @@ impl Step {
             admit(document.clone(), &format!("{place}.apply[{index}]"))?;
         }
         Ok(())
-    }
-}
-
-impl<'de> Deserialize<'de> for Span {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let value = Value::deserialize(deserializer)?;
-        let text = match &value {
-            Value::String(text) => text.clone(),
-            other => other.to_string(),
-        };
-        duration::parse(&text).map(Self).map_err(de::Error::custom)
-    }
-}
-
-impl<'de> Deserialize<'de> for Named {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let parts: Vec<&str> = text.split('/').collect();
-        let (kind, namespace, name) = match parts.as_slice() {
-            [kind, name] => (*kind, "default", *name),
-            [kind, namespace, name] => (*kind, *namespace, *name),
-            _ => {
-                let why = format!("`{text}` is no object: write for example `deployment/web`");
-                return Err(de::Error::custom(why));
-            }
-        };
-        let kind = skep_api::Kind::from_alias(kind)
-            .ok_or_else(|| de::Error::custom(format!("`{kind}` is not a kind of this cluster")))?;
-        let namespace = if kind.namespaced() { namespace } else { "" };
-        Ok(Self {
-            kind,
-            key: skep_api::ObjectKey::new(namespace, name),
-        })
     }
 }

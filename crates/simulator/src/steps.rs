@@ -11,7 +11,8 @@ use crate::{
     NodeGroup, ScenarioError, Simulation,
     admit::admit,
     agents,
-    scenario::{Named, Nodes, Scale, Step},
+    scalars::Named,
+    scenario::{Nodes, Scale, Step},
 };
 
 type Taken = Result<(), String>;

@@ -7,7 +7,7 @@ use skep_api::{Kind, Object, ObjectKey, Time};
 use crate::{
     Applied, Change, Effect, Entry, Outcome, Refusal, State, StateEvent, Verb,
     copies::{Copies, nothing_before},
-    requests::Memory,
+    requests::{Fact, Memory},
     rules::{self, Step},
     senders::Arrival,
     weight::{BESIDES_TEXT, event_weight, outcome_weight},
@@ -284,4 +284,35 @@ fn unchanged(object: Arc<Object>) -> Applied {
 fn stamped(mut object: Object, revision: u64) -> Arc<Object> {
     object.meta_mut().resource_version = revision.to_string();
     Arc::new(object)
+}
+
+impl Fact {
+    /// The outcome with the object as it is by now; a refusal that says so where it has gone.
+    pub(crate) fn outcome(&self, state: &State) -> Outcome {
+        match self {
+            Self::Applied {
+                kind,
+                key,
+                uid,
+                revision,
+                effect,
+            } => {
+                let revision = *revision;
+                let effect = *effect;
+                let object = state.by_uid(uid).cloned().ok_or_else(|| Refusal::Conflict {
+                    kind: *kind,
+                    key: key.clone(),
+                    why: format!(
+                        "the request was carried out before, as revision {revision}, and it has gone since"
+                    ),
+                })?;
+                Ok(Applied {
+                    revision,
+                    object,
+                    effect,
+                })
+            }
+            Self::Refused(refusal) => Err(refusal.clone()),
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use skep_api::{Author, Kind, Object, ObjectKey, Time};
 
-use crate::{Format, Sent};
+use crate::Format;
 
 /// The first format whose log names the authors of changes.
 const AUTHORS_SINCE: u32 = 5;
@@ -346,6 +346,17 @@ impl Precondition {
             revision: Some(meta.revision()).filter(|revision| *revision > 0),
         }
     }
+}
+
+/// Identifies a forwarded proposal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sent {
+    /// Unique id of the sender.
+    pub by: u64,
+    /// Sequence number of the proposal; a retransmission has the same one.
+    pub number: u64,
+    /// The sender no longer waits for proposals below this number.
+    pub settled: u64,
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use skep_api::{Kind, Object, ObjectKey};
+use skep_api::{Kind, Object, ObjectKey, ResourceList};
 
 use crate::{
     claims::Claims,
@@ -151,3 +151,7 @@ fn node_of(object: &Object) -> Option<&str> {
         _ => None,
     }
 }
+
+/// Usage by quota. Derived from the objects.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Quotas(pub(crate) OrdMap<ObjectKey, ResourceList>);

@@ -3,6 +3,7 @@
 //! [`State::apply`] applies one [`Entry`] of the log and is the only way to change a [`State`]. The state is persistent
 //! (immutable and shared): a clone is cheap and serves a reader as a consistent snapshot.
 
+mod agreed;
 mod apply;
 mod change;
 mod claims;
@@ -27,17 +28,18 @@ mod table;
 mod tallies;
 mod weight;
 
+pub use agreed::Agreed;
 pub use change::{
-    Applied, Change, DeleteOptions, Effect, Entry, Outcome, Precondition, Propagation, Refusal, Verb,
+    Applied, Change, DeleteOptions, Effect, Entry, Outcome, Precondition, Propagation, Refusal, Sent, Verb,
 };
 pub use claims::Claim;
 pub use copies::fold_copies;
-pub use format::{Agreed, Format, TooNew};
+pub use format::{Format, TooNew};
 pub use history::{Compacted, HISTORY_EVENTS_MAX, HISTORY_WEIGHT_MAX, StateEvent};
 pub use msgpack::DecodeError;
 pub use requests::{ANSWERS_MAX, ANSWERS_WEIGHT_MAX, REQUESTS_MAX};
 pub use rules::{FOREGROUND_FINALIZER, ORPHAN_FINALIZER};
-pub use senders::{SENDERS_MAX, SENT_MAX, Sent};
+pub use senders::{SENDERS_MAX, SENT_MAX};
 pub use snapshot::{Record, Restore, RestoreError};
 pub use state::State;
 pub use tallies::{PodCounts, PodGroup};

@@ -3,14 +3,9 @@
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use skep_api::{Kind, Object, ObjectKey, Pod, Quantity, Resource, ResourceList, ResourceQuota};
 
 use crate::{Refusal, State};
-
-/// Usage by quota. Derived from the objects.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Quotas(OrdMap<ObjectKey, ResourceList>);
 
 impl State {
     /// The usage of each resource in the quota's `spec.hard`. Empty if the quota does not exist.

@@ -6,7 +6,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use skep_api::{Kind, ObjectKey};
 
-use crate::{Applied, Effect, Outcome, Refusal, State};
+use crate::{Effect, Outcome, Refusal};
 
 /// The most requests that are remembered.
 pub const REQUESTS_MAX: usize = 65_536;
@@ -140,35 +140,6 @@ impl Fact {
                 effect: applied.effect,
             },
             Err(refusal) => Self::Refused(refusal.clone()),
-        }
-    }
-
-    /// The outcome with the object as it is by now; a refusal that says so where it has gone.
-    pub(crate) fn outcome(&self, state: &State) -> Outcome {
-        match self {
-            Self::Applied {
-                kind,
-                key,
-                uid,
-                revision,
-                effect,
-            } => {
-                let revision = *revision;
-                let effect = *effect;
-                let object = state.by_uid(uid).cloned().ok_or_else(|| Refusal::Conflict {
-                    kind: *kind,
-                    key: key.clone(),
-                    why: format!(
-                        "the request was carried out before, as revision {revision}, and it has gone since"
-                    ),
-                })?;
-                Ok(Applied {
-                    revision,
-                    object,
-                    effect,
-                })
-            }
-            Self::Refused(refusal) => Err(refusal.clone()),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-use crate::Outcome;
+use crate::{Outcome, change::Sent};
 
 /// The most senders that are remembered; the least recently active is forgotten. A server is a new sender after each start.
 pub const SENDERS_MAX: usize = 64;
@@ -16,17 +16,6 @@ pub const SENDERS_MAX: usize = 64;
 /// The most proposals that a sender may wait for at a time. Senders enforce this themselves; if one does not, its oldest
 /// proposal counts as abandoned.
 pub const SENT_MAX: usize = 4096;
-
-/// Identifies a forwarded proposal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sent {
-    /// Unique id of the sender.
-    pub by: u64,
-    /// Sequence number of the proposal; a retransmission has the same one.
-    pub number: u64,
-    /// The sender no longer waits for proposals below this number.
-    pub settled: u64,
-}
 
 /// The known senders. Part of the replicated state, so every replica remembers the same.
 #[derive(Clone, Debug, Default)]

@@ -13,8 +13,7 @@ use skep_api::{
 use crate::{
     Compacted, Format, StateEvent,
     history::History,
-    indexes::Indexes,
-    quotas::Quotas,
+    indexes::{Indexes, Quotas},
     requests::Requests,
     selection::selector_of,
     senders::Senders,

@@ -263,7 +263,7 @@ fn replay(entry: LogEntry, head: &mut Head, state: &mut State) -> Result<(), App
 }
 
 fn check_gap(dir: &Path, log: &Log, head: &Head) -> Result<(), OpenError> {
-    crate::store::check_joint(dir, log, &head.meta)
+    crate::store::open::check_joint(dir, log, &head.meta)
 }
 
 fn newest(dir: &Path, seal: &Seal) -> Result<Option<(Head, State)>, OpenError> {

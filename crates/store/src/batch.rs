@@ -1,14 +1,12 @@
 //! Batches concurrent proposals on their way to the log or to the leader.
 
 use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
 use bytes::Bytes;
 use futures::{StreamExt, stream::FuturesUnordered};
-use skep_state::{Entry, Outcome};
 use skep_sys::Locked;
 use tokio::{
     sync::{mpsc, oneshot},
@@ -17,14 +15,12 @@ use tokio::{
 };
 
 use crate::{
-    Member, ProposeError,
+    ProposeError,
     peers::{AskError, Reply, Request},
+    queues::{OwnLine, Proposal, QueuedEntry, WAITING_MAX, Waits, Written},
     raft::Command,
     store::Inner,
 };
-
-/// Capacity of a queue; further proposals wait for space.
-const WAITING_MAX: usize = 4096;
 
 /// Target size of a batch in bytes; a single proposal may be larger.
 const TOGETHER_BYTES_MAX: usize = 1024 * 1024;
@@ -34,47 +30,6 @@ const ON_THE_WAY_MAX: usize = 2;
 
 /// Timeout of a batch; no caller waits longer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
-
-/// The outcomes of each entry in a proposal.
-pub(crate) type Written = Result<Vec<Vec<Outcome>>, ProposeError>;
-
-/// Entries queued for this server's own log.
-pub(crate) struct Proposal {
-    pub(crate) entries: Vec<Entry>,
-    /// The entries as JSON, separated by commas.
-    pub(crate) json: Bytes,
-    pub(crate) answer: oneshot::Sender<Written>,
-}
-
-/// An entry queued for forwarding to a leader.
-pub(crate) struct QueuedEntry {
-    pub(crate) to: Member,
-    /// The entry as JSON.
-    pub(crate) json: Bytes,
-    pub(crate) answer: oneshot::Sender<Result<(), ProposeError>>,
-}
-
-/// The queues of proposals: one for the own log and one for each server to forward to, so that an unreachable server delays
-/// nobody else.
-pub(crate) struct ProposalQueues {
-    own: mpsc::Sender<Proposal>,
-    others: Mutex<BTreeMap<u64, mpsc::Sender<QueuedEntry>>>,
-}
-
-/// The queue for this server's own log.
-pub(crate) type OwnLine = mpsc::Receiver<Proposal>;
-
-impl ProposalQueues {
-    pub(crate) fn new() -> (Self, OwnLine) {
-        let (own, line) = mpsc::channel(WAITING_MAX);
-        let others = Mutex::default();
-        (Self { own, others }, line)
-    }
-
-    pub(crate) fn own(&self) -> &mpsc::Sender<Proposal> {
-        &self.own
-    }
-}
 
 /// Writes queued proposals to the log until the store is dropped.
 pub(crate) async fn write_own(inner: Weak<Inner>, line: OwnLine) {
@@ -92,33 +47,6 @@ impl Inner {
             sender
         });
         line.clone()
-    }
-}
-
-/// An item of a queue.
-trait Waits {
-    fn bytes(&self) -> usize;
-    /// False once the caller has given up.
-    fn wanted(&self) -> bool;
-}
-
-impl Waits for Proposal {
-    fn bytes(&self) -> usize {
-        self.json.len()
-    }
-
-    fn wanted(&self) -> bool {
-        !self.answer.is_closed()
-    }
-}
-
-impl Waits for QueuedEntry {
-    fn bytes(&self) -> usize {
-        self.json.len()
-    }
-
-    fn wanted(&self) -> bool {
-        !self.answer.is_closed()
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use tokio::time::{Instant, sleep_until};
 
-use crate::{log::Log, raft::Raft, snapshot::Snapshots};
+use crate::{log::Log, machine::Raft, snapshot::Snapshots};
 
 /// Timeout of a snapshot, and delay after a failed one.
 const RETRY_AFTER: Duration = Duration::from_secs(30);

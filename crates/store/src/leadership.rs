@@ -7,8 +7,9 @@ use tokio::sync::watch;
 
 use crate::{
     Member, Role,
+    machine::Raft,
     peers::Peers,
-    raft::{Membership, Raft, Types},
+    raft::{Membership, Types},
 };
 
 /// This server's view of the leader, the term and the members.

@@ -26,6 +26,7 @@ mod pace;
 mod peers;
 mod pending;
 mod propose;
+mod queues;
 mod quorum;
 mod raft;
 mod reads;

@@ -25,6 +25,8 @@ use crate::{
     snapshot::{Head, SnapshotFile, Snapshots},
 };
 
+pub(crate) type Raft = openraft::Raft<Types, Machine>;
+
 /// The state that readers share.
 #[derive(Debug)]
 pub(crate) struct Shared {

@@ -11,8 +11,8 @@ use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
     Member, ProposeError, Store,
-    batch::{Proposal, QueuedEntry, Written},
     find_leader::{LeaderSearch, Target},
+    queues::{Proposal, QueuedEntry, Written},
     raft::{Command, Types},
     sequence::Ticket,
     space,

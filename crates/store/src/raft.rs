@@ -28,7 +28,6 @@ pub(crate) type Payload = alias::PayloadOf<Types>;
 pub(crate) type Membership = alias::StoredMembershipOf<Types>;
 pub(crate) type Members = openraft::Membership<u64, Place>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
-pub(crate) type Raft = openraft::Raft<Types, crate::machine::Machine>;
 
 /// The payload of a log entry: a JSON list of entries, or a single one. The proposer's deserialized entries travel along
 /// until they are applied, which saves decoding them; the log's cache keeps only the bytes.

@@ -18,6 +18,7 @@ use crate::{
     ReadError, Store,
     find_leader::Target,
     peers::{Reply, Request},
+    queues::Waiting,
     store::Inner,
 };
 
@@ -29,9 +30,6 @@ const ATTEMPT_LIMIT: Duration = Duration::from_secs(2);
 
 /// Capacity of the queue; further reads wait for space.
 const WAITING_MAX: usize = 4096;
-
-/// A queued read.
-pub(crate) type Waiting = oneshot::Sender<Result<(), ReadError>>;
 
 /// The queue of reads.
 pub(crate) fn line() -> (mpsc::Sender<Waiting>, mpsc::Receiver<Waiting>) {

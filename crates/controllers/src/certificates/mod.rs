@@ -4,6 +4,7 @@
 //! and writes the statuses and secrets that this module makes.
 
 mod annotated;
+mod backoff;
 mod content;
 mod next;
 mod readiness;
@@ -11,14 +12,16 @@ mod secret;
 mod solver;
 mod status;
 
+pub use skep_admission::certificates::{AnyIssuer, OWN_CA, own_issuer};
+
 pub(crate) use annotated::AnnotatedController;
+pub use backoff::next_try;
 pub use content::{Content, key_of, names};
 pub use next::{Found, Step, acme_names, check_issued, next};
 pub use readiness::issuer_warning;
 pub use secret::{TLS_SECRET, filled, labelled};
-pub use skep_admission::certificates::{AnyIssuer, OWN_CA, own_issuer};
 pub use solver::{Challenge, challenge};
-pub use status::{failed, issued, issuer_status, issuing, next_try, status};
+pub use status::{failed, issued, issuer_status, issuing, status};
 
 /// The component of events about certificates.
 pub const COMPONENT: &str = "certificate-controller";

@@ -10,11 +10,11 @@ use skep_state::State;
 
 use super::{
     AnyIssuer, Content,
+    backoff::next_try,
     content::names,
     readiness::why_not_ready,
     secret::{TLS_SECRET, holder, is_issued_for},
     solver::challenge,
-    status::next_try,
 };
 
 /// What the types of secrets begin with that the cluster keeps for itself.

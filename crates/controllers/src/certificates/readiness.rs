@@ -3,8 +3,11 @@
 use skep_admission::certificates::AnyIssuer;
 use skep_api::Condition;
 
-use super::{COMPONENT, status::READY};
+use super::COMPONENT;
 use crate::EventNote;
+
+/// The condition of certificates and issuers that can be used.
+pub(super) const READY: &str = "Ready";
 
 /// An event that says why the issuer cannot sign.
 pub fn issuer_warning(issuer: AnyIssuer<'_>, message: &str) -> EventNote {

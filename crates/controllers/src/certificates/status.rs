@@ -1,7 +1,5 @@
 //! How certificates and issuers are doing, in conditions that say what to do.
 
-use std::time::Duration;
-
 use skep_api::{
     Certificate, CertificateSpec, CertificateStatus, Condition, ConditionStatus, IssuerStatus, Time,
 };
@@ -9,29 +7,11 @@ use skep_api::{
 use super::{
     Content, Step,
     next::{Found, sound},
+    readiness::READY,
 };
-
-/// The condition of certificates and issuers that can be used.
-pub(super) const READY: &str = "Ready";
 
 /// The condition of certificates that are being issued, or cannot be.
 const ISSUING: &str = "Issuing";
-
-/// The pause after the first failure. It doubles with each further one: Let's Encrypt takes five failures an hour.
-const PAUSE: Duration = Duration::from_secs(5 * 60);
-
-const PAUSE_MAX: Duration = Duration::from_secs(12 * 3600);
-
-/// When issuing is tried again after a failure.
-pub fn next_try(status: &CertificateStatus) -> Option<Time> {
-    let failures = u32::try_from(status.failed_issuance_attempts?)
-        .ok()?
-        .checked_sub(1)?;
-    let pause = PAUSE
-        .saturating_mul(2_u32.saturating_pow(failures))
-        .min(PAUSE_MAX);
-    Some(status.last_failure_time?.plus(pause))
-}
 
 /// The status of a certificate that needs this step next.
 pub fn status(

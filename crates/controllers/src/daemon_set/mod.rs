@@ -19,13 +19,13 @@ use crate::{
     Context, Controller, Reconciled, adoption,
     count::rest,
     creation::{self, REPLICA_FAILURE, admitted, is_open, within_quota},
+    daemon_set::pod::Missing,
     failed_pods,
     names::fresh_names,
     pods::{owners_of_kind, status_change, versions},
     revisions::{Revisions, hash_of, revision_of},
     rollout,
 };
-use nodes::Missing;
 pub(crate) use pod::pod_on;
 
 const NAME: &str = "daemonset-controller";

@@ -6,7 +6,7 @@ use skep_api::{DaemonSet, Node, NodeCondition, NodeConditionType, Pod, PodSpec};
 use skep_scheduler::{Fit, NodeFit};
 use skep_state::State;
 
-use super::pod::node_of;
+use super::pod::{Missing, node_of};
 use crate::{
     pods::{is_active, selected_pods},
     revisions::revision_of,
@@ -23,16 +23,6 @@ pub(super) struct OnNode<'a> {
     pub(super) revision: &'a str,
     /// Oldest first.
     pub(super) pods: Vec<&'a Pod>,
-}
-
-/// A pod to create.
-#[derive(Debug)]
-pub(super) struct Missing<'a> {
-    pub(super) node: &'a str,
-    /// The hash of its revision.
-    pub(super) revision: &'a str,
-    /// The failed pod that it replaces.
-    pub(super) failed: Option<&'a Pod>,
 }
 
 /// All nodes, and those removed ones that pods are still meant for.

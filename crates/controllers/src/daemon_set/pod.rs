@@ -7,7 +7,6 @@ use skep_api::{
 use skep_scheduler::{Fit, NodeFit};
 use skep_state::State;
 
-use super::nodes::Missing;
 use crate::{
     failed_pods,
     pods::controlled_by,
@@ -143,4 +142,14 @@ pub(super) fn node_of(pod: &Pod) -> &str {
     named
         .and_then(|field| field.values.first())
         .map_or("", String::as_str)
+}
+
+/// A pod to create.
+#[derive(Debug)]
+pub(super) struct Missing<'a> {
+    pub(super) node: &'a str,
+    /// The hash of its revision.
+    pub(super) revision: &'a str,
+    /// The failed pod that it replaces.
+    pub(super) failed: Option<&'a Pod>,
 }

@@ -3,7 +3,7 @@
 use skep_api::{DaemonSet, DaemonSetUpdateStrategyType, IntOrString, Pod};
 use skep_scheduler::Fit;
 
-use super::nodes::{Missing, OnNode};
+use super::{nodes::OnNode, pod::Missing};
 use crate::{
     Context, Reconciled,
     failed_pods::{is_over, replaced_at},

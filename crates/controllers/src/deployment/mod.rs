@@ -1,6 +1,7 @@
 //! Deployments: rollouts from one template to the next, by Kubernetes' rules.
 
 mod bounds;
+mod conditions;
 mod held;
 mod history;
 mod progress;

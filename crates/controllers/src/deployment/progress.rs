@@ -3,9 +3,9 @@
 use skep_api::{Condition, ConditionStatus, Deployment, DeploymentStatus, Pod, rollout::problem};
 
 use super::{
+    conditions::{PROGRESSING, complete, seconds, set, touch},
     revision,
     sets::{SetView, Sets},
-    status::{PROGRESSING, complete, seconds, set, touch},
 };
 use crate::{Context, Reconciled, pods::is_active};
 

@@ -12,7 +12,6 @@ use super::{
 };
 use crate::{
     Context,
-    pods::same_template,
     revisions::{FreeName, free_name},
     rollout::is_inherited,
 };
@@ -22,11 +21,6 @@ const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";
 
 /// The longest revision history in characters; older entries are cut.
 const HISTORY_CHARS_MAX: usize = 2000;
-
-/// True if the set has the deployment's current template.
-pub(super) fn is_of_template(set: &ReplicaSet, deployment: &Deployment) -> bool {
-    !set.metadata.is_deleting() && same_template(&set.spec.template, &deployment.spec.template)
-}
 
 /// Updates the revision annotations of the new set, if it exists, and of the deployment.
 pub(super) fn follow(deployment: &mut Deployment, sets: &mut Sets<'_>) {

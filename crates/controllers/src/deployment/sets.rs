@@ -3,11 +3,11 @@
 use skep_api::{Deployment, Kind, Pod, ReplicaSet, Resource};
 use skep_state::{Change, DeleteOptions, PodCounts, State};
 
-use super::{NAME, revision};
+use super::NAME;
 use crate::{
     Context, EventNote, Reconciled,
     count::{Count, at_a_glance},
-    pods::{dependents, is_active, replicas, total},
+    pods::{dependents, is_active, replicas, same_template, total},
 };
 
 /// The replica sets of a deployment.
@@ -39,9 +39,7 @@ impl<'a> Sets<'a> {
     pub(super) fn of(ctx: &Context<'a>, deployment: &'a Deployment) -> Self {
         let mut sets: Vec<&ReplicaSet> = dependents(ctx.state, &deployment.metadata.uid).collect();
         sets.sort_by_key(|set| (set.metadata.creation_timestamp, &set.metadata.name));
-        let new = sets
-            .iter()
-            .position(|set| revision::is_of_template(set, deployment));
+        let new = sets.iter().position(|set| is_of_template(set, deployment));
         let new = new.map(|index| SetView::of(ctx, sets.remove(index), deployment.spec.min_ready_seconds));
         Self {
             new,
@@ -170,4 +168,9 @@ fn counted(ctx: &Context<'_>, set: &ReplicaSet, min_ready_seconds: i32) -> Count
         ready: count(&Pod::is_ready),
         available: count(&|pod| pod.is_available(min_ready_seconds, ctx.now)),
     }
+}
+
+/// True if the set has the deployment's current template.
+pub(super) fn is_of_template(set: &ReplicaSet, deployment: &Deployment) -> bool {
+    !set.metadata.is_deleting() && same_template(&set.spec.template, &deployment.spec.template)
 }

@@ -1,20 +1,15 @@
 //! A deployment's status: counts and conditions.
 
-use std::time::Duration;
-
-use skep_api::{
-    Condition, ConditionStatus, Deployment, DeploymentStatus, Time,
-    health::{Progress, Rule},
-};
+use skep_api::{Condition, ConditionStatus, Deployment, DeploymentStatus, Time};
 
 use super::{
     bounds::Bounds,
+    conditions::{complete, set},
     progress,
     sets::{SetView, Sets},
 };
 use crate::{Context, Reconciled, rollout::Rollout};
 
-pub(super) const PROGRESSING: &str = "Progressing";
 const AVAILABLE: &str = "Available";
 const REPLICA_FAILURE: &str = "ReplicaFailure";
 
@@ -49,11 +44,6 @@ pub(super) fn is_complete(deployment: &Deployment, sets: &Sets<'_>) -> bool {
         .iter()
         .all(|view| view.before.is_some_and(|before| before.spec == view.set.spec));
     settled && complete(&status, size)
-}
-
-/// As [`is_complete`], from the counts in the status.
-pub(super) fn complete(status: &DeploymentStatus, size: i32) -> bool {
-    Progress::of_new_status(status, size).is_complete(Rule::Controller)
 }
 
 fn counted(deployment: &Deployment, sets: &Sets<'_>) -> DeploymentStatus {
@@ -118,29 +108,4 @@ fn failure(status: &mut DeploymentStatus, now: Time, sets: &Sets<'_>) {
             .conditions
             .retain(|condition| condition.r#type != REPLICA_FAILURE),
     }
-}
-
-/// Sets a condition; its times change only with its content.
-pub(super) fn set(status: &mut DeploymentStatus, now: Time, condition: Condition) {
-    let same = Condition::find(&status.conditions, &condition.r#type).is_some_and(|old| {
-        (old.status, &old.reason, &old.message) == (condition.status, &condition.reason, &condition.message)
-    });
-    if !same {
-        touch(status, now, condition);
-    }
-}
-
-/// Sets a condition and always updates its times.
-pub(super) fn touch(status: &mut DeploymentStatus, now: Time, condition: Condition) {
-    let condition = Condition {
-        last_update_time: Some(now),
-        last_transition_time: Some(now),
-        ..condition
-    };
-    Condition::set(&mut status.conditions, condition);
-}
-
-/// Seconds of a spec as a duration; 0 if they are negative.
-pub(super) fn seconds(secs: i32) -> Duration {
-    Duration::from_secs(u64::try_from(secs).unwrap_or(0))
 }

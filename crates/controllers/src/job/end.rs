@@ -9,8 +9,8 @@ use skep_state::{Change, DeleteOptions};
 
 use super::{
     NAME, PODS_PER_PASS_MAX,
+    indexes::Indexes,
     pods::{self, Pods},
-    tally::Indexes,
 };
 use crate::{Context, EventNote, Reconciled, pods::total};
 

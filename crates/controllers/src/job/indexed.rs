@@ -2,22 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::{Job, JobSpec, Pod, PodReplacementPolicy, Time, well_known};
+use skep_api::{Job, Pod, PodReplacementPolicy, Time};
 
 use super::{
-    PODS_PER_PASS_MAX, backoff,
-    pace::{Adjustment, size},
+    PODS_PER_PASS_MAX,
+    adjustment::{Adjustment, size},
+    backoff,
+    indexes::{Indexes, index_of},
     pods::Pods,
-    tally::Indexes,
 };
-
-/// The completion index of a pod, if the job has such an index.
-pub(super) fn index_of(spec: &JobSpec, pod: &Pod) -> Option<i32> {
-    let completions = spec.completions.filter(|_| spec.is_indexed())?;
-    let index = pod.metadata.annotations.get(well_known::COMPLETION_INDEX)?;
-    let index = index.parse().ok()?;
-    (0..completions).contains(&index).then_some(index)
-}
 
 /// The lowest indexes that are not over get pods, as many as may run at the same time.
 pub(super) fn adjust<'a>(job: &Job, pods: &Pods<'a>, indexes: &Indexes, now: Time) -> Adjustment<'a> {

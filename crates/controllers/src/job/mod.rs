@@ -3,9 +3,11 @@
 //! Every pod of a job has a finalizer until the job has counted how it ended. The new count and the removal of the
 //! finalizers are one transaction, so each pod is counted exactly once, whoever deletes it and whenever.
 
+mod adjustment;
 mod backoff;
 mod end;
 mod indexed;
+mod indexes;
 mod pace;
 mod pods;
 mod policy;

@@ -5,9 +5,11 @@ use std::cmp::Reverse;
 use skep_api::{Condition, ConditionStatus, Job, Kind, Pod, PodPhase, PodReplacementPolicy, Time};
 
 use super::{
-    NAME, PODS_PER_PASS_MAX, backoff, end, indexed,
+    NAME, PODS_PER_PASS_MAX,
+    adjustment::{Adjustment, size},
+    backoff, end, indexed,
+    indexes::Indexes,
     pods::{self, Pods},
-    tally::Indexes,
     template,
 };
 use crate::{
@@ -18,29 +20,6 @@ use crate::{
 };
 
 const SUSPENDED: &str = "Suspended";
-
-/// Brings the pods to the number that is wanted.
-#[derive(Default)]
-pub(super) struct Adjustment<'a> {
-    /// Pods to delete.
-    pub(super) surplus: Vec<&'a Pod>,
-    /// Pods to create: their completion indexes, if the job has any.
-    pub(super) missing: Vec<Option<i32>>,
-    /// When more pods may be created.
-    not_before: Option<Time>,
-}
-
-impl Adjustment<'_> {
-    /// Notes that a pod has to wait until this time.
-    pub(super) fn wait(&mut self, until: Time) {
-        self.not_before = Some(self.not_before.map_or(until, |earlier| earlier.min(until)));
-    }
-}
-
-/// A count in the spec; 1 if it is left out.
-pub(super) fn size(count: Option<i32>) -> usize {
-    usize::try_from(count.unwrap_or(1)).unwrap_or(0)
-}
 
 /// Starts, stops, or ends the job, and updates its status.
 pub(super) fn step(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result: &mut Reconciled) {

@@ -1,6 +1,6 @@
 //! The addresses of Services of type LoadBalancer.
 
-use std::{net::IpAddr, time::Duration};
+use std::net::IpAddr;
 
 use skep_admission::{
     grants::{Grants, Setting},
@@ -17,16 +17,14 @@ use skep_api::{
 use skep_state::{Claim, State, StateEvent};
 
 use super::{
-    foreign, metallb,
+    foreign,
+    metallb::{self, FORMAT_POLL},
     nodes::{self, listed},
     vacancies::Vacancies,
 };
 use crate::{Context, Controller, EventNote, Reconciled, events::is_recorded, pods::versions};
 
 const NAME: &str = "service-lb-controller";
-
-/// How often a key that waits for a newer format is reconciled: no event tells of a raise.
-pub(super) const FORMAT_POLL: Duration = Duration::from_secs(30);
 
 /// Gives Services of type LoadBalancer an address of a pool, or those of all nodes where no pool has any to give.
 #[derive(Clone, Copy, Debug)]

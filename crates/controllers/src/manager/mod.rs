@@ -14,19 +14,20 @@ mod waiting;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use placing::Placing;
-use queue::Queue;
-use rebalancing::Rebalancing;
 use skep_api::{Object, ObjectKey, Pod, Time};
-use skep_scheduler::Scheduler;
 use skep_state::{Refusal, State, StateEvent, Verb};
-use steps::Steps;
 
-use crate::{Context, Controller, Lease, Outages, Reconciled, Settings, Shared, events, incidents, node};
-
+use crate::{
+    Context, Controller, Lease, Outages, Reconciled, Settings, Shared, Step, events, incidents, node,
+};
 pub use draft::{Draft, Fate, Origin};
+use placing::Placing;
+pub(crate) use placing::scheduler_of;
+use queue::Queue;
 pub use queue::Work;
-pub use steps::{Observer, Step};
+use rebalancing::Rebalancing;
+pub use steps::Observer;
+use steps::Steps;
 
 /// The most keys reconciled in one pass.
 const KEYS_MAX: usize = 512;
@@ -74,13 +75,6 @@ pub struct Moment<'a> {
     pub leases: &'a dyn Fn(&[&str]) -> BTreeMap<String, Lease>,
     /// The cluster's settings.
     pub settings: &'a Settings,
-}
-
-/// A scheduler with the nodes and pods of the state.
-pub(crate) fn scheduler_of(state: &State, settings: &Settings) -> Scheduler {
-    let mut placing = Placing::of(state);
-    placing.fill(settings.scoring);
-    placing.into_scheduler()
 }
 
 impl Manager {
@@ -150,7 +144,7 @@ impl Manager {
         let mut draft = Draft::default();
         self.compare_clocks(moment);
         self.reconcile(moment, &mut draft, gate);
-        self.steps.begin(Step::whole(placing::COMPONENT));
+        self.steps.begin(Step::whole(told::COMPONENT));
         self.placing.fill(moment.settings.scoring);
         let placed = self.placing.place(moment, &self.steps);
         for placement in placed.placements {
@@ -281,7 +275,7 @@ impl Manager {
 
     fn begin(&mut self, state: &State) {
         self.wake_all(state);
-        self.steps.begin(Step::whole(placing::COMPONENT));
+        self.steps.begin(Step::whole(told::COMPONENT));
         self.placing = Placing::of(state);
         self.outages = Outages::of(state);
         self.rebalancing = Rebalancing::of(state);

@@ -6,11 +6,14 @@ use skep_api::{Condition, ConditionStatus, Kind, Node, NodeCondition, Object, Ob
 use skep_scheduler::{Decision, Explanation, Outcome, Scheduler, Scoring, Victim};
 use skep_state::{Change, DeleteOptions, Precondition, State, StateEvent, Verb};
 
-use super::{Moment, Step, policies::Policies, steps::Steps, told, waiting::Waiting};
-use crate::{EventNote, pods::disrupted, storage::Restriction};
-
-/// The scheduler's name in pods and events.
-pub(super) const COMPONENT: &str = "default-scheduler";
+use super::{
+    Moment, Step,
+    policies::Policies,
+    steps::Steps,
+    told::{self, COMPONENT},
+    waiting::Waiting,
+};
+use crate::{EventNote, Settings, pods::disrupted, storage::Restriction};
 
 /// The most pods placed in one pass.
 const BATCH_MAX: usize = 1024;
@@ -458,4 +461,11 @@ fn unscheduled(
         verb: Verb::UpdateStatus(Box::new(told.into())),
     };
     (vec![change], vec![note])
+}
+
+/// A scheduler with the nodes and pods of the state.
+pub(crate) fn scheduler_of(state: &State, settings: &Settings) -> Scheduler {
+    let mut placing = Placing::of(state);
+    placing.fill(settings.scoring);
+    placing.into_scheduler()
 }

@@ -2,21 +2,13 @@
 
 use std::sync::Arc;
 
-use skep_api::{Kind, ObjectKey};
+use skep_api::ObjectKey;
 use skep_state::State;
 
-use crate::incidents::{self, Incident};
-
-/// A piece of a pass: one task's work on one key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Step<'a> {
-    /// The name of a controller, or of another part of the pass.
-    pub task: &'a str,
-    /// The kind of the object that `key` names; `None` if the key is a uid.
-    pub kind: Option<Kind>,
-    /// `None` for work on many objects at once, which cannot be set aside.
-    pub key: Option<&'a ObjectKey>,
-}
+use crate::{
+    incidents::{self, Incident},
+    step::Step,
+};
 
 /// Receives the steps of a manager.
 pub trait Observer: Send + Sync {
@@ -29,25 +21,6 @@ pub trait Observer: Send + Sync {
 pub(super) struct Steps {
     observer: Option<Arc<dyn Observer>>,
     set_aside: Vec<Incident>,
-}
-
-impl<'a> Step<'a> {
-    /// A task's work on many objects at once.
-    pub fn whole(task: &'a str) -> Self {
-        Self {
-            task,
-            kind: None,
-            key: None,
-        }
-    }
-
-    /// A task's work on the object whose uid is the name of this key.
-    pub fn of_uid(task: &'a str, uid: &'a ObjectKey) -> Self {
-        Self {
-            key: Some(uid),
-            ..Self::whole(task)
-        }
-    }
 }
 
 impl Steps {

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use skep_api::{EventType, ObjectReference, OwnerReference, Pod};
 
-use super::placing::COMPONENT;
 use crate::EventNote;
+
+/// The scheduler's name in pods and events.
+pub(super) const COMPONENT: &str = "default-scheduler";
 
 /// Up to this many pods of one owner are reported one by one.
 const APART_MAX: usize = 16;

@@ -2,16 +2,13 @@
 
 use std::time::Duration;
 
-use skep_admission::{
-    owners::{controller_of, recreates_pods},
-    well_known::{NOT_READY, UNREACHABLE},
-};
+use skep_admission::owners::{controller_of, recreates_pods};
 use skep_api::{
     Condition, ConditionStatus, Kind, Node, Pod, Resource, StatefulSet, Taint, TaintEffect, Time,
 };
 use skep_state::{Change, DeleteOptions, Precondition, State};
 
-use super::NAME;
+use super::{NAME, taints::is_outage};
 use crate::{Context, EventNote, Reconciled, Settings, pods::disrupted};
 
 /// Reason of a pod that is not ready because its node is lost.
@@ -55,7 +52,7 @@ pub(super) fn evict(ctx: &Context<'_>, node: &Node, result: &mut Reconciled) {
             if !is_due(deadlines.outage) {
                 continue;
             }
-            if let Some(left) = ctx.outages.unsure_for(ctx) {
+            if let Some(left) = ctx.outages.unsure_for(ctx.at, ctx.lease_duration()) {
                 result.again_at(ctx.now, ctx.now.plus(left));
                 continue;
             }
@@ -141,11 +138,6 @@ pub(super) fn deadlines(state: &State, settings: &Settings, now: Time, node: &No
         *earliest = Some(earliest.map_or(deadline, |earlier| earlier.min(deadline)));
     }
     deadlines
-}
-
-/// True for the taints of a node that is not ready or lost.
-pub(super) fn is_outage(taint: &Taint) -> bool {
-    taint.key == NOT_READY || taint.key == UNREACHABLE
 }
 
 /// How long the pod's own tolerations tolerate the taint; an inner `None` means for ever, an outer one that no toleration

@@ -3,6 +3,7 @@
 mod address;
 mod elsewhere;
 mod eviction;
+mod free_blocks;
 mod health;
 mod lease;
 pub(crate) mod out_of_service;
@@ -10,19 +11,19 @@ mod outages;
 mod outlook;
 mod taints;
 
-pub use eviction::is_taken_for_lost;
-pub use lease::{LEASE_NAMESPACE, with_renewal};
-pub use outages::Outages;
-pub use outlook::Evictions;
 use skep_api::{Ipv6Prefix, Kind, Namespace, Node, ObjectKey, Pod, Resource, TaintEffect};
 use skep_state::{Change, Precondition, State, StateEvent};
 
 use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
-
-pub(crate) use address::Addresses;
 pub(crate) use elsewhere::Elsewhere;
+pub use eviction::is_taken_for_lost;
 pub(crate) use eviction::{outage_deadline, stranded_pods};
+pub(crate) use free_blocks::Addresses;
 pub(crate) use lease::NodeLeaseController;
+pub use lease::{LEASE_NAMESPACE, with_renewal};
+pub use outages::Outages;
+pub(crate) use outages::is_retired;
+pub use outlook::Evictions;
 
 pub(crate) const NAME: &str = "node-controller";
 

@@ -5,10 +5,12 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Time};
+use skep_api::{
+    ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Time, autoscaling::SCALE_DOWN,
+};
 use skep_state::{State, StateEvent};
 
-use crate::{Context, node_autoscaler::is_retired, pods::versions};
+use crate::pods::versions;
 
 /// If more nodes than this are unready, and at least [`WIDESPREAD_PERCENT`], the cause is assumed to be the network. Both
 /// numbers are those of Kubernetes' node lifecycle controller, which counts by zone; here the whole cluster counts.
@@ -108,9 +110,9 @@ impl Outages {
 
     /// The time until the state can be trusted again to say which nodes are ready, if it cannot now. A leader without a quorum
     /// cannot record that the other nodes have fallen silent too.
-    pub(super) fn unsure_for(&self, ctx: &Context<'_>) -> Option<Duration> {
-        let end = self.write_failed_at? + ctx.settings.lease(ctx.state.count(Kind::Node));
-        (ctx.at < end).then(|| end - ctx.at)
+    pub(super) fn unsure_for(&self, at: Duration, lease: Duration) -> Option<Duration> {
+        let end = self.write_failed_at? + lease;
+        (at < end).then(|| end - at)
     }
 
     /// The unready nodes.
@@ -128,18 +130,18 @@ impl Outages {
         self.nodes.len()
     }
 
-    /// Start of the node's outage, on the wall clock of `ctx`; `None` if it is ready.
-    pub(super) fn since(&self, ctx: &Context<'_>, node: &str) -> Option<Time> {
+    /// Start of the node's outage, on the wall clock that shows `now` at `at`; `None` if it is ready.
+    pub(super) fn since(&self, node: &str, now: Time, at: Duration, lease: Duration) -> Option<Time> {
         let outage = self.nodes.get(node)?;
-        let mut since = outage.since.unwrap_or(ctx.at);
+        let mut since = outage.since.unwrap_or(at);
         if outage.found {
-            since += ctx.settings.lease(ctx.state.count(Kind::Node));
+            since += lease;
         }
-        Some(if since > ctx.at {
-            ctx.now.plus(since - ctx.at)
+        Some(if since > at {
+            now.plus(since - at)
         } else {
-            let age = i64::try_from((ctx.at - since).as_millis()).unwrap_or(i64::MAX);
-            Time::from_millis(ctx.now.as_millis().saturating_sub(age))
+            let age = i64::try_from((at - since).as_millis()).unwrap_or(i64::MAX);
+            Time::from_millis(now.as_millis().saturating_sub(age))
         })
     }
 
@@ -154,4 +156,9 @@ impl Outages {
 fn unready(node: &Node) -> Option<ConditionStatus> {
     let ready = NodeCondition::find(&node.status.conditions, NodeConditionType::Ready)?;
     (ready.status != ConditionStatus::True).then_some(ready.status)
+}
+
+/// True if the autoscaler takes the node away, so that its silence is no outage.
+pub(crate) fn is_retired(node: &Node) -> bool {
+    node.spec.taints.iter().any(|taint| taint.key == SCALE_DOWN)
 }

@@ -7,7 +7,8 @@ use skep_state::State;
 
 use super::{
     Elsewhere, Outages,
-    eviction::{deadlines, is_made_again, is_outage},
+    eviction::{deadlines, is_made_again},
+    taints::is_outage,
 };
 use crate::{Settings, manager::scheduler_of};
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 use skep_admission::well_known::{NOT_READY, UNREACHABLE};
 use skep_api::{ConditionStatus, Node, NodeCondition, NodeConditionType, Taint, TaintEffect};
 
-use super::eviction;
 use crate::Context;
 
 const MEMORY_PRESSURE: &str = "node.kubernetes.io/memory-pressure";
@@ -45,7 +44,9 @@ pub(super) fn is_without_network(node: &Node) -> bool {
 pub(super) fn follow_conditions(ctx: &Context<'_>, node: &mut Node) {
     let now = ctx.now;
     let wanted = wanted(node);
-    let outage = ctx.outages.since(ctx, &node.metadata.name);
+    let outage = ctx
+        .outages
+        .since(&node.metadata.name, ctx.now, ctx.at, ctx.lease_duration());
     let old = std::mem::take(&mut node.spec.taints);
     let (managed, mut taints): (Vec<Taint>, Vec<Taint>) = old
         .into_iter()
@@ -66,7 +67,7 @@ pub(super) fn follow_conditions(ctx: &Context<'_>, node: &mut Node) {
         .iter_mut()
         .filter(|taint| taint.effect == TaintEffect::NoExecute)
     {
-        let is_outage = eviction::is_outage(taint);
+        let is_outage = is_outage(taint);
         let added = taint.time_added.get_or_insert(now);
         if let Some(since) = outage.filter(|_| is_outage)
             && added.since(since).max(since.since(*added)) > CLOCK_ERROR
@@ -104,4 +105,9 @@ fn wanted(node: &Node) -> Vec<(&'static str, TaintEffect)> {
         taints.push((UNSCHEDULABLE, NoSchedule));
     }
     taints
+}
+
+/// True for the taints of a node that is not ready or lost.
+pub(super) fn is_outage(taint: &Taint) -> bool {
+    taint.key == NOT_READY || taint.key == UNREACHABLE
 }

@@ -8,9 +8,8 @@ use skep_state::{Change, DeleteOptions, Precondition, Verb};
 use super::{
     Pool,
     blockers::{self, pods_to_move},
-    is_retired,
 };
-use crate::{Replacement, keep_up, node_pool::is_ready, replaceable, replacement};
+use crate::{Replacement, keep_up, node::is_retired, node_pool::is_ready, replaceable, replacement};
 
 /// A drain that has not evicted all pods by then is given up. Evicted pods get their whole grace period.
 const TIMEOUT_SECONDS: i32 = 600;

@@ -8,8 +8,11 @@ use skep_api::{
 };
 use skep_state::{Change, State};
 
-use super::{Pool, drain, is_retired, template::CONDITION_TAINTS};
-use crate::node_pool::{is_ready, pool_of};
+use super::{Pool, drain, template::CONDITION_TAINTS};
+use crate::{
+    node::is_retired,
+    node_pool::{is_ready, pool_of},
+};
 
 /// A node that is still ready after this time has not powered off.
 const POWER_OFF_SECONDS: i32 = 300;

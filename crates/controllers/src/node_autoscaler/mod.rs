@@ -15,12 +15,15 @@ mod trial;
 
 use std::time::Duration;
 
-use skep_api::{Node, NodePool, Time, autoscaling::SCALE_DOWN};
+use skep_api::{Node, NodePool, Time};
 use skep_state::State;
 
 use self::{pool::Pool, trial::Trial};
-use crate::{Settings, Transaction, node_pool::is_ready};
-
+use crate::{
+    Settings, Transaction,
+    node::is_retired,
+    node_pool::{SCALING_ACTIVE, is_ready},
+};
 pub use observation::Observation;
 pub use template::new_node;
 
@@ -32,8 +35,6 @@ pub const RESIZE_EVERY: Duration = Duration::from_secs(5);
 
 /// The source of its events, named as in Kubernetes.
 pub const COMPONENT: &str = "cluster-autoscaler";
-
-pub(crate) const SCALING_ACTIVE: &str = "ScalingActive";
 
 /// With more unready nodes than this, and more than this share, the network is the likely cause. The numbers are those of
 /// Kubernetes' cluster autoscaler.
@@ -60,11 +61,6 @@ pub fn is_needed(state: &State) -> bool {
     state
         .list::<NodePool>(None)
         .any(|pool| pool.spec.autoscaling.is_some() || !pool.status.machines.is_empty())
-}
-
-/// True if the autoscaler takes the node away, so that its silence is no outage.
-pub fn is_retired(node: &Node) -> bool {
-    node.spec.taints.iter().any(|taint| taint.key == SCALE_DOWN)
 }
 
 impl NodeAutoscaler<'_> {

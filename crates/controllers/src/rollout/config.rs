@@ -9,12 +9,8 @@ use skep_api::{
 };
 use skep_state::{Change, State, StateEvent};
 
-use super::spec::template_mut;
+use super::spec::{CONFIG_VERSIONS, template_mut};
 use crate::{Context, Controller, EventNote, Reconciled};
-
-/// Workload annotation: the versions that were seen last, as `configmap/NAME=VERSION,…`. It is not in the template, so that a
-/// rollback does not start the same rollout again.
-pub(super) const CONFIG_VERSIONS: &str = "skep.io/config-versions";
 
 /// Template annotation whose change starts the rollout.
 const CONFIG_HASH: &str = "skep.io/config-hash";

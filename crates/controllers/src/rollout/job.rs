@@ -7,7 +7,7 @@ use skep_api::{
 };
 use skep_state::{Change, DeleteOptions, State};
 
-use super::pass::Verdict;
+use super::step_outcome::Verdict;
 use crate::{Context, Reconciled, creation::RETRY_AFTER, cron_job::refusal, pods::dependents};
 
 /// The part of a job's name that comes from its template; the rest leaves room for a completion index in host names.

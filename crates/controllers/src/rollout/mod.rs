@@ -11,6 +11,7 @@ mod job;
 mod pass;
 pub(crate) mod share;
 mod spec;
+mod step_outcome;
 mod traffic;
 
 use skep_api::{

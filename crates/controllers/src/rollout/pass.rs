@@ -9,20 +9,11 @@ use skep_api::{
     rollout::{BLUE_GREEN, CANARY, Check, CheckStatus, Policy, Request, RolloutPhase, RolloutStatus, Step},
 };
 
-use super::{Hold, NAME, Observed, health::Health, job, spec, traffic};
+use super::{Hold, NAME, Observed, health::Health, job, spec, step_outcome::Verdict, traffic};
 use crate::{Context, EventNote, Reconciled};
 
 /// How far the clocks of two leaders may differ without an effect.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
-
-/// Where a step stands.
-pub(super) enum Verdict {
-    Done,
-    /// The phase meanwhile, and what is awaited.
-    Wait(RolloutPhase, String),
-    /// The rollout is to be rolled back, for this reason.
-    RollBack(String),
-}
 
 /// The next status; `None` if the workload is rolled back.
 pub(super) fn run<'a>(

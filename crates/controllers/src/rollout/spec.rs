@@ -6,8 +6,11 @@ use skep_api::{
 };
 use skep_state::{Change, State};
 
-use super::config::CONFIG_VERSIONS;
 use crate::{deployment::POD_TEMPLATE_HASH, pods::controlled_by};
+
+/// Workload annotation: the versions that were seen last, as `configmap/NAME=VERSION,…`. It is not in the template, so that a
+/// rollback does not start the same rollout again.
+pub(super) const CONFIG_VERSIONS: &str = "skep.io/config-versions";
 
 const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 

@@ -17,7 +17,7 @@ use super::{
     provision::{Provision, check_topology, is_from_backup, is_populated},
     transaction, with_finalizer,
 };
-use crate::controller::reference;
+use crate::event_note::reference;
 
 /// The volumes that an unbound claim could get.
 pub(super) struct Candidates<'a> {

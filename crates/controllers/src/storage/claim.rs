@@ -8,8 +8,8 @@ use skep_api::{
 use skep_state::{Change, State, StateEvent};
 
 use super::{
-    binding::Candidates, copies, csi, external, has_finalizer, is_node_change, transaction, volume,
-    with_finalizer, without_finalizer,
+    binding::Candidates, copies, csi, external, has_finalizer, is_node_change, placement::stranded,
+    transaction, volume, with_finalizer, without_finalizer,
 };
 use crate::{
     Context, Controller, EventNote, Reconciled,
@@ -292,27 +292,6 @@ fn progress(claim: &PersistentVolumeClaim, volume: &PersistentVolume, node: &str
     } else {
         Step::Done
     }
-}
-
-/// Says so, with the ways out, if the only node that has the data is not ready or gone.
-pub(super) fn stranded(
-    state: &State,
-    claim: &PersistentVolumeClaim,
-    volume: &PersistentVolume,
-) -> Option<String> {
-    if let Some(record) = volume.replication() {
-        return copies::stranded(state, &claim.key(), record);
-    }
-    let home = volume.home()?;
-    let condition = match state.get::<Node>(&ObjectKey::cluster(home)) {
-        Some(node) if node.serves_volumes() => return None,
-        Some(_) => "is not ready",
-        None => "has left the cluster",
-    };
-    let ObjectKey { namespace, name } = claim.key();
-    Some(format!(
-        "its data is on node {home}, which {condition}; if that is for good: skep volume lost {name} -n {namespace}"
-    ))
 }
 
 /// The chosen node has left before it provisioned anything.

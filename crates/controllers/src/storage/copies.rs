@@ -3,7 +3,7 @@
 use skep_api::{CopyDisk, ObjectKey, PersistentVolume, VolumeCopy, VolumeReplication};
 use skep_state::State;
 
-use super::replicas::{new_peer, serves};
+use super::peers::{new_peer, serves};
 
 /// The nodes on which a new pod can get the volume.
 pub(super) fn nodes<'a>(state: &State, record: &'a VolumeReplication) -> Vec<&'a str> {

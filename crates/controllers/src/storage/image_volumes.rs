@@ -15,7 +15,7 @@ use skep_state::{Change, State, StateEvent};
 
 use super::{provision::managed, transaction};
 use crate::{
-    Context, Controller, EventNote, Reconciled, controller::reference, creation, events, pods::versions,
+    Context, Controller, EventNote, Reconciled, creation, event_note::reference, events, pods::versions,
 };
 
 const NAME: &str = "image-volume-controller";

@@ -10,11 +10,13 @@ mod csi;
 mod ephemeral;
 mod external;
 mod image_volumes;
+mod peers;
 mod placement;
 mod provision;
 mod replicas;
 mod room;
 mod snapshot;
+mod snapshot_volume;
 mod volume;
 
 use skep_api::{Node, Resource};

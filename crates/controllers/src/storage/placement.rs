@@ -12,7 +12,6 @@ use skep_state::{Change, State};
 
 use super::{
     binding::Candidates,
-    claim::stranded,
     copies,
     csi::placement::{Drivers, driver_of},
     external, transaction,
@@ -271,4 +270,25 @@ fn can_bind(unbound: &[Candidates<'_>], node: &Node) -> Result<(), String> {
         taken.extend(found.map_err(|why| format!("claim {}: {why}", candidates.claim.metadata.name))?);
     }
     Ok(())
+}
+
+/// Says so, with the ways out, if the only node that has the data is not ready or gone.
+pub(super) fn stranded(
+    state: &State,
+    claim: &PersistentVolumeClaim,
+    volume: &PersistentVolume,
+) -> Option<String> {
+    if let Some(record) = volume.replication() {
+        return copies::stranded(state, &claim.key(), record);
+    }
+    let home = volume.home()?;
+    let condition = match state.get::<Node>(&ObjectKey::cluster(home)) {
+        Some(node) if node.serves_volumes() => return None,
+        Some(_) => "is not ready",
+        None => "has left the cluster",
+    };
+    let ObjectKey { namespace, name } = claim.key();
+    Some(format!(
+        "its data is on node {home}, which {condition}; if that is for good: skep volume lost {name} -n {namespace}"
+    ))
 }

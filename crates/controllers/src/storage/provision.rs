@@ -9,7 +9,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{csi, room, snapshot};
+use super::{csi, room, snapshot_volume};
 
 const LACKS_DRBD: &str = "lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd";
 
@@ -301,7 +301,7 @@ fn source<'a>(
                 "snapshot {name} is at a CSI driver: name a class of that driver"
             ));
         }
-        let volume = snapshot::volume_of(state, found).filter(|volume| volume.is_usable());
+        let volume = snapshot_volume::volume_of(state, found).filter(|volume| volume.is_usable());
         volume.ok_or_else(|| format!("snapshot {name} is not ready"))?
     } else if is(Kind::PersistentVolumeClaim) {
         copyable(state, &key)?

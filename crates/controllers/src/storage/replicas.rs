@@ -7,13 +7,15 @@ use std::time::Duration;
 use skep_admission::owners::controller_of;
 use skep_api::{
     CopyDisk, CopyState, Handover, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolume,
-    PersistentVolumeClaim, Pod, PodPhase, Resource, StorageClass, StorageDriver, VolumeCopy, VolumeData,
-    VolumeReplication, duration, well_known,
+    Pod, PodPhase, Resource, StorageDriver, VolumeCopy, VolumeData, VolumeReplication, duration, well_known,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 use skep_volume_replication::arbiter;
 
-use super::{is_node_change, room};
+use super::{
+    is_node_change,
+    peers::{new_peer, node, pods, serves},
+};
 use crate::{
     Context, Controller, EventNote, Reconciled,
     node::outage_deadline,
@@ -232,50 +234,6 @@ fn has_source(state: &State, record: &VolumeReplication) -> bool {
     record.copy(&record.primary).is_some_and(is_whole)
 }
 
-/// The best node for the second copy: one with the other volumes of the same pods, in another zone, and with few volumes.
-pub(super) fn new_peer<'a>(
-    state: &'a State,
-    volume: &PersistentVolume,
-    record: &VolumeReplication,
-) -> Option<&'a Node> {
-    let class = state.get::<StorageClass>(&ObjectKey::cluster(&volume.spec.storage_class_name));
-    let zone = |node: &'a Node| node.metadata.labels.get(well_known::ZONE);
-    let own_zone = node(state, &record.primary).and_then(zone);
-    let claims = pods(state, volume).into_iter().flat_map(Pod::claims);
-    let siblings: Vec<&VolumeCopy> = claims
-        .filter_map(|key| {
-            state
-                .volume_of(state.get::<PersistentVolumeClaim>(&key)?)?
-                .replication()
-        })
-        .flat_map(VolumeReplication::active)
-        .collect();
-    let candidates = state.list::<Node>(None).filter(|node| {
-        node.serves_volumes()
-            && node.has_driver(StorageDriver::Replicated)
-            && record.active().all(|copy| copy.node != node.metadata.name)
-            && class.is_none_or(|class| class.allows(node))
-            && (record.copy(&node.metadata.name).is_some() || room::check_volume(state, node, volume).is_ok())
-    });
-    candidates.min_by_key(|node| {
-        let name = &node.metadata.name;
-        (
-            siblings.iter().all(|copy| copy.node != *name),
-            node.spec.unschedulable || !node.spec.taints.is_empty(),
-            zone(node) == own_zone,
-            state.volumes_on(name).count(),
-        )
-    })
-}
-
-fn pods<'a>(state: &'a State, volume: &PersistentVolume) -> Vec<&'a Pod> {
-    let claim = volume
-        .holder()
-        .and_then(|(_, key)| state.get::<PersistentVolumeClaim>(&key));
-    let claim = claim.filter(|claim| claim.spec.volume_name == volume.metadata.name);
-    claim.map_or_else(Vec::new, |claim| state.pods_mounting(&claim.key()).collect())
-}
-
 fn is_being_copied(state: &State, volume: &PersistentVolume) -> bool {
     state
         .volumes_on(volume.manager().unwrap_or_default())
@@ -288,12 +246,4 @@ fn is_being_copied(state: &State, volume: &PersistentVolume) -> bool {
 fn replicated<'a>(volumes: impl Iterator<Item = &'a PersistentVolume>) -> Vec<ObjectKey> {
     let volumes = volumes.filter(|volume| volume.replication().is_some());
     volumes.map(Resource::key).collect()
-}
-
-fn node<'a>(state: &'a State, name: &str) -> Option<&'a Node> {
-    state.get(&ObjectKey::cluster(name))
-}
-
-pub(super) fn serves(state: &State, name: &str) -> bool {
-    node(state, name).is_some_and(Node::serves_volumes)
 }

@@ -7,15 +7,16 @@ use skep_api::{
 };
 use skep_state::{Change, State, StateEvent};
 
-use super::{csi, has_finalizer, provision, transaction, volume, with_finalizer, without_finalizer};
+use super::{
+    csi, has_finalizer, provision,
+    snapshot_volume::{PROTECTION, volume_name, volume_of},
+    transaction, volume, with_finalizer, without_finalizer,
+};
 use crate::{
     Context, Controller, Reconciled,
-    controller::reference,
+    event_note::reference,
     pods::{status_change, versions},
 };
-
-/// Finalizer: the deletion policy has not been applied to the snapshot's volume.
-pub(super) const PROTECTION: &str = "snapshot.storage.kubernetes.io/volumesnapshot-bound-protection";
 
 /// Takes snapshots and keeps their status.
 #[derive(Clone, Copy, Debug)]
@@ -70,15 +71,6 @@ impl Controller for SnapshotController {
             ..Reconciled::default()
         }
     }
-}
-
-pub(super) fn volume_name(snapshot: &VolumeSnapshot) -> String {
-    format!("snapshot-{}", snapshot.metadata.uid)
-}
-
-pub(super) fn volume_of<'a>(state: &'a State, snapshot: &VolumeSnapshot) -> Option<&'a PersistentVolume> {
-    let volume = state.get::<PersistentVolume>(&ObjectKey::cluster(volume_name(snapshot)));
-    volume.filter(|volume| volume.belongs_to(&snapshot.metadata))
 }
 
 fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {

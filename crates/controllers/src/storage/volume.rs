@@ -8,7 +8,7 @@ use skep_api::{
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
 use super::{
-    external, has_finalizer, is_node_change, snapshot, transaction, with_finalizer, without_finalizer,
+    external, has_finalizer, is_node_change, snapshot_volume, transaction, with_finalizer, without_finalizer,
 };
 use crate::{Context, Controller, Reconciled, pods::status_change};
 
@@ -43,7 +43,9 @@ impl Controller for VolumeController {
                     .chain(made.map(Resource::key))
                     .collect()
             }
-            (_, Some(Object::VolumeSnapshot(one))) => vec![ObjectKey::cluster(snapshot::volume_name(one))],
+            (_, Some(Object::VolumeSnapshot(one))) => {
+                vec![ObjectKey::cluster(snapshot_volume::volume_name(one))]
+            }
             _ if is_node_change(event) => state.volumes_on(&event.key.name).map(Resource::key).collect(),
             _ => Vec::new(),
         }

@@ -3,23 +3,14 @@
 mod machines;
 mod pods;
 mod report;
+mod state;
 
-use std::{collections::BTreeMap, time::Duration};
-
-use skep_controllers::{Transaction, autoscaler::History, events, node_autoscaler::RESIZE_EVERY};
+pub(crate) use skep_controllers::node_autoscaler::ADVANCE_EVERY as TICK;
+use skep_controllers::{Transaction, events, node_autoscaler::RESIZE_EVERY};
 
 use crate::Simulation;
-
 pub use report::{AutoscalerReport, CostReport, ScalingReport};
-pub(crate) use skep_controllers::node_autoscaler::ADVANCE_EVERY as TICK;
-
-/// The autoscalers' memory, and the figures so far.
-#[derive(Default)]
-pub(crate) struct Autoscaling {
-    /// By the uid of an autoscaler: the time of its next evaluation, and its history.
-    autoscalers: BTreeMap<String, (Duration, History)>,
-    pub(crate) report: ScalingReport,
-}
+pub(crate) use state::Autoscaling;
 
 /// Called at each [`TICK`].
 pub(crate) fn tick(simulation: &mut Simulation) {

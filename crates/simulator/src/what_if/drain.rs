@@ -6,7 +6,7 @@ use skep_api::{Pod, Resource};
 use skep_controllers::{Replacement, keep_up, replaceable, replacement};
 use skep_state::{Change, DeleteOptions, Verb};
 
-use super::{Obstacle, availability::Workload};
+use super::{Obstacle, workload::Workload};
 use crate::Simulation;
 
 pub(super) struct Drain<'a> {

@@ -7,6 +7,7 @@ mod prediction;
 mod start_times;
 #[cfg(test)]
 mod tests;
+mod workload;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -14,8 +15,8 @@ use skep_api::{CronJob, HorizontalPodAutoscaler, Time};
 use skep_controllers::{Evictions, Settings};
 use skep_state::{Change, State};
 
-use crate::{Simulation, scenario::Scale, steps};
-use availability::{Availability, Workload};
+use crate::{Simulation, scenario::Scale, steps, what_if::workload::Workload};
+use availability::Availability;
 use drain::Drain;
 pub use prediction::{Impact, Obstacle, Prediction};
 pub(crate) use start_times::StartTimes;

@@ -9,7 +9,7 @@ use std::{
 use serde::Serialize;
 use skep_api::duration;
 
-use super::availability::Workload;
+use super::workload::Workload;
 
 /// The predicted effect of an incident.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -3,22 +3,22 @@
 //! The consensus library fixes its timeouts when it starts. So it gets a clock of its own, which runs slower while flushes or
 //! answers take longer than a heartbeat interval. Safety does not depend on that clock: reads are confirmed by a quorum.
 
+mod heartbeats;
 mod runtime;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use skep_sys::Locked;
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep},
-};
+use tokio::{sync::watch, time::Instant};
 
-pub(crate) use self::runtime::{PacedInstant, PacedRuntime};
-use crate::store::Inner;
+pub(crate) use self::{
+    heartbeats::keep_heartbeats,
+    runtime::{PacedInstant, PacedRuntime},
+};
 
 /// The longest effective heartbeat interval. With more, agents would give up on their servers during an election.
 const INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -137,19 +137,6 @@ impl Clock {
     fn at(&self, now: Instant) -> Instant {
         let (real, own) = self.since;
         own + (now - real) * REAL_TIME / self.stretch
-    }
-}
-
-/// Sends a leader's heartbeats at the configured interval while its clock is slow: a follower's clock may not be.
-pub(crate) async fn keep_heartbeats(inner: Weak<Inner>, pace: Arc<Pace>) {
-    let mut is_stretched = pace.is_stretched.subscribe();
-    while is_stretched.wait_for(|is| *is).await.is_ok() {
-        sleep(pace.heartbeat).await;
-        pace.adjust(&mut pace.clock.locked());
-        let Some(inner) = inner.upgrade() else { return };
-        if inner.view.borrow().leads && inner.raft.trigger().heartbeat().await.is_err() {
-            return;
-        }
     }
 }
 

@@ -11,11 +11,7 @@ use super::{
     message::{self, Chunk, ChunkReply, Reply, Request},
 };
 use crate::{
-    blocking::blocking,
-    directory::Origin,
-    leadership::describe,
-    raft::{Raft, Types},
-    store::Inner,
+    blocking::blocking, directory::Origin, leadership::describe, machine::Raft, raft::Types, store::Inner,
 };
 
 /// Timeout for passing a new address on to the leader.

@@ -9,7 +9,7 @@ use std::{
 
 use skep_state::Record;
 
-use super::file::read_record;
+use super::record::read_record;
 
 /// Approximate size of the batches that are passed between threads.
 const BATCH_BYTES: usize = 256 * 1024;

@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{self, BufReader, BufWriter, Read, Write},
+    io::{self, BufReader, BufWriter, Write},
     path::{Path, PathBuf},
 };
 
@@ -12,13 +12,11 @@ use super::{
     Head,
     decode::for_each_record,
     frames::{FrameReader, FrameWriter, damaged},
+    record::{read_record, write_record},
     sealed::{SealedReader, SealedWriter},
     throttle::{ThrottledWriter, WriteLimits},
 };
 use crate::{directory, vault::Seal};
-
-/// The longest record; a greater length is damage that the checksums missed.
-const RECORD_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
@@ -93,30 +91,6 @@ pub(crate) fn read(path: &Path, seal: &Seal) -> io::Result<(Head, State)> {
 /// Opens a snapshot file for decrypted reading, without verifying it.
 pub(crate) fn open(path: &Path, seal: &Seal) -> io::Result<ClearFile> {
     SealedReader::new(BufReader::with_capacity(BUFFER_BYTES, File::open(path)?), seal)
-}
-
-fn write_record(out: &mut impl Write, record: &[u8]) -> io::Result<()> {
-    let len = u32::try_from(record.len()).map_err(io::Error::other)?;
-    out.write_all(&len.to_be_bytes())?;
-    out.write_all(record)
-}
-
-/// Reads the next record into `out`; false at the end.
-pub(super) fn read_record(input: &mut impl Read, out: &mut Vec<u8>) -> io::Result<bool> {
-    let mut len = [0; 4];
-    if input.read(&mut len[..1])? == 0 {
-        return Ok(false);
-    }
-    input.read_exact(&mut len[1..])?;
-    let len = u32::from_be_bytes(len) as usize;
-    if len > RECORD_BYTES_MAX {
-        return Err(damaged("the length of a record is damaged"));
-    }
-    // Memory grows with the bytes that are there, not with a length that may be damaged.
-    if input.take(len as u64).read_to_end(out)? < len {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    Ok(true)
 }
 
 fn invalid(error: skep_state::RestoreError) -> io::Error {

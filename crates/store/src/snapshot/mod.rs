@@ -5,6 +5,7 @@ mod file;
 mod framed;
 mod frames;
 mod head;
+mod record;
 mod sealed;
 mod throttle;
 

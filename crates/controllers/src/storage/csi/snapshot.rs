@@ -12,8 +12,8 @@ use skep_state::{Change, DeleteOptions, State};
 
 use super::custom;
 use crate::{
-    controller::reference,
-    storage::{has_finalizer, snapshot::PROTECTION, transaction, with_finalizer, without_finalizer},
+    event_note::reference,
+    storage::{has_finalizer, snapshot_volume::PROTECTION, transaction, with_finalizer, without_finalizer},
 };
 
 const DEFINITION: &str = "volumesnapshotcontents.snapshot.storage.k8s.io";

@@ -1,11 +1,11 @@
 //! Index of the hosts that Ingresses name: in rules, for TLS and as aliases.
 
+mod queries;
+
 use std::{collections::BTreeSet, sync::Arc};
 
 use imbl::OrdSet;
 use skep_api::{Object, ObjectKey};
-
-use crate::State;
 
 /// Rows of domain, host and Ingress, so that the hosts directly below a domain are neighbours.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -30,20 +30,6 @@ impl Hosts {
         let rows = self.0.range((domain.clone(), host.into(), Arc::default())..);
         rows.take_while(move |(found, ..)| *found == domain)
             .map(|(_, host, key)| (&**host, &**key))
-    }
-}
-
-impl State {
-    /// The Ingresses that name exactly this host; the empty one stands for rules without a host.
-    pub fn ingresses_naming<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a ObjectKey> {
-        let rows = self.indexes.hosts.starting_at(domain_of(host), host);
-        rows.take_while(move |(found, _)| *found == host)
-            .map(|(_, key)| key)
-    }
-
-    /// The hosts that are one label below a domain, each with the Ingresses that name it.
-    pub fn ingress_hosts_below(&self, domain: &str) -> impl Iterator<Item = (&str, &ObjectKey)> + use<'_> {
-        self.indexes.hosts.starting_at(domain, "")
     }
 }
 
