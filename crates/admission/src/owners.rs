@@ -9,7 +9,7 @@ use skep_state::State;
 /// The longest chain of controllers that is followed; a longer one is most likely a cycle.
 const DEPTH_MAX: usize = 8;
 
-/// What is known about the owner that a reference names.
+/// Whether the owner that a reference names exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
     /// The owner exists.

@@ -10,7 +10,7 @@ use crate::server_step::ServerStep;
 /// Warnings for the author of an object, or the reasons of its refusal.
 pub type Outcome = Result<Vec<String>, Vec<FieldError>>;
 
-/// A named step of admission. The variant says which writes it concerns, and who carries it out.
+/// A named step of admission. The variant determines which writes it concerns, and who carries it out.
 #[derive(Clone, Copy, Debug)]
 pub enum Step {
     /// Completes or checks a new pod, also that of a controller. The errors of these steps are reported together.

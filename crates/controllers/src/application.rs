@@ -12,7 +12,7 @@ use crate::{Context, Controller, Reconciled, pods::status_change};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ApplicationController;
 
-/// What is wrong with one object, from the mildest to the worst. No message has a count of pods, so that a rollout does not
+/// The problem of one object, from the mildest to the worst. No message has a count of pods, so that a rollout does not
 /// write the application once for each pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Problem {

@@ -92,7 +92,7 @@ impl Context<'_> {
     }
 }
 
-/// When a node was last heard of. Kept in the leader's memory, never in the log.
+/// The time of a node's last heartbeat. Kept in the leader's memory, never in the log.
 ///
 /// Once a lease has expired, the node's conditions are set to Unknown. When the lease is renewed, the node's own report is
 /// written again.

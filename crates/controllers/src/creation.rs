@@ -134,7 +134,7 @@ pub(crate) fn delete(
         .extend(objects.map(|object| Change::delete(object, DeleteOptions::default())));
 }
 
-/// True if the owner's conditions say already why it cannot create pods.
+/// True if the owner's conditions already state why it cannot create pods.
 fn is_known_failure(conditions: &[Condition], why: &str) -> bool {
     Condition::find(conditions, REPLICA_FAILURE).is_some_and(|known| known.message == why)
 }

@@ -11,7 +11,7 @@ pub struct EventNote {
     pub r#type: EventType,
     /// Short machine-readable cause, in CamelCase.
     pub reason: String,
-    /// What happened, for people.
+    /// The human-readable description.
     pub message: String,
     /// The reporting component, such as `scheduler`.
     pub component: String,

@@ -33,7 +33,7 @@ pub struct Forecast {
     pub placements: Vec<Placed>,
     /// Pods that would be preempted.
     pub preempted: Vec<Preempted>,
-    /// What would prevent the change from completing, for people.
+    /// The problems that would prevent the change from completing, for people.
     pub obstacles: Vec<String>,
 }
 

@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-/// Names that look random and are made from what is: the same state gives the same names. They begin with the owner's.
+/// Names that look random and are made from the state: the same state gives the same names. They begin with the owner's.
 pub(crate) fn fresh_names(state: &State, kind: Kind, owner: &ObjectMeta, count: usize) -> Vec<String> {
     names_after(state, kind, owner, std::iter::repeat_n(owner.name.clone(), count))
 }

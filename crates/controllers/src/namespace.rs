@@ -25,7 +25,7 @@ const CONDITIONS_SINCE: u32 = 8;
 /// The most kinds or finalizers that a condition names.
 const ITEMS_MAX: usize = 20;
 
-/// Conditions and reasons of failures that cannot happen here. Scripts look for them all the same.
+/// Conditions and reasons of failures that cannot happen here. Scripts expect them all the same.
 const NO_FAILURES: [(&str, &str); 3] = [
     ("NamespaceDeletionDiscoveryFailure", "ResourcesDiscovered"),
     (
@@ -127,7 +127,7 @@ fn changes_finalizers(event: &StateEvent) -> bool {
     })
 }
 
-/// Writes in the namespace's conditions what holds up its deletion; `None` if they say so already.
+/// Writes in the namespace's conditions what holds up its deletion; `None` if they are up to date.
 fn explain(ctx: &Context<'_>, namespace: &Namespace) -> Option<Change> {
     if ctx.state.format() < CONDITIONS_SINCE {
         return None;

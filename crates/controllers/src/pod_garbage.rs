@@ -119,7 +119,7 @@ fn remove_pods_of(ctx: &Context<'_>, node: &ObjectKey, result: &mut Reconciled) 
     }
 }
 
-/// One transaction: a pod that is removed without the status would not be looked at again.
+/// One transaction: a pod that is removed without the status would not be reconciled again.
 fn fail_and_remove(pod: &Pod) -> Change {
     let mut ended = pod.clone();
     ended.status.phase = PodPhase::Failed;

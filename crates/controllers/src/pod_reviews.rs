@@ -15,7 +15,7 @@ const PODS_MAX: usize = 32;
 
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 
-/// After this long, the result of a review that nobody has asked for again is forgotten.
+/// After this long, the result of a review that nobody has requested again is forgotten.
 const KEPT: Duration = Duration::from_secs(60);
 
 /// The reviews in progress and their results, by the key that wants the pods.

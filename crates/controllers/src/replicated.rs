@@ -35,7 +35,7 @@ impl<'a> Replicated<'a> {
         Self::of(controller_of(state, &pod.metadata)?)
     }
 
-    /// Those of all namespaces.
+    /// The sets of all namespaces.
     pub fn all(state: &'a State) -> impl Iterator<Item = Self> {
         let objects = Self::KINDS.into_iter().flat_map(|kind| state.objects(kind, None));
         objects.filter_map(|object| Self::of(object))

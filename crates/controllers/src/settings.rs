@@ -10,7 +10,7 @@ use crate::ServiceRanges;
 /// The number of missed heartbeats after which a lease expires.
 const BEATS_A_LEASE: u32 = 4;
 
-/// The target for heartbeats: nodes heard from per second.
+/// The target rate of heartbeats per second, over all nodes.
 const NODES_A_SECOND: usize = 500;
 
 /// Heartbeat intervals are multiples of this, so that agents need no new one whenever a node is added.

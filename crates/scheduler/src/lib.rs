@@ -1,15 +1,15 @@
 //! The scheduler: filters, scores, preemption and explanations.
 //!
 //! [`Scheduler`] is fed with changes of nodes, pods, namespaces and disruption budgets, and places batches of pending pods.
-//! It is deterministic: without clock, randomness or dependence on hash order, equal inputs give equal decisions.
+//! The scheduler is deterministic: without clock, randomness or dependence on hash order, equal inputs give equal decisions.
 //!
 //! **Tables.** What many pods have in common is stored once:
 //!
 //! * A *template* is everything in a pod that matters for scheduling, apart from its name. A placed pod is the number of
 //!   its template, the number of its node, and its key.
-//! * A *standing* is the set of nodes whose labels, taints and condition satisfy a template: a bit set, updated when a node
+//! * A *node set* holds the nodes whose labels, taints and condition satisfy a template: a bit set, updated when a node
 //!   changes.
-//! * A *look* is what selectors see of a pod: namespace and labels.
+//! * A *label set* is what selectors see of a pod: namespace and labels.
 //! * A *load* is the resources and ports that a pod takes.
 //! * A *term* is a selection of pods and a topology key, from affinity or spread constraints; equal terms of all pods are
 //!   shared. It counts by domain the pods that it selects, and the pods that state it.
@@ -17,7 +17,7 @@
 //! * The free resources of nodes are stored in columns, one for each resource.
 //!
 //! **Incremental updates.** A pod that comes or goes updates its node, and one domain in each term that selects it. A
-//! changed node is checked again by each standing and counted again in each term.
+//! changed node is checked again for each node set and counted again in each term.
 //!
 //! **Groups.** Pods with equal templates in a batch share one scan of the nodes. The candidates are in heaps; each
 //! placement updates one node. The score of a domain that many nodes share (a zone) is added for all of them at once when

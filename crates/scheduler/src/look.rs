@@ -1,4 +1,4 @@
-//! What selectors see of a pod: its namespace and labels. Selectors are evaluated once for all pods with the same look.
+//! Label sets: the namespace and labels of a pod. Selectors are evaluated once for all pods with the same label set.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -6,7 +6,7 @@ use skep_api::LabelSelector;
 
 use crate::slab::Slab;
 
-/// What selectors see of a pod.
+/// The namespace and labels of a pod: all that selectors match.
 #[derive(Clone, Debug)]
 pub(crate) struct Look {
     pub(crate) namespace: String,
@@ -15,7 +15,7 @@ pub(crate) struct Look {
     pub(crate) deleting: bool,
     /// The terms that select it, ascending.
     pub(crate) terms: Vec<usize>,
-    /// The placed pods with this look.
+    /// The placed pods with this label set.
     pub(crate) pods: Vec<u32>,
     templates: u32,
 }
@@ -30,7 +30,7 @@ pub(crate) struct Looks {
 }
 
 impl Looks {
-    /// Interns a look; returns its number, and whether it is new.
+    /// Interns a label set; returns its number, and whether it is new.
     pub(crate) fn hold(
         &mut self,
         namespace: &str,
@@ -79,7 +79,7 @@ impl Looks {
             .remove(&(gone.namespace, gone.labels, gone.deleting));
     }
 
-    /// The looks with this label; all if `None`.
+    /// The label sets with this label; all if `None`.
     pub(crate) fn with(&self, label: Option<&(String, String)>) -> Vec<usize> {
         match label {
             Some(label) => self.by_label.get(label).cloned().unwrap_or_default(),

@@ -278,7 +278,7 @@ impl NodeRow {
         row
     }
 
-    /// Takes over what the node says of itself.
+    /// Updates the row from the Node object.
     fn follow(&mut self, node: &Node) {
         self.exists = true;
         self.ready = ready(node);

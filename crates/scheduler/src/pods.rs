@@ -16,7 +16,7 @@ pub(crate) struct PodRow {
     pub(crate) name: Box<str>,
     pub(crate) template: u32,
     pub(crate) node: u32,
-    /// Its position in the lists of its node and its look.
+    /// Its position in the lists of its node and its label set.
     in_node: u32,
     in_look: u32,
     /// Start time in milliseconds; the maximum for a pod placed just now.
@@ -40,7 +40,7 @@ impl Pods {
         self.by_uid.get(uid).map(|index| *index as usize)
     }
 
-    /// Adds a pod to the table and to the lists of its node and its look.
+    /// Adds a pod to the table and to the lists of its node and its label set.
     pub(crate) fn insert(
         &mut self,
         pod: &Pod,

@@ -17,7 +17,7 @@ pub(crate) struct Rule {
     pub(crate) what: Must,
 }
 
-/// What a constraint requires of the pod's domain.
+/// A constraint's requirement on the pod's domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Must {
     /// Affinity: it contains pods that the term selects.
@@ -42,7 +42,7 @@ pub(crate) struct Mark {
     pub(crate) what: Counts,
 }
 
-/// What a preference counts.
+/// The quantity that a preference counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Counts {
     /// The selected pods, with this weight.

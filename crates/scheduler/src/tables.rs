@@ -362,7 +362,7 @@ impl Tables {
         }
     }
 
-    /// Evaluates again whether a term selects a look, and updates the counts.
+    /// Evaluates again whether a term selects a label set, and updates the counts.
     pub(crate) fn select_anew(&mut self, term: usize, look: usize) {
         let selects = self.terms.rows[term].selects(&self.looks.rows[look], &self.namespaces);
         let terms = &mut self.looks.rows[look].terms;

@@ -51,9 +51,9 @@ pub(crate) struct Term {
 pub(crate) struct Eligible {
     /// Labels that they must have.
     pub(crate) keys: Vec<String>,
-    /// The standing whose node affinity they must match.
+    /// The node set whose node affinity they must match.
     pub(crate) selected: Option<usize>,
-    /// The standing whose tolerations they must match.
+    /// The node set whose tolerations they must match.
     pub(crate) tolerated: Option<usize>,
 }
 
@@ -137,7 +137,7 @@ impl Term {
         &self.identity
     }
 
-    /// True if the term selects pods with this look. Terminating pods do not count for spread constraints.
+    /// True if the term selects pods with this label set. Terminating pods do not count for spread constraints.
     pub(crate) fn selects(&self, look: &Look, namespaces: &Namespaces) -> bool {
         let counts = self.spread.is_none() || !look.deleting;
         counts && !self.parts.is_empty() && self.parts.iter().all(|part| part.selects(look, namespaces))
@@ -339,7 +339,7 @@ impl Terms {
         Some(gone)
     }
 
-    /// The terms that select pods with this look, ascending.
+    /// The terms that select pods with this label set, ascending.
     pub(crate) fn selecting(&self, look: &Look, namespaces: &Namespaces) -> Vec<usize> {
         let labels = look
             .labels

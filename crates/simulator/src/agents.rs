@@ -72,7 +72,7 @@ impl Agents {
     }
 }
 
-/// What the agent does next about a bound pod, and after which time; `None` for nothing.
+/// The agent's next action for a bound pod, and after which time; `None` for nothing.
 pub(crate) fn next(pod: &Pod, timing: &Timing) -> Option<(Fact, Duration)> {
     if pod.metadata.is_deleting() {
         let grace = pod.metadata.deletion_grace_period_seconds.unwrap_or(0);

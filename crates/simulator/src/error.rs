@@ -13,7 +13,7 @@ pub enum ScenarioError {
     Field {
         /// Path of the field, such as `steps[2]`.
         place: String,
-        /// What is wrong, and what would be right.
+        /// The problem and its remedy.
         why: String,
     },
 }

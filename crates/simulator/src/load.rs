@@ -24,7 +24,7 @@ pub struct Load {
     pub values: Vec<Point>,
     /// Or else a recording, which the caller passes to [`Load::read_recording`].
     pub file: Option<String>,
-    /// What each pod uses besides its share.
+    /// The usage of each pod besides its share.
     #[serde(default)]
     pub per_pod: Quantity,
     /// True interpolates between the values; otherwise each holds until the next.
@@ -83,7 +83,7 @@ impl Load {
         })
     }
 
-    /// What one of so many ready pods uses.
+    /// The usage of one of this many ready pods.
     pub(crate) fn share(&self, now: Duration, ready: usize) -> Option<f64> {
         Some(units(self.per_pod) + self.at(now)? / ready.max(1) as f64)
     }

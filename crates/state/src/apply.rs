@@ -82,7 +82,7 @@ impl State {
     }
 
     /// The outcomes of a request that was carried out, if it is remembered. For older requests, only the facts are kept and
-    /// the objects are the current ones; if an object has been removed since, its outcome is a refusal that says so.
+    /// the objects are the current ones; if an object has been removed since, its outcome is a refusal with that reason.
     pub fn answered(&self, request_id: &str) -> Option<Vec<Outcome>> {
         Some(match self.requests.get(request_id)? {
             Memory::Answer(outcomes) => outcomes.to_vec(),
@@ -287,7 +287,7 @@ fn stamped(mut object: Object, revision: u64) -> Arc<Object> {
 }
 
 impl Fact {
-    /// The outcome with the object as it is by now; a refusal that says so where it has gone.
+    /// The outcome with the current version of the object; a refusal if the object has been removed since.
     pub(crate) fn outcome(&self, state: &State) -> Outcome {
         match self {
             Self::Applied {

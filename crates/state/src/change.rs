@@ -42,7 +42,7 @@ pub struct Change {
     pub verb: Verb,
 }
 
-/// What must hold for a change to be accepted.
+/// The condition that must hold for a change to be accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Precondition {
@@ -112,11 +112,11 @@ pub enum Verb {
 pub struct DeleteOptions {
     /// Grace period in seconds; the pod's own if `None`, and 0 removes a pod at once. Other kinds have no grace period.
     pub grace_seconds: Option<i64>,
-    /// What happens to the dependents.
+    /// The propagation policy for the dependents.
     pub propagation: Propagation,
 }
 
-/// What happens to the dependents of a deleted object.
+/// The propagation policy: how a deletion affects the object's dependents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Propagation {
     /// They are deleted after the owner.
@@ -139,11 +139,11 @@ pub struct Applied {
     pub revision: u64,
     /// The object after the change; its last version if it was removed.
     pub object: Arc<Object>,
-    /// What the change did to the object.
+    /// The effect of the change on the object.
     pub effect: Effect,
 }
 
-/// What an accepted change did to the object.
+/// The effect of an accepted change on the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Effect {
     /// Nothing: the object was in the requested state already.
@@ -225,7 +225,7 @@ pub enum Refusal {
         pod: ObjectKey,
         /// The budget's name.
         budget: String,
-        /// What the budget requires, for people.
+        /// The budget's requirement, human-readable.
         why: String,
     },
     /// The change is invalid.

@@ -47,7 +47,7 @@ pub(crate) enum Fact {
     Refused(Refusal),
 }
 
-/// What is remembered of a request: full outcomes or their summaries.
+/// The cached result of a request: full outcomes or their summaries.
 pub(crate) enum Memory<'a> {
     Answer(&'a [Outcome]),
     Facts(&'a [Fact]),

@@ -107,7 +107,7 @@ fn share(object: &Object) -> Option<Share<'_>> {
     let Object::Pod(pod) = object else {
         return None;
     };
-    // The pods of an Indexed job have as many labels as there are pods, and jobs look at each pod anyway.
+    // The pods of an Indexed job have as many labels as there are pods, and jobs examine each pod anyway.
     let owner = pod
         .metadata
         .controller()

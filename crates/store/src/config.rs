@@ -11,7 +11,7 @@ pub struct StoreConfig {
     pub dir: PathBuf,
     /// This server. Its number is fixed once the directory is in use; a new name or address is announced to the other servers.
     pub member: Member,
-    /// What to do with an empty directory.
+    /// How to initialize an empty directory.
     pub start: Start,
     /// Connections to the other servers; `None` for a single server.
     pub transport: Option<Arc<dyn Transport>>,
@@ -40,7 +40,7 @@ pub struct StoreConfig {
 /// Returns the additional time that the next write takes to become durable.
 pub type DiskDelay = Arc<dyn Fn() -> Duration + Send + Sync>;
 
-/// What to do with an empty directory. A directory that is in use is opened as it is.
+/// How to initialize an empty directory. A directory that is in use is opened as it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Start {
     /// Create a new cluster with this server.

@@ -20,7 +20,7 @@ pub enum OpenError {
     Foreign {
         /// The file that shows it.
         path: PathBuf,
-        /// What is wrong and what to do.
+        /// The problem and its remedy.
         why: String,
     },
     /// The directory or file is encrypted, and the key is not available.
@@ -40,7 +40,7 @@ pub enum OpenError {
     Snapshot {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         why: String,
     },
     /// A snapshot file given by the user is damaged, or is not a snapshot.
@@ -48,7 +48,7 @@ pub enum OpenError {
     Copy {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         why: String,
     },
     /// The log is damaged in the middle. A torn end would have been truncated.
@@ -56,7 +56,7 @@ pub enum OpenError {
     Log {
         /// The log's directory.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         why: String,
     },
     /// The log of a server that was in use is missing.
@@ -259,7 +259,7 @@ pub enum ResealError {
 /// Why no snapshot was taken. Nothing is lost: the log keeps all entries, and the next attempt follows later.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// It could not be written.
+    /// The snapshot could not be written.
     #[error("the snapshot could not be written: {0}")]
     Write(String),
     /// The store has been shut down.

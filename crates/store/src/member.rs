@@ -33,7 +33,7 @@ pub struct MemberStatus {
     pub role: Role,
     /// True for the leader.
     pub leads: bool,
-    /// Log entries that the server lacks, as last reported to the leader. `None` if the leader has not heard from it
+    /// Log entries that the server lacks, as last reported to the leader. `None` if the leader has had no response from it
     /// lately, or this server cannot reach the leader.
     pub reached: Option<u64>,
 }

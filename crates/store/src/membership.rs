@@ -112,7 +112,7 @@ impl Store {
     }
 
     /// The lineage of the cluster. It changes when the cluster is recovered without some of its servers, which excludes
-    /// them. Empty until this server has heard from its cluster.
+    /// them. Empty until this server has been contacted by its cluster.
     pub fn lineage(&self) -> &str {
         self.inner()
             .identity

@@ -34,7 +34,7 @@ impl Store {
     /// removed, newer kinds and verbs refused (see [`skep_state::Agreed`]).
     ///
     /// # Errors
-    /// See [`ProposeError`]; [`ProposeError::is_retryable`] says whether to try again. In a cluster of several servers, the
+    /// See [`ProposeError`]; [`ProposeError::is_retryable`] decides whether to try again. In a cluster of several servers, the
     /// call takes at most ten seconds.
     pub fn propose(&self, entry: Entry) -> BoxFuture<'_, Result<Vec<Outcome>, ProposeError>> {
         Box::pin(async move {

@@ -5,7 +5,7 @@ use futures::{StreamExt, stream::FuturesUnordered};
 
 use crate::{Member, MembershipError, Role, store::Inner};
 
-/// How often a voter is asked before it counts as silent.
+/// How often a voter is probed before it counts as unreachable.
 const ATTEMPTS: usize = 3;
 
 impl Inner {

@@ -17,7 +17,7 @@ const GREETING_LIMIT: Duration = Duration::from_secs(3);
 const ADDRESSES_MAX: usize = 16;
 
 impl Store {
-    /// Looks for the other servers at these addresses, `host:port`, and at those that they know of. Each server that answers
+    /// Searches for the other servers at these addresses, `host:port`, and at those that they know of. Each server that answers
     /// is reached at its present address from then on, and learns this one's. Wrong addresses do no harm.
     pub fn meet_at(&self, addresses: BTreeSet<String>) -> BoxFuture<'_, ()> {
         Box::pin(async move {
@@ -34,7 +34,7 @@ impl Inner {
         let members = self.members.borrow().clone();
         let others = || members.iter().filter(|member| member.id != me.id);
         let addresses = addresses.iter().filter(|address| **address != me.address);
-        // An address does not say which server has it.
+        // An address does not reveal which server has it.
         let guesses = addresses
             .take(ADDRESSES_MAX)
             .flat_map(|address| others().map(move |member| Member::new(member.id, &member.name, address)));

@@ -11,7 +11,7 @@ const BATCH_MAX: usize = 1024;
 
 /// A stream of changes.
 ///
-/// It has no queue of its own but reads from the store's bounded history: a slow watcher costs nothing, and gets an error
+/// A watch has no queue of its own but reads from the store's bounded history: a slow watcher costs nothing, and gets an error
 /// once it has fallen too far behind.
 #[derive(Clone, Debug)]
 pub struct Watch {

@@ -6,7 +6,7 @@ use tokio::time::sleep;
 
 use crate::{Role, peers::Manage, store::Inner};
 
-/// Interval between looks for a voter that has caught up.
+/// Interval between polls for a voter that has caught up.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Transfers the leadership whenever this server has it, until the store is dropped.

@@ -207,7 +207,7 @@ impl Servers {
         self.servers.get_mut(&id).unwrap().member.address = format!("moved-{}:7443", self.moves);
     }
 
-    /// Lets the running servers look for each other, as after a search on their link.
+    /// Lets the running servers search for each other, as after a search on their link.
     pub async fn reunite(&self) {
         let addresses = self
             .up()

@@ -23,7 +23,7 @@ pub struct Report {
     pub standard: String,
     /// The pods that have not ended.
     pub pods: usize,
-    /// Those of them that fail.
+    /// The workloads that fail.
     pub failing_pods: usize,
     /// Worst first.
     pub findings: Vec<Finding>,

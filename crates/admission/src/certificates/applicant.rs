@@ -22,7 +22,7 @@ pub struct Applicant<'a> {
     pub kind: Kind,
     /// The object's metadata.
     pub meta: &'a ObjectMeta,
-    /// The names of its secrets, each with hosts; an error says why an entry can have no certificate.
+    /// The names of its secrets, each with hosts; an error explains why an entry can have no certificate.
     pub secrets: Vec<Result<(String, Vec<String>), String>>,
 }
 
@@ -146,7 +146,7 @@ fn certificate(applicant: &Applicant<'_>, name: &str, template: &CertificateSpec
     }
 }
 
-/// What the annotations say about all certificates; `None` if they name no issuer.
+/// The settings that the annotations give to all certificates; `None` if they name no issuer.
 fn template(meta: &ObjectMeta, problems: &mut Vec<String>) -> Option<CertificateSpec> {
     let annotation = |name: &str| {
         let value = meta.annotations.get(&format!("{PREFIX}{name}"))?;

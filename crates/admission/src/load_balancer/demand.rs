@@ -1,4 +1,4 @@
-//! What a Service of type LoadBalancer is due, from its request and the pools, before other Services are looked at.
+//! The addresses that a Service of type LoadBalancer may get, from its request and the pools, regardless of other Services.
 
 use std::net::IpAddr;
 
@@ -15,7 +15,7 @@ use super::{metallb, request::Request, sharing};
 pub enum Demand<'a> {
     /// The Service's present address.
     Kept(IpAddr, &'a AddressPool),
-    /// It asks for this address.
+    /// The Service requests this address.
     Address(IpAddr, &'a AddressPool),
     /// Any address of these pools, the preferred one first.
     Pools(Vec<&'a AddressPool>),

@@ -19,7 +19,7 @@ pub(crate) fn qos_class(review: &mut Review<'_>, pod: &mut Pod) {
     }
 }
 
-/// Records the default limits that will be raised to a request. Later, a default cannot be told from a stated limit.
+/// Records the default limits that will be raised to a request. Later, a default cannot be distinguished from a stated limit.
 pub(crate) fn find_raised_limits(review: &mut Review<'_>, object: &mut Object) {
     if let Object::Pod(pod) = object {
         review.raised_limits = limit_ranger::raised(review.state, pod);

@@ -10,7 +10,7 @@ use crate::{
     review::Review,
 };
 
-/// The most pods that are looked at, and the most objects in a warning.
+/// The most pods that are examined, and the most objects in a warning.
 const PODS_MAX: usize = 1000;
 const NAMES_MAX: usize = 3;
 

@@ -61,7 +61,7 @@ struct Privilege {
     field: String,
     /// Why it is a privilege.
     why: String,
-    /// What the object does with it, such as the paths of a host. An update that adds to these needs the privilege anew.
+    /// The object's uses of the privilege, such as the paths of a host. An update that adds to these needs the privilege again.
     uses: Rc<BTreeSet<String>>,
 }
 

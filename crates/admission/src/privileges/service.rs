@@ -64,7 +64,7 @@ pub(super) fn privileges(state: &State, service: &Service) -> Vec<Privilege> {
     privileges
 }
 
-/// What the Service takes that other namespaces use.
+/// The addresses and ports that the Service takes and other namespaces use.
 fn of_other_namespaces(state: &State, service: &Service) -> impl Iterator<Item = Privilege> {
     let annotation = |key: &str| format!("metadata.annotations[{key}]");
     let address = foreign_address(state, service).map(|address| {

@@ -39,12 +39,12 @@ pub struct Allocation<'a> {
     state: &'a State,
     ranges: &'a ServiceRanges,
     seed: u64,
-    /// What the Services before in the same write have.
+    /// The allocations of earlier Services in the same write.
     given: BTreeSet<Claim>,
 }
 
 impl<'a> Allocation<'a> {
-    /// `seed` says where to begin to look for free ones. Writers that draw it at random seldom choose the same.
+    /// `seed` determines where the search for free ones begins. Writers that draw it at random seldom choose the same.
     pub fn new(state: &'a State, ranges: &'a ServiceRanges, seed: u64) -> Self {
         Self {
             state,

@@ -55,7 +55,7 @@ impl Allocation<'_> {
         }
     }
 
-    /// Takes a port that is asked for.
+    /// Allocates a requested port.
     fn ask(
         &mut self,
         key: &ObjectKey,

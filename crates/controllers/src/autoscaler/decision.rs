@@ -174,7 +174,7 @@ fn recommend(target: &Target<'_>, readings: &Readings<'_>, report: &mut Report<'
     }))
 }
 
-/// Applies the limits in turn, and says what the size would be without each one that has an effect.
+/// Applies the limits in order, and reports what the size would be without each one that has an effect.
 fn limited(recommended: &Size, limits: &[Limit], report: &mut Report<'_>) -> Size {
     let through = |limits: &[Limit], replicas| {
         limits

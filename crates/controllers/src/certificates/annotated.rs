@@ -129,7 +129,7 @@ fn keep(state: &State, applicant: &Applicant<'_>, wanted: &Certificate) -> Resul
     }
 }
 
-/// Those of [`Applicant::wanted`] that are valid.
+/// The certificates of [`Applicant::wanted`] that are valid.
 fn valid(applicant: &Applicant<'_>, problems: &mut Vec<String>) -> BTreeMap<String, Certificate> {
     let mut wanted = applicant.wanted(problems);
     wanted.retain(|_, certificate| {

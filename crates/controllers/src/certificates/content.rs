@@ -1,4 +1,4 @@
-//! What the certificate in a secret says, and whether that is what the Certificate asks for.
+//! The content of the certificate in a secret, and whether it matches the Certificate's spec.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -30,7 +30,7 @@ impl Content {
         let stated = spec.renew_before.as_deref();
         let stated = stated.and_then(|text| duration::parse(text).ok());
         let before = match (stated, spec.renew_before_percentage) {
-            // Where the issuer has given it a shorter life than asked for, the default counts.
+            // Where the issuer has given it a shorter life than requested, the default counts.
             (Some(before), _) if before < life => before,
             (None, Some(percent)) => life / 100 * u32::try_from(percent).unwrap_or_default(),
             _ => life / 3,
@@ -38,7 +38,7 @@ impl Content {
         self.not_before.plus(life.saturating_sub(before))
     }
 
-    /// What it lacks of what is asked for, or has besides.
+    /// How the certificate differs from the spec.
     pub(super) fn difference(&self, spec: &CertificateSpec) -> Option<String> {
         let mut wanted = names(spec);
         let common_name = &spec.common_name;

@@ -1,4 +1,4 @@
-//! What a Certificate needs next.
+//! Decides the next step for a Certificate.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use super::{
     solver::challenge,
 };
 
-/// What the types of secrets begin with that the cluster keeps for itself.
+/// The prefix of the secret types that the cluster reserves for itself.
 const OWN_TYPES: &str = "skep.io/";
 
 /// A Certificate's secret.
@@ -29,7 +29,7 @@ pub struct Found<'a> {
     pub content: Result<Content, String>,
 }
 
-/// What a Certificate needs next.
+/// The next step for a Certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Nothing, until it is renewed at this time.
@@ -38,16 +38,16 @@ pub enum Step {
     Issue(String),
     /// To be issued at this time: it has failed before.
     Wait(Time),
-    /// It cannot be issued until somebody changes something.
+    /// The certificate cannot be issued until somebody changes something.
     Blocked {
         /// In CamelCase.
         reason: &'static str,
-        /// What to change.
+        /// The remedy.
         message: String,
     },
 }
 
-/// What a Certificate needs next. `found` is its secret, if there is one.
+/// The next step for a Certificate. `found` is its secret, if there is one.
 pub fn next(state: &State, certificate: &Certificate, found: Option<&Found<'_>>, now: Time) -> Step {
     let why = match sound(certificate, found) {
         Ok(content) => {
@@ -71,7 +71,7 @@ pub fn next(state: &State, certificate: &Certificate, found: Option<&Found<'_>>,
 /// Checks a certificate that was just issued: it has to be good for a while, or it would be issued again and again.
 ///
 /// # Errors
-/// Says what is wrong with it.
+/// A description of the problem.
 pub fn check_issued(spec: &CertificateSpec, content: &Content, now: Time) -> Result<(), String> {
     if let Some(difference) = content.difference(spec) {
         return Err(format!(
@@ -87,10 +87,10 @@ pub fn check_issued(spec: &CertificateSpec, content: &Content, now: Time) -> Res
     Ok(())
 }
 
-/// The certificate that is in the secret, if it is what is asked for.
+/// The certificate that is in the secret, if it matches the spec.
 ///
 /// # Errors
-/// Says why it is not.
+/// The reason why the certificate does not match.
 pub(super) fn sound<'a>(
     certificate: &Certificate,
     found: Option<&'a Found<'_>>,
@@ -213,7 +213,7 @@ fn not_for_acme(certificate: &Certificate, acme: &AcmeIssuer) -> Option<String> 
     None
 }
 
-/// The hosts that an ACME server is asked about.
+/// The hosts in an order to an ACME server.
 pub fn acme_names(spec: &CertificateSpec) -> BTreeSet<String> {
     let common_name = Some(spec.common_name.clone()).filter(|name| !name.is_empty());
     names(spec).into_iter().chain(common_name).collect()

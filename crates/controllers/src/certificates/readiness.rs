@@ -9,7 +9,7 @@ use crate::EventNote;
 /// The condition of certificates and issuers that can be used.
 pub(super) const READY: &str = "Ready";
 
-/// An event that says why the issuer cannot sign.
+/// An event that explains why the issuer cannot sign.
 pub fn issuer_warning(issuer: AnyIssuer<'_>, message: &str) -> EventNote {
     match issuer {
         AnyIssuer::Local(issuer) => EventNote::warning(issuer, COMPONENT, "NotReady", message),

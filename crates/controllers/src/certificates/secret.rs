@@ -79,7 +79,7 @@ pub(super) fn holder<'a>(state: &'a State, secret: &Secret) -> Option<&'a Certif
     (holder.spec.secret_name == secret.metadata.name).then_some(holder)
 }
 
-/// True if the certificate in the secret was issued for what is asked for now, as far as the secret tells.
+/// True if the certificate in the secret was issued for the current spec, as far as the secret records it.
 pub(super) fn is_issued_for(certificate: &Certificate, secret: &Secret) -> bool {
     let annotations = &secret.metadata.annotations;
     if let Some(hash) = annotations.get(ISSUED_FOR) {

@@ -26,7 +26,7 @@ struct Specificity {
 /// The challenge of the most specific solver that can prove `name`, the first among equals. An issuer without solvers uses http-01.
 ///
 /// # Errors
-/// Says which solver to add.
+/// A message that names the solver to add.
 pub fn challenge<'a>(
     acme: &'a AcmeIssuer,
     certificate: &Certificate,

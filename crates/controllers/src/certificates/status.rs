@@ -1,4 +1,4 @@
-//! How certificates and issuers are doing, in conditions that say what to do.
+//! The status of certificates and issuers: conditions that name the remedy.
 
 use skep_api::{
     Certificate, CertificateSpec, CertificateStatus, Condition, ConditionStatus, IssuerStatus, Time,

@@ -16,7 +16,7 @@ use crate::{
 /// The field of a node that its pod's affinity names.
 const NODE_NAME: &str = "metadata.name";
 
-/// Taints that say nothing against a daemon: it may be what mends them.
+/// Taints that every daemon tolerates: the daemon may be what repairs their cause.
 const TOLERATED: [(&str, TaintEffect); 6] = [
     ("not-ready", TaintEffect::NoExecute),
     ("unreachable", TaintEffect::NoExecute),

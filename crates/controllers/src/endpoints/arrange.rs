@@ -47,9 +47,9 @@ pub(crate) struct Slices<'a> {
     pub owner: OwnerReference,
     /// Of the owner.
     pub meta: &'a ObjectMeta,
-    /// Says who looks after them.
+    /// Names the controller that manages the slices.
     pub manager: &'static str,
-    /// What each of them has besides.
+    /// The other fields that all slices share.
     pub labels: BTreeMap<String, String>,
     /// Each of these has one empty slice while it has no endpoints, by which readers tell "none" from "not known yet".
     pub placeholders: Vec<AddressType>,
@@ -58,7 +58,7 @@ pub(crate) struct Slices<'a> {
 }
 
 impl Slices<'_> {
-    /// What to write so that the owner's slices hold these endpoints.
+    /// The changes after which the owner's slices hold these endpoints.
     pub(crate) fn changes(&self, groups: Vec<Group>) -> Vec<Change> {
         let mut labels = self.labels.clone();
         for (label, value) in [
@@ -184,7 +184,7 @@ impl Slices<'_> {
     }
 }
 
-/// What each slice is to hold, and what new ones are to hold. Endpoints stay where they are; new ones go to slices that are written
+/// The desired endpoints of each existing and each new slice. Endpoints stay where they are; new ones go to slices that are written
 /// anyway, then to the fullest with room.
 fn arranged(slices: &[&EndpointSlice], endpoints: Vec<Endpoint>) -> (Vec<Vec<Endpoint>>, Vec<Vec<Endpoint>>) {
     let endpoints = endpoints.into_iter();

@@ -126,7 +126,7 @@ pub(super) fn concerned(state: &State, event: &StateEvent) -> Vec<ObjectKey> {
     keys
 }
 
-/// What of a Service shows in endpoints.
+/// The fields of a Service that affect endpoints.
 fn wanted(service: &Service) -> impl PartialEq + use<'_> {
     (&service.spec, &service.metadata.labels)
 }
@@ -147,7 +147,7 @@ fn has_address(pod: &Pod) -> bool {
     !pod.status.pod_ip.is_empty() && !pod.spec.node_name.is_empty() && !pod.is_terminal()
 }
 
-/// What of a pod shows in endpoints.
+/// The fields of a pod that affect endpoints.
 fn facts(pod: &Pod) -> impl PartialEq + use<'_> {
     let meta = &pod.metadata;
     (

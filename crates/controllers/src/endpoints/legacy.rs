@@ -82,7 +82,7 @@ pub(super) fn is_written_here(endpoints: &ObjectMeta) -> bool {
 }
 
 fn endpoints(service: &Service, mut backends: Vec<Backend<'_>>) -> Endpoints {
-    // What is going is told to those only who want to know of all.
+    // Terminating pods are listed only for Services that publish unready addresses.
     backends
         .retain(|backend| service.spec.publish_not_ready_addresses || !backend.pod.metadata.is_deleting());
     backends.sort_by_cached_key(|backend| (!backend.is_ready(service), backend.pod.metadata.name.clone()));

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{Context, Controller, Reconciled, pods::versions};
 
-/// Its name in the label that says who looks after a slice.
+/// The controller's value of a slice's managed-by label.
 const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 
 /// The label of Endpoints that are not to be mirrored.

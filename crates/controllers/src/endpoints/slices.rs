@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{Context, Controller, Reconciled, rollout::share};
 
-/// Its name in the label that says who looks after a slice.
+/// The controller's value of a slice's managed-by label.
 const MANAGER: &str = "endpointslice-controller.k8s.io";
 
 /// The label of slices whose Service has no virtual IP.
@@ -87,7 +87,7 @@ impl Controller for EndpointSliceController {
     }
 }
 
-/// The key of the Service of a slice that this manager looks after.
+/// The key of the Service of a slice that this manager manages.
 pub(super) fn service_of(event: &StateEvent, manager: &str) -> Option<ObjectKey> {
     let slice = event.after.as_deref().or(event.before.as_deref())?;
     let labels = &slice.meta().labels;

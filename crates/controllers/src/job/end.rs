@@ -213,7 +213,7 @@ pub(super) fn approach(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result
     set(&mut job.status, end, &target.reason, target.message, ctx.now);
 }
 
-/// Has the node's agent stop the pod's containers and keep them; `None` if that is asked already.
+/// Has the node's agent stop the pod's containers and keep them; `None` if that is requested already.
 fn stopped(pod: &Pod) -> Option<Change> {
     if pod.spec.active_deadline_seconds == Some(1) {
         return None;

@@ -11,7 +11,7 @@ const RETRIED_MAX: usize = 100_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Indexes {
     pub(super) completed: IndexSet,
-    /// Those that have failed for good.
+    /// The indexes that have failed for good.
     pub(super) failed: IndexSet,
     /// Number of failures of those that are tried again.
     pub(super) retried: BTreeMap<i32, i32>,

@@ -46,7 +46,7 @@ pub(super) fn step(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result: &m
     status.terminating = count(pods.terminating.len());
 }
 
-/// The deadline of a job counts from its start, and anew after a suspension.
+/// The deadline of a job counts from its start, and again after a suspension.
 fn start_or_suspend(job: &mut Job, now: Time, result: &mut Reconciled) {
     let was_suspended = Condition::is_true(&job.status.conditions, SUSPENDED);
     if job.spec.is_suspended() != was_suspended {

@@ -7,13 +7,13 @@ use crate::pods::{counts_differently, dependents, total};
 
 /// The pods of a job.
 pub(super) struct Pods<'a> {
-    /// Those that have ended, or are taken for failed, and are not counted yet.
+    /// Pods that have ended, or are considered failed, and are not counted yet.
     pub(super) uncounted: Vec<&'a Pod>,
-    /// Those that run or are about to.
+    /// Pods that run or are about to.
     pub(super) active: Vec<&'a Pod>,
-    /// Those that are being deleted and have not ended.
+    /// Pods that are being deleted and have not ended.
     pub(super) terminating: Vec<&'a Pod>,
-    /// Those that have ended.
+    /// Pods that have ended.
     pub(super) ended: Vec<&'a Pod>,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn is_tracked(pod: &Pod) -> bool {
     finalizers.any(|finalizer| finalizer == well_known::JOB_TRACKING)
 }
 
-/// True if nothing more will be heard of the pod's containers: they have exited, or the pod was removed by force or with its
+/// True if nothing more will be reported about the pod's containers: they have exited, or the pod was removed by force or with its
 /// node.
 fn has_ended(pod: &Pod) -> bool {
     let meta = &pod.metadata;

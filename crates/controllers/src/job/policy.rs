@@ -6,10 +6,10 @@ use skep_api::{
     PodFailurePolicyRule,
 };
 
-/// What the policy says about a failure.
+/// The rule of the pod failure policy that matches a failure.
 pub(super) struct Verdict {
     pub(super) action: PodFailurePolicyAction,
-    /// What has matched, for people.
+    /// A human-readable description of the match.
     pub(super) message: String,
 }
 
@@ -27,7 +27,7 @@ pub(super) fn verdict(spec: &JobSpec, pod: &Pod) -> Option<Verdict> {
     })
 }
 
-/// What the rule matches in the pod, as the second half of a sentence.
+/// Describes how the rule matches the pod, as the second half of a sentence.
 fn matched(rule: &PodFailurePolicyRule, pod: &Pod) -> Option<String> {
     if let Some(codes) = &rule.on_exit_codes {
         let status = &pod.status;

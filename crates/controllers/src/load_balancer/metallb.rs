@@ -15,7 +15,7 @@ use skep_state::{Change, DeleteOptions, State, StateEvent};
 use super::pool::usage;
 use crate::{Context, Controller, EventNote, Reconciled, events::is_recorded, pods::versions};
 
-/// How often a key that waits for a newer format is reconciled: no event tells of a raise.
+/// How often a key that waits for a newer format is reconciled: no event announces a raise.
 pub(super) const FORMAT_POLL: Duration = Duration::from_secs(30);
 
 const NAME: &str = "metallb-pool-controller";

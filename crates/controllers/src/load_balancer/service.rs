@@ -138,7 +138,7 @@ impl Controller for LoadBalancerController {
     }
 }
 
-/// The events that are news: why the Service has no address or not the requested one, and annotations without effect.
+/// The new events: why the Service has no address or not the requested one, and annotations without effect.
 fn warnings(state: &State, service: &Service, outcome: &Outcome) -> Vec<EventNote> {
     let note = |reason: &str, message: &str| EventNote::warning(service, NAME, reason, message);
     let ignored = request::ignored(service).into_iter();
@@ -246,7 +246,7 @@ fn overrides(ctx: &Context<'_>, service: &Service) -> Condition {
     }
 }
 
-/// The primary family decides; the message says why a second one has no address.
+/// The primary family decides; the message explains why a second one has no address.
 fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
     let mut addresses = Vec::new();
     let mut messages = Vec::new();

@@ -16,7 +16,7 @@ use skep_state::State;
 
 use super::foreign;
 
-/// Addresses for the Services that wait for one at the same time, though all look at the same state. Those that ask for a certain
+/// Addresses for the Services that wait for one at the same time, though all see the same state. Services that request a certain
 /// address come first; otherwise the order is by age, then by name.
 #[derive(Debug, Default)]
 pub(crate) struct Vacancies(BTreeMap<(ObjectKey, IpFamily), Assignment>);

@@ -20,11 +20,11 @@ pub enum Origin {
 /// The result of a change.
 #[derive(Clone, Copy, Debug)]
 pub enum Fate<'a> {
-    /// It was applied.
+    /// The change was applied.
     Accepted,
-    /// It was refused.
+    /// The change was refused.
     Refused(&'a Refusal),
-    /// It did not reach the log, or its result is unknown.
+    /// The change did not reach the log, or its result is unknown.
     NotWritten,
 }
 

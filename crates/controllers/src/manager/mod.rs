@@ -1,6 +1,6 @@
 //! [`Manager`]: runs the controllers and the scheduler for what has changed, and batches their changes.
 //!
-//! It has no clock and does no I/O: the leader's loop and the simulator pass in state and time, write the resulting
+//! The manager has no clock and does no I/O: the leader's loop and the simulator pass in state and time, write the resulting
 //! changes, and report the results.
 
 mod draft;

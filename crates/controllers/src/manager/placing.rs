@@ -284,7 +284,7 @@ impl Placing {
                     .insert(decision.key.clone(), pod.spec.effective_priority());
                 (restricted.requests(&node), Vec::new())
             }
-            // Bindings are reported together, see `told`.
+            // Bindings are reported together, see `binding_events`.
             Outcome::Bind { node } => (
                 vec![restricted.with_claims(&node, bind(pod, node.clone()))],
                 Vec::new(),
@@ -411,7 +411,7 @@ fn evict(state: &State, pod: &Pod, victim: &Victim, wall: Time) -> Option<(Chang
     Some((mark, Change { only_if, verb }, note))
 }
 
-/// Writes why a pod is unschedulable, and its nominated node; nothing if the status says so already.
+/// Writes why a pod is unschedulable, and its nominated node; nothing if the status has both already.
 fn explain(
     restricted: &Restriction<'_>,
     why: &Explanation,

@@ -95,7 +95,7 @@ pub(crate) fn stranded_pods<'a>(
 }
 
 /// When a pod with a replicated volume leaves its unready node; `None` for never. Such a volume fences the pod of a stateful set, which
-/// therefore need not stay for ever, unless its template says so.
+/// therefore need not stay for ever, unless its template requires it.
 pub(crate) fn outage_deadline(ctx: &Context<'_>, node: &Node, pod: &Pod) -> Option<Time> {
     deadlines(ctx.state, ctx.settings, ctx.now, node, pod)
         .outage

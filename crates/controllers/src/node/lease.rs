@@ -1,6 +1,6 @@
 //! The Leases of nodes in `kube-node-lease`, for programs that read them.
 //!
-//! Heartbeats stay out of the log, so a Lease is written only when its node is lost or comes back. Its term says the same as a
+//! Heartbeats stay out of the log, so a Lease is written only when its node is lost or comes back. Its term means the same as a
 //! kubelet's: `renewTime` plus `leaseDurationSeconds` lies in the future as long as the node counts as alive.
 
 use std::sync::Arc;

@@ -24,7 +24,7 @@ const WIDESPREAD_PERCENT: usize = 55;
 #[derive(Clone, Debug, Default)]
 pub struct Outages {
     nodes: BTreeMap<String, Outage>,
-    /// Those of `nodes` that the autoscaler takes away: they say nothing about the network.
+    /// The members of `nodes` that the autoscaler removes: they are no evidence of a network failure.
     retired: BTreeSet<String>,
     widespread: bool,
     /// When a write of this leader last failed to reach the log.
@@ -62,7 +62,7 @@ impl Outages {
         outages
     }
 
-    /// Sets the time; has to be called before events are processed or questions asked.
+    /// Sets the time; has to be called before events are processed or outages queried.
     pub fn look(&mut self, at: Duration) {
         for outage in self.nodes.values_mut().filter(|outage| outage.since.is_none()) {
             outage.since = Some(at);
@@ -108,7 +108,7 @@ impl Outages {
         self.write_failed_at = Some(at);
     }
 
-    /// The time until the state can be trusted again to say which nodes are ready, if it cannot now. A leader without a quorum
+    /// The time until the state can be trusted again to show which nodes are ready, if it cannot now. A leader without a quorum
     /// cannot record that the other nodes have fallen silent too.
     pub(super) fn unsure_for(&self, at: Duration, lease: Duration) -> Option<Duration> {
         let end = self.write_failed_at? + lease;

@@ -1,4 +1,4 @@
-//! What keeps a node from being removed, apart from a lack of room elsewhere. Errors are clauses for people.
+//! The conditions that keep a node from being removed, apart from a lack of room elsewhere. Errors are clauses for people.
 
 use skep_api::{
     Machine, Node, ObjectMeta, PersistentVolume, Pod, PodDisruptionBudget, Resource, StorageMedium,

@@ -74,7 +74,7 @@ fn pending<'a>(input: &NodeAutoscaler<'a>) -> Vec<&'a Pod> {
             && pod.spec.scheduling_gates.is_empty()
             && pod.status.nominated_node_name.is_empty()
     };
-    // Another scheduler says so itself if it finds no room.
+    // Another scheduler marks the pod itself if it is unschedulable.
     let unplaced = input.state.unbound_pods().filter(|pod| {
         pod.spec.other_scheduler().is_none()
             || Condition::find(&pod.status.conditions, "PodScheduled").is_some()
@@ -167,7 +167,7 @@ fn choose<'p>(
     None
 }
 
-/// Says why pods get no node: for one pod of each owner, and not again while the event exists.
+/// Reports why pods get no node: for one pod of each owner, and not again while the event exists.
 fn explain(state: &State, pending: &[&Pod], obstacles: &Obstacles<'_>) -> Vec<EventNote> {
     let mut owners = BTreeSet::new();
     let refused = pending

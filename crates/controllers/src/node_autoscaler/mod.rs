@@ -1,6 +1,6 @@
 //! The node autoscaler: orders machines for pending pods, and drains idle nodes.
 //!
-//! It has no memory but `status.machines` of the pools, and asks no provider: it moves machines to the phases Ordered, Waking and
+//! Its only state is `status.machines` of the pools, and it calls no provider: it moves machines to the phases Ordered, Waking and
 //! Deleting, where `skep_server_node_providers` (or the simulator) picks them up.
 
 mod blockers;

@@ -14,7 +14,7 @@ use crate::node_pool::{is_ready, pool_of};
 /// The prefix of taints that reflect a node's condition.
 pub(super) const CONDITION_TAINTS: &str = "node.kubernetes.io/";
 
-/// The ready and empty node that the machine will be; `None` if nothing says how large it is.
+/// The ready and empty node that the machine will be; `None` if its size is unknown.
 ///
 /// A node that the provider has delivered counts for more than `autoscaling.resources`: if those promise too much, machines
 /// would be ordered up to the maximum for a pod that fits on none.

@@ -47,25 +47,25 @@ pub struct PodRequest {
     pub query: Option<String>,
 }
 
-/// What came of a request.
+/// The result of a request.
 #[derive(Clone, Debug)]
 pub enum Answer {
     /// Status and body.
     Response(u16, Vec<u8>),
     /// The pod refused the connection, broke it off or took too long.
     Broken(String),
-    /// The pod's node could not be asked.
+    /// The pod's node could not be reached.
     Unreachable(String),
 }
 
 /// The result of a measurement, from best to worst.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Finding {
-    /// It counts towards `count`.
+    /// The measurement counts towards `count`.
     Passed(String),
-    /// It says nothing about the new pods, and is repeated until the deadline.
+    /// The measurement proves nothing about the new pods, and is repeated until the deadline.
     Inconclusive(String),
-    /// It counts towards `failureLimit`.
+    /// The measurement counts towards `failureLimit`.
     Failed(String),
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct Observed<'o, 'a> {
     pub(crate) revision: &'o str,
     /// Pods that the workload should have.
     pub(crate) size: i32,
-    /// Pods that keep the old template by the author's wish.
+    /// Pods that keep the old template because the spec requires it.
     pub(crate) partition: i32,
     pub(crate) min_ready_seconds: i32,
     /// Available pods of the revision.

@@ -14,9 +14,9 @@ use skep_state::{State, StateEvent};
 /// The pods of a workload whose traffic is limited.
 #[derive(Clone, Copy, PartialEq)]
 enum Canary<'a> {
-    /// Those of the revision, to this percentage.
+    /// The pods of the revision, to this percentage.
     New(&'a str, u8),
-    /// Those of other revisions get nothing: it is a rollback.
+    /// The pods of other revisions get nothing: it is a rollback.
     Discarded(&'a str),
 }
 

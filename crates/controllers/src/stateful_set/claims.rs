@@ -1,4 +1,4 @@
-//! The claims of a stateful set: created with its pods, grown with its templates, and owned as its retention policy says.
+//! The claims of a stateful set: created with its pods, grown with its templates, and owned as its retention policy specifies.
 //!
 //! The controller deletes no claim. It makes the set or a surplus pod the owner, and the garbage collector follows.
 

@@ -218,7 +218,7 @@ fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
     step.unwrap_or_else(|why| Step::Stuck("FailedBinding", why))
 }
 
-/// The new volume of a move goes to the node that was asked for, and no other. Without one, the pods follow it if they have to.
+/// The new volume of a move goes to the requested node, and no other. Without one, the pods follow it if they have to.
 fn moved(candidates: &Candidates<'_>, claim: &PersistentVolumeClaim) -> Result<Change, String> {
     let selected = candidates.selected_node();
     let Some(asked) = claim.metadata.annotations.get(well_known::SELECTED_NODE) else {

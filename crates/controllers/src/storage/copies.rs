@@ -1,4 +1,4 @@
-//! What the copies of a replicated volume mean for its claim and its pods, with the reasons for people.
+//! How the copies of a replicated volume affect its claim and its pods, with the reasons for people.
 
 use skep_api::{CopyDisk, ObjectKey, PersistentVolume, VolumeCopy, VolumeReplication};
 use skep_state::State;
@@ -15,7 +15,7 @@ pub(super) fn nodes<'a>(state: &State, record: &'a VolumeReplication) -> Vec<&'a
     copies.filter(can_lead).map(|copy| copy.node.as_str()).collect()
 }
 
-/// Says so, with the ways out, if no ready node has a copy that is known to be complete.
+/// A message with the remedies, if no ready node has a copy that is known to be complete.
 pub(super) fn stranded(state: &State, claim: &ObjectKey, record: &VolumeReplication) -> Option<String> {
     if !nodes(state, record).is_empty() {
         return None;

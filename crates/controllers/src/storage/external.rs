@@ -26,7 +26,7 @@ pub(super) fn provisions(class: &StorageClass) -> bool {
     class.driver().is_none() && class.provisioner != StorageClass::NO_PROVISIONER
 }
 
-/// Asks the provisioner of the class for a volume, which `node` is to reach; `None` if it has been asked.
+/// Requests a volume that `node` can reach from the provisioner of the class; `None` if it is requested already.
 pub(super) fn request(
     claim: &PersistentVolumeClaim,
     class: &StorageClass,

@@ -72,7 +72,7 @@ impl<'a> Restriction<'a> {
         Self { unbound, ..found }.narrowed()
     }
 
-    /// True if the pod needs one of the `contended` claims, or a volume of one of those classes or drivers. Looks at no node.
+    /// True if the pod needs one of the `contended` claims, or a volume of one of those classes or drivers. Examines no node.
     pub(crate) fn contends(state: &State, pod: &Pod, contended: &BTreeSet<ObjectKey>) -> bool {
         let needs_class = |claim: &PersistentVolumeClaim| {
             claim.spec.volume_name.is_empty() && contended.contains(&ObjectKey::cluster(claim.spec.class()))
@@ -253,7 +253,7 @@ impl<'a> Restriction<'a> {
     }
 }
 
-/// What is special about a volume that only other software could attach.
+/// Describes a volume that only other software could attach.
 fn unmountable(volume: &PersistentVolume) -> Option<String> {
     let spec = &volume.spec;
     if spec.volume_mode == VolumeMode::Block && volume.external().is_none() {
@@ -272,7 +272,7 @@ fn can_bind(unbound: &[Candidates<'_>], node: &Node) -> Result<(), String> {
     Ok(())
 }
 
-/// Says so, with the ways out, if the only node that has the data is not ready or gone.
+/// A message with the remedies, if the only node that has the data is not ready or gone.
 pub(super) fn stranded(
     state: &State,
     claim: &PersistentVolumeClaim,

@@ -170,7 +170,7 @@ fn inherit(volume: &mut PersistentVolume, former: &PersistentVolume) {
         .extend(former.metadata.annotations.iter().filter_map(of_people));
 }
 
-/// The second node need not be ready: a site of two goes on while one is away.
+/// The second node need not be ready: a cluster of two nodes keeps working while one is down.
 fn check_replicable(state: &State, class: &StorageClass) -> Result<(), String> {
     let name = &class.metadata.name;
     let since = VolumeReplication::SINCE;

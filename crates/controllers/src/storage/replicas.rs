@@ -24,7 +24,7 @@ use crate::{
 
 const NAME: &str = "volume-replica-controller";
 
-/// How long a node may be away before its copy is rebuilt on another, unless the class says otherwise.
+/// How long a node may be away before its copy is rebuilt on another, unless the class sets another time.
 const REBUILD_AFTER: Duration = Duration::from_secs(600);
 
 /// The pause before looking again for a node with room, or for the end of a widespread outage.

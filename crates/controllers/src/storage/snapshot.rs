@@ -1,5 +1,5 @@
 //! Snapshots: each is a volume that starts as a copy of another one, and belongs to the snapshot in place of a claim.
-//! Those of CSI drivers are left to [`csi::snapshot`].
+//! Snapshots of CSI drivers are left to [`csi::snapshot`].
 
 use skep_api::{
     Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, STORAGE, StorageDriver, Time, VolumeSnapshot,

@@ -17,7 +17,7 @@ use skep_controllers::autoscaler::{History, Readings, Series, Usage, evaluate};
 use skep_state::{Change, Entry, Format, State, Verb};
 use skep_test_kit::{at, deployment, namespace};
 
-/// The deployment `web` and its autoscaler. A pod uses as many millicores and MiB as its annotation `uses` says.
+/// The deployment `web` and its autoscaler. A pod uses as many millicores and MiB as its annotation `uses` states.
 struct Bench {
     state: State,
     history: History,

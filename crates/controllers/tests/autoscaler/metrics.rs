@@ -1,4 +1,4 @@
-//! What the metrics propose, with stabilization and rate limits out of the way.
+//! The size that the metrics propose, with stabilization and rate limits out of the way.
 
 use expect_test::expect;
 use skep_api::ConditionStatus;

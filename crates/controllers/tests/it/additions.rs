@@ -1,4 +1,4 @@
-//! What admission adds to new objects. The values are those of kube-apiserver 1.33, but for the time of the tolerations.
+//! The fields that admission adds to new objects. The values are those of kube-apiserver 1.33, but for the time of the tolerations.
 
 use serde_json::{Value, json};
 use skep_api::{Job, Object, Pod};

@@ -1,4 +1,4 @@
-//! Certificates: what they need next, what they say, and those that Ingresses ask for.
+//! Certificates: their next step, their status, and the certificates that Ingresses request.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -79,7 +79,7 @@ fn issue(sim: &mut Sim, content: &Content) {
     sim.status::<Certificate>("web", |web| web.status = issued(web, content, now));
 }
 
-/// What the certificate needs next; its status is written as the leader does.
+/// The certificate's next step; its status is written as the leader does.
 fn look(sim: &mut Sim, content: Option<Result<&Content, &str>>) -> Step {
     let secret = sim.find::<Secret>("web-tls");
     let content = content.map(|content| content.cloned().map_err(str::to_owned));
@@ -370,7 +370,7 @@ spec: {{tls: [{tls}], rules: [{{host: a.com}}, {{host: b.com}}]}}
     Ingress::from_object(&objects(&manifest)[0]).unwrap().clone()
 }
 
-/// The Certificates, and what the Ingress is told.
+/// The Certificates, and the events of the Ingress.
 fn certificates(sim: &Sim) -> String {
     let mut told = String::new();
     for certificate in sim.state.list::<Certificate>(None) {

@@ -9,7 +9,7 @@ use skep_test_kit::job;
 
 use crate::sim::Sim;
 
-/// What a stranger does to one of the pods.
+/// An action of another client on one of the pods.
 #[derive(Clone, Copy, Debug)]
 enum Deed {
     Succeed,

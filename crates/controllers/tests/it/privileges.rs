@@ -1,4 +1,4 @@
-//! What a namespace's users get from the built-in load balancer, Ingress proxy and issuers, and what they do not.
+//! The privileges of a namespace's users with the built-in load balancer, Ingress proxy and issuers.
 
 use skep_admission::privileges::{Request, check};
 use skep_api::{Namespace, Object, admit, yaml};

@@ -391,7 +391,7 @@ fn the_last_copy_outlives_its_node_object_whether_the_primary_is_known_to_be_dea
         }
         site.register_again("b");
         site.0.advance(3);
-        // A copy without a report would be created anew.
+        // A copy without a report would be created again.
         let volume = site.volume();
         let copy = volume.replication().unwrap().copy("b").unwrap();
         assert_eq!(copy.observed.disk, CopyDisk::UpToDate, "{is_known}");

@@ -1,4 +1,4 @@
-//! What outlasts the pod of a stack's service: its image's volumes, and its completion.
+//! The state that outlasts the pod of a stack's service: its image's volumes, and its completion.
 
 use serde_json::{Value, json};
 use skep_api::{

@@ -10,7 +10,7 @@ use crate::load::units;
 
 const HOURS_A_MONTH: f64 = 730.0;
 
-/// What the autoscalers did, and what the nodes cost.
+/// The autoscalers' actions, and the cost of the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct ScalingReport {
     /// By `NAMESPACE/NAME`.

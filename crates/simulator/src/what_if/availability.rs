@@ -1,4 +1,4 @@
-//! Tracks how many pods of each workload serve. A pod on a lost node does not, although its status still says Ready.
+//! Tracks how many pods of each workload serve. A pod on a lost node does not, although its status is still Ready.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -49,7 +49,7 @@ impl Availability {
         availability
     }
 
-    /// Counts all pods anew.
+    /// Counts all pods from scratch.
     pub(super) fn recount(&mut self, simulation: &Simulation) {
         for series in self.series.values_mut() {
             series.serving.clear();

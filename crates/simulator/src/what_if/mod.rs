@@ -64,7 +64,7 @@ pub enum WhatIfError {
 }
 
 impl WhatIf {
-    /// Runs the simulation; `cancelled` is asked once for each simulated second.
+    /// Runs the simulation; `cancelled` is polled once for each simulated second.
     ///
     /// # Errors
     /// If a node or workload does not exist, or a limit is exceeded.

@@ -72,7 +72,7 @@ fn claims_of(object: Option<&Object>) -> BTreeSet<Claim> {
     ips.chain(ports).chain(outside(service)).collect()
 }
 
-/// What it has as a load balancer.
+/// The addresses or node ports that the Service holds as a load balancer.
 fn outside(service: &Service) -> Vec<Claim> {
     match service.exposure() {
         None => Vec::new(),

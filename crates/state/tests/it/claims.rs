@@ -20,7 +20,7 @@ fn ip(address: &str) -> Claim {
     Claim::ClusterIp(address.parse().unwrap())
 }
 
-/// Says how the service is reached from outside.
+/// Sets how the service is reached from outside.
 fn exposed(state: &State, name: &str, exposure: Exposure, address: &str) -> Change {
     let mut service: Service = now(state, name);
     service.status.load_balancer.ingress = vec![LoadBalancerIngress {

@@ -29,7 +29,7 @@ const MEASUREMENT_LIFETIME: Duration = Duration::from_secs(60);
 /// The stretch, in percent, of a clock that runs in real time.
 const REAL_TIME: u32 = 100;
 
-/// What took time.
+/// An operation whose latency is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Delay {
     /// A flush of appended entries.

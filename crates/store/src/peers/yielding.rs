@@ -45,7 +45,7 @@ mod tests {
 
     use super::*;
 
-    /// What a stream observes if several tasks change a value one after the other.
+    /// The value that a stream observes if several tasks change a value one after the other.
     async fn seen(wrap: impl FnOnce(BoxStream<'static, u32>) -> BoxStream<'static, u32>) -> Option<u32> {
         let [first, second, third] = [(); 3].map(|()| watch::Sender::new(0));
         let change = first.subscribe();

@@ -8,7 +8,7 @@ use crate::{
     raft::{LogId, Members, Membership, SnapshotMeta, log_id},
 };
 
-/// What a snapshot covers: cluster, log position and members.
+/// The header of a snapshot: cluster, log position and members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Written", into = "Written")]
 pub(crate) struct Head {

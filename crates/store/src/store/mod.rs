@@ -102,7 +102,7 @@ impl Store {
         Watch::new(self.inner().shared.clone(), from)
     }
 
-    /// The cluster's id, which never changes. Empty until this server has heard from its cluster.
+    /// The cluster's id, which never changes. Empty until this server has been contacted by its cluster.
     pub fn cluster_id(&self) -> &str {
         self.inner()
             .identity

@@ -22,14 +22,14 @@ pub const ADVERTISEMENTS: &str = "l2advertisements.metallb.io";
 /// The namespace that MetalLB's manifests use.
 const NAMESPACE: &str = "metallb-system";
 
-/// True if MetalLB looks after the Services without a `loadBalancerClass`.
+/// True if MetalLB manages the Services without a `loadBalancerClass`.
 pub fn is_installed(state: &State) -> bool {
     let mut deployments = state.list::<Deployment>(None);
     state.catalog().defined_by(POOLS).is_some()
         && deployments.any(|one| is_controller(one) && !has_class(one))
 }
 
-/// What skep does not honour of an object of MetalLB's kinds; empty for other kinds, and while MetalLB runs.
+/// The settings that skep ignores in an object of MetalLB's kinds; empty for other kinds, and while MetalLB runs.
 pub fn warnings(state: &State, object: &CustomObject) -> Vec<String> {
     if object.kind.group() != GROUP || runs(state) {
         return Vec::new();

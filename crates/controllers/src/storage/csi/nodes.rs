@@ -1,4 +1,4 @@
-//! Publishes the drivers that a node reports, where the sidecars look for them: its CSINode, topology labels and node ids.
+//! Publishes the drivers that a node reports, where the sidecars expect them: its CSINode, topology labels and node ids.
 
 use std::collections::BTreeMap;
 

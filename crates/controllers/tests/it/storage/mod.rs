@@ -18,7 +18,7 @@ use crate::{moving::Led, sim::manifest as object};
 /// Nodes `a` and `b` with disks of 100 GiB, the default class `local`, and the class `manual` without a provisioner.
 struct Store {
     led: Led,
-    /// Claims and snapshots whose data a node was told to erase.
+    /// Claims and snapshots whose data a node was instructed to erase.
     erased: Vec<String>,
 }
 
