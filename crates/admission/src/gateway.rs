@@ -46,8 +46,8 @@ pub fn desired_service(
     if names::label_value(&owner.name).is_none() {
         meta.labels.insert(GATEWAY_NAME.to_owned(), owner.name.clone());
     }
-    let asked = spec.addresses.iter().find(|address| !address.value.is_empty());
-    service.spec.load_balancer_ip = asked.map(|address| address.value.clone()).unwrap_or_default();
+    let requested = spec.addresses.iter().find(|address| !address.value.is_empty());
+    service.spec.load_balancer_ip = requested.map(|address| address.value.clone()).unwrap_or_default();
     if present.is_none() && state.ip_families().len() > 1 {
         service.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
         let first = service.spec.load_balancer_ip.parse().map(IpFamily::of);

@@ -13,8 +13,8 @@ use skep_state::{Change, State, StateEvent};
 use crate::{
     Settings,
     event_note::EventNote,
-    load_balancer::Vacancies,
-    node::{Addresses, Elsewhere, Outages},
+    load_balancer::FreeAddresses,
+    node::{FreeBlocks, Outages, TrialPlacement},
 };
 
 /// Computes the changes that an object needs, from the current state.
@@ -64,9 +64,9 @@ pub struct Context<'a> {
 /// Results cached for all keys that are reconciled together. Valid for one state and settings.
 #[derive(Debug, Default)]
 pub struct Shared {
-    pub(crate) addresses: OnceCell<Addresses>,
-    pub(crate) vacancies: OnceCell<Vacancies>,
-    elsewhere: OnceCell<RefCell<Elsewhere>>,
+    pub(crate) addresses: OnceCell<FreeBlocks>,
+    pub(crate) free_addresses: OnceCell<FreeAddresses>,
+    trial_placement: OnceCell<RefCell<TrialPlacement>>,
 }
 
 impl Context<'_> {
@@ -84,11 +84,11 @@ impl Context<'_> {
     }
 
     /// True if the pod would fit on another node; the resources are reserved for it then.
-    pub(crate) fn has_place_elsewhere(&self, pod: &Pod) -> bool {
-        let elsewhere = &self.shared.elsewhere;
-        let elsewhere =
-            elsewhere.get_or_init(|| RefCell::new(Elsewhere::new(self.state, self.scheduler, self.outages)));
-        elsewhere.borrow_mut().take(self.state, pod).is_ok()
+    pub(crate) fn fits_elsewhere(&self, pod: &Pod) -> bool {
+        let trial_placement = &self.shared.trial_placement;
+        let trial_placement = trial_placement
+            .get_or_init(|| RefCell::new(TrialPlacement::new(self.state, self.scheduler, self.outages)));
+        trial_placement.borrow_mut().take(self.state, pod).is_ok()
     }
 }
 

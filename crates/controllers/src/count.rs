@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn where_time_matters_each_pod_is_looked_at() {
+    fn where_time_matters_each_pod_is_examined() {
         let set = replica_set("web", 1).build();
         let state = state(&set, vec![pod("new").owned_by(&set).node("a").ready().build()]);
         let counted = |min_ready, now| at_a_glance(&state, &set, min_ready, now, |_| true).is_some();

@@ -95,7 +95,7 @@ pub(crate) fn create(
         result.again_at(ctx.now, ctx.now.plus(RETRY_AFTER));
     }
     if !pods.is_empty() {
-        let message = told("Created", &pods.iter().collect::<Vec<_>>());
+        let message = describe("Created", &pods.iter().collect::<Vec<_>>());
         result.events.push(EventNote::new(
             owner,
             EventType::Normal,
@@ -118,7 +118,7 @@ pub(crate) fn delete(
     if pods.is_empty() {
         return;
     }
-    let message = told("Deleted", pods);
+    let message = describe("Deleted", pods);
     result.events.push(EventNote::new(
         owner,
         EventType::Normal,
@@ -154,7 +154,7 @@ pub(crate) fn note_failure(conditions: &mut Vec<Condition>, failure: Option<Stri
 }
 
 /// An event's message about pods that were created or deleted: `Created 2 pods: a, b`.
-pub(crate) fn told(done: &str, pods: &[&Pod]) -> String {
+pub(crate) fn describe(done: &str, pods: &[&Pod]) -> String {
     let names: Vec<&str> = pods.iter().map(|pod| pod.metadata.name.as_str()).collect();
     let listed = names[..names.len().min(NAMES_PER_EVENT_MAX)].join(", ");
     match names.len() {

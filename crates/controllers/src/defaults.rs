@@ -259,7 +259,7 @@ mod tests {
             assert_eq!(validate::object(object), [], "{}", object.meta().name);
         }
         apply(&mut state, objects);
-        let told = state.list::<WorkloadTier>(None).map(|tier| {
+        let described = state.list::<WorkloadTier>(None).map(|tier| {
             let spec = &tier.spec;
             let budget = spec.disruption_budget.clone().unwrap();
             format!(
@@ -280,7 +280,7 @@ mod tests {
             mission-critical: min None max Some(Int(0)), Some(("topology.kubernetes.io/zone", DoNotSchedule)), system-cluster-critical on production-pool, 50%
             non-critical: min Some(Int(0)) max None, None, low-priority on spot-pool, 90%
         "#]]
-        .assert_eq(&told.collect::<String>());
+        .assert_eq(&described.collect::<String>());
         assert_eq!(missing_defaults(&state), []);
     }
 

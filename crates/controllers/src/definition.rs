@@ -51,15 +51,15 @@ impl Controller for DefinitionController {
             result.changes.push(without_finalizer(definition, FINALIZER));
             return result;
         };
-        let mut standing = ctx
+        let mut undeleted = ctx
             .state
             .objects(kind, None)
             .filter(|object| !object.meta().is_deleting());
-        let deletions = standing.by_ref().take(OBJECTS_PER_PASS_MAX);
+        let deletions = undeleted.by_ref().take(OBJECTS_PER_PASS_MAX);
         result
             .changes
             .extend(deletions.map(|object| Change::delete(object, DeleteOptions::default())));
-        result.again_in = standing.next().map(|_| Duration::ZERO);
+        result.again_in = undeleted.next().map(|_| Duration::ZERO);
         result
     }
 }

@@ -44,7 +44,7 @@ pub fn record(state: &State, notes: &[EventNote], host: &str, now: Time) -> Vec<
             continue;
         }
         *siblings += 1;
-        changes.extend(make_room(state, key, note, *siblings));
+        changes.extend(evict_oldest(state, key, note, *siblings));
         changes.push(Change::create(new_event(key, note, host, *count, now)));
     }
     changes
@@ -125,7 +125,7 @@ fn new_event(key: &ObjectKey, note: &EventNote, host: &str, count: i32, now: Tim
 }
 
 /// Deletes the object's oldest events if `fresh` new ones would exceed the limit.
-fn make_room(state: &State, key: &ObjectKey, note: &EventNote, fresh: usize) -> Option<Change> {
+fn evict_oldest(state: &State, key: &ObjectKey, note: &EventNote, fresh: usize) -> Option<Change> {
     let prefix = format!("{}.", cut(&note.regarding.name, NAME_BYTES_MAX));
     let first = ObjectKey::new(&key.namespace, &prefix);
     let mut events: Vec<(&Event, &Arc<Object>)> = state

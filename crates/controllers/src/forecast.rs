@@ -12,7 +12,7 @@ use skep_api::{
 };
 use skep_state::{Change, DeleteOptions, Entry, Precondition, State, Verb};
 
-use crate::{Fate, Lease, Manager, Moment, Replicated, Settings};
+use crate::{Lease, Manager, Moment, Replicated, Settings, WriteOutcome};
 
 /// Limit on the number of rounds; every rollout that converges needs fewer.
 const ROUNDS_MAX: usize = 2000;
@@ -125,8 +125,10 @@ impl World {
             self.note_preemptions(&draft.changes);
             let outcomes = self.apply(draft.changes);
             for (origin, outcome) in draft.origins.into_iter().zip(&outcomes) {
-                let fate = outcome.as_ref().map_or_else(Fate::Refused, |_| Fate::Accepted);
-                manager.settle(origin, fate, self.at);
+                let write_outcome = outcome
+                    .as_ref()
+                    .map_or_else(WriteOutcome::Refused, |_| WriteOutcome::Accepted);
+                manager.settle(origin, write_outcome, self.at);
             }
             self.apply(reports);
             let pods = self.state.count(Kind::Pod);
@@ -272,7 +274,7 @@ fn obstacles(before: &State, after: &State) -> Vec<String> {
         let failure = Condition::find(&set.status.conditions, "ReplicaFailure");
         failure.map(|failure| failure.message.clone())
     };
-    let mut told = BTreeSet::new();
+    let mut reported = BTreeSet::new();
     for set in Replicated::all(after) {
         let Some(why) = failure(&set) else { continue };
         let kind = set.object.kind();
@@ -285,8 +287,8 @@ fn obstacles(before: &State, after: &State) -> Vec<String> {
                 || format!("{}/{}", kind.singular(), meta.name),
                 |owner| format!("{}/{}", owner.kind.to_lowercase(), owner.name),
             );
-            told.insert(format!("{owner}: not all pods can be created: {why}"));
+            reported.insert(format!("{owner}: not all pods can be created: {why}"));
         }
     }
-    told.into_iter().collect()
+    reported.into_iter().collect()
 }

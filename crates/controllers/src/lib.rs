@@ -70,7 +70,7 @@ pub use defaults::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, miss
 pub use event_note::EventNote;
 pub use forecast::{Forecast, Placed, Preempted, forecast};
 pub use job::retries_at;
-pub use manager::{Draft, Fate, Manager, Moment, Observer, Origin, Work};
+pub use manager::{Draft, Manager, Moment, Observer, Origin, Work, WriteOutcome};
 pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_renewal};
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use pods::status_change;

@@ -93,12 +93,12 @@ impl Controller for NamespaceController {
             result.changes.push(Change::update(namespace));
             return result;
         }
-        let mut standing = contents.filter(|object| !object.meta().is_deleting());
-        let deletions = standing.by_ref().take(OBJECTS_PER_PASS_MAX);
+        let mut undeleted = contents.filter(|object| !object.meta().is_deleting());
+        let deletions = undeleted.by_ref().take(OBJECTS_PER_PASS_MAX);
         result
             .changes
             .extend(deletions.map(|object| Change::delete(object, DeleteOptions::default())));
-        if standing.next().is_some() {
+        if undeleted.next().is_some() {
             result.again_in = Some(Duration::ZERO);
         } else if result.changes.is_empty() {
             result.changes.extend(explain(ctx, namespace));

@@ -148,7 +148,7 @@ pub(crate) fn is_ready(node: &Node) -> bool {
 /// The labels and taints that a node has from its pool, recorded so that they can be removed again.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-struct Given {
+struct Inherited {
     labels: BTreeMap<String, String>,
     /// Key, value and effect.
     taints: Vec<Taint>,
@@ -157,10 +157,10 @@ struct Given {
 /// Removes what an earlier pool, or an earlier version of it, has set, and sets the current labels and taints.
 fn give(ctx: &Context<'_>, pool: Option<&NodePool>, node: &mut Node) {
     let annotation = node.metadata.annotations.get(well_known::POOL_APPLIED);
-    let before: Given = annotation
+    let before: Inherited = annotation
         .and_then(|text| serde_json::from_str(text).ok())
         .unwrap_or_default();
-    let now = pool.map_or_else(Given::default, |pool| given(pool, node, &before));
+    let now = pool.map_or_else(Inherited::default, |pool| given(pool, node, &before));
     for (key, value) in &before.labels {
         if !now.labels.contains_key(key) && node.metadata.labels.get(key) == Some(value) {
             node.metadata.labels.remove(key);
@@ -178,7 +178,7 @@ fn give(ctx: &Context<'_>, pool: Option<&NodePool>, node: &mut Node) {
             });
         }
     }
-    if now == Given::default() {
+    if now == Inherited::default() {
         node.metadata.annotations.remove(well_known::POOL_APPLIED);
     } else if now != before {
         let text = serde_json::to_string(&now).expect("labels and taints are JSON");
@@ -188,7 +188,7 @@ fn give(ctx: &Context<'_>, pool: Option<&NodePool>, node: &mut Node) {
     }
 }
 
-fn given(pool: &NodePool, node: &Node, before: &Given) -> Given {
+fn given(pool: &NodePool, node: &Node, before: &Inherited) -> Inherited {
     let mut labels = pool.spec.labels.clone();
     let own_zone =
         node.metadata.labels.contains_key(well_known::ZONE) && !before.labels.contains_key(well_known::ZONE);
@@ -201,7 +201,7 @@ fn given(pool: &NodePool, node: &Node, before: &Given) -> Given {
         time_added: None,
         ..taint.clone()
     });
-    Given {
+    Inherited {
         labels,
         taints: taints.collect(),
     }
@@ -270,7 +270,7 @@ fn outside_bounds(pool: &NodePool, by_zone: &BTreeMap<String, i32>) -> Vec<Strin
         .map(|zone| (zone, by_zone.get(zone).copied().unwrap_or(0)));
     zones
         .filter_map(|(zone, nodes)| {
-            let place = if zone.is_empty() {
+            let location = if zone.is_empty() {
                 "no zone".to_owned()
             } else {
                 format!("zone {zone}")
@@ -278,11 +278,11 @@ fn outside_bounds(pool: &NodePool, by_zone: &BTreeMap<String, i32>) -> Vec<Strin
             let most = spec.max_per_zone.unwrap_or(i32::MAX);
             if nodes < spec.min_per_zone {
                 Some(format!(
-                    "{nodes} nodes in {place}, {} wanted at least",
+                    "{nodes} nodes in {location}, {} wanted at least",
                     spec.min_per_zone
                 ))
             } else if nodes > most {
-                Some(format!("{nodes} nodes in {place}, {most} wanted at most"))
+                Some(format!("{nodes} nodes in {location}, {most} wanted at most"))
             } else {
                 None
             }

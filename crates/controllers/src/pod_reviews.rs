@@ -114,8 +114,8 @@ fn release(state: &State, results: Vec<ReviewedPod>, held: &mut Vec<Pod>, wanted
             held.iter().position(|pod| is_interchangeable(pod, &proposed)),
         ) {
             (_, None) => {}
-            (Ok(pod), Some(place)) => {
-                held.remove(place);
+            (Ok(pod), Some(position)) => {
+                held.remove(position);
                 wanted.changes.push(Change::create(pod));
             }
             (Err(why), Some(_)) => {
@@ -183,7 +183,7 @@ fn correct_event(wanted: &mut Reconciled) {
         if event.reason != "SuccessfulCreate" {
             return true;
         }
-        event.message = creation::told("Created", &pods);
+        event.message = creation::describe("Created", &pods);
         !pods.is_empty()
     });
 }
@@ -223,20 +223,20 @@ mod tests {
             changes: vec![Change::create(pod("web").image(image).build()); count],
             ..Reconciled::default()
         };
-        let asked = reviews.gate(&moment, &work(), &mut wanted, &|_| true);
-        (wanted.changes.len(), asked)
+        let requested = reviews.gate(&moment, &work(), &mut wanted, &|_| true);
+        (wanted.changes.len(), requested)
     }
 
-    fn reviewed(verdict: fn(Pod) -> Result<Pod, String>) -> PodReviews {
+    fn reviewed(decide: fn(Pod) -> Result<Pod, String>) -> PodReviews {
         let mut reviews = PodReviews::default();
-        let asked = propose(&mut reviews, 0, 3, "web:1").1.unwrap().into_iter();
+        let requested = propose(&mut reviews, 0, 3, "web:1").1.unwrap().into_iter();
         assert_eq!(
             propose(&mut reviews, 0, 3, "web:1"),
             (0, None),
             "one review at a time"
         );
-        let results = asked.map(|proposed| ReviewedPod {
-            admitted: verdict(proposed.clone()),
+        let results = requested.map(|proposed| ReviewedPod {
+            admitted: decide(proposed.clone()),
             proposed,
         });
         reviews.finish(&work(), results.collect(), Duration::ZERO);

@@ -23,7 +23,7 @@ pub enum Replacement {
     /// The replacement is ready: the pod may be evicted.
     Ready,
     /// No node has room for the replacement, or it cannot be created, so waiting is pointless. The reason, for people.
-    HasNoPlace(String),
+    Unschedulable(String),
     /// The replacement is not ready yet. What is missing, for people.
     Awaited(String),
 }
@@ -82,8 +82,8 @@ pub fn replacement(state: &State, set: &ReplicaSet, pod: &Pod, now: Time) -> Rep
         .iter()
         .filter(|one| one.metadata.name != pod.metadata.name && !available(one))
         .collect();
-    if let Some((name, why)) = new.iter().find_map(|pod| has_no_place(pod)) {
-        return Replacement::HasNoPlace(format!("its replacement {name} finds no place: {why}"));
+    if let Some((name, why)) = new.iter().find_map(|pod| is_unschedulable(pod)) {
+        return Replacement::Unschedulable(format!("its replacement {name} finds no place: {why}"));
     }
     let failed = Condition::find(&set.status.conditions, "ReplicaFailure");
     match (new.first(), failed) {
@@ -92,7 +92,7 @@ pub fn replacement(state: &State, set: &ReplicaSet, pod: &Pod, now: Time) -> Rep
             one.metadata.name
         )),
         (None, Some(failed)) => {
-            Replacement::HasNoPlace(format!("its replacement cannot be made: {}", failed.message))
+            Replacement::Unschedulable(format!("its replacement cannot be made: {}", failed.message))
         }
         (None, None) => Replacement::Awaited(format!(
             "replica set {} is about to make its replacement",
@@ -101,7 +101,7 @@ pub fn replacement(state: &State, set: &ReplicaSet, pod: &Pod, now: Time) -> Rep
     }
 }
 
-fn has_no_place(pod: &Pod) -> Option<(&str, &str)> {
+fn is_unschedulable(pod: &Pod) -> Option<(&str, &str)> {
     let scheduled =
         Condition::find(&pod.status.conditions, "PodScheduled").filter(|_| pod.spec.node_name.is_empty())?;
     // A gated pod has not been tried yet.
@@ -131,14 +131,14 @@ mod tests {
         state
     }
 
-    fn told(others: Vec<Pod>) -> String {
+    fn describe(others: Vec<Pod>) -> String {
         let set = replica_set("web", 1).build();
         let old = pod("old").owned_by(&set).node("a").ready().build();
         let mut objects: Vec<Object> = vec![set.clone().into(), old.clone().into()];
         objects.extend(others.into_iter().map(Object::from));
         match replacement(&state(objects), &set, &old, at(60)) {
             Replacement::Ready => "ready".to_owned(),
-            Replacement::HasNoPlace(what) | Replacement::Awaited(what) => what,
+            Replacement::Unschedulable(what) | Replacement::Awaited(what) => what,
         }
     }
 
@@ -146,14 +146,17 @@ mod tests {
     fn the_old_pod_goes_once_its_replacement_is_ready_or_cannot_be() {
         let set = replica_set("web", 1).build();
         let new = || pod("new").owned_by(&set);
-        assert_eq!(told(vec![]), "replica set web is about to make its replacement");
         assert_eq!(
-            told(vec![new().node("b").running().build()]),
+            describe(vec![]),
+            "replica set web is about to make its replacement"
+        );
+        assert_eq!(
+            describe(vec![new().node("b").running().build()]),
             "its replacement new is not available yet"
         );
-        assert_eq!(told(vec![new().node("b").ready().build()]), "ready");
+        assert_eq!(describe(vec![new().node("b").ready().build()]), "ready");
         let stuck = new().condition("PodScheduled", ConditionStatus::False).build();
-        assert_eq!(told(vec![stuck]), "its replacement new finds no place: ");
+        assert_eq!(describe(vec![stuck]), "its replacement new finds no place: ");
     }
 
     #[test]
@@ -163,14 +166,14 @@ mod tests {
     }
 
     #[test]
-    fn a_replacement_is_asked_for_once_and_again_in_time() {
+    fn a_replacement_is_requested_once_and_again_in_time() {
         let pod = pod("web").node("a").ready().build();
         let change = keep_up(&pod, at(0)).unwrap();
-        let skep_state::Verb::Update(asked) = change.verb else {
+        let skep_state::Verb::Update(requested) = change.verb else {
             panic!()
         };
-        let asked = Pod::from_object(&asked).unwrap();
-        assert_eq!(keep_up(asked, at(60)), None);
-        assert!(keep_up(asked, at(200)).is_some());
+        let requested = Pod::from_object(&requested).unwrap();
+        assert_eq!(keep_up(requested, at(60)), None);
+        assert!(keep_up(requested, at(200)).is_some());
     }
 }

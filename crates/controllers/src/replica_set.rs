@@ -85,7 +85,7 @@ impl Controller for ReplicaSetController {
                 }
                 count
             }
-            None => look_at_each(ctx, set, resizes, &mut failure, &mut result),
+            None => examine_each(ctx, set, resizes, &mut failure, &mut result),
         };
         if result.changes.is_empty() {
             result.rest = rest(set.spec.replicas);
@@ -107,7 +107,7 @@ fn name(kind: Kind) -> &'static str {
 }
 
 /// Counts the pods one by one, and creates or deletes some if the number is wrong.
-fn look_at_each(
+fn examine_each(
     ctx: &Context<'_>,
     set: &Replicated<'_>,
     resizes: bool,

@@ -116,15 +116,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agents_of_large_clusters_are_heard_of_less_often_and_lost_later() {
-        let told = |nodes: usize| {
+    fn agents_of_large_clusters_send_heartbeats_less_often_and_lost_later() {
+        let describe = |nodes: usize| {
             let lease = Settings::default().lease(nodes);
             (heartbeat(nodes).as_secs(), lease.as_secs())
         };
-        assert_eq!(told(0), (10, 40));
-        assert_eq!(told(5000), (10, 40));
-        assert_eq!(told(5001), (15, 60));
-        assert_eq!(told(10_000), (20, 80));
-        assert_eq!(told(1_000_000), (60, 240));
+        assert_eq!(describe(0), (10, 40));
+        assert_eq!(describe(5000), (10, 40));
+        assert_eq!(describe(5001), (15, 60));
+        assert_eq!(describe(10_000), (20, 80));
+        assert_eq!(describe(1_000_000), (60, 240));
     }
 }

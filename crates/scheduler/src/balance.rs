@@ -71,7 +71,7 @@ pub struct Relocation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unmoved {
     /// No node has room for its replacement while the pod still runs.
-    NoRoom(Box<Explanation>),
+    NoFeasibleNode(Box<Explanation>),
     /// Its replacement would be placed on the same node.
     Stays,
     /// `accept` refused this move.
@@ -126,7 +126,7 @@ impl Scheduler {
                 row.template as usize == template && !row.leaving
             });
             let template = &self.tables.templates.rows[template];
-            let namespace = &self.tables.looks.rows[template.look].namespace;
+            let namespace = &self.tables.label_sets.rows[template.label_set].namespace;
             found.extend(like.map(|pod| Misplaced {
                 pod: self.tables.pods.rows[*pod as usize].key(namespace),
                 node: row.name.to_string(),
@@ -157,7 +157,7 @@ impl Scheduler {
             outcome => {
                 self.remove_pod(&probe.metadata.uid);
                 let why = outcome.and_then(|outcome| outcome.explanation().cloned());
-                return Err(why.map_or(Unmoved::Stays, |why| Unmoved::NoRoom(Box::new(why))));
+                return Err(why.map_or(Unmoved::Stays, |why| Unmoved::NoFeasibleNode(Box::new(why))));
             }
         };
         let there = self.fullness_of(&to).unwrap_or_default();
@@ -240,7 +240,7 @@ impl Tables {
 
     /// Templates and nodes on which such a pod runs but would no longer be placed, with the reason. One pod of each
     /// template is checked as if it were unscheduled.
-    fn strained(&mut self, asked: impl Fn(&Self, &Template) -> bool) -> Vec<(usize, usize, Rejection)> {
+    fn strained(&mut self, requested: impl Fn(&Self, &Template) -> bool) -> Vec<(usize, usize, Rejection)> {
         let mut found = Vec::new();
         let nodes: Vec<usize> = self.nodes.existing().map(|(index, _)| index).collect();
         for node in nodes {
@@ -252,7 +252,7 @@ impl Tables {
             kinds.sort_unstable();
             kinds.dedup_by_key(|(template, _)| *template);
             for (template, pod) in kinds {
-                if !asked(self, &self.templates.rows[template]) || self.surely_fits(template, node) {
+                if !requested(self, &self.templates.rows[template]) || self.surely_fits(template, node) {
                     continue;
                 }
                 let promised_twice = |id| self.nodes.free(id, node) < 0;
@@ -288,7 +288,7 @@ impl Tables {
             && !kind.has_bonds()
             && kind.load.ports.is_empty()
             && !self.nodes.reserved.get(node)
-            && !self.looks.rows[kind.look].terms.iter().any(repelled)
+            && !self.label_sets.rows[kind.label_set].terms.iter().any(repelled)
     }
 }
 

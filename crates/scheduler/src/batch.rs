@@ -41,7 +41,7 @@ impl<'a> Batch<'a> {
             let why = Explanation::gated(tables, &tables.templates.rows[template]);
             return Outcome::Wait(Box::new(why));
         }
-        let hint = self.give_up_nomination(pod, tables);
+        let hint = self.clear_nomination(pod, tables);
         self.groups[group].refresh(tables, &self.touched);
         if let Some(node) = self.node_for(group, hint, tables) {
             tables.place(pod, template, node, i64::MAX);
@@ -50,7 +50,7 @@ impl<'a> Batch<'a> {
             let node = tables.nodes.rows[node].name.to_string();
             return Outcome::Bind { node };
         }
-        self.make_room(pod, group, hint, tables)
+        self.try_preemption(pod, group, hint, tables)
     }
 
     /// Releases the templates that the groups hold.
@@ -77,7 +77,7 @@ impl<'a> Batch<'a> {
     }
 
     /// Cancels the pod's nomination, as it is being decided again; returns the node that was nominated.
-    fn give_up_nomination(&mut self, pod: &Pod, tables: &mut Tables) -> Option<usize> {
+    fn clear_nomination(&mut self, pod: &Pod, tables: &mut Tables) -> Option<usize> {
         let node = tables.unnominate(&pod.metadata.uid);
         if let Some(node) = node {
             self.touched.touch(node);
@@ -100,11 +100,17 @@ impl<'a> Batch<'a> {
         hint.filter(fits).or_else(|| group.best(tables, &self.touched))
     }
 
-    fn make_room(&mut self, pod: &Pod, group: usize, hint: Option<usize>, tables: &mut Tables) -> Outcome {
+    fn try_preemption(
+        &mut self,
+        pod: &Pod,
+        group: usize,
+        hint: Option<usize>,
+        tables: &mut Tables,
+    ) -> Outcome {
         let group = &mut self.groups[group];
         let template = tables.templates.rows[group.template].clone();
-        let asked = (&template, &group.rules);
-        let plan = group.preemption.plan(tables, asked, &self.touched, hint);
+        let requested = (&template, &group.rules);
+        let plan = group.preemption.plan(tables, requested, &self.touched, hint);
         let preempting = plan.is_some();
         let why = Box::new(Self::explain(group, &self.touched, tables, preempting));
         let Some(plan) = plan else {
@@ -142,14 +148,14 @@ fn send_away(tables: &mut Tables, plan: &Plan) -> Vec<Victim> {
     for (pod, violates_budget) in &plan.victims {
         tables.pods.rows[*pod as usize].leaving = true;
         let (row, template) = tables.placed(*pod);
-        let look = &tables.looks.rows[template.look];
+        let label_set = &tables.label_sets.rows[template.label_set];
         victims.push(Victim {
-            key: row.key(&look.namespace),
+            key: row.key(&label_set.namespace),
             uid: row.uid.to_string(),
             priority: template.priority,
             violates_budget: *violates_budget,
         });
-        tables.budgets.spend(look);
+        tables.budgets.spend(label_set);
     }
     victims
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{look::Look, settings::Budget};
+use crate::{label_set::LabelSet, settings::Budget};
 
 /// All disruption budgets.
 #[derive(Clone, Debug, Default)]
@@ -36,9 +36,9 @@ impl Budgets {
     }
 
     /// Charges one pod to all budgets that select it; true if one of them is violated.
-    pub(crate) fn take<'a>(&'a self, look: &Look, left: &mut Left<'a>) -> bool {
+    pub(crate) fn take<'a>(&'a self, label_set: &LabelSet, left: &mut Left<'a>) -> bool {
         let mut violated = false;
-        for budget in self.about(look) {
+        for budget in self.about(label_set) {
             let taken = left.taken.entry((&budget.namespace, &budget.name)).or_default();
             *taken += 1;
             violated |= *taken > budget.disruptions_allowed.max(0);
@@ -47,9 +47,9 @@ impl Budgets {
     }
 
     /// Charges a victim to the budgets that select it.
-    pub(crate) fn spend(&mut self, look: &Look) {
+    pub(crate) fn spend(&mut self, label_set: &LabelSet) {
         let keys: Vec<_> = self
-            .about(look)
+            .about(label_set)
             .map(|budget| (budget.namespace.clone(), budget.name.clone()))
             .collect();
         for key in keys {
@@ -60,10 +60,10 @@ impl Budgets {
         }
     }
 
-    fn about(&self, look: &Look) -> impl Iterator<Item = &Budget> {
-        let first = (look.namespace.clone(), String::new());
-        let namespace = look.namespace.clone();
-        let labels = &look.labels;
+    fn about(&self, label_set: &LabelSet) -> impl Iterator<Item = &Budget> {
+        let first = (label_set.namespace.clone(), String::new());
+        let namespace = label_set.namespace.clone();
+        let labels = &label_set.labels;
         let budgets = self
             .rows
             .range(first..)

@@ -15,37 +15,37 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    pub(crate) fn get(&self, place: u32) -> i64 {
+    pub(crate) fn get(&self, domain: u32) -> i64 {
         if !self.dense.is_empty() {
-            return self.dense.get(place as usize).copied().unwrap_or(0);
+            return self.dense.get(domain as usize).copied().unwrap_or(0);
         }
         if self.sparse.is_empty() {
             return 0;
         }
-        self.sparse.get(&place).copied().unwrap_or(0)
+        self.sparse.get(&domain).copied().unwrap_or(0)
     }
 
     /// Adds to a counter and returns its new value.
-    pub(crate) fn add(&mut self, place: u32, amount: i64) -> i64 {
+    pub(crate) fn add(&mut self, domain: u32, amount: i64) -> i64 {
         self.total += amount;
         if self.dense.is_empty() {
-            let count = self.sparse.entry(place).or_default();
+            let count = self.sparse.entry(domain).or_default();
             *count += amount;
             let now = *count;
             if now == 0 {
-                self.sparse.remove(&place);
+                self.sparse.remove(&domain);
             }
             if self.sparse.len() > SPARSE_MAX {
                 self.spread_out();
             }
             return now;
         }
-        let place = place as usize;
-        if self.dense.len() <= place {
-            self.dense.resize(place + 1, 0);
+        let domain = domain as usize;
+        if self.dense.len() <= domain {
+            self.dense.resize(domain + 1, 0);
         }
-        self.dense[place] += amount;
-        self.dense[place]
+        self.dense[domain] += amount;
+        self.dense[domain]
     }
 
     pub(crate) fn total(&self) -> i64 {
@@ -53,12 +53,12 @@ impl Counts {
     }
 
     fn spread_out(&mut self) {
-        for (place, count) in std::mem::take(&mut self.sparse) {
-            let place = place as usize;
-            if self.dense.len() <= place {
-                self.dense.resize(place + 1, 0);
+        for (domain, count) in std::mem::take(&mut self.sparse) {
+            let domain = domain as usize;
+            if self.dense.len() <= domain {
+                self.dense.resize(domain + 1, 0);
             }
-            self.dense[place] = count;
+            self.dense[domain] = count;
         }
     }
 }

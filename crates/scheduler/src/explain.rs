@@ -9,7 +9,7 @@ use std::{
 use crate::{
     filter::Rejection,
     obstacle::Obstacle,
-    preempt::Useless,
+    preempt::PreemptionFailure,
     resource::{PODS, Resources, written},
     rules::Rules,
     tables::Tables,
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The most different rejections in a text.
-const TOLD_MAX: usize = 10;
+const LISTED_MAX: usize = 10;
 
 /// The most label values in a text.
 const VALUES_MAX: usize = 5;
@@ -41,7 +41,7 @@ pub struct Explanation {
     /// Labels that no node has, and the values that nodes have instead.
     unknown: Vec<Unknown>,
     /// Why preemption does not help.
-    useless: Option<Useless>,
+    useless: Option<PreemptionFailure>,
 }
 
 /// A requested label that no node has.
@@ -109,7 +109,7 @@ impl Explanation {
         let nodes: Vec<usize> = tables.nodes.existing().map(|(node, _)| node).collect();
         let mut findings = Findings::default();
         for node in &nodes {
-            findings.look(tables, template, rules, *node);
+            findings.examine(tables, template, rules, *node);
         }
         let unknown = findings.unknown(tables, &nodes);
         let resources = &tables.resources;
@@ -136,12 +136,12 @@ impl Explanation {
 }
 
 impl<'a> Findings<'a> {
-    fn look(&mut self, tables: &'a Tables, template: &'a Template, rules: &Rules, node: usize) {
+    fn examine(&mut self, tables: &'a Tables, template: &'a Template, rules: &Rules, node: usize) {
         let mut lacking = 0_i128;
         tables.obstacles(template, rules, node, &mut |obstacle| {
             *self.counts.entry(obstacle).or_insert(0) += 1;
             let Obstacle::Resource(id) = obstacle else { return };
-            let free = tables.room(template, id, node);
+            let free = tables.headroom(template, id, node);
             let most = self.free_max.entry(id).or_insert(0);
             *most = free.max(*most);
             let wanted = i128::from(wanted(template, id));
@@ -156,7 +156,7 @@ impl<'a> Findings<'a> {
     fn closest(&self, tables: &Tables, template: &Template, nodes: usize) -> Option<Closest> {
         let (_, node) = self.closest.filter(|_| nodes > 1)?;
         let lack = |(id, wanted): &(usize, i64)| {
-            let lack = i128::from(*wanted) - i128::from(tables.room(template, *id, node));
+            let lack = i128::from(*wanted) - i128::from(tables.headroom(template, *id, node));
             let lack = i64::try_from(lack).unwrap_or(i64::MAX);
             (lack > 0).then(|| (tables.resources.name(*id).to_owned(), written(*id, lack)))
         };
@@ -245,18 +245,18 @@ impl fmt::Display for Explanation {
         if self.nodes == 0 {
             return f.write_str(": the cluster has no nodes yet");
         }
-        for (index, (rejection, count)) in self.rejections.iter().take(TOLD_MAX).enumerate() {
+        for (index, (rejection, count)) in self.rejections.iter().take(LISTED_MAX).enumerate() {
             f.write_str(if index == 0 { ": " } else { ", " })?;
             self.write_rejection(f, rejection, *count)?;
         }
-        let untold: usize = self
+        let omitted: usize = self
             .rejections
             .iter()
-            .skip(TOLD_MAX)
+            .skip(LISTED_MAX)
             .map(|(_, count)| count)
             .sum();
-        if untold > 0 {
-            write!(f, ", {untold} for other reasons")?;
+        if omitted > 0 {
+            write!(f, ", {omitted} for other reasons")?;
         }
         for (index, short) in self.never.iter().enumerate() {
             f.write_str(if index == 0 { "; it can never fit: " } else { ", " })?;

@@ -96,33 +96,33 @@ impl Tables {
         node: usize,
         found: &mut dyn FnMut(Obstacle<'a>),
     ) {
-        if let Some(obstacle) = self.standing_obstacle(template, node) {
+        if let Some(obstacle) = self.node_set_obstacle(template, node) {
             return found(obstacle);
         }
-        let mut room = true;
+        let mut headroom = true;
         for (id, wanted) in &template.load.amounts {
-            if *wanted > self.room(template, *id, node) {
-                room = false;
+            if *wanted > self.headroom(template, *id, node) {
+                headroom = false;
                 found(Obstacle::Resource(*id));
             }
         }
-        if !room {
+        if !headroom {
             return;
         }
         if let Some(port) = self.taken_port(template, node) {
             return found(Obstacle::HostPort(port));
         }
-        let mut places = rules
+        let mut domains = rules
             .hard
             .iter()
-            .map(|rule| (rule, self.topologies.place(rule.topology, node)));
-        if let Some(obstacle) = places.find_map(|(rule, place)| self.broken(template, rule, place)) {
+            .map(|rule| (rule, self.topologies.domain(rule.topology, node)));
+        if let Some(obstacle) = domains.find_map(|(rule, domain)| self.broken(template, rule, domain)) {
             found(obstacle);
         }
     }
 
     /// The first obstacle that depends on the node alone.
-    fn standing_obstacle<'a>(&'a self, template: &'a Template, node: usize) -> Option<Obstacle<'a>> {
+    fn node_set_obstacle<'a>(&'a self, template: &'a Template, node: usize) -> Option<Obstacle<'a>> {
         let row = &self.nodes.rows[node];
         if let Some(names) = &template.pinned
             && !names.iter().any(|name| **name == *row.name)
@@ -133,20 +133,20 @@ impl Tables {
                 Obstacle::NodeAffinity
             });
         }
-        let standing = &self.standings.rows[template.standing];
-        match &standing.good {
+        let node_set = &self.node_sets.rows[template.node_set];
+        match &node_set.good {
             Some(good) if good.get(node) => None,
-            _ => standing.demands.obstacle(row),
+            _ => node_set.demands.obstacle(row),
         }
     }
 
     /// True if the node itself is feasible for the pod, regardless of other pods.
     pub(crate) fn stands(&self, template: &Template, node: usize) -> bool {
-        self.nodes.rows[node].exists && self.standing_obstacle(template, node).is_none()
+        self.nodes.rows[node].exists && self.node_set_obstacle(template, node).is_none()
     }
 
     /// The free amount of a resource for this pod, without reservations for pods of the same or higher priority.
-    pub(crate) fn room(&self, template: &Template, id: ResourceId, node: usize) -> i64 {
+    pub(crate) fn headroom(&self, template: &Template, id: ResourceId, node: usize) -> i64 {
         let free = self.nodes.free(id, node);
         if !self.nodes.reserved.get(node) {
             return free;
@@ -182,7 +182,7 @@ impl Tables {
 
     /// Converts an obstacle to its public form.
     pub(crate) fn rejection(&self, template: &Template, obstacle: Obstacle<'_>) -> Rejection {
-        let own = &self.looks.rows[template.look].namespace;
+        let own = &self.label_sets.rows[template.label_set].namespace;
         let term = |term: usize| self.terms.rows[term].words(&self.topologies, own, &self.namespaces);
         let topology = |term: usize| self.topologies.get(self.terms.rows[term].topology).key.clone();
         match obstacle {
@@ -201,7 +201,7 @@ impl Tables {
                 wanted: format!("{key}={value}"),
             },
             Obstacle::NodeAffinity => Rejection::NodeAffinity {
-                wanted: self.standings.rows[template.standing].demands.affinity_words(),
+                wanted: self.node_sets.rows[template.node_set].demands.affinity_words(),
             },
             Obstacle::Taint(key, value, effect) => Rejection::Taint {
                 taint: taint_text(key, value, effect),
@@ -216,13 +216,13 @@ impl Tables {
             Obstacle::NotNear(index) => Rejection::PodAffinity { term: term(index) },
             Obstacle::NotApart(index) => Rejection::PodAntiAffinity { term: term(index) },
             Obstacle::KeptAway(index) => Rejection::KeptAway { term: term(index) },
-            Obstacle::NoPlace(index) => Rejection::SpreadLabel {
+            Obstacle::NoDomain(index) => Rejection::SpreadLabel {
                 topology: topology(index),
             },
-            Obstacle::Uneven(index, max_skew, min_places) => Rejection::Spread {
+            Obstacle::Uneven(index, max_skew, min_domains) => Rejection::Spread {
                 topology: topology(index),
                 max_skew,
-                too_few: Some((self.terms.rows[index].places(), min_places))
+                too_few: Some((self.terms.rows[index].domains(), min_domains))
                     .filter(|(there, wanted)| there < wanted),
             },
         }

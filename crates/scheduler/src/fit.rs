@@ -2,7 +2,7 @@
 
 use skep_api::{Node, PodSpec, TaintEffect};
 
-use crate::{node::NodeRow, standing::Demands, template::demands};
+use crate::{node::NodeRow, node_set::Demands, template::demands};
 
 /// A pod's demands on nodes.
 #[derive(Clone, Debug)]

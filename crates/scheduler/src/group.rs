@@ -14,7 +14,7 @@ use crate::{
     explain::Explanation,
     pods::small,
     preempt::Preemption,
-    rules::{Mark, Must, Rule, Rules},
+    rules::{Mark, Requirement, Rule, Rules},
     score,
     settings::Scoring,
     tables::Tables,
@@ -43,7 +43,7 @@ pub(crate) struct Group {
 #[derive(Default)]
 struct Class {
     /// The domain in each wide topology.
-    places: Vec<u32>,
+    domains: Vec<u32>,
     heap: BinaryHeap<Candidate>,
     /// Nodes whose own domain currently exceeds the skew, by the minimum that every domain has to reach first.
     parked: BTreeMap<(usize, i64), Vec<Candidate>>,
@@ -116,7 +116,7 @@ impl Group {
         }
         let mut found: Vec<Vec<Candidate>> = Vec::new();
         found.resize_with(self.classes.len(), Vec::new);
-        let good = tables.standings.rows[template.standing].good.as_ref();
+        let good = tables.node_sets.rows[template.node_set].good.as_ref();
         for node in good.into_iter().flat_map(crate::bits::Bits::iter) {
             if let Some(candidate) = self.candidate(tables, template, node, touched.version(node)) {
                 found[self.class_of[node] as usize].push(candidate);
@@ -144,16 +144,16 @@ impl Group {
         let mut numbers: BTreeMap<Vec<u32>, u32> = BTreeMap::new();
         self.classes.clear();
         for (node, _) in tables.nodes.rows.iter() {
-            let places: Vec<u32> = self
+            let domains: Vec<u32> = self
                 .wide
                 .iter()
-                .map(|topology| tables.topologies.place(*topology, node))
+                .map(|topology| tables.topologies.domain(*topology, node))
                 .collect();
             let next = small(self.classes.len());
-            let class = *numbers.entry(places.clone()).or_insert(next);
+            let class = *numbers.entry(domains.clone()).or_insert(next);
             if class == next {
                 self.classes.push(Class {
-                    places,
+                    domains,
                     ..Class::default()
                 });
             }
@@ -176,19 +176,19 @@ impl Group {
         node: usize,
         version: u32,
     ) -> Option<Candidate> {
-        let room = |(id, wanted): &(usize, i64)| {
+        let headroom = |(id, wanted): &(usize, i64)| {
             let free = tables.nodes.free_column(*id).get(node).copied().unwrap_or(0);
             *wanted <= free
         };
-        let room = template.load.amounts.iter().all(room)
-            && (!tables.nodes.reserved.get(node) || has_room(tables, template, node))
+        let headroom = template.load.amounts.iter().all(headroom)
+            && (!tables.nodes.reserved.get(node) || has_headroom(tables, template, node))
             && tables.taken_port(template, node).is_none();
-        if !room {
+        if !headroom {
             return None;
         }
         let narrow = self
             .narrow_marks()
-            .map(|mark| tables.marks(mark, tables.topologies.place(mark.topology, node)));
+            .map(|mark| tables.marks(mark, tables.topologies.domain(mark.topology, node)));
         Some(Candidate {
             marks: tables.own_marks(template, node) + narrow.sum::<i64>(),
             rank: Reverse(tables.nodes.rank(node)),
@@ -223,13 +223,13 @@ impl Group {
 impl Class {
     /// The score of the class's wide domains; `None` if one of them violates a constraint.
     fn marks(&self, tables: &Tables, template: &Template, rules: &Rules, wide: &[usize]) -> Option<i64> {
-        let place = |topology: usize| {
+        let domain = |topology: usize| {
             let at = wide.binary_search(&topology).ok()?;
-            Some(self.places[at])
+            Some(self.domains[at])
         };
         for rule in &rules.hard {
-            if let Some(place) = place(rule.topology)
-                && tables.broken(template, rule, place).is_some()
+            if let Some(domain) = domain(rule.topology)
+                && tables.broken(template, rule, domain).is_some()
             {
                 return None;
             }
@@ -237,7 +237,7 @@ impl Class {
         let marks = rules
             .marks
             .iter()
-            .filter_map(|mark| Some(tables.marks(mark, place(mark.topology)?)));
+            .filter_map(|mark| Some(tables.marks(mark, domain(mark.topology)?)));
         Some(marks.sum())
     }
 
@@ -260,17 +260,17 @@ impl Class {
             }
             let mut narrow = rules.hard.iter().enumerate().filter(|(_, rule)| narrow(rule));
             let broken = narrow.find(|(_, rule)| {
-                let place = tables.topologies.place(rule.topology, node);
-                tables.broken(template, rule, place).is_some()
+                let domain = tables.topologies.domain(rule.topology, node);
+                tables.broken(template, rule, domain).is_some()
             });
             let Some((at, rule)) = broken else {
                 return Some(top);
             };
             self.heap.pop();
             // Other domains may catch up, so the candidate is parked; nothing else about it changes until its node does.
-            let place = tables.topologies.place(rule.topology, node);
-            if matches!(rule.what, Must::BeEven { .. }) && place != crate::topology::NOWHERE {
-                let needed = tables.fewest_needed(rule, place);
+            let domain = tables.topologies.domain(rule.topology, node);
+            if matches!(rule.what, Requirement::BeEven { .. }) && domain != crate::topology::NOWHERE {
+                let needed = tables.fewest_needed(rule, domain);
                 self.parked.entry((at, needed)).or_default().push(top);
             }
         }
@@ -293,9 +293,9 @@ impl Class {
     }
 }
 
-fn has_room(tables: &Tables, template: &Template, node: usize) -> bool {
+fn has_headroom(tables: &Tables, template: &Template, node: usize) -> bool {
     let mut amounts = template.load.amounts.iter();
-    amounts.all(|(id, wanted)| *wanted <= tables.room(template, *id, node))
+    amounts.all(|(id, wanted)| *wanted <= tables.headroom(template, *id, node))
 }
 
 impl Tables {
@@ -303,7 +303,7 @@ impl Tables {
     pub(crate) fn own_marks(&self, template: &Template, node: usize) -> i64 {
         let row = &self.nodes.rows[node];
         let [cpu, memory] = self.nodes.fractions(node, template.load.nominal);
-        let room = match row.scoring {
+        let headroom = match row.scoring {
             Scoring::Spread => {
                 let copies = template.owner.map_or(0, |owner| self.owners.copies(owner, node));
                 score::spread(cpu, memory) + score::copies(copies)
@@ -312,13 +312,13 @@ impl Tables {
         };
         let bytes = self.images.bytes(&template.images, node);
         let images = score::images(bytes, template.containers);
-        room + images + self.standings.rows[template.standing].marks(node, row)
+        headroom + images + self.node_sets.rows[template.node_set].marks(node, row)
     }
 
     /// The full score of a feasible node.
     pub(crate) fn all_marks(&self, template: &Template, rules: &Rules, node: usize) -> i64 {
         let marks = rules.marks.iter();
-        let others = marks.map(|mark| self.marks(mark, self.topologies.place(mark.topology, node)));
+        let others = marks.map(|mark| self.marks(mark, self.topologies.domain(mark.topology, node)));
         self.own_marks(template, node) + others.sum::<i64>()
     }
 }

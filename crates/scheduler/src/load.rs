@@ -85,7 +85,7 @@ impl Load {
 }
 
 /// True if the pod is bound and has not terminated.
-pub(crate) fn takes_room(pod: &Pod) -> bool {
+pub(crate) fn uses_resources(pod: &Pod) -> bool {
     !pod.spec.node_name.is_empty() && !pod.is_terminal()
 }
 

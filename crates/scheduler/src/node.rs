@@ -68,7 +68,7 @@ pub(crate) struct Nodes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Changed {
     /// Labels, taints, readiness, cordon, or existence.
-    pub(crate) standing: bool,
+    pub(crate) node_set: bool,
     /// Labels.
     pub(crate) labels: bool,
 }
@@ -115,9 +115,9 @@ impl Nodes {
         let taints = row.taints.iter().chain(&row.soft_taints);
         let same_taints = row.taints.len() + row.soft_taints.len() == node.spec.taints.len()
             && taints.clone().all(|taint| node.spec.taints.contains(taint));
-        let standing =
+        let node_set =
             labels || !same_taints || row.cordoned != node.spec.unschedulable || row.ready != ready(node);
-        Changed { standing, labels }
+        Changed { node_set, labels }
     }
 
     /// Updates a node from its object; the usage by pods is kept.
@@ -134,8 +134,8 @@ impl Nodes {
         for resource in 0..self.free.len() {
             let name = resources.name(resource);
             // A column that does not reach the node means 0 already.
-            let told = self.free[resource].len() > index;
-            if told && !node.status.allocatable.contains_key(name) {
+            let has_column = self.free[resource].len() > index;
+            if has_column && !node.status.allocatable.contains_key(name) {
                 self.offer(resource, index, 0);
             }
         }

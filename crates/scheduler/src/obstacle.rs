@@ -22,8 +22,8 @@ pub(crate) enum Obstacle<'a> {
     /// A term.
     KeptAway(usize),
     /// A term.
-    NoPlace(usize),
-    /// A term, the largest skew, and how many places there should be.
+    NoDomain(usize),
+    /// A term, the largest skew, and the minimum number of domains.
     Uneven(usize, i64, u32),
 }
 

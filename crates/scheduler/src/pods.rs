@@ -18,7 +18,7 @@ pub(crate) struct PodRow {
     pub(crate) node: u32,
     /// Its position in the lists of its node and its label set.
     in_node: u32,
-    in_look: u32,
+    in_label_set: u32,
     /// Start time in milliseconds; the maximum for a pod placed just now.
     pub(crate) since: i64,
     /// True if the pod is terminating, or was chosen as a victim.
@@ -44,25 +44,25 @@ impl Pods {
     pub(crate) fn insert(
         &mut self,
         pod: &Pod,
-        place: (u32, u32),
+        positions: (u32, u32),
         since: i64,
         lists: (&mut Vec<u32>, &mut Vec<u32>),
     ) -> usize {
         let uid: Arc<str> = pod.metadata.uid.as_str().into();
-        let (of_node, of_look) = lists;
+        let (of_node, of_label_set) = lists;
         let row = PodRow {
             uid: Arc::clone(&uid),
             name: pod.metadata.name.as_str().into(),
-            template: place.0,
-            node: place.1,
+            template: positions.0,
+            node: positions.1,
             in_node: small(of_node.len()),
-            in_look: small(of_look.len()),
+            in_label_set: small(of_label_set.len()),
             since,
             leaving: pod.metadata.is_deleting(),
         };
         let index = small(self.rows.insert(row));
         of_node.push(index);
-        of_look.push(index);
+        of_label_set.push(index);
         self.by_uid.insert(uid, index);
         index as usize
     }
@@ -71,14 +71,14 @@ impl Pods {
     pub(crate) fn remove(&mut self, index: usize, lists: (&mut Vec<u32>, &mut Vec<u32>)) -> PodRow {
         let row = self.rows.remove(index);
         self.by_uid.remove(&row.uid);
-        let (of_node, of_look) = lists;
+        let (of_node, of_label_set) = lists;
         of_node.swap_remove(row.in_node as usize);
         if let Some(moved) = of_node.get(row.in_node as usize) {
             self.rows[*moved as usize].in_node = row.in_node;
         }
-        of_look.swap_remove(row.in_look as usize);
-        if let Some(moved) = of_look.get(row.in_look as usize) {
-            self.rows[*moved as usize].in_look = row.in_look;
+        of_label_set.swap_remove(row.in_label_set as usize);
+        if let Some(moved) = of_label_set.get(row.in_label_set as usize) {
+            self.rows[*moved as usize].in_label_set = row.in_label_set;
         }
         row
     }

@@ -52,7 +52,7 @@ pub(crate) struct Plan {
 
 /// Why preemption does not help.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Useless {
+pub(crate) struct PreemptionFailure {
     /// True if the pod's preemption policy is Never.
     pub(crate) forbidden: bool,
     /// Otherwise feasible nodes without pods of lower priority.
@@ -75,7 +75,7 @@ impl Preemption {
             return None;
         }
         let hinted = hint.filter(|node| tables.stands(template, *node));
-        if let Some((_, plan)) = hinted.and_then(|node| tables.room_on(template, rules, node))
+        if let Some((_, plan)) = hinted.and_then(|node| tables.headroom_on(template, rules, node))
             && plan.victims.is_empty()
         {
             return Some(plan);
@@ -94,8 +94,12 @@ impl Preemption {
         touched.placed[since..].iter().any(|template| {
             let template = &tables.templates.rows[*template];
             let counts = |term: usize| rules.hard.iter().any(|rule| rule.term == term);
-            let look = &tables.looks.rows[template.look];
-            look.terms.iter().chain(&template.anti).any(|term| counts(*term))
+            let label_set = &tables.label_sets.rows[template.label_set];
+            label_set
+                .terms
+                .iter()
+                .chain(&template.anti)
+                .any(|term| counts(*term))
         })
     }
 
@@ -127,7 +131,7 @@ impl Preemption {
         touched: &Touched,
         node: usize,
     ) {
-        if let Some((cost, _)) = tables.room_on(template, rules, node) {
+        if let Some((cost, _)) = tables.headroom_on(template, rules, node) {
             self.heap.push(Reverse(Entry {
                 cost,
                 rank: tables.nodes.rank(node),
@@ -152,7 +156,9 @@ impl Preemption {
                 self.heap.pop();
                 self.push(tables, template, rules, touched, top.node);
             } else {
-                return tables.room_on(template, rules, top.node).map(|(_, plan)| plan);
+                return tables
+                    .headroom_on(template, rules, top.node)
+                    .map(|(_, plan)| plan);
             }
         }
         None
@@ -168,13 +174,13 @@ impl Tables {
     }
 
     /// Why preemption does not help; `None` if there are no pods of lower priority.
-    pub(crate) fn useless(&self, template: &Template) -> Option<Useless> {
+    pub(crate) fn useless(&self, template: &Template) -> Option<PreemptionFailure> {
         if !self.has_lower(template.priority) {
             return None;
         }
-        let mut useless = Useless {
+        let mut useless = PreemptionFailure {
             forbidden: !template.preempts,
-            ..Useless::default()
+            ..PreemptionFailure::default()
         };
         for (node, row) in self.nodes.existing() {
             if !useless.forbidden && self.stands(template, node) {
@@ -193,7 +199,7 @@ impl Tables {
     }
 
     /// The cheapest victims that make the pod fit on an otherwise feasible node. Restores the tables.
-    fn room_on(&mut self, template: &Template, rules: &Rules, node: usize) -> Option<(Cost, Plan)> {
+    fn headroom_on(&mut self, template: &Template, rules: &Rules, node: usize) -> Option<(Cost, Plan)> {
         let mut lower: Vec<u32> = self.nodes.rows[node].pods.clone();
         lower.retain(|pod| self.placed(*pod).1.priority < template.priority);
         if lower.is_empty() {
@@ -201,7 +207,7 @@ impl Tables {
         }
         let order = self.by_importance(&lower);
         let victims = if rules.hard.is_empty() {
-            self.victims_by_room(template, node, &lower, &order)?
+            self.victims_by_resources(template, node, &lower, &order)?
         } else {
             self.victims_by_trial(template, rules, node, &lower, &order)?
         };
@@ -219,7 +225,7 @@ impl Tables {
             .collect();
         let importance = |pod: &u32| {
             let (row, template) = self.placed(*pod);
-            let namespace = self.looks.rows[template.look].namespace.as_str();
+            let namespace = self.label_sets.rows[template.label_set].namespace.as_str();
             (Reverse(template.priority), row.since, namespace, &*row.name)
         };
         order.sort_by(|a, b| importance(a).cmp(&importance(b)));
@@ -233,7 +239,7 @@ impl Tables {
                 (
                     pod,
                     self.budgets
-                        .take(&self.looks.rows[self.placed(pod).1.look], &mut left),
+                        .take(&self.label_sets.rows[self.placed(pod).1.label_set], &mut left),
                 )
             })
             .collect();
@@ -242,7 +248,7 @@ impl Tables {
     }
 
     /// Chooses victims if only resources and ports matter.
-    fn victims_by_room(
+    fn victims_by_resources(
         &self,
         template: &Template,
         node: usize,
@@ -257,7 +263,7 @@ impl Tables {
                 .sum();
             left.push((
                 *id,
-                i128::from(self.room(template, *id, node)) + gained - i128::from(*wanted),
+                i128::from(self.headroom(template, *id, node)) + gained - i128::from(*wanted),
             ));
         }
         if left.iter().any(|(_, amount)| *amount < 0) || !self.ports_without(template, node, lower) {

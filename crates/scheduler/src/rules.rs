@@ -14,12 +14,12 @@ pub(crate) struct Rules {
 pub(crate) struct Rule {
     pub(crate) term: usize,
     pub(crate) topology: usize,
-    pub(crate) what: Must,
+    pub(crate) what: Requirement,
 }
 
 /// A constraint's requirement on the pod's domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Must {
+pub(crate) enum Requirement {
     /// Affinity: it contains pods that the term selects.
     BeNear,
     /// Anti-affinity: it contains none of them.
@@ -29,7 +29,7 @@ pub(crate) enum Must {
     /// Topology spread: the skew stays within the limit.
     BeEven {
         max_skew: i64,
-        min_places: u32,
+        min_domains: u32,
         own: i64,
     },
 }
@@ -50,22 +50,25 @@ pub(crate) enum Counts {
     /// The preferences of pods in the domain towards this one.
     Drawn,
     /// Soft topology spread: fewer selected pods are better.
-    Even { max_skew: i64 },
+    SpreadConstraint { max_skew: i64 },
 }
 
 impl Rules {
     pub(crate) fn of(tables: &Tables, template: &Template) -> Self {
         let mut rules = Self::default();
-        let mut must = |term: usize, what: Must| {
+        let mut must = |term: usize, what: Requirement| {
             let topology = tables.terms.rows[term].topology;
             rules.hard.push(Rule { term, topology, what });
         };
         template
             .affinity
             .iter()
-            .for_each(|term| must(*term, Must::BeNear));
-        template.anti.iter().for_each(|term| must(*term, Must::BeApart));
-        let selecting = &tables.looks.rows[template.look].terms;
+            .for_each(|term| must(*term, Requirement::BeNear));
+        template
+            .anti
+            .iter()
+            .for_each(|term| must(*term, Requirement::BeApart));
+        let selecting = &tables.label_sets.rows[template.label_set].terms;
         let mut repelled: Vec<usize> = selecting
             .iter()
             .copied()
@@ -73,16 +76,18 @@ impl Rules {
             .collect();
         // The first violated constraint is reported, so its choice must not depend on the order of events.
         repelled.sort_unstable_by_key(|term| tables.terms.rows[*term].identity());
-        repelled.iter().for_each(|term| must(*term, Must::NotBeRepelled));
+        repelled
+            .iter()
+            .for_each(|term| must(*term, Requirement::NotBeRepelled));
         for even in &template.even {
             let max_skew = even.max_skew;
-            let min_places = even.min_places;
+            let min_domains = even.min_domains;
             let own = even.own;
             must(
                 even.term,
-                Must::BeEven {
+                Requirement::BeEven {
                     max_skew,
-                    min_places,
+                    min_domains,
                     own,
                 },
             );
@@ -98,7 +103,7 @@ impl Rules {
         for even in &template.soft_even {
             counts(
                 even.term,
-                Counts::Even {
+                Counts::SpreadConstraint {
                     max_skew: even.max_skew,
                 },
             );
@@ -113,45 +118,48 @@ impl Rules {
 
 impl Tables {
     /// The obstacle, if the domain violates this constraint.
-    pub(crate) fn broken<'a>(&self, template: &Template, rule: &Rule, place: u32) -> Option<Obstacle<'a>> {
+    pub(crate) fn broken<'a>(&self, template: &Template, rule: &Rule, domain: u32) -> Option<Obstacle<'a>> {
         let term = &self.terms.rows[rule.term];
         match rule.what {
-            Must::BeNear => {
-                let near = place != NOWHERE && (term.selected.get(place) > 0 || self.may_be_first(template));
+            Requirement::BeNear => {
+                let near =
+                    domain != NOWHERE && (term.selected.get(domain) > 0 || self.may_be_first(template));
                 (!near).then_some(Obstacle::NotNear(rule.term))
             }
-            Must::BeApart => {
-                let apart = place == NOWHERE || term.selected.get(place) == 0;
+            Requirement::BeApart => {
+                let apart = domain == NOWHERE || term.selected.get(domain) == 0;
                 (!apart).then_some(Obstacle::NotApart(rule.term))
             }
-            Must::NotBeRepelled => {
-                let free = place == NOWHERE || term.repelled.get(place) == 0;
+            Requirement::NotBeRepelled => {
+                let free = domain == NOWHERE || term.repelled.get(domain) == 0;
                 (!free).then_some(Obstacle::KeptAway(rule.term))
             }
-            Must::BeEven { .. } if place == NOWHERE => Some(Obstacle::NoPlace(rule.term)),
-            Must::BeEven {
-                max_skew, min_places, ..
+            Requirement::BeEven { .. } if domain == NOWHERE => Some(Obstacle::NoDomain(rule.term)),
+            Requirement::BeEven {
+                max_skew,
+                min_domains,
+                ..
             } => {
-                let even = self.fewest_needed(rule, place) <= self.fewest(rule);
-                (!even).then_some(Obstacle::Uneven(rule.term, max_skew, min_places))
+                let even = self.fewest_needed(rule, domain) <= self.fewest(rule);
+                (!even).then_some(Obstacle::Uneven(rule.term, max_skew, min_domains))
             }
         }
     }
 
     /// For topology spread: the minimum number of pods that every domain must have before this one may get the pod.
-    pub(crate) fn fewest_needed(&self, rule: &Rule, place: u32) -> i64 {
-        let Must::BeEven { max_skew, own, .. } = rule.what else {
+    pub(crate) fn fewest_needed(&self, rule: &Rule, domain: u32) -> i64 {
+        let Requirement::BeEven { max_skew, own, .. } = rule.what else {
             return 0;
         };
-        self.terms.rows[rule.term].selected.get(place) + own - max_skew
+        self.terms.rows[rule.term].selected.get(domain) + own - max_skew
     }
 
     /// For topology spread: the smallest number of pods in a domain.
     pub(crate) fn fewest(&self, rule: &Rule) -> i64 {
-        let Must::BeEven { min_places, .. } = rule.what else {
+        let Requirement::BeEven { min_domains, .. } = rule.what else {
             return 0;
         };
-        self.terms.rows[rule.term].fewest(min_places)
+        self.terms.rows[rule.term].fewest(min_domains)
     }
 
     /// Pods with affinity to themselves: the first one may go anywhere.
@@ -161,14 +169,14 @@ impl Tables {
     }
 
     /// The contribution of a preference to the score of a domain.
-    pub(crate) fn marks(&self, mark: &Mark, place: u32) -> i64 {
+    pub(crate) fn marks(&self, mark: &Mark, domain: u32) -> i64 {
         let term = &self.terms.rows[mark.term];
-        let there = (place != NOWHERE).then_some(place);
+        let there = (domain != NOWHERE).then_some(domain);
         match mark.what {
-            Counts::Near(weight) => there.map_or(0, |place| score::near(weight, term.selected.get(place))),
-            Counts::Drawn => there.map_or(0, |place| score::drawn(term.drawn.get(place))),
-            Counts::Even { max_skew } => {
-                score::evenness(there.map(|place| term.selected.get(place)), max_skew)
+            Counts::Near(weight) => there.map_or(0, |domain| score::near(weight, term.selected.get(domain))),
+            Counts::Drawn => there.map_or(0, |domain| score::drawn(term.drawn.get(domain))),
+            Counts::SpreadConstraint { max_skew } => {
+                score::evenness(there.map(|domain| term.selected.get(domain)), max_skew)
             }
         }
     }

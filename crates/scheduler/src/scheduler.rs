@@ -172,7 +172,7 @@ impl Scheduler {
         &mut self,
         pod: &Pod,
         node: &str,
-        look: impl FnOnce(&Tables, usize, &Rules, usize) -> T,
+        label_set: impl FnOnce(&Tables, usize, &Rules, usize) -> T,
     ) -> Option<T> {
         let tables = &mut self.tables;
         let index = tables
@@ -185,7 +185,7 @@ impl Scheduler {
         placed.into_iter().for_each(|placed| tables.weigh(placed, -1));
         let nominated = tables.take_nomination(&pod.metadata.uid);
         let rules = Rules::of(tables, &tables.templates.rows[template]);
-        let seen = look(tables, template, &rules, index);
+        let seen = label_set(tables, template, &rules, index);
         nominated
             .into_iter()
             .for_each(|nominated| tables.put_nomination(nominated));
@@ -225,28 +225,28 @@ mod tests {
                 .build(),
             bound().succeeded().build(),
         ];
-        let mut told = Scheduler::new();
+        let mut incremental = Scheduler::new();
         let mut changed = Scheduler::new();
-        for scheduler in [&mut told, &mut changed] {
+        for scheduler in [&mut incremental, &mut changed] {
             scheduler.node(&node("a").cpu("1").build());
             scheduler.schedule(&[&versions[0]]);
         }
         for (before, after) in versions.iter().zip(&versions[1..]) {
-            told.pod(after);
+            incremental.pod(after);
             changed.pod_changed(before, after);
             let rows = |scheduler: &Scheduler| {
                 let rows = scheduler.tables.pods.rows.iter();
                 let rows = rows.map(|(_, row)| {
-                    let look = scheduler.tables.templates.rows[row.template as usize].look;
-                    let labels = scheduler.tables.looks.rows[look].labels.clone();
+                    let label_set = scheduler.tables.templates.rows[row.template as usize].label_set;
+                    let labels = scheduler.tables.label_sets.rows[label_set].labels.clone();
                     format!("{} {} {} {labels:?}", row.node, row.since, row.leaving)
                 });
                 rows.collect::<Vec<_>>()
             };
-            assert_eq!(rows(&told), rows(&changed));
+            assert_eq!(rows(&incremental), rows(&changed));
             let next = pod("next").cpu("600m").build();
             assert_eq!(
-                told.what_if(&[&next])[0].outcome,
+                incremental.what_if(&[&next])[0].outcome,
                 changed.what_if(&[&next])[0].outcome
             );
         }
@@ -279,6 +279,6 @@ mod tests {
             "{}",
             tables.templates.rows.len()
         );
-        assert!(tables.looks.rows.len() <= 65 && tables.loads.len() <= 2);
+        assert!(tables.label_sets.rows.len() <= 65 && tables.loads.len() <= 2);
     }
 }

@@ -10,14 +10,14 @@ use skep_api::{Node, Pod};
 use crate::{
     budget::Budgets,
     image::Images,
-    load::{Load, takes_room},
-    look::Looks,
+    label_set::LabelSets,
+    load::{Load, uses_resources},
     node::{Nodes, Nominated},
+    node_set::NodeSets,
     owner::Owners,
     pods::{PodRow, Pods, since, small},
     resource::Resources,
     settings::SchedulerSettings,
-    standing::Standings,
     template::{Template, Templates, alike_anywhere, identity},
     term::{Namespaces, Terms},
     topology::Topologies,
@@ -33,10 +33,10 @@ pub(crate) struct Tables {
     pub(crate) settings: SchedulerSettings,
     pub(crate) nodes: Nodes,
     pub(crate) pods: Pods,
-    pub(crate) looks: Looks,
+    pub(crate) label_sets: LabelSets,
     pub(crate) owners: Owners,
     pub(crate) images: Images,
-    pub(crate) standings: Standings,
+    pub(crate) node_sets: NodeSets,
     pub(crate) topologies: Topologies,
     pub(crate) terms: Terms,
     pub(crate) templates: Templates,
@@ -54,16 +54,16 @@ impl Tables {
     pub(crate) fn node(&mut self, node: &Node) {
         let index = self.nodes.row(&node.metadata.name);
         let changed = self.nodes.compare(index, node);
-        if changed.standing {
+        if changed.node_set {
             self.count_node(index, -1);
         }
         self.nodes.set(index, node, &mut self.resources, &self.settings);
         self.images.node(index, &node.status.images, &mut self.nodes);
-        if changed.standing {
+        if changed.node_set {
             if changed.labels {
                 self.topologies.node(index, Some(&self.nodes.rows[index].labels));
             }
-            self.standings.node(index, Some(&self.nodes.rows[index]));
+            self.node_sets.node(index, Some(&self.nodes.rows[index]));
             self.count_node(index, 1);
         }
     }
@@ -77,7 +77,7 @@ impl Tables {
         self.images.node(index, &[], &mut self.nodes);
         self.nodes.rows[index].exists = false;
         self.topologies.node(index, None);
-        self.standings.node(index, None);
+        self.node_sets.node(index, None);
         self.count_node(index, 1);
         self.drop_node_if_idle(index);
     }
@@ -103,14 +103,14 @@ impl Tables {
     fn enter_terms(&mut self, index: usize, sign: i64) {
         let node = &self.nodes.rows[index];
         let topologies = &self.topologies;
-        let standings = &self.standings;
+        let node_sets = &self.node_sets;
         for (_, term) in self.terms.rows.iter_mut() {
-            let place = topologies.place(term.topology, index);
+            let domain = topologies.domain(term.topology, index);
             if sign > 0 {
-                term.judge(index, node, standings);
-                term.node_enters(place, index);
+                term.judge(index, node, node_sets);
+                term.node_enters(domain, index);
             } else {
-                term.node_leaves(place, index);
+                term.node_leaves(domain, index);
             }
         }
     }
@@ -119,7 +119,7 @@ impl Tables {
     pub(crate) fn pod(&mut self, pod: &Pod) {
         let uid = pod.metadata.uid.as_str();
         self.forget_nomination(uid);
-        if !takes_room(pod) {
+        if !uses_resources(pod) {
             self.remove_pod(uid);
             if !pod.status.nominated_node_name.is_empty() && !pod.is_terminal() && !pod.metadata.is_deleting()
             {
@@ -153,7 +153,9 @@ impl Tables {
             self.nodes.find(&pod.spec.node_name) == Some(node) && !before.is_resizing() && !pod.is_resizing()
         });
         match known {
-            Some(index) if takes_room(pod) && before.metadata.uid == uid && alike_anywhere(before, pod) => {
+            Some(index)
+                if uses_resources(pod) && before.metadata.uid == uid && alike_anywhere(before, pod) =>
+            {
                 self.forget_nomination(uid);
                 let row = &mut self.pods.rows[index];
                 row.since = since(pod);
@@ -173,8 +175,11 @@ impl Tables {
         let template = self.pods.rows[index].template as usize;
         let node = self.pods.rows[index].node as usize;
         self.weigh(index, -1);
-        let look = self.templates.rows[template].look;
-        let lists = (&mut self.nodes.rows[node].pods, &mut self.looks.rows[look].pods);
+        let label_set = self.templates.rows[template].label_set;
+        let lists = (
+            &mut self.nodes.rows[node].pods,
+            &mut self.label_sets.rows[label_set].pods,
+        );
         self.pods.remove(index, lists);
         self.pods
             .count_priority(self.templates.rows[template].priority, -1);
@@ -184,8 +189,11 @@ impl Tables {
 
     /// Places a pod on a node. It must not be placed yet.
     pub(crate) fn place(&mut self, pod: &Pod, template: usize, node: usize, since: i64) {
-        let look = self.templates.rows[template].look;
-        let lists = (&mut self.nodes.rows[node].pods, &mut self.looks.rows[look].pods);
+        let label_set = self.templates.rows[template].label_set;
+        let lists = (
+            &mut self.nodes.rows[node].pods,
+            &mut self.label_sets.rows[label_set].pods,
+        );
         let index = self
             .pods
             .insert(pod, (small(template), small(node)), since, lists);
@@ -211,7 +219,7 @@ impl Tables {
     /// Adds or subtracts a pod in the terms that select it and in those that it states.
     fn count(&mut self, template: usize, node: usize, sign: i64) {
         let template = &self.templates.rows[template];
-        for term in &self.looks.rows[template.look].terms {
+        for term in &self.label_sets.rows[template.label_set].terms {
             self.terms.rows[*term].count(&self.topologies, node, sign);
         }
         for term in &template.anti {
@@ -235,14 +243,14 @@ impl Tables {
         if let Some(index) = self.templates.find(&identity) {
             return index;
         }
-        self.make_room_for_templates();
+        self.evict_unused_templates();
         let template = self.make_template(pod, wanted, load);
         let index = self.templates.insert(identity, template);
         self.idle.push_back(index);
         index
     }
 
-    fn make_room_for_templates(&mut self) {
+    fn evict_unused_templates(&mut self) {
         while self.idle.len() >= IDLE_MAX {
             let Some(index) = self.idle.pop_front() else {
                 return;
@@ -256,7 +264,7 @@ impl Tables {
     /// Releases a reference to a template.
     pub(crate) fn release(&mut self, index: usize) {
         if self.templates.release(index) {
-            self.make_room_for_templates();
+            self.evict_unused_templates();
             if self.templates.is_idle(index) && !self.idle.contains(&index) {
                 self.idle.push_back(index);
             }
@@ -268,8 +276,8 @@ impl Tables {
         for term in gone.terms() {
             self.release_term(term);
         }
-        self.standings.release(gone.standing);
-        self.looks.release(gone.look);
+        self.node_sets.release(gone.node_set);
+        self.label_sets.release(gone.label_set);
         if let Some(owner) = gone.owner {
             self.owners.release(owner);
         }
@@ -349,23 +357,27 @@ impl Tables {
             .filter(|(_, term)| by_label(term))
             .map(|(index, _)| index)
             .collect();
-        let looks = self.looks.rows.iter().filter(|(_, look)| look.namespace == name);
-        let looks: Vec<usize> = looks.map(|(index, _)| index).collect();
+        let label_sets = self
+            .label_sets
+            .rows
+            .iter()
+            .filter(|(_, label_set)| label_set.namespace == name);
+        let label_sets: Vec<usize> = label_sets.map(|(index, _)| index).collect();
         match labels {
             Some(labels) => drop(self.namespaces.insert(name.to_owned(), labels)),
             None => drop(self.namespaces.remove(name)),
         }
         for term in terms {
-            for look in &looks {
-                self.select_anew(term, *look);
+            for label_set in &label_sets {
+                self.reselect(term, *label_set);
             }
         }
     }
 
     /// Evaluates again whether a term selects a label set, and updates the counts.
-    pub(crate) fn select_anew(&mut self, term: usize, look: usize) {
-        let selects = self.terms.rows[term].selects(&self.looks.rows[look], &self.namespaces);
-        let terms = &mut self.looks.rows[look].terms;
+    pub(crate) fn reselect(&mut self, term: usize, label_set: usize) {
+        let selects = self.terms.rows[term].selects(&self.label_sets.rows[label_set], &self.namespaces);
+        let terms = &mut self.label_sets.rows[label_set].terms;
         let sign = match (terms.binary_search(&term), selects) {
             (Err(at), true) => {
                 terms.insert(at, term);
@@ -378,7 +390,7 @@ impl Tables {
             _ => return,
         };
         self.terms.epoch += 1;
-        for pod in &self.looks.rows[look].pods {
+        for pod in &self.label_sets.rows[label_set].pods {
             let node = self.pods.rows[*pod as usize].node as usize;
             self.terms.rows[term].count(&self.topologies, node, sign);
         }

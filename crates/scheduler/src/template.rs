@@ -8,12 +8,12 @@ use skep_api::{
     TaintEffect, TopologySpreadConstraint,
 };
 
-use crate::{load::Load, slab::Slab, standing::Demands, term::Part};
+use crate::{load::Load, node_set::Demands, slab::Slab, term::Part};
 
 /// Everything in a pod that matters for scheduling.
 #[derive(Clone, Debug)]
 pub(crate) struct Template {
-    pub(crate) look: usize,
+    pub(crate) label_set: usize,
     /// The owner whose pods are spread; `None` for terminating pods and those without an owner.
     pub(crate) owner: Option<usize>,
     pub(crate) load: Arc<Load>,
@@ -22,7 +22,7 @@ pub(crate) struct Template {
     pub(crate) preempts: bool,
     /// Names of the scheduling gates.
     pub(crate) gates: Vec<String>,
-    pub(crate) standing: usize,
+    pub(crate) node_set: usize,
     /// The only candidate nodes, by name; `None` for any.
     pub(crate) pinned: Option<Vec<String>>,
     /// True if `pinned` comes from the pod's `nodeName`.
@@ -34,9 +34,9 @@ pub(crate) struct Template {
     /// Required pod anti-affinity.
     pub(crate) anti: Vec<usize>,
     /// Required topology spread.
-    pub(crate) even: Vec<Even>,
+    pub(crate) even: Vec<SpreadConstraint>,
     /// Preferred topology spread.
-    pub(crate) soft_even: Vec<Even>,
+    pub(crate) soft_even: Vec<SpreadConstraint>,
     /// Preferred pod affinity; anti-affinity has a negative weight.
     pub(crate) prefers: Vec<(usize, i64)>,
     /// Preferences towards later pods: its preferred affinity, and its required one.
@@ -50,10 +50,10 @@ pub(crate) struct Template {
 
 /// A topology spread constraint.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Even {
+pub(crate) struct SpreadConstraint {
     pub(crate) term: usize,
     pub(crate) max_skew: i64,
-    pub(crate) min_places: u32,
+    pub(crate) min_domains: u32,
     /// 1 if the constraint selects the pod itself, else 0.
     pub(crate) own: i64,
 }
@@ -102,10 +102,10 @@ impl Templates {
 
 impl Template {
     /// A template without references and terms.
-    pub(crate) fn plain(pod: &Pod, load: Arc<Load>, look: usize, standing: usize) -> Self {
+    pub(crate) fn plain(pod: &Pod, load: Arc<Load>, label_set: usize, node_set: usize) -> Self {
         let spec = &pod.spec;
         Self {
-            look,
+            label_set,
             owner: None,
             load,
             priority: spec.effective_priority(),
@@ -115,7 +115,7 @@ impl Template {
                 .iter()
                 .map(|gate| gate.name.clone())
                 .collect(),
-            standing,
+            node_set,
             pinned: None,
             named: false,
             affinity: Vec::new(),

@@ -7,10 +7,10 @@ use skep_api::LabelSelector;
 use crate::{
     bits::Bits,
     counts::Counts,
-    look::Look,
+    label_set::LabelSet,
     node::NodeRow,
+    node_set::NodeSets,
     slab::Slab,
-    standing::Standings,
     topology::{NOWHERE, Topologies},
 };
 
@@ -67,7 +67,7 @@ pub(crate) struct Spread {
     nodes_in: Counts,
     /// Number of domains by their number of selected pods.
     levels: BTreeMap<i64, u32>,
-    places: u32,
+    domains: u32,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -82,8 +82,8 @@ pub(crate) struct Terms {
 }
 
 impl Part {
-    pub(crate) fn selects(&self, look: &Look, namespaces: &Namespaces) -> bool {
-        self.reaches(&look.namespace, namespaces) && self.selector.matches(&look.labels)
+    pub(crate) fn selects(&self, label_set: &LabelSet, namespaces: &Namespaces) -> bool {
+        self.reaches(&label_set.namespace, namespaces) && self.selector.matches(&label_set.labels)
     }
 
     fn words(&self, own: &str, known: &Namespaces) -> String {
@@ -138,63 +138,63 @@ impl Term {
     }
 
     /// True if the term selects pods with this label set. Terminating pods do not count for spread constraints.
-    pub(crate) fn selects(&self, look: &Look, namespaces: &Namespaces) -> bool {
-        let counts = self.spread.is_none() || !look.deleting;
-        counts && !self.parts.is_empty() && self.parts.iter().all(|part| part.selects(look, namespaces))
+    pub(crate) fn selects(&self, label_set: &LabelSet, namespaces: &Namespaces) -> bool {
+        let counts = self.spread.is_none() || !label_set.deleting;
+        counts && !self.parts.is_empty() && self.parts.iter().all(|part| part.selects(label_set, namespaces))
     }
 
     /// Adds selected pods of a node; subtracts if the number is negative.
     pub(crate) fn count(&mut self, topologies: &Topologies, node: usize, pods: i64) {
-        let place = topologies.place(self.topology, node);
-        if place == NOWHERE || !self.spread.as_ref().is_none_or(|spread| spread.counts(node)) {
+        let domain = topologies.domain(self.topology, node);
+        if domain == NOWHERE || !self.spread.as_ref().is_none_or(|spread| spread.counts(node)) {
             return;
         }
-        let now = self.selected.add(place, pods);
+        let now = self.selected.add(domain, pods);
         if let Some(spread) = &mut self.spread {
             spread.moved(now - pods, now);
         }
     }
 
     /// Evaluates again whether a node is eligible.
-    pub(crate) fn judge(&mut self, index: usize, node: &NodeRow, standings: &Standings) {
+    pub(crate) fn judge(&mut self, index: usize, node: &NodeRow, node_sets: &NodeSets) {
         if let Some(spread) = &mut self.spread
             && !spread.rule.is_open()
         {
-            let counts = spread.rule.holds(node, standings);
+            let counts = spread.rule.holds(node, node_sets);
             spread.eligible.set(index, counts);
         }
     }
 
     /// Adds an eligible node, before its pods.
-    pub(crate) fn node_enters(&mut self, place: u32, node: usize) {
-        let level = self.selected.get(place);
+    pub(crate) fn node_enters(&mut self, domain: u32, node: usize) {
+        let level = self.selected.get(domain);
         let Some(spread) = &mut self.spread else { return };
-        if place != NOWHERE && spread.counts(node) && spread.nodes_in.add(place, 1) == 1 {
-            spread.places += 1;
+        if domain != NOWHERE && spread.counts(node) && spread.nodes_in.add(domain, 1) == 1 {
+            spread.domains += 1;
             *spread.levels.entry(level).or_default() += 1;
         }
     }
 
     /// Removes a node, after its pods.
-    pub(crate) fn node_leaves(&mut self, place: u32, node: usize) {
-        let level = self.selected.get(place);
+    pub(crate) fn node_leaves(&mut self, domain: u32, node: usize) {
+        let level = self.selected.get(domain);
         let Some(spread) = &mut self.spread else { return };
-        if place != NOWHERE && spread.counts(node) && spread.nodes_in.add(place, -1) == 0 {
-            spread.places -= 1;
+        if domain != NOWHERE && spread.counts(node) && spread.nodes_in.add(domain, -1) == 0 {
+            spread.domains -= 1;
             spread.lower(level);
         }
     }
 
     /// For spread constraints: the number of domains.
-    pub(crate) fn places(&self) -> u32 {
-        self.spread.as_ref().map_or(0, |spread| spread.places)
+    pub(crate) fn domains(&self) -> u32 {
+        self.spread.as_ref().map_or(0, |spread| spread.domains)
     }
 
-    /// The smallest number of selected pods in a domain; 0 if there are fewer than `min_places` domains.
-    pub(crate) fn fewest(&self, min_places: u32) -> i64 {
+    /// The smallest number of selected pods in a domain; 0 if there are fewer than `min_domains` domains.
+    pub(crate) fn fewest(&self, min_domains: u32) -> i64 {
         let Some(spread) = &self.spread else { return 0 };
         match spread.levels.first_key_value() {
-            Some((fewest, _)) if spread.places >= min_places => *fewest,
+            Some((fewest, _)) if spread.domains >= min_domains => *fewest,
             _ => 0,
         }
     }
@@ -208,23 +208,23 @@ impl Term {
 }
 
 impl Eligible {
-    pub(crate) fn standing(&self) -> Option<usize> {
+    pub(crate) fn node_set(&self) -> Option<usize> {
         self.selected.or(self.tolerated)
     }
 
     fn is_open(&self) -> bool {
-        self.keys.is_empty() && self.standing().is_none()
+        self.keys.is_empty() && self.node_set().is_none()
     }
 
-    fn holds(&self, node: &NodeRow, standings: &Standings) -> bool {
-        let demands = |standing: usize| &standings.rows[standing].demands;
+    fn holds(&self, node: &NodeRow, node_sets: &NodeSets) -> bool {
+        let demands = |node_set: usize| &node_sets.rows[node_set].demands;
         self.keys.iter().all(|key| node.labels.contains_key(key))
             && self
                 .selected
-                .is_none_or(|standing| demands(standing).selects(node))
+                .is_none_or(|node_set| demands(node_set).selects(node))
             && self
                 .tolerated
-                .is_none_or(|standing| demands(standing).tolerates_all(node))
+                .is_none_or(|node_set| demands(node_set).tolerates_all(node))
     }
 }
 
@@ -239,9 +239,9 @@ impl Spread {
     }
 
     fn lower(&mut self, level: i64) {
-        if let Some(places) = self.levels.get_mut(&level) {
-            *places -= 1;
-            if *places == 0 {
+        if let Some(domains) = self.levels.get_mut(&level) {
+            *domains -= 1;
+            if *domains == 0 {
                 self.levels.remove(&level);
             }
         }
@@ -262,13 +262,15 @@ impl Terms {
         parts: Vec<Part>,
         eligible: Option<Eligible>,
     ) -> usize {
-        let anchor = parts.first().and_then(|part| crate::look::anchor(&part.selector));
+        let anchor = parts
+            .first()
+            .and_then(|part| crate::label_set::anchor(&part.selector));
         let spread = eligible.map(|rule| Spread {
             rule,
             eligible: Bits::default(),
             nodes_in: Counts::default(),
             levels: BTreeMap::new(),
-            places: 0,
+            domains: 0,
         });
         let index = self.rows.insert(Term {
             topology,
@@ -290,10 +292,10 @@ impl Terms {
     /// Counts a pod whose anti-affinity has this term.
     pub(crate) fn repel(&mut self, index: usize, topologies: &Topologies, node: usize, sign: i64) {
         let term = &mut self.rows[index];
-        let place = topologies.place(term.topology, node);
-        if place != NOWHERE {
+        let domain = topologies.domain(term.topology, node);
+        if domain != NOWHERE {
             let before = term.repelled.total();
-            term.repelled.add(place, sign);
+            term.repelled.add(domain, sign);
             self.epoch += u64::from((before == 0) != (term.repelled.total() == 0));
         }
     }
@@ -308,11 +310,11 @@ impl Terms {
         sign: i64,
     ) {
         let term = &mut self.rows[index];
-        let place = topologies.place(term.topology, node);
-        if place != NOWHERE {
+        let domain = topologies.domain(term.topology, node);
+        if domain != NOWHERE {
             let before = term.drawn_pods;
             term.drawn_pods += sign;
-            term.drawn.add(place, weight * sign);
+            term.drawn.add(domain, weight * sign);
             self.epoch += u64::from((before == 0) != (term.drawn_pods == 0));
         }
     }
@@ -327,7 +329,7 @@ impl Terms {
         let anchor = gone
             .parts
             .first()
-            .and_then(|part| crate::look::anchor(&part.selector));
+            .and_then(|part| crate::label_set::anchor(&part.selector));
         if let Some(terms) = self.by_anchor.get_mut(&anchor) {
             terms.retain(|term| *term != index);
             if terms.is_empty() {
@@ -340,8 +342,8 @@ impl Terms {
     }
 
     /// The terms that select pods with this label set, ascending.
-    pub(crate) fn selecting(&self, look: &Look, namespaces: &Namespaces) -> Vec<usize> {
-        let labels = look
+    pub(crate) fn selecting(&self, label_set: &LabelSet, namespaces: &Namespaces) -> Vec<usize> {
+        let labels = label_set
             .labels
             .iter()
             .map(|(key, value)| Some((key.clone(), value.clone())));
@@ -351,7 +353,7 @@ impl Terms {
         let mut terms: Vec<usize> = lists
             .flatten()
             .copied()
-            .filter(|term| self.rows[*term].selects(look, namespaces))
+            .filter(|term| self.rows[*term].selects(label_set, namespaces))
             .collect();
         terms.sort_unstable();
         terms

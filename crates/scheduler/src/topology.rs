@@ -1,4 +1,4 @@
-//! Topology domains (`place` in names): the values of a node label, as small numbers.
+//! Topology domains (`domain` in names): the values of a node label, as small numbers.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -20,14 +20,14 @@ pub(crate) struct Topology {
     pub(crate) key: String,
     terms: u32,
     /// For lookups only: iteration order would not be deterministic.
-    places: HashMap<String, u32>,
+    domains: HashMap<String, u32>,
     /// The label value of each domain.
     values: Vec<String>,
     vacant: Vec<u32>,
     /// Number of nodes in each domain.
     nodes_in: Vec<u32>,
     /// The domain of each node.
-    place_of: Vec<u32>,
+    domain_of: Vec<u32>,
     /// Number of domains with more than one node.
     shared: usize,
 }
@@ -46,11 +46,11 @@ impl Topologies {
         let mut topology = Topology {
             key: key.to_owned(),
             terms: 1,
-            places: HashMap::new(),
+            domains: HashMap::new(),
             values: Vec::new(),
             vacant: Vec::new(),
             nodes_in: Vec::new(),
-            place_of: Vec::new(),
+            domain_of: Vec::new(),
             shared: 0,
         };
         for (node, labels) in nodes {
@@ -81,14 +81,14 @@ impl Topologies {
         &self.rows[index]
     }
 
-    pub(crate) fn place(&self, index: usize, node: usize) -> u32 {
-        self.rows[index].place(node)
+    pub(crate) fn domain(&self, index: usize, node: usize) -> u32 {
+        self.rows[index].domain(node)
     }
 }
 
 impl Topology {
-    pub(crate) fn place(&self, node: usize) -> u32 {
-        self.place_of.get(node).copied().unwrap_or(NOWHERE)
+    pub(crate) fn domain(&self, node: usize) -> u32 {
+        self.domain_of.get(node).copied().unwrap_or(NOWHERE)
     }
 
     /// True if every domain has a single node, as with host names.
@@ -97,44 +97,44 @@ impl Topology {
     }
 
     fn set(&mut self, node: usize, value: Option<&String>) {
-        if self.place_of.len() <= node {
-            self.place_of.resize(node + 1, NOWHERE);
+        if self.domain_of.len() <= node {
+            self.domain_of.resize(node + 1, NOWHERE);
         }
-        let before = self.place_of[node];
+        let before = self.domain_of[node];
         let now = value.map_or(NOWHERE, |value| self.enter(value));
-        self.place_of[node] = now;
+        self.domain_of[node] = now;
         if before != NOWHERE {
             self.leave(before);
         }
     }
 
     fn enter(&mut self, value: &String) -> u32 {
-        let place = match self.places.get(value) {
-            Some(place) => *place,
+        let domain = match self.domains.get(value) {
+            Some(domain) => *domain,
             None => {
-                let place = self.vacant.pop().unwrap_or_else(|| {
+                let domain = self.vacant.pop().unwrap_or_else(|| {
                     self.nodes_in.push(0);
                     self.values.push(String::new());
                     u32::try_from(self.nodes_in.len() - 1).expect("places are fewer than 2^32")
                 });
-                self.places.insert(value.clone(), place);
-                self.values[place as usize].clone_from(value);
-                place
+                self.domains.insert(value.clone(), domain);
+                self.values[domain as usize].clone_from(value);
+                domain
             }
         };
-        let nodes = &mut self.nodes_in[place as usize];
+        let nodes = &mut self.nodes_in[domain as usize];
         *nodes += 1;
         self.shared += usize::from(*nodes == 2);
-        place
+        domain
     }
 
-    fn leave(&mut self, place: u32) {
-        let nodes = &mut self.nodes_in[place as usize];
+    fn leave(&mut self, domain: u32) {
+        let nodes = &mut self.nodes_in[domain as usize];
         *nodes -= 1;
         self.shared -= usize::from(*nodes == 1);
         if *nodes == 0 {
-            self.places.remove(&self.values[place as usize]);
-            self.vacant.push(place);
+            self.domains.remove(&self.values[domain as usize]);
+            self.vacant.push(domain);
         }
     }
 }

@@ -9,7 +9,7 @@ use skep_api::{
 use crate::ScenarioError;
 
 /// Checks a document and applies defaults, as a server does.
-pub(crate) fn admit(document: Value, place: &str) -> Result<Object, ScenarioError> {
+pub(crate) fn admit(document: Value, field_path: &str) -> Result<Object, ScenarioError> {
     let name = document
         .pointer("/metadata/name")
         .and_then(Value::as_str)
@@ -19,7 +19,10 @@ pub(crate) fn admit(document: Value, place: &str) -> Result<Object, ScenarioErro
         Ok(decoded) => Ok(decoded.object),
         Err(causes) => {
             let causes: Vec<String> = causes.iter().map(ToString::to_string).collect();
-            Err(ScenarioError::at(format!("{place} ({name})"), causes.join("; ")))
+            Err(ScenarioError::at(
+                format!("{field_path} ({name})"),
+                causes.join("; "),
+            ))
         }
     }
 }

@@ -20,7 +20,7 @@ const RUNS_FOR: &str = "sim.skep.io/runs-for";
 
 /// An event on a pod's node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fact {
+pub(crate) enum PodEvent {
     /// Its containers are ready.
     Started,
     /// Its containers have succeeded.
@@ -73,7 +73,7 @@ impl Agents {
 }
 
 /// The agent's next action for a bound pod, and after which time; `None` for nothing.
-pub(crate) fn next(pod: &Pod, timing: &Timing) -> Option<(Fact, Duration)> {
+pub(crate) fn next(pod: &Pod, timing: &Timing) -> Option<(PodEvent, Duration)> {
     if pod.metadata.is_deleting() {
         let grace = pod.metadata.deletion_grace_period_seconds.unwrap_or(0);
         let grace = Duration::from_secs(u64::try_from(grace).unwrap_or(0));
@@ -82,33 +82,36 @@ pub(crate) fn next(pod: &Pod, timing: &Timing) -> Option<(Fact, Duration)> {
         } else {
             timing.stop.0.min(grace)
         };
-        return Some((Fact::Stopped, wait));
+        return Some((PodEvent::Stopped, wait));
     }
     match pod.status.phase {
-        PodPhase::Pending => Some((Fact::Started, said(pod, START).unwrap_or(timing.start.0))),
+        PodPhase::Pending => Some((
+            PodEvent::Started,
+            annotated_duration(pod, START).unwrap_or(timing.start.0),
+        )),
         // It kept running while its node was unreachable.
-        PodPhase::Running if is_taken_for_lost(pod) => Some((Fact::Started, Duration::ZERO)),
-        PodPhase::Running => said(pod, RUNS_FOR).map(|wait| (Fact::Succeeded, wait)),
+        PodPhase::Running if is_taken_for_lost(pod) => Some((PodEvent::Started, Duration::ZERO)),
+        PodPhase::Running => annotated_duration(pod, RUNS_FOR).map(|wait| (PodEvent::Succeeded, wait)),
         _ => None,
     }
 }
 
-fn said(pod: &Pod, annotation: &str) -> Option<Duration> {
+fn annotated_duration(pod: &Pod, annotation: &str) -> Option<Duration> {
     let text = pod.metadata.annotations.get(annotation)?;
     duration::parse(text).ok()
 }
 
 /// The change with which an agent reports an event; `None` if it is outdated.
-pub(crate) fn report(pod: &Pod, fact: &Fact, now: Time) -> Option<Change> {
-    match fact {
-        Fact::Stopped if pod.metadata.is_deleting() => {
+pub(crate) fn report(pod: &Pod, pod_event: &PodEvent, now: Time) -> Option<Change> {
+    match pod_event {
+        PodEvent::Stopped if pod.metadata.is_deleting() => {
             let options = DeleteOptions {
                 grace_seconds: Some(0),
                 ..DeleteOptions::default()
             };
             Some(Change::delete(&pod.clone().into(), options))
         }
-        Fact::Started if pod.status.phase == PodPhase::Pending || is_taken_for_lost(pod) => {
+        PodEvent::Started if pod.status.phase == PodPhase::Pending || is_taken_for_lost(pod) => {
             let running = ContainerState {
                 running: Some(ContainerStateRunning {
                     started_at: Some(now.whole_secs()),
@@ -117,7 +120,7 @@ pub(crate) fn report(pod: &Pod, fact: &Fact, now: Time) -> Option<Change> {
             };
             Some(status(pod, PodPhase::Running, &running, now))
         }
-        Fact::Succeeded if pod.status.phase == PodPhase::Running => {
+        PodEvent::Succeeded if pod.status.phase == PodPhase::Running => {
             let terminated = ContainerState {
                 terminated: Some(Box::new(ContainerStateTerminated {
                     reason: "Completed".to_owned(),
@@ -206,9 +209,9 @@ fn node(group: &NodeGroup, name: String, index: usize, now: Time) -> Node {
 
 /// The change with which an agent reports its node as healthy; `None` if it is known to be.
 pub(crate) fn healthy(node: &Node, now: Time) -> Option<Change> {
-    let mut told = node.clone();
-    set_ready(&mut told, now);
-    (told.status != node.status).then(|| Change::update_status(told))
+    let mut updated = node.clone();
+    set_ready(&mut updated, now);
+    (updated.status != node.status).then(|| Change::update_status(updated))
 }
 
 fn set_ready(node: &mut Node, now: Time) {

@@ -9,19 +9,19 @@ pub enum ScenarioError {
     #[error(transparent)]
     Text(#[from] yaml::YamlError),
     /// A field is invalid.
-    #[error("{place}: {why}")]
+    #[error("{field_path}: {why}")]
     Field {
         /// Path of the field, such as `steps[2]`.
-        place: String,
+        field_path: String,
         /// The problem and its remedy.
         why: String,
     },
 }
 
 impl ScenarioError {
-    pub(crate) fn at(place: impl Into<String>, why: impl Into<String>) -> Self {
+    pub(crate) fn at(field_path: impl Into<String>, why: impl Into<String>) -> Self {
         Self::Field {
-            place: place.into(),
+            field_path: field_path.into(),
             why: why.into(),
         }
     }

@@ -96,9 +96,9 @@ impl Observer {
     fn note_event(&mut self, event: &Event, counted: i32, now: Duration) {
         let fresh = u64::try_from(event.count.max(1) - counted).unwrap_or(0);
         *self.reasons.entry(event.reason.clone()).or_default() += fresh;
-        let told = event.r#type == EventType::Warning || !ROUTINE.contains(&event.reason.as_str());
+        let is_notable = event.r#type == EventType::Warning || !ROUTINE.contains(&event.reason.as_str());
         // Repetitions are not listed again, but for the decisions of autoscalers.
-        if !told || counted > 0 && !SCALING.contains(&event.reason.as_str()) {
+        if !is_notable || counted > 0 && !SCALING.contains(&event.reason.as_str()) {
             return;
         }
         if self.timeline.len() == TIMELINE_MAX {

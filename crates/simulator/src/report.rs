@@ -89,7 +89,7 @@ pub struct PendingGroup {
 }
 
 #[derive(Default)]
-struct Room {
+struct Capacity {
     cpu: [i64; 2],
     memory: [i64; 2],
     pods_on_nodes: Vec<usize>,
@@ -106,9 +106,9 @@ pub(crate) fn of(state: &State) -> Report {
 }
 
 fn pools(state: &State) -> BTreeMap<String, PoolReport> {
-    let mut pools: BTreeMap<String, (PoolReport, Room)> = BTreeMap::new();
+    let mut pools: BTreeMap<String, (PoolReport, Capacity)> = BTreeMap::new();
     for node in state.list::<Node>(None) {
-        let (pool, room) = pools.entry(label(node, well_known::POOL)).or_default();
+        let (pool, totals) = pools.entry(label(node, well_known::POOL)).or_default();
         let pods: Vec<&Pod> = state
             .pods_on(&node.metadata.name)
             .filter(|pod| !pod.is_terminal())
@@ -119,8 +119,8 @@ fn pools(state: &State) -> BTreeMap<String, PoolReport> {
             NodeConditionType::Ready,
         ));
         pool.pods += pods.len();
-        room.pods_on_nodes.push(pods.len());
-        for (name, sums) in [("cpu", &mut room.cpu), ("memory", &mut room.memory)] {
+        totals.pods_on_nodes.push(pods.len());
+        for (name, sums) in [("cpu", &mut totals.cpu), ("memory", &mut totals.memory)] {
             let requested = pods.iter().filter_map(|pod| pod.requests().get(name).copied());
             sums[0] += requested
                 .map(|amount| amount.millis() / divisor(name))
@@ -132,11 +132,11 @@ fn pools(state: &State) -> BTreeMap<String, PoolReport> {
                 .map_or(0, |amount| amount.millis() / divisor(name));
         }
     }
-    let finish = |(name, (mut pool, room)): (String, (PoolReport, Room))| {
-        pool.cpu_percent = percent(room.cpu);
-        pool.memory_percent = percent(room.memory);
-        let most = room.pods_on_nodes.iter().max();
-        let least = room.pods_on_nodes.iter().min();
+    let finish = |(name, (mut pool, totals)): (String, (PoolReport, Capacity))| {
+        pool.cpu_percent = percent(totals.cpu);
+        pool.memory_percent = percent(totals.memory);
+        let most = totals.pods_on_nodes.iter().max();
+        let least = totals.pods_on_nodes.iter().min();
         pool.skew = most.zip(least).map_or(0, |(most, least)| most - least);
         (name, pool)
     };

@@ -205,8 +205,8 @@ impl Scenario {
         Ok(())
     }
 
-    fn add(&mut self, document: Value, place: &str) -> Result<(), ScenarioError> {
-        self.objects.push(admit(document, place)?);
+    fn add(&mut self, document: Value, field_path: &str) -> Result<(), ScenarioError> {
+        self.objects.push(admit(document, field_path)?);
         Ok(())
     }
 
@@ -243,8 +243,8 @@ impl Scenario {
 }
 
 impl NodeGroup {
-    pub(crate) fn check(&self, place: &str) -> Result<(), ScenarioError> {
-        let field = |name: &str, why: &str| Err(ScenarioError::at(format!("{place}.{name}"), why));
+    pub(crate) fn check(&self, field_path: &str) -> Result<(), ScenarioError> {
+        let field = |name: &str, why: &str| Err(ScenarioError::at(format!("{field_path}.{name}"), why));
         if self.name.is_empty() {
             return field("name", "is missing");
         }
@@ -264,7 +264,7 @@ impl NodeGroup {
 }
 
 impl Step {
-    fn check(&self, place: &str) -> Result<(), ScenarioError> {
+    fn check(&self, field_path: &str) -> Result<(), ScenarioError> {
         let given = [
             ("apply", self.apply.is_some()),
             ("scale", self.scale.is_some()),
@@ -280,15 +280,15 @@ impl Step {
         if count != 1 {
             let names = given.map(|(name, _)| name).join(", ");
             return Err(ScenarioError::at(
-                place,
+                field_path,
                 format!("say exactly one thing that happens, one of {names}; there are {count}"),
             ));
         }
         if let Some(group) = &self.join {
-            group.check(&format!("{place}.join"))?;
+            group.check(&format!("{field_path}.join"))?;
         }
         for (index, document) in self.apply.iter().flatten().enumerate() {
-            admit(document.clone(), &format!("{place}.apply[{index}]"))?;
+            admit(document.clone(), &format!("{field_path}.apply[{index}]"))?;
         }
         Ok(())
     }

@@ -9,13 +9,13 @@ const ALPHABET: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
 
 /// Completes new objects.
 pub(crate) struct Stamp {
-    chance: StdRng,
+    rng: StdRng,
 }
 
 impl Stamp {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            chance: StdRng::seed_from_u64(seed),
+            rng: StdRng::seed_from_u64(seed),
         }
     }
 
@@ -32,8 +32,8 @@ impl Stamp {
 
     fn meta(&mut self, meta: &mut ObjectMeta, now: Time) {
         if meta.uid.is_empty() {
-            let high = self.chance.next_u64();
-            let low = self.chance.next_u64();
+            let high = self.rng.next_u64();
+            let low = self.rng.next_u64();
             meta.uid = format!(
                 "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
                 high >> 32,
@@ -44,7 +44,7 @@ impl Stamp {
             );
         }
         if meta.name.is_empty() {
-            let suffix = (0..5).map(|_| char::from(ALPHABET[self.chance.random_range(0..ALPHABET.len())]));
+            let suffix = (0..5).map(|_| char::from(ALPHABET[self.rng.random_range(0..ALPHABET.len())]));
             meta.name = meta.generate_name.chars().take(58).chain(suffix).collect();
         }
         if meta.creation_timestamp.is_none() {

@@ -15,10 +15,10 @@ use crate::{
     scenario::{Nodes, Scale, Step},
 };
 
-type Taken = Result<(), String>;
+type StepResult = Result<(), String>;
 
 /// Creates the initial objects of every cluster: namespaces, tiers and their priority classes.
-pub(crate) fn furnish(simulation: &mut Simulation) {
+pub(crate) fn create_defaults(simulation: &mut Simulation) {
     let namespaces = ["default", "kube-system"].map(|name| {
         let mut namespace = Namespace::default();
         namespace.metadata.name = name.to_owned();
@@ -34,10 +34,10 @@ pub(crate) fn furnish(simulation: &mut Simulation) {
 /// Executes a step.
 pub(crate) fn take(simulation: &mut Simulation, index: usize) -> Result<(), ScenarioError> {
     let step = simulation.scenario.steps[index].clone();
-    carry_out(simulation, step).map_err(|why| ScenarioError::at(format!("steps[{index}]"), why))
+    execute(simulation, step).map_err(|why| ScenarioError::at(format!("steps[{index}]"), why))
 }
 
-fn carry_out(simulation: &mut Simulation, step: Step) -> Taken {
+fn execute(simulation: &mut Simulation, step: Step) -> StepResult {
     for document in step.apply.into_iter().flatten() {
         let object = admit(document, "apply").map_err(|error| error.to_string())?;
         apply(simulation, object)?;
@@ -83,7 +83,7 @@ fn carry_out(simulation: &mut Simulation, step: Step) -> Taken {
 }
 
 /// Adds nodes.
-pub(crate) fn join(simulation: &mut Simulation, group: &NodeGroup) -> Taken {
+pub(crate) fn join(simulation: &mut Simulation, group: &NodeGroup) -> StepResult {
     let now = simulation.wall();
     for node in agents::nodes(group, now) {
         let name = agents::name_of(&node).to_owned();
@@ -94,7 +94,7 @@ pub(crate) fn join(simulation: &mut Simulation, group: &NodeGroup) -> Taken {
 }
 
 /// Creates or updates an object. A new node starts with its agent.
-pub(crate) fn apply(simulation: &mut Simulation, mut object: Object) -> Taken {
+pub(crate) fn apply(simulation: &mut Simulation, mut object: Object) -> StepResult {
     let key = object.key();
     if let Object::Node(node) = &mut object {
         node.status.capacity.extend(node.status.allocatable.clone());
@@ -103,7 +103,7 @@ pub(crate) fn apply(simulation: &mut Simulation, mut object: Object) -> Taken {
     ensure_namespace(simulation, &key)?;
     let change = match simulation.state.object(object.kind(), &key) {
         None => {
-            skep_admission::object(&simulation.state, &mut object).map_err(|causes| told(&causes))?;
+            skep_admission::object(&simulation.state, &mut object).map_err(|causes| describe(&causes))?;
             // Objects exported from a cluster are created as new ones.
             let meta = object.meta_mut();
             (meta.uid, meta.resource_version) = Default::default();
@@ -125,13 +125,13 @@ pub(crate) fn apply(simulation: &mut Simulation, mut object: Object) -> Taken {
     write(simulation, change)
 }
 
-fn told(causes: &[FieldError]) -> String {
+fn describe(causes: &[FieldError]) -> String {
     let causes: Vec<String> = causes.iter().map(ToString::to_string).collect();
     causes.join("; ")
 }
 
 /// Creates the object's namespace if it does not exist.
-fn ensure_namespace(simulation: &mut Simulation, key: &ObjectKey) -> Taken {
+fn ensure_namespace(simulation: &mut Simulation, key: &ObjectKey) -> StepResult {
     let name = ObjectKey::cluster(&key.namespace);
     if key.namespace.is_empty() || simulation.state.get::<Namespace>(&name).is_some() {
         return Ok(());
@@ -141,7 +141,7 @@ fn ensure_namespace(simulation: &mut Simulation, key: &ObjectKey) -> Taken {
     write(simulation, Change::create(namespace))
 }
 
-pub(crate) fn scale(simulation: &mut Simulation, wanted: &Scale) -> Taken {
+pub(crate) fn scale(simulation: &mut Simulation, wanted: &Scale) -> StepResult {
     let Named { kind, key } = &wanted.target;
     let live = simulation
         .state
@@ -162,7 +162,7 @@ pub(crate) fn scale(simulation: &mut Simulation, wanted: &Scale) -> Taken {
     write(simulation, Change::update(object))
 }
 
-fn delete(simulation: &mut Simulation, named: &Named) -> Taken {
+fn delete(simulation: &mut Simulation, named: &Named) -> StepResult {
     let live = simulation
         .state
         .object(named.kind, &named.key)
@@ -189,7 +189,7 @@ pub(crate) fn recover(simulation: &mut Simulation, name: &str) {
     }
 }
 
-pub(crate) fn cordon(simulation: &mut Simulation, name: &str, cordoned: bool) -> Taken {
+pub(crate) fn cordon(simulation: &mut Simulation, name: &str, cordoned: bool) -> StepResult {
     let key = ObjectKey::cluster(name);
     let node = simulation.state.get::<Node>(&key);
     let mut node = node.cloned().ok_or_else(|| format!("there is no node {name}"))?;
@@ -197,7 +197,7 @@ pub(crate) fn cordon(simulation: &mut Simulation, name: &str, cordoned: bool) ->
     write(simulation, Change::update(node))
 }
 
-pub(crate) fn write(simulation: &mut Simulation, change: Change) -> Taken {
+pub(crate) fn write(simulation: &mut Simulation, change: Change) -> StepResult {
     let outcomes = simulation.write(vec![change]);
     for outcome in outcomes {
         outcome.map_err(|refusal| refusal.to_string())?;
@@ -231,7 +231,7 @@ fn chosen(simulation: &mut Simulation, nodes: &Nodes) -> Result<Vec<String>, Str
         return Err("no node is meant by that: check names and labels".to_owned());
     }
     Ok(match nodes.any {
-        Some(count) => all.sample(&mut simulation.chance, count).cloned().collect(),
+        Some(count) => all.sample(&mut simulation.rng, count).cloned().collect(),
         None => all,
     })
 }

@@ -26,16 +26,16 @@ impl Entry {
         let mut refused = Vec::new();
         let mut changes = Vec::with_capacity(self.changes.len());
         let count = self.changes.len();
-        for (place, change) in self.changes.into_iter().enumerate() {
+        for (position, change) in self.changes.into_iter().enumerate() {
             match fitted(change, format) {
                 Ok(change) => changes.push(change),
-                Err(refusal) => refused.push((place, refusal)),
+                Err(refusal) => refused.push((position, refusal)),
             }
         }
         // A request is atomic: it is carried out as a whole, or not at all.
         let nothing = !refused.is_empty() && (changes.is_empty() || !self.request_id.is_empty());
         if nothing && let Some((_, first)) = refused.first().cloned() {
-            refused = (0..count).map(|place| (place, first.clone())).collect();
+            refused = (0..count).map(|position| (position, first.clone())).collect();
         }
         Agreed {
             entry: (!nothing).then_some(Self { changes, ..self }),
@@ -56,8 +56,8 @@ pub struct Agreed {
 impl Agreed {
     /// Merges the outcomes of the remaining changes with those of the refused ones: one for each original change.
     pub fn outcomes(self, mut outcomes: Vec<Outcome>) -> Vec<Outcome> {
-        for (place, refusal) in self.refused {
-            outcomes.insert(place.min(outcomes.len()), Err(refusal));
+        for (position, refusal) in self.refused {
+            outcomes.insert(position.min(outcomes.len()), Err(refusal));
         }
         outcomes
     }
@@ -108,7 +108,7 @@ impl State {
         }
         self.format = format;
         self.define_bundled();
-        self.count_quotas_anew();
+        self.recount_quotas();
         // An outcome needs an object, although this change is about none.
         Ok(Applied {
             revision: self.revision,

@@ -7,7 +7,7 @@ use skep_api::{Kind, Object, ObjectKey, Time};
 use crate::{
     Applied, Change, Effect, Entry, Outcome, Refusal, State, StateEvent, Verb,
     copies::{Copies, nothing_before},
-    requests::{Fact, Memory},
+    requests::{CachedResult, OutcomeSummary},
     rules::{self, Step},
     senders::Arrival,
     weight::{BESIDES_TEXT, event_weight, outcome_weight},
@@ -85,8 +85,8 @@ impl State {
     /// the objects are the current ones; if an object has been removed since, its outcome is a refusal with that reason.
     pub fn answered(&self, request_id: &str) -> Option<Vec<Outcome>> {
         Some(match self.requests.get(request_id)? {
-            Memory::Answer(outcomes) => outcomes.to_vec(),
-            Memory::Facts(facts) => facts.iter().map(|fact| fact.outcome(self)).collect(),
+            CachedResult::Answer(outcomes) => outcomes.to_vec(),
+            CachedResult::Facts(facts) => facts.iter().map(|fact| fact.outcome(self)).collect(),
         })
     }
 
@@ -111,7 +111,7 @@ impl State {
         let weight = if is_copy {
             Some(BESIDES_TEXT)
         } else {
-            news_of(&change)
+            added_weight(&change)
         };
         let step = self.decide(change, now, &mut budgets)?;
         for budget in budgets {
@@ -264,7 +264,7 @@ impl State {
 
 /// The memory that a status update or binding adds to the history, beyond what the versions share; `None` for other
 /// changes, which carry a whole object.
-fn news_of(change: &Change) -> Option<u32> {
+fn added_weight(change: &Change) -> Option<u32> {
     match &change.verb {
         // The versions of a custom object share nothing.
         Verb::UpdateStatus(object) if !object.kind().is_custom() => Some(event_weight(object)),
@@ -286,7 +286,7 @@ fn stamped(mut object: Object, revision: u64) -> Arc<Object> {
     Arc::new(object)
 }
 
-impl Fact {
+impl OutcomeSummary {
     /// The outcome with the current version of the object; a refusal if the object has been removed since.
     pub(crate) fn outcome(&self, state: &State) -> Outcome {
         match self {

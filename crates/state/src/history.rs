@@ -44,14 +44,14 @@ pub(crate) struct History {
     pub(crate) now: Time,
     /// The author of the change that is being applied.
     pub(crate) author: Option<Arc<Author>>,
-    events: OrdMap<u64, Kept>,
+    events: OrdMap<u64, HistoryEntry>,
     /// `events` has every change after this revision.
     oldest: u64,
     weight: u64,
 }
 
 #[derive(Clone, Debug)]
-struct Kept {
+struct HistoryEntry {
     event: Arc<StateEvent>,
     weight: u32,
 }
@@ -69,7 +69,7 @@ impl History {
         self.weight += u64::from(weight);
         self.events.insert(
             event.revision,
-            Kept {
+            HistoryEntry {
                 event: Arc::new(event),
                 weight,
             },

@@ -55,8 +55,8 @@ impl Length {
     }
 
     /// Falls back to `serde_json` for rare types.
-    fn written(&mut self, value: &impl Serialize) -> Result<(), No> {
-        self.add(serde_json::to_string(value).map_err(|_| No)?.len());
+    fn written(&mut self, value: &impl Serialize) -> Result<(), Unrepresentable> {
+        self.add(serde_json::to_string(value).map_err(|_| Unrepresentable)?.len());
         Ok(())
     }
 
@@ -94,15 +94,15 @@ impl Write for Length {
 /// JSON cannot represent the value.
 #[derive(Debug, thiserror::Error)]
 #[error("JSON cannot hold it")]
-struct No;
+struct Unrepresentable;
 
-impl serde::ser::Error for No {
+impl serde::ser::Error for Unrepresentable {
     fn custom<T: Display>(_: T) -> Self {
         Self
     }
 }
 
-type Done = Result<(), No>;
+type LengthResult = Result<(), Unrepresentable>;
 
 /// Counts the items of a list or mapping.
 struct Items<'a> {
@@ -111,12 +111,12 @@ struct Items<'a> {
 }
 
 impl Items<'_> {
-    fn item(&mut self, value: &(impl Serialize + ?Sized)) -> Done {
+    fn item(&mut self, value: &(impl Serialize + ?Sized)) -> LengthResult {
         self.comma();
         value.serialize(&mut *self.length)
     }
 
-    fn field(&mut self, name: &str, value: &(impl Serialize + ?Sized)) -> Done {
+    fn field(&mut self, name: &str, value: &(impl Serialize + ?Sized)) -> LengthResult {
         self.comma();
         self.length.text(name);
         self.length.add(1);
@@ -131,7 +131,7 @@ impl Items<'_> {
 
 macro_rules! numbers {
     ($($method:ident $type:ty => $as:ident),*) => {
-        $(fn $method(self, number: $type) -> Done {
+        $(fn $method(self, number: $type) -> LengthResult {
             self.$as(number.into());
             Ok(())
         })*
@@ -140,7 +140,7 @@ macro_rules! numbers {
 
 impl<'a> Serializer for &'a mut Length {
     type Ok = ();
-    type Error = No;
+    type Error = Unrepresentable;
     type SerializeSeq = Items<'a>;
     type SerializeTuple = Items<'a>;
     type SerializeTupleStruct = Items<'a>;
@@ -154,56 +154,56 @@ impl<'a> Serializer for &'a mut Length {
         serialize_u8 u8 => number, serialize_u16 u16 => number, serialize_u32 u32 => number, serialize_u64 u64 => number
     );
 
-    fn serialize_bool(self, value: bool) -> Done {
+    fn serialize_bool(self, value: bool) -> LengthResult {
         self.add(if value { 4 } else { 5 });
         Ok(())
     }
 
-    fn serialize_f32(self, number: f32) -> Done {
+    fn serialize_f32(self, number: f32) -> LengthResult {
         self.written(&number)
     }
 
-    fn serialize_f64(self, number: f64) -> Done {
+    fn serialize_f64(self, number: f64) -> LengthResult {
         self.written(&number)
     }
 
-    fn serialize_char(self, letter: char) -> Done {
+    fn serialize_char(self, letter: char) -> LengthResult {
         self.text(letter.encode_utf8(&mut [0; 4]));
         Ok(())
     }
 
-    fn serialize_str(self, text: &str) -> Done {
+    fn serialize_str(self, text: &str) -> LengthResult {
         self.text(text);
         Ok(())
     }
 
-    fn serialize_bytes(self, bytes: &[u8]) -> Done {
+    fn serialize_bytes(self, bytes: &[u8]) -> LengthResult {
         let mut items = self.open();
         bytes.iter().try_for_each(|byte| items.item(byte))
     }
 
-    fn serialize_none(self) -> Done {
+    fn serialize_none(self) -> LengthResult {
         self.serialize_unit()
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Done {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> LengthResult {
         value.serialize(self)
     }
 
-    fn serialize_unit(self) -> Done {
+    fn serialize_unit(self) -> LengthResult {
         self.add(4);
         Ok(())
     }
 
-    fn serialize_unit_struct(self, _: &'static str) -> Done {
+    fn serialize_unit_struct(self, _: &'static str) -> LengthResult {
         self.serialize_unit()
     }
 
-    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Done {
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> LengthResult {
         self.serialize_str(variant)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Done {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> LengthResult {
         value.serialize(self)
     }
 
@@ -213,20 +213,20 @@ impl<'a> Serializer for &'a mut Length {
         _: u32,
         variant: &'static str,
         value: &T,
-    ) -> Done {
+    ) -> LengthResult {
         self.variant(variant);
         value.serialize(self)
     }
 
-    fn serialize_seq(self, _: Option<usize>) -> Result<Items<'a>, No> {
+    fn serialize_seq(self, _: Option<usize>) -> Result<Items<'a>, Unrepresentable> {
         Ok(self.open())
     }
 
-    fn serialize_tuple(self, _: usize) -> Result<Items<'a>, No> {
+    fn serialize_tuple(self, _: usize) -> Result<Items<'a>, Unrepresentable> {
         Ok(self.open())
     }
 
-    fn serialize_tuple_struct(self, _: &'static str, _: usize) -> Result<Items<'a>, No> {
+    fn serialize_tuple_struct(self, _: &'static str, _: usize) -> Result<Items<'a>, Unrepresentable> {
         Ok(self.open())
     }
 
@@ -236,16 +236,16 @@ impl<'a> Serializer for &'a mut Length {
         _: u32,
         variant: &'static str,
         _: usize,
-    ) -> Result<Items<'a>, No> {
+    ) -> Result<Items<'a>, Unrepresentable> {
         self.variant(variant);
         Ok(self.open())
     }
 
-    fn serialize_map(self, _: Option<usize>) -> Result<Items<'a>, No> {
+    fn serialize_map(self, _: Option<usize>) -> Result<Items<'a>, Unrepresentable> {
         Ok(self.open())
     }
 
-    fn serialize_struct(self, _: &'static str, _: usize) -> Result<Items<'a>, No> {
+    fn serialize_struct(self, _: &'static str, _: usize) -> Result<Items<'a>, Unrepresentable> {
         Ok(self.open())
     }
 
@@ -255,22 +255,22 @@ impl<'a> Serializer for &'a mut Length {
         _: u32,
         variant: &'static str,
         _: usize,
-    ) -> Result<Items<'a>, No> {
+    ) -> Result<Items<'a>, Unrepresentable> {
         self.variant(variant);
         Ok(self.open())
     }
 
-    fn collect_str<T: Display + ?Sized>(self, value: &T) -> Done {
+    fn collect_str<T: Display + ?Sized>(self, value: &T) -> LengthResult {
         self.quotes();
-        write!(self, "{value}").map_err(No::custom)
+        write!(self, "{value}").map_err(Unrepresentable::custom)
     }
 }
 
 impl SerializeMap for Items<'_> {
     type Ok = ();
-    type Error = No;
+    type Error = Unrepresentable;
 
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Done {
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> LengthResult {
         self.comma();
         self.length.quoted = false;
         key.serialize(&mut *self.length)?;
@@ -279,12 +279,12 @@ impl SerializeMap for Items<'_> {
         Ok(())
     }
 
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Done {
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> LengthResult {
         self.length.add(1);
         value.serialize(&mut *self.length)
     }
 
-    fn end(self) -> Done {
+    fn end(self) -> LengthResult {
         Ok(())
     }
 }
@@ -293,13 +293,13 @@ macro_rules! lists {
     ($($list:ident: $method:ident;)*) => {
         $(impl $list for Items<'_> {
             type Ok = ();
-            type Error = No;
+            type Error = Unrepresentable;
 
-            fn $method<T: Serialize + ?Sized>(&mut self, item: &T) -> Done {
+            fn $method<T: Serialize + ?Sized>(&mut self, item: &T) -> LengthResult {
                 self.item(item)
             }
 
-            fn end(self) -> Done {
+            fn end(self) -> LengthResult {
                 Ok(())
             }
         })*
@@ -310,13 +310,13 @@ macro_rules! structs {
     ($($fields:ident;)*) => {
         $(impl $fields for Items<'_> {
             type Ok = ();
-            type Error = No;
+            type Error = Unrepresentable;
 
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Done {
+            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> LengthResult {
                 self.field(name, value)
             }
 
-            fn end(self) -> Done {
+            fn end(self) -> LengthResult {
                 Ok(())
             }
         })*

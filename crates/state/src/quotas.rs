@@ -75,7 +75,7 @@ impl State {
     }
 
     /// Recomputes the usage of all quotas, as after a change of the rules.
-    pub(crate) fn count_quotas_anew(&mut self) {
+    pub(crate) fn recount_quotas(&mut self) {
         let quotas: Vec<_> = self.objects(Kind::ResourceQuota, None).cloned().collect();
         for quota in quotas
             .iter()

@@ -31,12 +31,12 @@ pub(crate) struct Requests {
 #[derive(Clone, Debug, PartialEq)]
 enum Remembered {
     Answer { outcomes: Arc<[Outcome]>, weight: u32 },
-    Facts(Arc<[Fact]>),
+    Facts(Arc<[OutcomeSummary]>),
 }
 
 /// The summary of an outcome that is kept for older requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Fact {
+pub(crate) enum OutcomeSummary {
     Applied {
         kind: Kind,
         key: ObjectKey,
@@ -48,16 +48,16 @@ pub(crate) enum Fact {
 }
 
 /// The cached result of a request: full outcomes or their summaries.
-pub(crate) enum Memory<'a> {
+pub(crate) enum CachedResult<'a> {
     Answer(&'a [Outcome]),
-    Facts(&'a [Fact]),
+    Facts(&'a [OutcomeSummary]),
 }
 
 impl Requests {
-    pub(crate) fn get(&self, id: &str) -> Option<Memory<'_>> {
+    pub(crate) fn get(&self, id: &str) -> Option<CachedResult<'_>> {
         self.by_id.get(id).map(|remembered| match remembered {
-            Remembered::Answer { outcomes, .. } => Memory::Answer(outcomes),
-            Remembered::Facts(facts) => Memory::Facts(facts),
+            Remembered::Answer { outcomes, .. } => CachedResult::Answer(outcomes),
+            Remembered::Facts(facts) => CachedResult::Facts(facts),
         })
     }
 
@@ -66,7 +66,7 @@ impl Requests {
     }
 
     /// All requests, oldest first.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, Memory<'_>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, CachedResult<'_>)> {
         self.order
             .iter()
             .filter_map(|(_, id)| Some((&**id, self.get(id)?)))
@@ -82,7 +82,7 @@ impl Requests {
     }
 
     /// As [`Self::remember`], from a snapshot: summaries come before all full outcomes.
-    pub(crate) fn remember_facts(&mut self, id: &str, facts: Vec<Fact>) {
+    pub(crate) fn remember_summaries(&mut self, id: &str, facts: Vec<OutcomeSummary>) {
         if self.insert(id, Remembered::Facts(facts.into())) {
             self.whole_from = self.next;
             self.trim();
@@ -123,13 +123,13 @@ impl Requests {
         };
         if let Remembered::Answer { outcomes, weight } = remembered {
             self.weight -= u64::from(*weight);
-            let facts = outcomes.iter().map(Fact::of).collect();
+            let facts = outcomes.iter().map(OutcomeSummary::of).collect();
             *remembered = Remembered::Facts(facts);
         }
     }
 }
 
-impl Fact {
+impl OutcomeSummary {
     pub(crate) fn of(outcome: &Outcome) -> Self {
         match outcome {
             Ok(applied) => Self::Applied {

@@ -30,7 +30,7 @@ pub(crate) struct Senders {
 struct Sender {
     settled: u64,
     answers: OrdMap<u64, Arc<[Outcome]>>,
-    heard: u64,
+    last_used: u64,
 }
 
 /// Classification of an arriving proposal.
@@ -44,7 +44,7 @@ pub(crate) enum Arrival {
 
 /// A sender in a snapshot.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Known {
+pub(crate) struct SenderRecord {
     by: u64,
     settled: u64,
     answers: Vec<(u64, Vec<Outcome>)>,
@@ -59,7 +59,7 @@ impl Senders {
 
     /// Records the arrival of a proposal and classifies it.
     pub(crate) fn arrive(&mut self, sent: &Sent) -> Arrival {
-        let sender = self.hear(sent.by);
+        let sender = self.touch(sent.by);
         sender.settle(sent.settled);
         match sender.answers.get(&sent.number) {
             Some(outcomes) => Arrival::Again(outcomes.clone()),
@@ -86,12 +86,12 @@ impl Senders {
     }
 
     /// Every sender, the least recently active first.
-    pub(crate) fn known(&self) -> impl Iterator<Item = Known> {
+    pub(crate) fn known(&self) -> impl Iterator<Item = SenderRecord> {
         let senders = self
             .order
             .iter()
             .filter_map(|(_, by)| Some((*by, self.by.get(by)?)));
-        senders.map(|(by, sender)| Known {
+        senders.map(|(by, sender)| SenderRecord {
             by,
             settled: sender.settled,
             answers: sender
@@ -103,8 +103,8 @@ impl Senders {
     }
 
     /// Restores a sender from a snapshot, in the order of [`Self::known`].
-    pub(crate) fn restore(&mut self, known: Known) {
-        let sender = self.hear(known.by);
+    pub(crate) fn restore(&mut self, known: SenderRecord) {
+        let sender = self.touch(known.by);
         sender.settled = known.settled;
         sender.answers = known
             .answers
@@ -113,11 +113,11 @@ impl Senders {
             .collect();
     }
 
-    fn hear(&mut self, by: u64) -> &mut Sender {
+    fn touch(&mut self, by: u64) -> &mut Sender {
         let now = self.next;
         self.next += 1;
         if let Some(sender) = self.by.get(&by) {
-            self.order.remove(&sender.heard);
+            self.order.remove(&sender.last_used);
         } else if self.by.len() >= SENDERS_MAX
             && let Some((first, silent)) = self.order.get_min().copied()
         {
@@ -126,7 +126,7 @@ impl Senders {
         }
         self.order.insert(now, by);
         let sender = self.by.entry(by).or_default();
-        sender.heard = now;
+        sender.last_used = now;
         sender
     }
 }

@@ -14,8 +14,8 @@ use crate::{
     Format, Outcome, State, TooNew,
     history::History,
     msgpack::{self, DecodeError},
-    requests::{Fact, Memory},
-    senders::Known,
+    requests::{CachedResult, OutcomeSummary},
+    senders::SenderRecord,
     weight::outcome_weight,
 };
 
@@ -54,10 +54,19 @@ enum Written<'a> {
     Head(Head),
     Format(&'a Format),
     Object(&'a Object),
-    Request { id: &'a str, outcomes: &'a [Outcome] },
-    Present { id: &'a str, facts: Vec<Fact> },
-    Facts { id: &'a str, facts: &'a [Fact] },
-    Sender(Known),
+    Request {
+        id: &'a str,
+        outcomes: &'a [Outcome],
+    },
+    Present {
+        id: &'a str,
+        facts: Vec<OutcomeSummary>,
+    },
+    Facts {
+        id: &'a str,
+        facts: &'a [OutcomeSummary],
+    },
+    Sender(SenderRecord),
 }
 
 #[derive(Debug, Deserialize)]
@@ -74,14 +83,14 @@ enum Read {
     /// A request whose outcomes equal the present objects, which are not written twice.
     Present {
         id: String,
-        facts: Vec<Fact>,
+        facts: Vec<OutcomeSummary>,
     },
     /// A request of which only summaries are remembered.
     Facts {
         id: String,
-        facts: Vec<Fact>,
+        facts: Vec<OutcomeSummary>,
     },
-    Sender(Known),
+    Sender(SenderRecord),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -94,11 +103,11 @@ impl State {
     /// Serializes the state, one record at a time.
     pub fn records(&self) -> impl Iterator<Item = Vec<u8>> {
         let requests = self.requests.iter().map(|(id, memory)| match memory {
-            Memory::Answer(outcomes) => match self.as_they_are(outcomes) {
+            CachedResult::Answer(outcomes) => match self.as_they_are(outcomes) {
                 Some(facts) => Written::Present { id, facts },
                 None => Written::Request { id, outcomes },
             },
-            Memory::Facts(facts) => Written::Facts { id, facts },
+            CachedResult::Facts(facts) => Written::Facts { id, facts },
         });
         let senders = self.senders.known().map(Written::Sender);
         let format = (self.format != Format::default()).then_some(Written::Format(&self.format));
@@ -142,20 +151,20 @@ impl State {
     }
 
     /// Summaries of the outcomes, if the state still has all their objects unchanged.
-    fn as_they_are(&self, outcomes: &[Outcome]) -> Option<Vec<Fact>> {
+    fn as_they_are(&self, outcomes: &[Outcome]) -> Option<Vec<OutcomeSummary>> {
         let is_present = |outcome: &Outcome| {
             let Ok(applied) = outcome else { return true };
-            let told = &applied.object;
+            let returned = &applied.object;
             // A definition can change the version of its objects without changing their revisions.
-            self.by_uid(&told.meta().uid).is_some_and(|present| {
-                present.meta().resource_version == told.meta().resource_version
-                    && present.kind().version() == told.kind().version()
+            self.by_uid(&returned.meta().uid).is_some_and(|present| {
+                present.meta().resource_version == returned.meta().resource_version
+                    && present.kind().version() == returned.kind().version()
             })
         };
         outcomes
             .iter()
             .all(is_present)
-            .then(|| outcomes.iter().map(Fact::of).collect())
+            .then(|| outcomes.iter().map(OutcomeSummary::of).collect())
     }
 }
 
@@ -226,7 +235,7 @@ impl Restore {
                 let weight = outcomes.iter().map(outcome_weight).sum();
                 self.state.requests.remember(&id, &outcomes, weight);
             }
-            (1.., Read::Facts { id, facts }) => self.state.requests.remember_facts(&id, facts),
+            (1.., Read::Facts { id, facts }) => self.state.requests.remember_summaries(&id, facts),
             (1.., Read::Sender(known)) => self.state.senders.restore(known),
             _ => return Err(RestoreError::Order { index }),
         }

@@ -19,7 +19,7 @@ pub(crate) struct Tables {
 
 /// A persistent map: a clone shares everything and is cheap.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Table(OrdMap<Place, Row>);
+pub(crate) struct Table(OrdMap<SortKey, Row>);
 
 #[derive(Clone, Debug)]
 struct Row {
@@ -79,16 +79,16 @@ impl Table {
     }
 
     pub(crate) fn get(&self, key: &ObjectKey) -> Option<&Arc<Object>> {
-        self.0.get(&Place::of(key)).map(|row| &row.object)
+        self.0.get(&SortKey::of(key)).map(|row| &row.object)
     }
 
     /// The object that comes before this key, or else the one after it.
     pub(crate) fn neighbour(&self, key: &ObjectKey) -> Option<&Arc<Object>> {
-        let place = Place::of(key);
-        let before = self.0.range::<_, Place>(..&place).next_back();
+        let sort_key = SortKey::of(key);
+        let before = self.0.range::<_, SortKey>(..&sort_key).next_back();
         let after = || {
             self.0
-                .range::<_, Place>((Bound::Excluded(&place), Bound::Unbounded))
+                .range::<_, SortKey>((Bound::Excluded(&sort_key), Bound::Unbounded))
                 .next()
         };
         before.or_else(after).map(|(_, row)| &row.object)
@@ -97,8 +97,8 @@ impl Table {
     /// Inserts or replaces an object; returns the shared key and the previous object.
     pub(crate) fn put(&mut self, object: Arc<Object>) -> (Arc<ObjectKey>, Option<Arc<Object>>) {
         let key = object.key();
-        let place = Place::of(&key);
-        if let Some(row) = self.0.get_mut(&place) {
+        let sort_key = SortKey::of(&key);
+        if let Some(row) = self.0.get_mut(&sort_key) {
             let before = std::mem::replace(&mut row.object, object);
             return (row.key.clone(), Some(before));
         }
@@ -107,12 +107,12 @@ impl Table {
             key: key.clone(),
             object,
         };
-        self.0.insert(place, row);
+        self.0.insert(sort_key, row);
         (key, None)
     }
 
     pub(crate) fn remove(&mut self, key: &ObjectKey) -> Option<(Arc<ObjectKey>, Arc<Object>)> {
-        self.0.remove(&Place::of(key)).map(|row| (row.key, row.object))
+        self.0.remove(&SortKey::of(key)).map(|row| (row.key, row.object))
     }
 
     /// All objects, or those of one namespace, from the first key after `after`.
@@ -121,9 +121,9 @@ impl Table {
         namespace: Option<&str>,
         after: Option<&ObjectKey>,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        let after = after.map(Place::of);
-        let first = namespace.map(Place::before_all_of);
-        let end = namespace.map(Place::after_all_of);
+        let after = after.map(SortKey::of);
+        let first = namespace.map(SortKey::before_all_of);
+        let end = namespace.map(SortKey::after_all_of);
         let from = match (after, first) {
             (Some(after), Some(first)) if after < first => Bound::Included(first),
             (Some(after), _) => Bound::Excluded(after),
@@ -147,12 +147,12 @@ impl PartialEq for Row {
 /// A key as the tables order it: namespace, a zero byte, name. The first bytes are held inline as integers with the same
 /// order, so that most comparisons take a few instructions without following a pointer. Most keys fit completely.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct SortKey {
     head: [u64; HEAD_BYTES / 8],
     tail: Option<Arc<[u8]>>,
 }
 
-impl Place {
+impl SortKey {
     fn of(key: &ObjectKey) -> Self {
         Self::new([key.namespace.as_bytes(), &[0], key.name.as_bytes()])
     }
@@ -195,15 +195,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn places_sort_as_their_keys_do(
+        fn sort_keys_sort_as_their_keys_do(
             a in ("[a-c.-]{0,40}", "[a-c.-]{1,40}"),
             b in ("[a-c.-]{0,40}", "[a-c.-]{1,40}"),
         ) {
             let a = ObjectKey::new(a.0, a.1);
             let b = ObjectKey::new(b.0, b.1);
-            prop_assert_eq!(Place::of(&a).cmp(&Place::of(&b)), a.cmp(&b));
-            let inside = Place::before_all_of(&a.namespace) <= Place::of(&b)
-                && Place::of(&b) < Place::after_all_of(&a.namespace);
+            prop_assert_eq!(SortKey::of(&a).cmp(&SortKey::of(&b)), a.cmp(&b));
+            let inside = SortKey::before_all_of(&a.namespace) <= SortKey::of(&b)
+                && SortKey::of(&b) < SortKey::after_all_of(&a.namespace);
             prop_assert_eq!(inside, a.namespace == b.namespace);
         }
     }

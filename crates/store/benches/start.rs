@@ -202,12 +202,12 @@ impl Vault for Keyed {
         self.0.key_id()
     }
 
-    fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {
-        self.0.seal(place, plain)
+    fn seal(&self, aad: &[u8], plain: &[u8]) -> Vec<u8> {
+        self.0.seal(aad, plain)
     }
 
-    fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
-        let opened = self.0.open(place, sealed);
+    fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
+        let opened = self.0.open(aad, sealed);
         opened.map_err(|error| VaultError::Changed(error.to_string()))
     }
 }

@@ -132,7 +132,7 @@ pub fn restore(
     let member = &config.member;
     let seal = Seal::new(config.vault.clone());
     let (head, state) = snapshot::load(file, &Seal::new(opens).or_clear()).map_err(of_copy)?;
-    let told = summary(file, &head, &state)?;
+    let file_summary = summary(file, &head, &state)?;
     let end = head.meta.last_log_id.unwrap_or_else(|| log_id(1, 1));
     let origin = match successor {
         Successor::SameCluster => Origin::later(&head.cluster_id),
@@ -144,7 +144,7 @@ pub fn restore(
     begin_with(&directory, &seal, &log, (&head, &state, end), member)?;
     log.close();
     directory.set_identity(identity)?;
-    Ok(told)
+    Ok(file_summary)
 }
 
 impl crate::Store {
@@ -220,7 +220,7 @@ fn begin_with(
     (head, state, end): (&Head, &State, LogId),
     member: &Member,
 ) -> Result<PathBuf, OpenError> {
-    let members = Members::from(BTreeMap::from([(member.id, member.place())]));
+    let members = Members::from(BTreeMap::from([(member.id, member.node_info())]));
     let head = Head {
         meta: SnapshotMeta {
             last_log_id: Some(end),
@@ -263,7 +263,7 @@ fn replay(entry: LogEntry, head: &mut Head, state: &mut State) -> Result<(), App
 }
 
 fn check_gap(dir: &Path, log: &Log, head: &Head) -> Result<(), OpenError> {
-    crate::store::open::check_joint(dir, log, &head.meta)
+    crate::store::open::check_contiguous(dir, log, &head.meta)
 }
 
 fn newest(dir: &Path, seal: &Seal) -> Result<Option<(Head, State)>, OpenError> {

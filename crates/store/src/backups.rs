@@ -85,11 +85,11 @@ impl Backups {
         let dir = self.dir.clone();
         let keep = self.config.keep;
         let seal = inner.snapshots.seal().clone();
-        let care = inner.snapshots.care().clone();
+        let limits = inner.snapshots.limits().clone();
         let write = move || {
             fs::create_dir_all(&dir)?;
             let path = dir.join(file_name(next_number(&dir)?, revision));
-            let bytes = snapshot::write(&path, &head, &state, &seal, &care)?;
+            let bytes = snapshot::write(&path, &head, &state, &seal, &limits)?;
             tracing::info!(path = %path.display(), revision, bytes, "backup taken");
             prune(&dir, keep)
         };
@@ -109,11 +109,11 @@ impl Store {
         let (head, state) = inner.contents();
         let dir = backup_dir(&inner.config.dir);
         let seal = inner.snapshots.seal().clone();
-        let care = inner.snapshots.care().clone();
+        let limits = inner.snapshots.limits().clone();
         let write = move || {
             fs::create_dir_all(&dir)?;
             let path = dir.join(format!("{BEFORE_UPGRADE}{}.{EXTENSION}", state.revision()));
-            let bytes = snapshot::write(&path, &head, &state, &seal, &care)?;
+            let bytes = snapshot::write(&path, &head, &state, &seal, &limits)?;
             tracing::info!(path = %path.display(), bytes, "backup taken");
             let revision = |path: &PathBuf| {
                 path.file_stem()?

@@ -16,8 +16,8 @@ use tokio::{
 
 use crate::{
     ProposeError,
-    peers::{AskError, Reply, Request},
-    queues::{OwnLine, Proposal, QueuedEntry, WAITING_MAX, Waits, Written},
+    peers::{Reply, Request, RpcError},
+    queues::{LocalQueue, Proposal, QueueItem, QueuedEntry, WAITING_MAX, Written},
     raft::Command,
     store::Inner,
 };
@@ -26,63 +26,66 @@ use crate::{
 const TOGETHER_BYTES_MAX: usize = 1024 * 1024;
 
 /// Batches in flight: one being written to disk, and one behind it.
-const ON_THE_WAY_MAX: usize = 2;
+const IN_FLIGHT_MAX: usize = 2;
 
 /// Timeout of a batch; no caller waits longer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
 /// Writes queued proposals to the log until the store is dropped.
-pub(crate) async fn write_own(inner: Weak<Inner>, line: OwnLine) {
-    together(line, |batch| write(inner.clone(), batch)).await;
+pub(crate) async fn write_own(inner: Weak<Inner>, queue: LocalQueue) {
+    together(queue, |batch| write(inner.clone(), batch)).await;
 }
 
 impl Inner {
     /// The queue for another server.
-    pub(crate) fn line_to(self: &Arc<Self>, id: u64) -> mpsc::Sender<QueuedEntry> {
-        let mut others = self.lines.others.locked();
-        let line = others.entry(id).or_insert_with(|| {
-            let (sender, line) = mpsc::channel(WAITING_MAX);
+    pub(crate) fn queue_to(self: &Arc<Self>, id: u64) -> mpsc::Sender<QueuedEntry> {
+        let mut others = self.queues.others.locked();
+        let queue = others.entry(id).or_insert_with(|| {
+            let (sender, queue) = mpsc::channel(WAITING_MAX);
             let inner = Arc::downgrade(self);
-            self.spawn(async move { together(line, |batch| forward(inner.clone(), batch)).await });
+            self.spawn(async move { together(queue, |batch| forward(inner.clone(), batch)).await });
             sender
         });
-        line.clone()
+        queue.clone()
     }
 }
 
 /// Takes items from a queue and sends them in batches, a few batches at a time.
-async fn together<T: Waits, F: Future<Output = ()>>(mut line: mpsc::Receiver<T>, send: impl Fn(Vec<T>) -> F) {
-    let mut on_the_way = FuturesUnordered::new();
+async fn together<T: QueueItem, F: Future<Output = ()>>(
+    mut queue: mpsc::Receiver<T>,
+    send: impl Fn(Vec<T>) -> F,
+) {
+    let mut in_flight = FuturesUnordered::new();
     loop {
-        let room = on_the_way.len() < ON_THE_WAY_MAX;
+        let remaining = in_flight.len() < IN_FLIGHT_MAX;
         tokio::select! {
             biased;
-            Some(()) = on_the_way.next() => {}
-            first = line.recv(), if room => {
+            Some(()) = in_flight.next() => {}
+            first = queue.recv(), if remaining => {
                 let Some(first) = first else { break };
                 // Lets tasks that are ready add to this batch.
                 yield_now().await;
-                let batch = fill(&mut line, first);
+                let batch = fill(&mut queue, first);
                 if !batch.is_empty() {
-                    on_the_way.push(send(batch));
+                    in_flight.push(send(batch));
                 }
             }
         }
     }
-    while on_the_way.next().await.is_some() {}
+    while in_flight.next().await.is_some() {}
 }
 
 /// Adds the items that are queued already.
-fn fill<T: Waits>(line: &mut mpsc::Receiver<T>, first: T) -> Vec<T> {
+fn fill<T: QueueItem>(queue: &mut mpsc::Receiver<T>, first: T) -> Vec<T> {
     let mut bytes = first.bytes();
     let mut batch = vec![first];
     while bytes < TOGETHER_BYTES_MAX
-        && let Ok(next) = line.try_recv()
+        && let Ok(next) = queue.try_recv()
     {
         bytes += next.bytes();
         batch.push(next);
     }
-    batch.retain(Waits::wanted);
+    batch.retain(QueueItem::wanted);
     batch
 }
 
@@ -111,7 +114,7 @@ async fn forward(inner: Weak<Inner>, batch: Vec<QueuedEntry>) {
     let json = list(batch.iter().map(|parcel| &parcel.json));
     let reply = inner
         .peers
-        .ask(&to, &Request::Propose(json.into()), ANSWER_LIMIT)
+        .call(&to, &Request::Propose(json.into()), ANSWER_LIMIT)
         .await;
     drop(inner);
     let taken = match reply {
@@ -120,8 +123,8 @@ async fn forward(inner: Weak<Inner>, batch: Vec<QueuedEntry>) {
             Err(ProposeError::Uncertain)
         }
         Ok(Reply::Propose(taken)) => taken,
-        Err(AskError::Unreachable(_) | AskError::Refused(_)) => Err(ProposeError::NotLeader { leader: None }),
-        Ok(_) | Err(AskError::Lost(_) | AskError::TimedOut) => Err(ProposeError::Uncertain),
+        Err(RpcError::Unreachable(_) | RpcError::Refused(_)) => Err(ProposeError::NotLeader { leader: None }),
+        Ok(_) | Err(RpcError::Lost(_) | RpcError::TimedOut) => Err(ProposeError::Uncertain),
     };
     for parcel in batch {
         // The receiver may have been dropped.

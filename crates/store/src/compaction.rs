@@ -42,7 +42,7 @@ impl Compactor {
             if self.wanted(calendar).is_some_and(|when| Instant::now() >= when) {
                 // The consensus library silently ignores requests that it considers unnecessary: ask again later in any
                 // case.
-                calendar.asked();
+                calendar.requested();
                 covered = Some(self.grown_by());
                 if self.raft.trigger().snapshot().await.is_err() {
                     return;
@@ -133,7 +133,7 @@ impl SnapshotSchedule {
         }
     }
 
-    fn asked(&mut self) {
+    fn requested(&mut self) {
         self.not_before = Instant::now() + RETRY_AFTER;
         self.at_leisure = self.not_before;
     }

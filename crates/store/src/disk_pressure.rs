@@ -17,7 +17,7 @@ pub(crate) async fn transfer_leadership_when_full(inner: Weak<Inner>, short_of_s
     loop {
         short_of_space.notified().await;
         let Some(inner) = inner.upgrade() else { return };
-        if inner.view.borrow().leads && inner.heir().is_some() {
+        if inner.view.borrow().leads && inner.transferee().is_some() {
             tracing::warn!(
                 directory = %inner.config.dir.display(),
                 "the disk is nearly full: free some space; transferring the leadership meanwhile"

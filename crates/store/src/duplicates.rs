@@ -34,14 +34,14 @@ impl Inner {
         }
         // All versions know this request. A server that is not the leader refuses it, which is an answer, too.
         let request = Request::Manage(Manage::List);
-        let answer = self.peers.ask(member, &request, ANSWER_LIMIT).await;
+        let answer = self.peers.call(member, &request, ANSWER_LIMIT).await;
         matches!(answer, Ok(Reply::Manage(_)))
     }
 
     /// True if a server that announces a new address still answers at the old one. Then there are two, and the one with the
     /// new address runs on a copy of the other's directory.
     pub(crate) async fn is_elsewhere(&self, known: &Member, moved: &Member) -> bool {
-        let answer = self.peers.ask(known, &Request::Who, ANSWER_LIMIT).await;
+        let answer = self.peers.call(known, &Request::Who, ANSWER_LIMIT).await;
         // Both addresses may lead to the same server.
         matches!(answer, Ok(Reply::Who(answering)) if answering.address != moved.address)
     }

@@ -52,12 +52,12 @@ impl LeaderSearch {
         let known = view.leader.filter(|leader| *leader != self.me);
         let known = self.hint.take().or(known).and_then(|id| view.member(id)).cloned();
         let others: Vec<&Member> = view.voters().filter(|member| member.id != self.me).collect();
-        let turn = known.or_else(|| {
-            let turn = self.next % others.len().max(1);
-            others.get(turn).map(|member| (*member).clone())
+        let candidate = known.or_else(|| {
+            let candidate = self.next % others.len().max(1);
+            others.get(candidate).map(|member| (*member).clone())
         });
         self.next += 1;
-        turn.map_or(Target::Nobody, Target::There)
+        candidate.map_or(Target::Nobody, Target::There)
     }
 
     /// The leader that this server knows of.

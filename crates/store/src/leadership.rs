@@ -131,7 +131,7 @@ fn members_of(membership: &Membership) -> Vec<(Member, Role)> {
     };
     membership
         .nodes()
-        .map(|(id, place)| (Member::at(*id, place), role(id)))
+        .map(|(id, node_info)| (Member::at(*id, node_info), role(id)))
         .collect()
 }
 

@@ -141,9 +141,9 @@ impl Machine {
             .map(|entry| state.apply_owned(entry))
             .collect();
         self.shared.replace(state);
-        for (place, waiting) in awaited {
+        for (position, waiting) in awaited {
             // The receiver may have been dropped.
-            waiting.send(outcomes[place].clone()).ok();
+            waiting.send(outcomes[position].clone()).ok();
         }
         Ok(outcomes)
     }

@@ -40,7 +40,7 @@ pub struct MemberStatus {
 
 /// Name and address of a server in the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct NodeInfo {
     #[serde(default)]
     pub(crate) name: String,
     pub(crate) addr: String,
@@ -56,12 +56,12 @@ impl Member {
         }
     }
 
-    pub(crate) fn at(id: u64, place: &Place) -> Self {
-        Self::new(id, &place.name, &place.addr)
+    pub(crate) fn at(id: u64, node_info: &NodeInfo) -> Self {
+        Self::new(id, &node_info.name, &node_info.addr)
     }
 
-    pub(crate) fn place(&self) -> Place {
-        Place {
+    pub(crate) fn node_info(&self) -> NodeInfo {
+        NodeInfo {
             name: self.name.clone(),
             addr: self.address.clone(),
         }

@@ -19,8 +19,8 @@ use tokio::{
 use crate::{
     Member, MemberStatus, MembershipError, Role, Store,
     find_leader::Target,
-    member::Place,
-    peers::{AskError, Manage, Reply, Request},
+    member::NodeInfo,
+    peers::{Manage, Reply, Request, RpcError},
     raft::Types,
     store::Inner,
 };
@@ -47,7 +47,7 @@ const TRANSFER_LIMIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 type Members = Result<Vec<MemberStatus>, MembershipError>;
-type Changes = ChangeMembers<u64, Place>;
+type Changes = ChangeMembers<u64, NodeInfo>;
 
 impl Store {
     /// All servers and their status according to the leader; if no leader answers, according to this server.
@@ -174,9 +174,9 @@ impl Inner {
                 Target::Here => self.manage_here(manage.clone()).await,
                 Target::There(member) => {
                     let limit = search.left().min(ATTEMPT_LIMIT);
-                    match self.peers.ask(&member, &request, limit).await {
+                    match self.peers.call(&member, &request, limit).await {
                         Ok(Reply::Manage(answer)) => answer,
-                        Ok(_) | Err(AskError::Lost(_) | AskError::TimedOut) => {
+                        Ok(_) | Err(RpcError::Lost(_) | RpcError::TimedOut) => {
                             lost = true;
                             Err(MembershipError::NoLeader)
                         }
@@ -307,12 +307,12 @@ impl Inner {
                 }
             },
             None => self
-                .heir()
+                .transferee()
                 .ok_or_else(|| MembershipError::Transfer("there is no other voter in reach".to_owned()))?,
         };
         let trigger = self.raft.trigger();
-        let asked = trigger.transfer_leader(to).await;
-        asked.map_err(|_| MembershipError::Stopped)?;
+        let requested = trigger.transfer_leader(to).await;
+        requested.map_err(|_| MembershipError::Stopped)?;
         let mut view = self.view.clone();
         let taken = view.wait_for(|view| view.leader.is_some_and(|leader| leader != me));
         match timeout(TRANSFER_LIMIT, taken).await {
@@ -324,7 +324,7 @@ impl Inner {
     }
 
     /// The reachable voter that lacks the fewest entries.
-    pub(crate) fn heir(&self) -> Option<u64> {
+    pub(crate) fn transferee(&self) -> Option<u64> {
         let me = self.config.member.id;
         self.statuses()
             .into_iter()
@@ -416,10 +416,10 @@ impl Inner {
             if id == me {
                 return Some(0).filter(|_| view.leads);
             }
-            let heard = metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
+            let acked_at = metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
             let matched = metrics.replication.as_ref()?.get(&id)?.as_ref();
             let matched = matched.map_or(0, |id| id.index + 1);
-            (self.peers.pace.since(**heard) < SILENCE_MAX).then_some(end.saturating_sub(matched))
+            (self.peers.pace.since(**acked_at) < SILENCE_MAX).then_some(end.saturating_sub(matched))
         };
         view.members
             .iter()
@@ -433,8 +433,8 @@ impl Inner {
     }
 }
 
-fn one(member: &Member) -> BTreeMap<u64, Place> {
-    BTreeMap::from([(member.id, member.place())])
+fn one(member: &Member) -> BTreeMap<u64, NodeInfo> {
+    BTreeMap::from([(member.id, member.node_info())])
 }
 
 fn removal(id: u64, role: Role) -> Changes {

@@ -53,9 +53,9 @@ impl PendingProposals {
         if by_number.is_empty() {
             return Vec::new();
         }
-        let waits = |(place, entry): (usize, &Entry)| {
+        let waits = |(position, entry): (usize, &Entry)| {
             let sent = entry.sent.filter(|sent| sent.by == self.by)?;
-            Some((place, by_number.remove(&sent.number)?))
+            Some((position, by_number.remove(&sent.number)?))
         };
         entries.iter().enumerate().filter_map(waits).collect()
     }
@@ -116,15 +116,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_for_a_proposal_of_this_store_is_told() {
+    async fn the_waiter_for_a_proposal_of_this_store_is_notified() {
         let awaited = Arc::new(PendingProposals::new(7));
         let mut one = awaited.wait_for(1);
         let gone = awaited.wait_for(2);
         drop(gone);
         let among = awaited.among(&[entry(8, 1), entry(7, 2), entry(7, 1)]);
         assert_eq!(among.len(), 1, "not for another one's of the same number");
-        for (place, listener) in among {
-            assert_eq!(place, 2);
+        for (position, listener) in among {
+            assert_eq!(position, 2);
             listener.send(vec![]).unwrap();
         }
         assert_eq!(one.outcomes().await, Some(vec![]));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_second_try_waits_on_when_the_first_gives_up() {
+    async fn a_second_try_waits_on_when_the_first_is_cancelled() {
         let awaited = Arc::new(PendingProposals::new(7));
         let first = awaited.wait_for(1);
         let _second = awaited.wait_for(1);

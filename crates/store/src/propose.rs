@@ -133,10 +133,10 @@ impl Inner {
         self.check_size(json.len())?;
         let mut wait = self.shared.awaited().wait_for(ticket.number());
         let (answer, taken) = oneshot::channel();
-        let line = self.line_to(to.id);
+        let queue = self.queue_to(to.id);
         let parcel = QueuedEntry { to, json, answer };
         let sent = async {
-            line.send(parcel).await.map_err(|_| ProposeError::Stopped)?;
+            queue.send(parcel).await.map_err(|_| ProposeError::Stopped)?;
             let refused = async {
                 match taken.await {
                     Ok(Ok(())) => std::future::pending().await,
@@ -179,13 +179,13 @@ impl Inner {
             answer,
         };
         let stopped = || self.stopped_why().unwrap_or(ProposeError::Stopped);
-        self.lines.own().send(proposal).await.map_err(|_| stopped())?;
+        self.queues.own().send(proposal).await.map_err(|_| stopped())?;
         written.await.map_err(|_| stopped())?
     }
 
     /// Writes to this server's own log as the leader.
     pub(crate) async fn write_command(&self, command: Command) -> Written {
-        self.check_room(command.json().len())?;
+        self.check_free_space(command.json().len())?;
         self.raft
             .client_write(command)
             .await
@@ -201,7 +201,7 @@ impl Inner {
         Ok(())
     }
 
-    fn check_room(&self, bytes: usize) -> Result<(), ProposeError> {
+    fn check_free_space(&self, bytes: usize) -> Result<(), ProposeError> {
         let config = &self.config;
         let needed = config.free_bytes_min;
         match space::free_bytes(&config.dir) {

@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::{Member, ProposeError, ReadError};
 
 /// A queued read.
-pub(crate) type Waiting = oneshot::Sender<Result<(), ReadError>>;
+pub(crate) type QueuedRead = oneshot::Sender<Result<(), ReadError>>;
 
 /// Capacity of a queue; further proposals wait for space.
 pub(crate) const WAITING_MAX: usize = 4096;
@@ -41,13 +41,13 @@ pub(crate) struct ProposalQueues {
 }
 
 /// The queue for this server's own log.
-pub(crate) type OwnLine = mpsc::Receiver<Proposal>;
+pub(crate) type LocalQueue = mpsc::Receiver<Proposal>;
 
 impl ProposalQueues {
-    pub(crate) fn new() -> (Self, OwnLine) {
-        let (own, line) = mpsc::channel(WAITING_MAX);
+    pub(crate) fn new() -> (Self, LocalQueue) {
+        let (own, queue) = mpsc::channel(WAITING_MAX);
         let others = Mutex::default();
-        (Self { own, others }, line)
+        (Self { own, others }, queue)
     }
 
     pub(crate) fn own(&self) -> &mpsc::Sender<Proposal> {
@@ -55,7 +55,7 @@ impl ProposalQueues {
     }
 }
 
-impl Waits for Proposal {
+impl QueueItem for Proposal {
     fn bytes(&self) -> usize {
         self.json.len()
     }
@@ -65,7 +65,7 @@ impl Waits for Proposal {
     }
 }
 
-impl Waits for QueuedEntry {
+impl QueueItem for QueuedEntry {
     fn bytes(&self) -> usize {
         self.json.len()
     }
@@ -76,7 +76,7 @@ impl Waits for QueuedEntry {
 }
 
 /// An item of a queue.
-pub(crate) trait Waits {
+pub(crate) trait QueueItem {
     fn bytes(&self) -> usize;
     /// False once the caller has given up.
     fn wanted(&self) -> bool;

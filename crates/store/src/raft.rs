@@ -10,13 +10,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use skep_state::{Entry, Outcome, TooNew};
 use skep_sys::Locked;
 
-use crate::{member::Place, pace::PacedRuntime};
+use crate::{member::NodeInfo, pace::PacedRuntime};
 
 openraft::declare_raft_types!(
     pub(crate) Types:
         D = Command,
         R = Vec<Vec<Outcome>>,
-        Node = Place,
+        Node = NodeInfo,
         LeaderId = LeaderId<u64, u64>,
         AsyncRuntime = PacedRuntime,
 );
@@ -26,7 +26,7 @@ pub(crate) type Vote = alias::VoteOf<Types>;
 pub(crate) type LogEntry = alias::EntryOf<Types>;
 pub(crate) type Payload = alias::PayloadOf<Types>;
 pub(crate) type Membership = alias::StoredMembershipOf<Types>;
-pub(crate) type Members = openraft::Membership<u64, Place>;
+pub(crate) type Members = openraft::Membership<u64, NodeInfo>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
 
 /// The payload of a log entry: a JSON list of entries, or a single one. The proposer's deserialized entries travel along

@@ -18,7 +18,7 @@ use crate::{
     ReadError, Store,
     find_leader::Target,
     peers::{Reply, Request},
-    queues::Waiting,
+    queues::QueuedRead,
     store::Inner,
 };
 
@@ -32,14 +32,14 @@ const ATTEMPT_LIMIT: Duration = Duration::from_secs(2);
 const WAITING_MAX: usize = 4096;
 
 /// The queue of reads.
-pub(crate) fn line() -> (mpsc::Sender<Waiting>, mpsc::Receiver<Waiting>) {
+pub(crate) fn queue() -> (mpsc::Sender<QueuedRead>, mpsc::Receiver<QueuedRead>) {
     mpsc::channel(WAITING_MAX)
 }
 
 /// Serves queued reads in batches until the store is dropped.
-pub(crate) async fn answer_reads(inner: Weak<Inner>, mut line: mpsc::Receiver<Waiting>) {
+pub(crate) async fn answer_reads(inner: Weak<Inner>, mut queue: mpsc::Receiver<QueuedRead>) {
     let mut waiting = Vec::new();
-    while line.recv_many(&mut waiting, WAITING_MAX).await > 0 {
+    while queue.recv_many(&mut waiting, WAITING_MAX).await > 0 {
         let Some(inner) = inner.upgrade() else {
             return;
         };
@@ -83,7 +83,7 @@ impl Inner {
                 Target::Here => self.confirm_here().await,
                 Target::There(member) => {
                     let limit = search.left().min(ATTEMPT_LIMIT);
-                    match self.peers.ask(&member, &Request::ReadIndex, limit).await {
+                    match self.peers.call(&member, &Request::ReadIndex, limit).await {
                         Ok(Reply::ReadIndex(Ok(index))) => self.reach(index, search.left()).await,
                         Ok(Reply::ReadIndex(Err(ReadError::NotLeader { leader }))) => {
                             Err(ReadError::NotLeader { leader })

@@ -75,16 +75,16 @@ impl Store {
 /// Waits until the log has purged this entry and all before it.
 async fn let_go(inner: &Inner, last: LogId) -> Result<(), ResealError> {
     let stopped = |_| ResealError::Pending("the store is shut down");
-    let mut asked: Option<Instant> = None;
+    let mut requested: Option<Instant> = None;
     while inner.log.purged().is_none_or(|purged| purged.index < last.index) {
         let covered = inner.snapshots.newest().and_then(|(meta, _)| meta.last_log_id);
         if covered.is_some_and(|covered| covered.index >= last.index) {
             let trigger = inner.raft.trigger();
             trigger.purge_log(last.index).await.map_err(stopped)?;
-        } else if asked.is_none_or(|asked| asked.elapsed() >= REQUEST_INTERVAL) {
+        } else if requested.is_none_or(|requested| requested.elapsed() >= REQUEST_INTERVAL) {
             // The consensus library silently ignores requests at the wrong moment.
             inner.raft.trigger().snapshot().await.map_err(stopped)?;
-            asked = Some(Instant::now());
+            requested = Some(Instant::now());
         }
         sleep(POLL_INTERVAL).await;
     }

@@ -14,7 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub(crate) struct Sequencer {
     by: u64,
     numbers: Mutex<Numbers>,
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ struct Numbers {
 pub(crate) struct Ticket {
     sending: Arc<Sequencer>,
     number: u64,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Sequencer {
@@ -37,7 +37,7 @@ impl Sequencer {
         Self {
             by: uuid::Uuid::new_v4().as_u64_pair().0,
             numbers: Mutex::default(),
-            room: Arc::new(Semaphore::new(SENT_MAX / 2)),
+            permits: Arc::new(Semaphore::new(SENT_MAX / 2)),
         }
     }
 
@@ -48,8 +48,8 @@ impl Sequencer {
 
     /// The next number; waits while too many proposals are in flight.
     pub(crate) async fn ticket(self: &Arc<Self>) -> Ticket {
-        let room = self.room.clone().acquire_owned().await;
-        let room = room.expect("it is never closed");
+        let permits = self.permits.clone().acquire_owned().await;
+        let permits = permits.expect("it is never closed");
         let mut numbers = self.lock();
         let number = numbers.next;
         numbers.next += 1;
@@ -58,7 +58,7 @@ impl Sequencer {
         Ticket {
             sending: self.clone(),
             number,
-            _room: room,
+            _permit: permits,
         }
     }
 

@@ -15,13 +15,13 @@ pub trait Vault: Send + Sync + 'static {
     fn label(&self) -> String;
 
     /// Encrypts bytes for one place (associated data), which has to be the same for decryption.
-    fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8>;
+    fn seal(&self, aad: &[u8], plain: &[u8]) -> Vec<u8>;
 
     /// Decrypts bytes that were encrypted for this place with the current or an earlier key.
     ///
     /// # Errors
-    /// If the key is not available, the place is another one, or the data was changed.
-    fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError>;
+    /// If the key is not available, the associated data differs, or the data was changed.
+    fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError>;
 }
 
 /// Why data cannot be decrypted. The messages are fragments of a sentence.
@@ -77,12 +77,12 @@ impl Seal {
     }
 
     /// Decrypts data for this place.
-    pub(crate) fn open(&self, place: &[u8], sealed: &[u8]) -> io::Result<Vec<u8>> {
+    pub(crate) fn open(&self, aad: &[u8], sealed: &[u8]) -> io::Result<Vec<u8>> {
         let vault = self
             .vault
             .as_ref()
             .ok_or_else(|| refused(VaultError::NoKey("no key was given".to_owned())))?;
-        vault.open(place, sealed).map_err(refused)
+        vault.open(aad, sealed).map_err(refused)
     }
 
     /// Checks that plaintext is acceptable here.
@@ -121,12 +121,12 @@ pub(crate) mod testing {
             self.0.key_id()
         }
 
-        fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {
-            self.0.seal(place, plain)
+        fn seal(&self, aad: &[u8], plain: &[u8]) -> Vec<u8> {
+            self.0.seal(aad, plain)
         }
 
-        fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
-            let opened = self.0.open(place, sealed);
+        fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
+            let opened = self.0.open(aad, sealed);
             opened.map_err(|error| VaultError::Changed(error.to_string()))
         }
     }

@@ -27,12 +27,12 @@ pub(crate) async fn decline_leadership(inner: Weak<Inner>) {
         let voters = inner.statuses().into_iter();
         let voters = voters.filter(|status| status.role == Role::Voter && !status.leads);
         // The predecessor comes last: it may have handed over because it is about to stop.
-        let heirs = voters.filter_map(|status| {
+        let transferees = voters.filter_map(|status| {
             let id = status.member.id;
             Some((Some(id) == predecessor, status.reached?, id))
         });
-        if let Some((_, 0, heir)) = heirs.min()
-            && let Err(error) = inner.manage_here(Manage::Transfer(Some(heir))).await
+        if let Some((_, 0, transferee)) = transferees.min()
+            && let Err(error) = inner.manage_here(Manage::Transfer(Some(transferee))).await
         {
             tracing::debug!(%error, "the witness still leads");
         }

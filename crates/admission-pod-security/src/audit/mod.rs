@@ -23,7 +23,7 @@ pub struct Report {
     pub standard: String,
     /// The pods that have not ended.
     pub pods: usize,
-    /// The workloads that fail.
+    /// The number of pods that fail.
     pub failing_pods: usize,
     /// Worst first.
     pub findings: Vec<Finding>,

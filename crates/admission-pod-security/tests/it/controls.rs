@@ -35,17 +35,17 @@ restricted runAsNonRoot != true | both | {securityContext: {runAsNonRoot: $}} | 
 restricted runAsNonRoot != true | container | {securityContext: {runAsNonRoot: $}} | true | null
 restricted seccompProfile | container | {securityContext: {seccompProfile: $}} | {type: RuntimeDefault} | null";
 
-const PLACES: [&str; 4] = ["", "/containers/0", "/initContainers/0", "/ephemeralContainers/0"];
+const LOCATIONS: [&str; 4] = ["", "/containers/0", "/initContainers/0", "/ephemeralContainers/0"];
 
 struct Case {
     control: &'static Control,
     standard: Standard,
-    place: &'static str,
+    location: &'static str,
     passing: Pod,
     failing: Pod,
 }
 
-fn patched(place: &str, patch: &str) -> Pod {
+fn patched(location: &str, patch: &str) -> Pod {
     let container = |name| {
         json!([{ "name": name, "image": "a:1", "securityContext": {
         "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] },
@@ -55,7 +55,7 @@ fn patched(place: &str, patch: &str) -> Pod {
     let mut spec = json!({ "containers": container("a"), "initContainers": container("b"), "ephemeralContainers": container("c") });
     spec["initContainers"][0]["restartPolicy"] = json!("Always");
     json_patch::merge(
-        spec.pointer_mut(place).unwrap(),
+        spec.pointer_mut(location).unwrap(),
         &yaml::documents(&format!("patch: {patch}")).unwrap()[0]["patch"],
     );
     pod(&spec)
@@ -65,19 +65,19 @@ fn cases_of(control: &'static Control) -> Vec<Case> {
     let prefix = format!("{} {} | ", control.level, control.name);
     let mut cases = Vec::new();
     for row in CASES.lines().filter_map(|line| line.strip_prefix(&prefix)) {
-        let [places, patch, passing, failing] = Vec::from_iter(row.split(" | ")).try_into().unwrap();
-        let places = match places {
-            "pod" => &PLACES[..1],
-            "lasting" => &PLACES[1..3],
-            "container" => &PLACES[1..],
-            _ => &PLACES,
+        let [locations, patch, passing, failing] = Vec::from_iter(row.split(" | ")).try_into().unwrap();
+        let locations = match locations {
+            "pod" => &LOCATIONS[..1],
+            "lasting" => &LOCATIONS[1..3],
+            "container" => &LOCATIONS[1..],
+            _ => &LOCATIONS,
         };
-        cases.extend(places.iter().map(|place| Case {
+        cases.extend(locations.iter().map(|location| Case {
             control,
             standard: standard(&format!("{}:v1.99", control.level)),
-            place,
-            passing: patched(place, &patch.replace('$', passing)),
-            failing: patched(place, &patch.replace('$', failing)),
+            location,
+            passing: patched(location, &patch.replace('$', passing)),
+            failing: patched(location, &patch.replace('$', failing)),
         }));
     }
     assert!(!cases.is_empty(), "no case for {prefix}");
@@ -101,7 +101,7 @@ fn every_control_applies_from_its_level_and_version_on() {
             SecurityLevel::Baseline,
             SecurityLevel::Restricted,
         ] {
-            assert_eq!(fails(tried, since), tried >= level, "{name} at {}", case.place);
+            assert_eq!(fails(tried, since), tried >= level, "{name} at {}", case.location);
         }
         assert_eq!(fails(level, SecurityVersion::LATEST), since.0 <= 33, "{name}");
         assert!(
@@ -153,7 +153,7 @@ fn the_patch_of_an_audit_fixes_every_control_in_every_kind_of_workload() {
     for mut case in CONTROLS
         .iter()
         .flat_map(cases_of)
-        .filter(|case| case.place != PLACES[3])
+        .filter(|case| case.location != LOCATIONS[3])
     {
         for kind in [
             "Deployment",

@@ -83,9 +83,9 @@ impl<'a> Demand<'a> {
         family: IpFamily,
         request: Request<'_>,
     ) -> Result<Self, Unmet> {
-        let is_asked = |pool: &&AddressPool| request.pool.is_none_or(|name| name == pool.metadata.name);
+        let is_requested = |pool: &&AddressPool| request.pool.is_none_or(|name| name == pool.metadata.name);
         let mut open: Vec<_> = pools(state)
-            .filter(is_asked)
+            .filter(is_requested)
             .filter(|pool| is_open_to(state, pool, service))
             .collect();
         let pool_of = |address: IpAddr| {
@@ -94,7 +94,7 @@ impl<'a> Demand<'a> {
                 .find(|pool| family.has(address) && pool.spec.contains(address))
         };
         if let Some(address) =
-            held(service, family).filter(|held| request.address.is_none_or(|asked| asked == *held))
+            held(service, family).filter(|held| request.address.is_none_or(|requested| requested == *held))
             && let Some(pool) = pool_of(address)
             && !sharing::has_to_leave(state, service, address)
         {
@@ -102,7 +102,7 @@ impl<'a> Demand<'a> {
         }
         if let Some(name) = request.pool.filter(|_| open.is_empty()) {
             return Err(pools(state)
-                .find(is_asked)
+                .find(is_requested)
                 .map_or_else(|| unknown_pool(name), reserved));
         }
         if let Some(address) = request.address {
@@ -182,8 +182,8 @@ fn reserved(pool: &AddressPool) -> Unmet {
 }
 
 /// For an address that is in none of the pools which the Service asks for and may use.
-fn outside_pools(state: &State, address: IpAddr, asked: Option<&str>) -> Unmet {
-    let message = match (pools(state).find(|pool| pool.spec.contains(address)), asked) {
+fn outside_pools(state: &State, address: IpAddr, requested: Option<&str>) -> Unmet {
+    let message = match (pools(state).find(|pool| pool.spec.contains(address)), requested) {
         (_, Some(name)) => format!("{address} is not of AddressPool {name}: ask for another address or pool"),
         (Some(pool), None) => return reserved(pool),
         (None, None) => {
@@ -208,10 +208,10 @@ pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
 /// The address that a Service asks for, if only Services of other namespaces have it.
 pub(crate) fn foreign_address(state: &State, service: &Service) -> Option<IpAddr> {
     let families = service.families().iter();
-    let mut asked = families.filter_map(|&family| Request::of(service, family).ok()?.address);
+    let mut requested = families.filter_map(|&family| Request::of(service, family).ok()?.address);
     let is_foreign =
         |address: &IpAddr| sharing::is_foreign(service, &Vec::from_iter(state.services_at(*address)));
-    asked
+    requested
         .find(is_foreign)
         .filter(|_| service.spec.r#type == ServiceType::LoadBalancer)
 }

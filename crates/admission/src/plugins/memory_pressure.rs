@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pods_that_ask_for_something_tolerate_that_memory_is_short_and_others_do_not() {
+    fn pods_that_request_something_tolerate_that_memory_is_short_and_others_do_not() {
         let taint = Taint {
             key: MEMORY_PRESSURE.to_owned(),
             effect: TaintEffect::NoSchedule,

@@ -58,8 +58,8 @@ pub(crate) fn check(review: &Review<'_>, object: &Object) -> Outcome {
     let sample = sample(object.meta(), template);
     warnings.extend(limit_ranger::raised(state, &sample));
     if let Some(name) = tier::name(&template.metadata) {
-        let place = format!("{path}.metadata.labels[{}]", well_known::TIER);
-        let found = tier::find(state, name, &place).map_err(|error| vec![error])?;
+        let field_path = format!("{path}.metadata.labels[{}]", well_known::TIER);
+        let found = tier::find(state, name, &field_path).map_err(|error| vec![error])?;
         let selector = object.pod_selector().unwrap_or_default().into_owned();
         warnings.extend(filled_in(state, found, &sample, selector));
     }

@@ -24,8 +24,12 @@ fn of_pod<'a>(state: &'a State, pod: &Pod) -> Result<Option<&'a WorkloadTier>, F
         .transpose()
 }
 
-/// The tier of this name; `place` is the path of the field with the name.
-pub(crate) fn find<'a>(state: &'a State, name: &str, place: &str) -> Result<&'a WorkloadTier, FieldError> {
+/// The tier of this name; `field_path` is the path of the field with the name.
+pub(crate) fn find<'a>(
+    state: &'a State,
+    name: &str,
+    field_path: &str,
+) -> Result<&'a WorkloadTier, FieldError> {
     state
         .get::<WorkloadTier>(&ObjectKey::cluster(name))
         .ok_or_else(|| {
@@ -38,7 +42,7 @@ pub(crate) fn find<'a>(state: &'a State, name: &str, place: &str) -> Result<&'a 
                 tiers => format!("write one of {}", tiers.join(", ")),
             };
             FieldError::new(
-                place,
+                field_path,
                 Reason::Invalid,
                 format!("`{name}` is not a tier of this cluster: {known}"),
             )
@@ -82,7 +86,7 @@ pub(crate) fn placement(
         filled.extend(tolerations(state, &wanted.node_pool, spec));
     }
     if let Some(spread) = &wanted.spread
-        && !says_where(spec)
+        && !constrains_placement(spec)
         && let Some(constraint) = constraint(spread, selector, &pod.metadata)
     {
         filled.push(format!(
@@ -183,7 +187,7 @@ fn tolerations(state: &State, pool: &str, spec: &mut PodSpec) -> Vec<String> {
 }
 
 /// True if the pod states a topology spread or pod affinity itself, or is meant for one node, as those of daemon sets.
-fn says_where(spec: &PodSpec) -> bool {
+fn constrains_placement(spec: &PodSpec) -> bool {
     let node_affinity = spec
         .affinity
         .as_ref()

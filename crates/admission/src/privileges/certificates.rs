@@ -180,7 +180,7 @@ fn of_authority(spec: &CertificateSpec) -> Vec<Privilege> {
         .usages
         .iter()
         .filter(|usage| CA_USAGES.contains(&usage.as_str()));
-    let asked: [(&str, &str, BTreeSet<String>); 5] = [
+    let requested: [(&str, &str, BTreeSet<String>); 5] = [
         (
             "spec.isCA",
             "a CA, which could sign any name",
@@ -216,7 +216,7 @@ fn of_authority(spec: &CertificateSpec) -> Vec<Privilege> {
         )
         .used_for(uses)
     };
-    asked
+    requested
         .into_iter()
         .filter(|(.., uses)| !uses.is_empty())
         .map(privilege)

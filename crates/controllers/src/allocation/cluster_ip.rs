@@ -28,12 +28,12 @@ impl Range {
         self.ipv4.blocks(32)
     }
 
-    fn nth(self, place: u64) -> Option<IpAddr> {
-        let address = self.ipv4.nth(place)?.into();
+    fn nth(self, offset: u64) -> Option<IpAddr> {
+        let address = self.ipv4.nth(offset)?.into();
         Some(self.prefix.map_or(address, |prefix| prefix.address(address)))
     }
 
-    fn place(self, address: IpAddr) -> Option<u64> {
+    fn offset(self, address: IpAddr) -> Option<u64> {
         let counterpart = self.prefix.map_or(address, |prefix| prefix.ipv4(address));
         self.ipv4
             .index_of(counterpart)
@@ -63,7 +63,7 @@ impl Allocation<'_> {
             };
             let field = ["spec.clusterIP", "spec.clusterIPs[1]"][index.min(1)];
             match spec.cluster_ips.get(index) {
-                Some(asked) => self.check_ip(range, key, asked, field)?,
+                Some(requested) => self.check_ip(range, key, requested, field)?,
                 None => spec.cluster_ips.push(self.choose_ip(range, field)?.to_string()),
             }
             self.given
@@ -81,17 +81,23 @@ impl Allocation<'_> {
         })
     }
 
-    fn check_ip(&self, range: Range, key: &ObjectKey, asked: &str, field: &str) -> Result<(), FieldError> {
-        let claim = asked.parse().map(Claim::ClusterIp).ok();
+    fn check_ip(
+        &self,
+        range: Range,
+        key: &ObjectKey,
+        requested: &str,
+        field: &str,
+    ) -> Result<(), FieldError> {
+        let claim = requested.parse().map(Claim::ClusterIp).ok();
         if claim.is_some_and(|claim| self.state.holder(claim) == Some(key)) {
             return Ok(());
         }
-        let place = asked.parse().ok().and_then(|address| range.place(address));
-        let why = match place {
+        let offset = requested.parse().ok().and_then(|address| range.offset(address));
+        let why = match offset {
             Some(ServiceRanges::RESOLVER) if *key != ServiceRanges::resolver_key() => {
                 "is where pods ask for names".to_owned()
             }
-            Some(place) if (1..range.size() - 1).contains(&place) => {
+            Some(offset) if (1..range.size() - 1).contains(&offset) => {
                 match claim.and_then(|claim| self.taken(claim, key)) {
                     Some(why) => why,
                     None => return Ok(()),
@@ -107,7 +113,7 @@ impl Allocation<'_> {
         Err(FieldError::new(
             field,
             Reason::Invalid,
-            format!("{asked} {why}{free}"),
+            format!("{requested} {why}{free}"),
         ))
     }
 
@@ -118,7 +124,7 @@ impl Allocation<'_> {
         // The first and the last address of a block mean the block itself, elsewhere.
         self.usable(
             range,
-            self.places(1..size.saturating_sub(1), reserved.min(size) - 1),
+            self.offsets(1..size.saturating_sub(1), reserved.min(size) - 1),
         )
     }
 
@@ -127,10 +133,10 @@ impl Allocation<'_> {
         self.usable(range, 1..range.size().saturating_sub(1).min(RESERVED.1))
     }
 
-    fn usable(&self, range: Range, places: impl Iterator<Item = u64>) -> impl Iterator<Item = IpAddr> {
-        places
-            .filter(|place| *place != ServiceRanges::RESOLVER)
-            .filter_map(move |place| range.nth(place))
+    fn usable(&self, range: Range, offsets: impl Iterator<Item = u64>) -> impl Iterator<Item = IpAddr> {
+        offsets
+            .filter(|offset| *offset != ServiceRanges::RESOLVER)
+            .filter_map(move |offset| range.nth(offset))
             .filter(|address| self.is_free(Claim::ClusterIp(*address)))
     }
 }

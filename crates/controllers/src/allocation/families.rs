@@ -75,7 +75,7 @@ fn follow(spec: &mut ServiceSpec, live: &ServiceSpec) -> Result<(), FieldError> 
     }
     match (&spec.cluster_ips[..], live.cluster_ips.get(1)) {
         ([_], Some(second)) => spec.cluster_ips.push(second.clone()),
-        ([_, asked], Some(second)) if asked != second => {
+        ([_, requested], Some(second)) if requested != second => {
             let message = format!("is `{second}` and may not change; release it with SingleStack first");
             return Err(FieldError::new("spec.clusterIPs[1]", Reason::Invalid, message));
         }

@@ -84,7 +84,7 @@ impl<'a> Allocation<'a> {
 
     /// The numbers of a range in the order in which they are tried: those above the first `reserved` ones, beginning anywhere
     /// among them, and then the others, which are kept for people to choose from as long as there are more.
-    fn places(&self, range: Range<u64>, reserved: u64) -> impl Iterator<Item = u64> + use<> {
+    fn offsets(&self, range: Range<u64>, reserved: u64) -> impl Iterator<Item = u64> + use<> {
         let middle = (range.start + reserved).min(range.end);
         let size = range.end - middle;
         let first = self.seed.checked_rem(size).unwrap_or(0);
@@ -130,14 +130,14 @@ mod tests {
     fn completed(state: &State, ranges: &ServiceRanges, service: ServiceBuilder) -> Result<Service, String> {
         let mut service = service.build();
         let mut allocation = Allocation::new(state, ranges, 7);
-        let told = |errors: Vec<FieldError>| {
+        let described = |errors: Vec<FieldError>| {
             let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
             errors.join("\n")
         };
-        allocation.complete(&mut service).map_err(told)?;
+        allocation.complete(&mut service).map_err(described)?;
         let again = service.clone();
         allocation = Allocation::new(state, ranges, 8);
-        allocation.complete(&mut service).map_err(told)?;
+        allocation.complete(&mut service).map_err(described)?;
         assert_eq!(service, again, "what was chosen stays");
         Ok(service)
     }
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_for_and_cannot_be_is_refused_with_what_is_free() {
+    fn impossible_requests_are_refused_with_the_free_values() {
         let ranges = Settings::default().services;
         let other = service("db")
             .cluster_ip("10.96.0.1")
@@ -194,7 +194,7 @@ mod tests {
         let state = state([other]);
         let refusal = |wanted: ServiceBuilder| completed(&state, &ranges, wanted).unwrap_err();
         let web = || service("web").of_type(ServiceType::NodePort);
-        let told = [
+        let described = [
             refusal(web().cluster_ip("10.96.0.1").port("", 80, 80).node_port(30000)),
             refusal(web().cluster_ip("192.168.0.1").port("", 80, 80).node_port(80)),
             refusal(web().cluster_ip("10.96.0.10")),
@@ -205,7 +205,7 @@ mod tests {
             spec.clusterIP: 192.168.0.1 is no address for Services of this cluster, which are those of 10.96.0.0/12; 10.96.0.2 is free
             spec.ports[0].nodePort: 80 is no node port of this cluster, which are 30000 to 32767; 30001 is free (provided port is not in the valid range)
             spec.clusterIP: 10.96.0.10 is where pods ask for names; 10.96.0.2 is free"#]]
-        .assert_eq(&told.join("\n"));
+        .assert_eq(&described.join("\n"));
     }
 
     #[test]
@@ -276,16 +276,18 @@ mod tests {
     }
 
     #[test]
-    fn a_second_ip_family_is_had_where_it_is_a_wish_and_refused_where_it_is_a_must() {
+    fn a_second_ip_family_is_optional_if_preferred_and_refused_if_required() {
         let state = state([]);
         let ranges = Settings::default().services;
-        let mut wish = service("web").build();
-        wish.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
-        Allocation::new(&state, &ranges, 0).complete(&mut wish).unwrap();
-        assert_eq!(wish.spec.ip_families, [IpFamily::IPv4]);
-        wish.spec.ip_family_policy = Some(IpFamilyPolicy::RequireDualStack);
+        let mut preferring = service("web").build();
+        preferring.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
+        Allocation::new(&state, &ranges, 0)
+            .complete(&mut preferring)
+            .unwrap();
+        assert_eq!(preferring.spec.ip_families, [IpFamily::IPv4]);
+        preferring.spec.ip_family_policy = Some(IpFamilyPolicy::RequireDualStack);
         let errors = Allocation::new(&state, &ranges, 0)
-            .complete(&mut wish)
+            .complete(&mut preferring)
             .unwrap_err();
         assert_eq!(errors[0].field, "spec.ipFamilyPolicy");
     }

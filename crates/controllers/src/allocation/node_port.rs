@@ -26,12 +26,15 @@ impl Allocation<'_> {
             .filter(|(_, port)| port.node_port != 0)
         {
             let field = format!("spec.ports[{index}].nodePort");
-            errors.extend(self.ask(key, port.protocol, port.node_port, field).err());
+            errors.extend(
+                self.allocate_requested(key, port.protocol, port.node_port, field)
+                    .err(),
+            );
         }
         let health = spec.health_check_node_port;
         if health != 0 {
             let field = "spec.healthCheckNodePort".to_owned();
-            errors.extend(self.ask(key, Protocol::Tcp, health, field).err());
+            errors.extend(self.allocate_requested(key, Protocol::Tcp, health, field).err());
         }
         if has_node_ports {
             for index in 0..spec.ports.len() {
@@ -56,15 +59,15 @@ impl Allocation<'_> {
     }
 
     /// Allocates a requested port.
-    fn ask(
+    fn allocate_requested(
         &mut self,
         key: &ObjectKey,
         protocol: Protocol,
-        asked: i32,
+        requested: i32,
         field: String,
     ) -> Result<(), FieldError> {
         let ports = &self.ranges.node_ports;
-        let number = u16::try_from(asked).ok();
+        let number = u16::try_from(requested).ok();
         let claim = number.map(|number| Claim::NodePort(protocol, number));
         let is_own = claim.is_some_and(|claim| self.state.holder(claim) == Some(key));
         let why = match claim {
@@ -90,7 +93,7 @@ impl Allocation<'_> {
         Err(FieldError::new(
             field,
             Reason::Invalid,
-            format!("{asked} {why}{free} (provided port {in_kubernetes})"),
+            format!("{requested} {why}{free} (provided port {in_kubernetes})"),
         ))
     }
 
@@ -100,12 +103,12 @@ impl Allocation<'_> {
         let last = *self.ranges.node_ports.end();
         let all = u64::from(first)..u64::from(last) + 1;
         let reserved = ((all.end - all.start) / 32).clamp(RESERVED.0, RESERVED.1);
-        let places = self
-            .places(all, reserved)
-            .filter_map(|place| u16::try_from(place).ok());
+        let offsets = self
+            .offsets(all, reserved)
+            .filter_map(|offset| u16::try_from(offset).ok());
         let free = twin
             .into_iter()
-            .chain(places)
+            .chain(offsets)
             .find(|number| self.is_free(Claim::NodePort(protocol, *number)));
         let Some(number) = free else {
             let message = format!(

@@ -67,11 +67,11 @@ fn scalable<'a>(state: &'a State, report: &mut Report<'_>) -> Option<Target<'a>>
         );
         return None;
     }
-    if let Some(rival) = target.rival(report.autoscaler) {
+    if let Some(conflicting_autoscaler) = target.conflicting_autoscaler(report.autoscaler) {
         report.fail(
             ACTIVE,
             "AmbiguousSelector",
-            &format!("autoscaler {rival} scales the same pods; delete one of the two"),
+            &format!("autoscaler {conflicting_autoscaler} scales the same pods; delete one of the two"),
         );
         return None;
     }

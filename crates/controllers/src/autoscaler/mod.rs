@@ -83,7 +83,7 @@ pub fn evaluate(
     let is_due = history
         .written_at
         .is_none_or(|written| written + SYNC_PERIOD <= readings.at);
-    if scale.is_none() && !report.is_news() && (!is_due || report.status == autoscaler.status) {
+    if scale.is_none() && !report.is_significant() && (!is_due || report.status == autoscaler.status) {
         return Transaction::default();
     }
     history.written_at = Some(readings.at);

@@ -18,7 +18,7 @@ const MESSAGE_CHARS_MAX: usize = 200;
 ///
 /// # Errors
 /// If there is nobody to ask, or the Service does not invite the autoscaler's namespace.
-pub fn pods_to_ask(
+pub fn pods_to_query(
     state: &State,
     autoscaler: &HorizontalPodAutoscaler,
     origin: &Origin,

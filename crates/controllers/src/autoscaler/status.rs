@@ -97,7 +97,7 @@ impl<'a> Report<'a> {
     }
 
     /// True if more than the readings has changed.
-    pub(super) fn is_news(&self) -> bool {
+    pub(super) fn is_significant(&self) -> bool {
         let essence = |status: &HorizontalPodAutoscalerStatus| {
             let reasons: Vec<String> = status
                 .conditions

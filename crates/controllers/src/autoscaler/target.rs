@@ -112,7 +112,7 @@ impl<'a> Target<'a> {
     }
 
     /// The name of another autoscaler for the same workload, or for the same pods.
-    pub(super) fn rival(&self, autoscaler: &'a HorizontalPodAutoscaler) -> Option<&'a str> {
+    pub(super) fn conflicting_autoscaler(&self, autoscaler: &'a HorizontalPodAutoscaler) -> Option<&'a str> {
         let all = self
             .state
             .list::<HorizontalPodAutoscaler>(Some(&autoscaler.metadata.namespace));

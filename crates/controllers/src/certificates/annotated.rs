@@ -134,11 +134,11 @@ fn valid(applicant: &Applicant<'_>, problems: &mut Vec<String>) -> BTreeMap<Stri
     let mut wanted = applicant.wanted(problems);
     wanted.retain(|_, certificate| {
         let errors = validate::object(&certificate.clone().into());
-        let told = errors.iter().map(|error| {
+        let notes = errors.iter().map(|error| {
             let name = &certificate.metadata.name;
             format!("no Certificate {name} can be made: {error}")
         });
-        problems.extend(told);
+        problems.extend(notes);
         errors.is_empty()
     });
     wanted

@@ -60,8 +60,8 @@ impl Content {
             let not = if self.is_ca { "" } else { "not " };
             return Some(format!("it is {not}the certificate of a CA"));
         }
-        let asked = spec.private_key.as_ref();
-        let is_stated = asked.is_some_and(|key| key.algorithm.is_some() || key.size != 0);
+        let requested = spec.private_key.as_ref();
+        let is_stated = requested.is_some_and(|key| key.algorithm.is_some() || key.size != 0);
         let (algorithm, bits) = self.key;
         (is_stated && self.key != key_of(spec)).then(|| format!("its key is {algorithm:?} of {bits} bits"))
     }
@@ -138,41 +138,44 @@ mod tests {
 
     #[test]
     fn a_difference_is_named() {
-        let told = |change: &dyn Fn(&mut CertificateSpec)| {
+        let describe = |change: &dyn Fn(&mut CertificateSpec)| {
             let mut spec = spec();
             change(&mut spec);
             content().difference(&spec).unwrap_or_default()
         };
-        assert_eq!(told(&|_| {}), "");
-        assert_eq!(told(&|spec| spec.common_name = "a.com".to_owned()), "");
+        assert_eq!(describe(&|_| {}), "");
+        assert_eq!(describe(&|spec| spec.common_name = "a.com".to_owned()), "");
         assert_eq!(
-            told(&|spec| spec.dns_names.push("b.com".to_owned())),
+            describe(&|spec| spec.dns_names.push("b.com".to_owned())),
             "it is not for b.com"
         );
-        assert_eq!(told(&|spec| spec.dns_names.clear()), "it is for a.com as well");
         assert_eq!(
-            told(&|spec| spec.common_name = "web".to_owned()),
+            describe(&|spec| spec.dns_names.clear()),
+            "it is for a.com as well"
+        );
+        assert_eq!(
+            describe(&|spec| spec.common_name = "web".to_owned()),
             "its common name is not web"
         );
         assert_eq!(
-            told(&|spec| spec.is_ca = true),
+            describe(&|spec| spec.is_ca = true),
             "it is not the certificate of a CA"
         );
-        let asked = |size: i32| {
-            told(&move |spec: &mut CertificateSpec| {
+        let requested = |size: i32| {
+            describe(&move |spec: &mut CertificateSpec| {
                 spec.private_key = Some(CertificatePrivateKey {
                     size,
                     ..CertificatePrivateKey::default()
                 });
             })
         };
-        assert_eq!(asked(0), "", "any key will do");
-        assert_eq!(asked(4096), "its key is RSA of 0 bits");
+        assert_eq!(requested(0), "", "any key will do");
+        assert_eq!(requested(4096), "its key is RSA of 0 bits");
     }
 
     #[test]
     fn an_ecdsa_key_is_made_unless_rsa_is_meant() {
-        let asked = |algorithm, size| {
+        let requested = |algorithm, size| {
             let private_key = Some(CertificatePrivateKey {
                 algorithm,
                 size,
@@ -187,13 +190,13 @@ mod tests {
             key_of(&CertificateSpec::default()),
             (PrivateKeyAlgorithm::ECDSA, 256)
         );
-        assert_eq!(asked(None, 4096), (PrivateKeyAlgorithm::RSA, 4096));
+        assert_eq!(requested(None, 4096), (PrivateKeyAlgorithm::RSA, 4096));
         assert_eq!(
-            asked(Some(PrivateKeyAlgorithm::RSA), 0),
+            requested(Some(PrivateKeyAlgorithm::RSA), 0),
             (PrivateKeyAlgorithm::RSA, 2048)
         );
         assert_eq!(
-            asked(Some(PrivateKeyAlgorithm::ECDSA), 384),
+            requested(Some(PrivateKeyAlgorithm::ECDSA), 384),
             (PrivateKeyAlgorithm::ECDSA, 384)
         );
     }

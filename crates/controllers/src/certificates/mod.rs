@@ -17,7 +17,7 @@ pub use skep_admission::certificates::{AnyIssuer, OWN_CA, own_issuer};
 pub(crate) use annotated::AnnotatedController;
 pub use backoff::next_try;
 pub use content::{Content, key_of, names};
-pub use next::{Found, Step, acme_names, check_issued, next};
+pub use next::{ExistingSecret, Step, acme_names, check_issued, next};
 pub use readiness::issuer_warning;
 pub use secret::{TLS_SECRET, filled, labelled};
 pub use solver::{Challenge, challenge};

@@ -22,7 +22,7 @@ const OWN_TYPES: &str = "skep.io/";
 
 /// A Certificate's secret.
 #[derive(Clone, Debug)]
-pub struct Found<'a> {
+pub struct ExistingSecret<'a> {
     /// The secret.
     pub secret: &'a Secret,
     /// The certificate in it, or why there is none.
@@ -48,7 +48,7 @@ pub enum Step {
 }
 
 /// The next step for a Certificate. `found` is its secret, if there is one.
-pub fn next(state: &State, certificate: &Certificate, found: Option<&Found<'_>>, now: Time) -> Step {
+pub fn next(state: &State, certificate: &Certificate, found: Option<&ExistingSecret<'_>>, now: Time) -> Step {
     let why = match sound(certificate, found) {
         Ok(content) => {
             let renew_at = content.renew_at(&certificate.spec);
@@ -93,7 +93,7 @@ pub fn check_issued(spec: &CertificateSpec, content: &Content, now: Time) -> Res
 /// The reason why the certificate does not match.
 pub(super) fn sound<'a>(
     certificate: &Certificate,
-    found: Option<&'a Found<'_>>,
+    found: Option<&'a ExistingSecret<'_>>,
 ) -> Result<&'a Content, String> {
     let name = &certificate.spec.secret_name;
     let found = found.ok_or_else(|| format!("secret {name} does not exist yet"))?;

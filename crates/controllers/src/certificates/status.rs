@@ -6,7 +6,7 @@ use skep_api::{
 
 use super::{
     Content, Step,
-    next::{Found, sound},
+    next::{ExistingSecret, sound},
     readiness::READY,
 };
 
@@ -16,7 +16,7 @@ const ISSUING: &str = "Issuing";
 /// The status of a certificate that needs this step next.
 pub fn status(
     certificate: &Certificate,
-    found: Option<&Found<'_>>,
+    found: Option<&ExistingSecret<'_>>,
     step: &Step,
     now: Time,
 ) -> CertificateStatus {

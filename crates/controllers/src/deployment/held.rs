@@ -26,14 +26,14 @@ pub(super) fn step(deployment: &Deployment, hold: &Hold, sets: &mut Sets<'_>) {
         name if *name == hold.stable => stable,
         _ => 0,
     };
-    let mut room = (total_max - total(sets.iter().map(SetView::most))).max(0);
+    let mut headroom = (total_max - total(sets.iter().map(SetView::most))).max(0);
     let mut spare =
         (sets.iter().map(SetView::available).sum::<i32>() - bounds.available_min(deployment)).max(0);
     for view in sets.iter_mut() {
         let goal = goal(view);
         if view.wanted() < goal {
-            let added = (goal - view.wanted()).min(room);
-            room -= added;
+            let added = (goal - view.wanted()).min(headroom);
+            headroom -= added;
             view.resize(view.wanted() + added);
         } else {
             // Pods that are not available go first, and cost nothing.

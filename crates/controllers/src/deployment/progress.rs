@@ -14,7 +14,7 @@ const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 const PAUSED: &str = "DeploymentPaused";
 
 /// The most pods in a message.
-const PODS_TOLD_MAX: usize = 3;
+const PODS_NAMED_MAX: usize = 3;
 
 /// Updates the condition Progressing, and requests a reconciliation at the deadline.
 pub(super) fn judge(
@@ -167,11 +167,11 @@ fn awaited(deployment: &Deployment, new: &SetView<'_>) -> String {
         let size = deployment.spec.replicas;
         return format!("{have} of {size} new pods are available");
     }
-    let told = waiting.iter().take(PODS_TOLD_MAX);
-    let told: Vec<String> = told
+    let named = waiting.iter().take(PODS_NAMED_MAX);
+    let named: Vec<String> = named
         .map(|pod| format!("{}: {}", pod.metadata.name, problem(pod)))
         .collect();
-    let more = if waiting.len() > PODS_TOLD_MAX {
+    let more = if waiting.len() > PODS_NAMED_MAX {
         "; …"
     } else {
         ""
@@ -180,6 +180,6 @@ fn awaited(deployment: &Deployment, new: &SetView<'_>) -> String {
     format!(
         "{} of {all} new pods are not ready: {}{more}",
         waiting.len(),
-        told.join("; ")
+        named.join("; ")
     )
 }

@@ -18,11 +18,11 @@ pub(super) fn step(deployment: &Deployment, sets: &mut Sets<'_>) {
 /// Scales the new set towards the deployment's size, within the limit on all pods. Terminating pods count.
 pub(super) fn grow_new(deployment: &Deployment, sets: &mut Sets<'_>) {
     let bounds = Bounds::of(deployment);
-    let room = (bounds.total_max(deployment) - total(sets.iter().map(SetView::most))).max(0);
+    let headroom = (bounds.total_max(deployment) - total(sets.iter().map(SetView::most))).max(0);
     let Some(new) = &mut sets.new else { return };
     let missing = deployment.spec.replicas - new.wanted();
     if missing != 0 {
-        new.resize(new.wanted() + missing.min(room));
+        new.resize(new.wanted() + missing.min(headroom));
         scaling::note_size(deployment, &bounds, &mut new.set);
     }
 }

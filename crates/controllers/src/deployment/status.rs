@@ -24,7 +24,7 @@ pub(super) fn of(
 ) -> DeploymentStatus {
     let mut status = counted(deployment, sets);
     status.rollout.clone_from(&rollout.status);
-    look_again_when_available(ctx, sets, result);
+    requeue_when_available(ctx, sets, result);
     let condition = available(deployment, &status);
     set(&mut status, ctx.now, condition);
     failure(&mut status, ctx.now, sets);
@@ -64,7 +64,7 @@ fn counted(deployment: &Deployment, sets: &Sets<'_>) -> DeploymentStatus {
     }
 }
 
-fn look_again_when_available(ctx: &Context<'_>, sets: &Sets<'_>, result: &mut Reconciled) {
+fn requeue_when_available(ctx: &Context<'_>, sets: &Sets<'_>, result: &mut Reconciled) {
     for view in sets.iter().filter(|view| view.ripens) {
         let times = view
             .pods()

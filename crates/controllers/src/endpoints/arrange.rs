@@ -49,7 +49,7 @@ pub(crate) struct Slices<'a> {
     pub meta: &'a ObjectMeta,
     /// Names the controller that manages the slices.
     pub manager: &'static str,
-    /// The other fields that all slices share.
+    /// Further labels of each slice.
     pub labels: BTreeMap<String, String>,
     /// Each of these has one empty slice while it has no endpoints, by which readers tell "none" from "not known yet".
     pub placeholders: Vec<AddressType>,
@@ -212,8 +212,8 @@ fn arranged(slices: &[&EndpointSlice], endpoints: Vec<Endpoint>) -> (Vec<Vec<End
     }
     let mut left = left.into_values();
     for index in order {
-        let room = ENDPOINTS_MAX.saturating_sub(kept[index].len());
-        kept[index].extend(left.by_ref().take(room));
+        let free_slots = ENDPOINTS_MAX.saturating_sub(kept[index].len());
+        kept[index].extend(left.by_ref().take(free_slots));
     }
     let left: Vec<Endpoint> = left.collect();
     (kept, left.chunks(ENDPOINTS_MAX).map(<[_]>::to_vec).collect())

@@ -45,8 +45,8 @@ pub(super) fn policy_status(ctx: &Context<'_>, object: &CustomObject) -> Option<
         .map(|fault| Fault::new("NoValidCACertificate", &fault.message));
     let refusal = policy.conflict(ctx.state).or(unusable);
     let mut entries = Entries::new(object, "ancestors", "ancestorRef");
-    let room = ANCESTORS_MAX.saturating_sub(entries.foreign().count());
-    for gateway in policy.gateways(ctx.state).into_iter().take(room) {
+    let free_slots = ANCESTORS_MAX.saturating_sub(entries.foreign().count());
+    for gateway in policy.gateways(ctx.state).into_iter().take(free_slots) {
         let reference = json!({ "group": GROUP, "kind": "Gateway", "namespace": gateway.namespace, "name": gateway.name });
         entries.add(ctx, &reference, |conditions| {
             conditions.set(

@@ -24,7 +24,7 @@ use crate::{
 pub(super) fn reconcile(
     ctx: &Context<'_>,
     gateway: &Gateway<'_>,
-    asked: &[IpAddr],
+    requested: &[IpAddr],
     changes: &mut Vec<Change>,
 ) -> Result<Vec<String>, Fault> {
     let key = Gateway::service_key(&gateway.object.metadata.key());
@@ -50,8 +50,8 @@ pub(super) fn reconcile(
     let proxies = proxies(ctx.state);
     let has_proxies = proxies.iter().any(|node| !node.spec.pod_cidr.is_empty());
     changes.extend(slices(ctx.state, service, &proxies));
-    let addresses = addresses(service, asked).map_err(|why| Fault {
-        reason: if asked.is_empty() {
+    let addresses = addresses(service, requested).map_err(|why| Fault {
+        reason: if requested.is_empty() {
             "AddressNotAssigned"
         } else {
             "AddressNotUsable"
@@ -76,7 +76,7 @@ fn complete(ctx: &Context<'_>, service: &mut Service) -> Result<(), Vec<FieldErr
     if errors.is_empty() { Ok(()) } else { Err(errors) }
 }
 
-fn addresses(service: &Service, asked: &[IpAddr]) -> Result<Vec<String>, String> {
+fn addresses(service: &Service, requested: &[IpAddr]) -> Result<Vec<String>, String> {
     let assigned = service
         .status
         .load_balancer
@@ -90,7 +90,7 @@ fn addresses(service: &Service, asked: &[IpAddr]) -> Result<Vec<String>, String>
             format!("has no address: {}", why.message)
         }));
     }
-    match asked
+    match requested
         .iter()
         .find(|address| !assigned.contains(&address.to_string()))
     {

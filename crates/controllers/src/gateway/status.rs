@@ -32,8 +32,8 @@ pub(super) fn reconcile(
         return Some(json!({ "conditions": conditions.finish() }));
     };
     let listeners = gateway.listeners(ctx.state);
-    let asked = accept(&gateway, &listeners, &mut conditions);
-    let addresses = asked.and_then(|asked| service::reconcile(ctx, &gateway, &asked, changes));
+    let requested = accept(&gateway, &listeners, &mut conditions);
+    let addresses = requested.and_then(|requested| service::reconcile(ctx, &gateway, &requested, changes));
     let idle = every(&listeners, Listener::obstacle)
         .map(|why| Fault::new("Invalid", format!("no listener can serve; {why}")));
     conditions.set(
@@ -72,14 +72,14 @@ fn accept(
     const PARTLY: &str = "ListenersNotValid";
     let none_valid =
         every(listeners, |listener| listener.refusal.as_ref()).map(|why| Fault::new(PARTLY, why));
-    let asked = gateway
+    let requested = gateway
         .check()
-        .and_then(|asked| none_valid.map_or(Ok(asked), Err));
-    match (&asked, first(listeners, |listener| listener.refusal.as_ref())) {
+        .and_then(|requested| none_valid.map_or(Ok(requested), Err));
+    match (&requested, first(listeners, |listener| listener.refusal.as_ref())) {
         (Ok(_), Some(why)) => conditions.state("Accepted", true, PARTLY, &why),
-        _ => conditions.set("Accepted", asked.as_ref().err(), &accepted(&gateway.spec)),
+        _ => conditions.set("Accepted", requested.as_ref().err(), &accepted(&gateway.spec)),
     }
-    asked.map_err(|fault| Fault::new("Invalid", fault.message))
+    requested.map_err(|fault| Fault::new("Invalid", fault.message))
 }
 
 fn accepted(spec: &GatewaySpec) -> String {

@@ -31,13 +31,13 @@ pub(super) fn adjust<'a>(job: &Job, pods: &Pods<'a>, indexes: &Indexes, now: Tim
     if spec.replaces() == PodReplacementPolicy::Failed {
         ending.extend(pods.terminating.iter().filter_map(|pod| index_of(spec, pod)));
     }
-    let room = parallelism
+    let slots = parallelism
         .saturating_sub(running.len() + ending.len())
         .min(PODS_PER_PASS_MAX);
     let pauses = Pauses::of(job, pods, indexes, now);
     let free = |index: &i32| !running.contains_key(index) && !ending.contains(index);
     for index in indexes.open(spec.completions.unwrap_or(0)).filter(free) {
-        if adjustment.missing.len() >= room {
+        if adjustment.missing.len() >= slots {
             break;
         }
         match pauses.until(index) {

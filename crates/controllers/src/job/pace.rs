@@ -15,7 +15,7 @@ use super::{
 use crate::{
     Context, EventNote, Reconciled,
     allowance::Allowance,
-    creation::{self, admitted, is_open, note_failure, told, within_quota},
+    creation::{self, admitted, describe, is_open, note_failure, within_quota},
     names::names_after,
 };
 
@@ -129,7 +129,7 @@ fn least_advanced<'a>(pods: &[&'a Pod], count: usize) -> Vec<&'a Pod> {
 fn delete(job: &Job, surplus: &[&Pod], result: &mut Reconciled) -> usize {
     let surplus = &surplus[..surplus.len().min(PODS_PER_PASS_MAX)];
     if !surplus.is_empty() {
-        let message = told("Deleted", surplus);
+        let message = describe("Deleted", surplus);
         result
             .events
             .push(EventNote::normal(job, NAME, "SuccessfulDelete", message));
@@ -167,8 +167,8 @@ fn create(
     } else {
         match admitted(ctx, template::pod(job)) {
             Ok(pod) => {
-                let places = names.into_iter().zip(&indexes);
-                let pods = places.map(|(name, index)| template::named(job, &pod, name, *index));
+                let identities = names.into_iter().zip(&indexes);
+                let pods = identities.map(|(name, index)| template::named(job, &pod, name, *index));
                 within_quota(ctx, pods.collect())
             }
             Err(why) => (Vec::new(), Some(why)),

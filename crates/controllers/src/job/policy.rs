@@ -7,14 +7,14 @@ use skep_api::{
 };
 
 /// The rule of the pod failure policy that matches a failure.
-pub(super) struct Verdict {
+pub(super) struct PolicyMatch {
     pub(super) action: PodFailurePolicyAction,
     /// A human-readable description of the match.
     pub(super) message: String,
 }
 
 /// The verdict of the first rule that matches.
-pub(super) fn verdict(spec: &JobSpec, pod: &Pod) -> Option<Verdict> {
+pub(super) fn policy_match(spec: &JobSpec, pod: &Pod) -> Option<PolicyMatch> {
     let rules = &spec.pod_failure_policy.as_ref()?.rules;
     rules.iter().enumerate().find_map(|(number, rule)| {
         let found = matched(rule, pod)?;
@@ -23,7 +23,7 @@ pub(super) fn verdict(spec: &JobSpec, pod: &Pod) -> Option<Verdict> {
             "Pod {} {found}, matching rule {number} ({action:?})",
             pod.metadata.key()
         );
-        Some(Verdict { action, message })
+        Some(PolicyMatch { action, message })
     })
 }
 

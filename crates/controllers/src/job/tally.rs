@@ -55,14 +55,16 @@ fn failed(job: &mut Job, indexes: &mut Indexes, pod: &Pod, now: Time) {
     // An ignored failure delays the next pod as others do: it must not be repeated without a pause.
     status.failures_in_a_row = status.failures_in_a_row.saturating_add(1);
     status.last_failure_time = Some(now);
-    let verdict = policy::verdict(&job.spec, pod);
-    let action = verdict.as_ref().map_or(Action::Count, |verdict| verdict.action);
+    let policy_match = policy::policy_match(&job.spec, pod);
+    let action = policy_match
+        .as_ref()
+        .map_or(Action::Count, |policy_match| policy_match.action);
     if action == Action::Ignore {
         return;
     }
     status.failed = status.failed.saturating_add(1);
-    if let Some(verdict) = verdict.filter(|_| action == Action::FailJob) {
-        end::fail(status, end::POD_FAILURE_POLICY, verdict.message, now);
+    if let Some(policy_match) = policy_match.filter(|_| action == Action::FailJob) {
+        end::fail(status, end::POD_FAILURE_POLICY, policy_match.message, now);
     }
     if let Some(index) = indexes::index_of(&job.spec, pod) {
         indexes.fail(&job.spec, index, action == Action::FailIndex);

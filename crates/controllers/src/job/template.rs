@@ -27,7 +27,7 @@ pub(super) fn pod(job: &Job) -> Pod {
     if job.spec.is_indexed() {
         let spec = &mut *spec;
         let containers = spec.init_containers.iter_mut().chain(&mut spec.containers);
-        containers.for_each(tell_index);
+        containers.for_each(expose_index);
     }
     Pod {
         metadata,
@@ -37,7 +37,7 @@ pub(super) fn pod(job: &Job) -> Pod {
 }
 
 /// The variable comes first, so that others can refer to it.
-fn tell_index(container: &mut Container) {
+fn expose_index(container: &mut Container) {
     if container
         .env
         .iter()

@@ -18,9 +18,9 @@ use skep_state::{Claim, State, StateEvent};
 
 use super::{
     foreign,
+    free_addresses::FreeAddresses,
     metallb::{self, FORMAT_POLL},
     nodes::{self, listed},
-    vacancies::Vacancies,
 };
 use crate::{Context, Controller, EventNote, Reconciled, events::is_recorded, pods::versions};
 
@@ -256,8 +256,11 @@ fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
             Ok(Demand::Nodes) => Err(Unmet::new("NoFreeAddress", "no AddressPool has any to give")),
             Ok(Demand::Kept(address, pool)) => Ok((address, pool.metadata.name.clone())),
             Ok(Demand::Address(..) | Demand::Pools(_)) => {
-                let vacancies = ctx.shared.vacancies.get_or_init(|| Vacancies::of(ctx.state));
-                let assignment = vacancies.get(service.key(), family);
+                let free_addresses = ctx
+                    .shared
+                    .free_addresses
+                    .get_or_init(|| FreeAddresses::of(ctx.state));
+                let assignment = free_addresses.get(service.key(), family);
                 assignment
                     .expect("vacancies cover each demand on a pool in the same state")
                     .clone()

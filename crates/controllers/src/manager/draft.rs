@@ -3,7 +3,7 @@
 use skep_api::ObjectKey;
 use skep_state::{Change, Refusal};
 
-use super::{placing::Placement, queue::Work};
+use super::{queue::Work, scheduling::Placement};
 use crate::EventNote;
 
 /// The origin of a change.
@@ -19,7 +19,7 @@ pub enum Origin {
 
 /// The result of a change.
 #[derive(Clone, Copy, Debug)]
-pub enum Fate<'a> {
+pub enum WriteOutcome<'a> {
     /// The change was applied.
     Accepted,
     /// The change was refused.

@@ -3,13 +3,13 @@
 //! The manager has no clock and does no I/O: the leader's loop and the simulator pass in state and time, write the resulting
 //! changes, and report the results.
 
+mod binding_events;
 mod draft;
-mod placing;
 mod policies;
 mod queue;
 mod rebalancing;
+mod scheduling;
 mod steps;
-mod told;
 mod waiting;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -20,12 +20,12 @@ use skep_state::{Refusal, State, StateEvent, Verb};
 use crate::{
     Context, Controller, Lease, Outages, Reconciled, Settings, Shared, Step, events, incidents, node,
 };
-pub use draft::{Draft, Fate, Origin};
-use placing::Placing;
-pub(crate) use placing::scheduler_of;
+pub use draft::{Draft, Origin, WriteOutcome};
 use queue::Queue;
 pub use queue::Work;
 use rebalancing::Rebalancing;
+use scheduling::Scheduling;
+pub(crate) use scheduling::scheduler_of;
 pub use steps::Observer;
 use steps::Steps;
 
@@ -50,7 +50,7 @@ const ADMISSION: &str = "pod-admission";
 pub struct Manager {
     controllers: Vec<Box<dyn Controller>>,
     queue: Queue,
-    placing: Placing,
+    scheduling: Scheduling,
     outages: Outages,
     rebalancing: Rebalancing,
     steps: Steps,
@@ -93,7 +93,7 @@ impl Manager {
         let mut manager = Self {
             controllers: crate::all(),
             queue: Queue::default(),
-            placing: Placing::default(),
+            scheduling: Scheduling::default(),
             outages: Outages::default(),
             rebalancing: Rebalancing::default(),
             steps,
@@ -105,9 +105,9 @@ impl Manager {
         manager
     }
 
-    /// Wakes the keys that the changes since the last call concern, and passes the events to `heard`.
-    pub fn follow(&mut self, state: &State, at: Duration, mut heard: impl FnMut(&StateEvent)) {
-        self.outages.look(at);
+    /// Wakes the keys that the changes since the last call concern, and passes the events to `on_event`.
+    pub fn follow(&mut self, state: &State, at: Duration, mut on_event: impl FnMut(&StateEvent)) {
+        self.outages.set_time(at);
         let is_released = self.steps.refresh(state);
         let Ok(events) = state.changes_since(self.seen) else {
             // The history no longer reaches back: full resync.
@@ -115,17 +115,17 @@ impl Manager {
         };
         for event in events {
             self.wake_for(state, event, at);
-            self.placing.follow(event, at);
+            self.scheduling.follow(event, at);
             if self.outages.follow(state, event, at) {
                 self.wake_unready_nodes();
             }
             self.rebalancing.follow(state, event, at);
-            heard(event);
+            on_event(event);
         }
         self.seen = self.seen.max(state.revision());
         if is_released {
             self.wake_all(state);
-            self.placing.retry(at);
+            self.scheduling.retry(at);
         }
     }
 
@@ -144,17 +144,17 @@ impl Manager {
         let mut draft = Draft::default();
         self.compare_clocks(moment);
         self.reconcile(moment, &mut draft, gate);
-        self.steps.begin(Step::whole(told::COMPONENT));
-        self.placing.fill(moment.settings.scoring);
-        let placed = self.placing.place(moment, &self.steps);
+        self.steps.begin(Step::whole(binding_events::COMPONENT));
+        self.scheduling.fill(moment.settings.scoring);
+        let placed = self.scheduling.place(moment, &self.steps);
         for placement in placed.placements {
             draft.add_placement(placement);
         }
         draft.notes.extend(placed.notes);
         self.steps.begin(Step::whole(REBALANCER));
-        let (moves, told) = self.rebalancing.decide(moment, self.placing.scheduler());
+        let (moves, move_notes) = self.rebalancing.decide(moment, self.scheduling.scheduler());
         draft.add_record(moves);
-        draft.notes.extend(told);
+        draft.notes.extend(move_notes);
         self.steps.begin(Step::whole(ADMISSION));
         self.admit(moment, &mut draft);
         draft.add_record(Vec::from_iter(incidents::prune(moment.state, moment.wall)));
@@ -167,26 +167,26 @@ impl Manager {
     pub fn settle<'a>(
         &mut self,
         origin: Origin,
-        fate: Fate<'a>,
+        write_outcome: WriteOutcome<'a>,
         at: Duration,
     ) -> Option<(&'static str, Work, &'a Refusal)> {
         // A leader without a quorum keeps its term, and learns of the outage only by its writes.
-        if matches!(fate, Fate::NotWritten) {
+        if matches!(write_outcome, WriteOutcome::NotWritten) {
             self.began_at = Some(at);
             self.outages.write_failed(at);
         }
-        match (origin, fate) {
-            (Origin::Work(work), Fate::Accepted) => self.queue.succeeded(&work),
-            (Origin::Work(work), Fate::Refused(refusal)) => {
+        match (origin, write_outcome) {
+            (Origin::Work(work), WriteOutcome::Accepted) => self.queue.succeeded(&work),
+            (Origin::Work(work), WriteOutcome::Refused(refusal)) => {
                 let name = self.controllers[work.controller].name();
                 self.queue.failed(work.clone(), at);
                 return Some((name, work, refusal));
             }
-            (Origin::Work(work), Fate::NotWritten) => self.queue.failed(work, at),
-            (Origin::Placement(pod, uid), Fate::Refused(_) | Fate::NotWritten) => {
-                self.placing.refused(pod, &uid);
+            (Origin::Work(work), WriteOutcome::NotWritten) => self.queue.failed(work, at),
+            (Origin::Placement(pod, uid), WriteOutcome::Refused(_) | WriteOutcome::NotWritten) => {
+                self.scheduling.refused(pod, &uid);
             }
-            (Origin::Placement(..), Fate::Accepted) | (Origin::Note, _) => {}
+            (Origin::Placement(..), WriteOutcome::Accepted) | (Origin::Note, _) => {}
         }
         None
     }
@@ -204,14 +204,14 @@ impl Manager {
     /// The size of the backlog: unprocessed changes of this state, queued keys, and pending pods.
     pub fn backlog(&self, state: &State) -> usize {
         let changes = state.revision().saturating_sub(self.seen);
-        usize::try_from(changes).unwrap_or(usize::MAX) + self.queue.len() + self.placing.waiting()
+        usize::try_from(changes).unwrap_or(usize::MAX) + self.queue.len() + self.scheduling.waiting()
     }
 
     /// When to run the next pass without a change; `None` for never.
     pub fn next_at(&self, at: Duration) -> Option<Duration> {
         [
             self.queue.next_timer(),
-            self.placing.next_at(at),
+            self.scheduling.next_at(at),
             self.rebalancing.next_at(),
         ]
         .into_iter()
@@ -275,8 +275,8 @@ impl Manager {
 
     fn begin(&mut self, state: &State) {
         self.wake_all(state);
-        self.steps.begin(Step::whole(told::COMPONENT));
-        self.placing = Placing::of(state);
+        self.steps.begin(Step::whole(binding_events::COMPONENT));
+        self.scheduling = Scheduling::of(state);
         self.outages = Outages::of(state);
         self.rebalancing = Rebalancing::of(state);
         self.seen = state.revision();
@@ -332,7 +332,7 @@ impl Manager {
             led_for: moment.at.saturating_sub(began_at),
             leases: &leases,
             outages: &self.outages,
-            scheduler: self.placing.scheduler(),
+            scheduler: self.scheduling.scheduler(),
             settings: moment.settings,
             shared: &Shared::default(),
         };

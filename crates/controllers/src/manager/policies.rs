@@ -28,7 +28,7 @@ impl Policies {
             pools: pools.collect(),
             scoring: Scoring::default(),
         };
-        policies.tell(scheduler);
+        policies.apply_to(scheduler);
         policies
     }
 
@@ -50,7 +50,7 @@ impl Policies {
                 if before != after {
                     before.map(|(name, _)| self.pools.remove(&name));
                     self.pools.extend(after);
-                    self.tell(scheduler);
+                    self.apply_to(scheduler);
                 }
             }
         }
@@ -60,11 +60,11 @@ impl Policies {
     pub(super) fn fill(&mut self, scoring: Scoring, scheduler: &mut Scheduler) {
         if self.scoring != scoring {
             self.scoring = scoring;
-            self.tell(scheduler);
+            self.apply_to(scheduler);
         }
     }
 
-    fn tell(&self, scheduler: &mut Scheduler) {
+    fn apply_to(&self, scheduler: &mut Scheduler) {
         scheduler.settings(SchedulerSettings {
             pools: self.pools.clone(),
             scoring: self.scoring,

@@ -16,11 +16,11 @@ use crate::{
 };
 
 /// Interval between searches, and the increment for each thousand pods.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
-const LOOK_MORE: Duration = Duration::from_millis(500);
+const SCAN_INTERVAL: Duration = Duration::from_secs(10);
+const SCAN_INTERVAL_INCREMENT: Duration = Duration::from_millis(500);
 
 /// Interval between checks of the moves in progress.
-const CARRY_ON_EVERY: Duration = Duration::from_secs(1);
+const ADVANCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Window of the rate limit. A new leader does not know the earlier moves, so it waits this long before it starts one.
 const MINUTE: Duration = Duration::from_secs(60);
@@ -30,21 +30,21 @@ const MINUTE: Duration = Duration::from_secs(60);
 pub(super) struct Rebalancing {
     moving: BTreeSet<ObjectKey>,
     /// Namespaces that have enabled rebalancing.
-    asking: BTreeSet<String>,
+    opted_in: BTreeSet<String>,
     /// Start times of the moves within the last minute.
     begun: VecDeque<Duration>,
-    look_at: Option<Duration>,
-    carry_on_at: Option<Duration>,
+    scan_at: Option<Duration>,
+    advance_at: Option<Duration>,
     notes: Vec<EventNote>,
 }
 
 impl Rebalancing {
     /// Loads the whole state.
     pub(super) fn of(state: &State) -> Self {
-        let asking = state.list::<Namespace>(None).filter(|one| asks(one));
+        let opted_in = state.list::<Namespace>(None).filter(|one| opts_in(one));
         let moving = state.list::<Pod>(None).filter(|pod| Moving::of(pod).is_some());
         Self {
-            asking: asking.map(|one| one.metadata.name.clone()).collect(),
+            opted_in: opted_in.map(|one| one.metadata.name.clone()).collect(),
             moving: moving.map(Resource::key).collect(),
             ..Self::default()
         }
@@ -55,10 +55,10 @@ impl Rebalancing {
         match event.kind {
             Kind::Namespace => {
                 let namespace = event.after.as_deref().and_then(Namespace::from_object);
-                if namespace.is_some_and(asks) {
-                    self.asking.insert(event.key.name.clone());
+                if namespace.is_some_and(opts_in) {
+                    self.opted_in.insert(event.key.name.clone());
                 } else {
-                    self.asking.remove(&event.key.name);
+                    self.opted_in.remove(&event.key.name);
                 }
             }
             Kind::Pod => self.follow_pod(state, event, at),
@@ -76,7 +76,7 @@ impl Rebalancing {
         let Some((pod, moving)) = after.and_then(|pod| Some((pod, Moving::of(pod)?))) else {
             if was {
                 self.moving.remove(&event.key);
-                self.carry_on_at = None;
+                self.advance_at = None;
             }
             return;
         };
@@ -91,7 +91,7 @@ impl Rebalancing {
 
     /// When to run again without a change.
     pub(super) fn next_at(&self) -> Option<Duration> {
-        [self.look_at, self.carry_on_at].into_iter().flatten().min()
+        [self.scan_at, self.advance_at].into_iter().flatten().min()
     }
 
     /// The changes for moves in progress and new ones.
@@ -102,22 +102,23 @@ impl Rebalancing {
     ) -> (Vec<Change>, Vec<EventNote>) {
         let mut changes = Vec::new();
         let mut notes = std::mem::take(&mut self.notes);
-        self.carry_on(moment, scheduler, &mut changes, &mut notes);
-        let wanted = moment.settings.rebalancing.everywhere || !self.asking.is_empty();
+        self.advance(moment, scheduler, &mut changes, &mut notes);
+        let wanted = moment.settings.rebalancing.everywhere || !self.opted_in.is_empty();
         if !wanted {
-            self.look_at = None;
+            self.scan_at = None;
             return (changes, notes);
         }
-        let look_at = *self.look_at.get_or_insert(moment.at + MINUTE);
-        if look_at <= moment.at {
+        let scan_at = *self.scan_at.get_or_insert(moment.at + MINUTE);
+        if scan_at <= moment.at {
             self.begin(moment, scheduler, &mut changes);
             let thousands = u32::try_from(moment.state.count(Kind::Pod) / 1000).unwrap_or(u32::MAX);
-            self.look_at = Some(moment.at + LOOK_EVERY + LOOK_MORE.saturating_mul(thousands));
+            self.scan_at =
+                Some(moment.at + SCAN_INTERVAL + SCAN_INTERVAL_INCREMENT.saturating_mul(thousands));
         }
         (changes, notes)
     }
 
-    fn carry_on(
+    fn advance(
         &mut self,
         moment: &Moment<'_>,
         scheduler: &Scheduler,
@@ -125,18 +126,18 @@ impl Rebalancing {
         notes: &mut Vec<EventNote>,
     ) {
         if self.moving.is_empty() {
-            self.carry_on_at = None;
+            self.advance_at = None;
             return;
         }
-        if self.carry_on_at.is_some_and(|next| next > moment.at) {
+        if self.advance_at.is_some_and(|next| next > moment.at) {
             return;
         }
         for key in &self.moving {
-            let (change, note) = rebalance::carry_on(moment.state, scheduler, key, moment.wall);
+            let (change, note) = rebalance::advance(moment.state, scheduler, key, moment.wall);
             changes.extend(change);
             notes.extend(note);
         }
-        self.carry_on_at = Some(moment.at + CARRY_ON_EVERY);
+        self.advance_at = Some(moment.at + ADVANCE_INTERVAL);
     }
 
     fn begin(&mut self, moment: &Moment<'_>, scheduler: &Scheduler, changes: &mut Vec<Change>) {
@@ -148,16 +149,16 @@ impl Rebalancing {
             self.begun.pop_front();
         }
         let limits = moment.settings.rebalancing;
-        let room = limits.at_once.saturating_sub(self.moving.len());
-        let room = room.min(limits.per_minute.saturating_sub(self.begun.len()));
-        if room == 0 {
+        let slots = limits.at_once.saturating_sub(self.moving.len());
+        let slots = slots.min(limits.per_minute.saturating_sub(self.begun.len()));
+        if slots == 0 {
             return;
         }
         let state = moment.state;
         let settings = moment.settings;
-        let mut choice = Choice::new(room, false);
-        let asked = |pod: &Pod| rebalance::is_asked(state, settings, pod);
-        rebalance::choose(state, &mut scheduler.clone(), &asked, moment.wall, &mut choice);
+        let mut choice = Choice::new(slots, false);
+        let enabled = |pod: &Pod| rebalance::is_enabled(state, settings, pod);
+        rebalance::choose(state, &mut scheduler.clone(), &enabled, moment.wall, &mut choice);
         let begun = choice
             .moves
             .iter()
@@ -166,6 +167,6 @@ impl Rebalancing {
     }
 }
 
-fn asks(namespace: &Namespace) -> bool {
-    rebalance::says(namespace) == Some(true)
+fn opts_in(namespace: &Namespace) -> bool {
+    rebalance::opt_in(namespace) == Some(true)
 }

@@ -2,7 +2,7 @@
 
 use skep_api::{Cidr, Ipv6Prefix, Node, well_known::POD_NETWORK};
 
-use super::{NAME, taints, free_blocks::Addresses};
+use super::{NAME, taints, free_blocks::FreeBlocks};
 use crate::{Context, EventNote, Reconciled};
 
 /// Assigns a free block to a node without one.
@@ -16,7 +16,7 @@ pub(super) fn assign(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled
     let addresses = ctx
         .shared
         .addresses
-        .get_or_init(|| Addresses::of(ctx.state, ctx.settings));
+        .get_or_init(|| FreeBlocks::of(ctx.state, ctx.settings));
     match addresses.block_of(ctx.settings, &node.metadata.name) {
         Some(block) => {
             node.spec.pod_cidr = block.to_string();

@@ -56,7 +56,7 @@ pub(super) fn evict(ctx: &Context<'_>, node: &Node, result: &mut Reconciled) {
                 result.again_at(ctx.now, ctx.now.plus(left));
                 continue;
             }
-            if ctx.outages.is_widespread() || !ctx.has_place_elsewhere(pod) {
+            if ctx.outages.is_widespread() || !ctx.fits_elsewhere(pod) {
                 result.again_at(ctx.now, ctx.now.plus(HELD_AGAIN));
                 continue;
             }
@@ -123,13 +123,15 @@ pub(super) fn deadlines(state: &State, settings: &Settings, now: Time, node: &No
     let mut deadlines = Deadlines::default();
     let taints = node.spec.taints.iter();
     for taint in taints.filter(|taint| taint.effect == TaintEffect::NoExecute) {
-        let patience = if is_outage(taint) {
-            patience_with_outage(state, settings, pod, taint)
+        let toleration_time = if is_outage(taint) {
+            outage_toleration_time(state, settings, pod, taint)
         } else {
-            patience(pod, taint).unwrap_or(Some(Duration::ZERO))
+            toleration_time(pod, taint).unwrap_or(Some(Duration::ZERO))
         };
-        let Some(patience) = patience else { continue };
-        let deadline = taint.time_added.unwrap_or(now).plus(patience);
+        let Some(toleration_time) = toleration_time else {
+            continue;
+        };
+        let deadline = taint.time_added.unwrap_or(now).plus(toleration_time);
         let earliest = if is_outage(taint) {
             &mut deadlines.outage
         } else {
@@ -142,7 +144,7 @@ pub(super) fn deadlines(state: &State, settings: &Settings, now: Time, node: &No
 
 /// How long the pod's own tolerations tolerate the taint; an inner `None` means for ever, an outer one that no toleration
 /// matches.
-fn patience(pod: &Pod, taint: &Taint) -> Option<Option<Duration>> {
+fn toleration_time(pod: &Pod, taint: &Taint) -> Option<Option<Duration>> {
     let mut tolerations = pod.spec.tolerations.iter();
     let toleration = tolerations.find(|toleration| toleration.tolerates(taint))?;
     let seconds = toleration.toleration_seconds;
@@ -151,7 +153,7 @@ fn patience(pod: &Pod, taint: &Taint) -> Option<Option<Duration>> {
 
 /// How long the pod tolerates an unready or lost node; `None` means for ever. For pods from before
 /// admission added tolerations, the cluster's default applies, and for ever if no owner would recreate the pod.
-fn patience_with_outage(state: &State, settings: &Settings, pod: &Pod, taint: &Taint) -> Option<Duration> {
+fn outage_toleration_time(state: &State, settings: &Settings, pod: &Pod, taint: &Taint) -> Option<Duration> {
     let is_defaulted = || {
         let template = controller_of(state, &pod.metadata).and_then(|owner| owner.pod_template());
         template
@@ -161,7 +163,8 @@ fn patience_with_outage(state: &State, settings: &Settings, pod: &Pod, taint: &T
     if settings.default_toleration.is_none() && is_defaulted() {
         return None;
     }
-    patience(pod, taint).unwrap_or_else(|| settings.default_toleration.filter(|_| is_made_again(state, pod)))
+    toleration_time(pod, taint)
+        .unwrap_or_else(|| settings.default_toleration.filter(|_| is_made_again(state, pod)))
 }
 
 /// True if the pod has an owner that recreates it.

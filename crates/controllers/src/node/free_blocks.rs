@@ -9,9 +9,9 @@ use crate::Settings;
 
 /// The free block for each node that needs one, as an index into the cluster's range.
 #[derive(Debug, Default)]
-pub(crate) struct Addresses(BTreeMap<String, u64>);
+pub(crate) struct FreeBlocks(BTreeMap<String, u64>);
 
-impl Addresses {
+impl FreeBlocks {
     pub(super) fn of(state: &State, settings: &Settings) -> Self {
         let cluster = settings.cluster_cidr;
         let prefix = settings.node_cidr_prefix;
@@ -26,24 +26,24 @@ impl Addresses {
         let mut given = BTreeMap::new();
         for node in &waiting {
             // A node that was deleted and has returned still runs pods with addresses of its former block.
-            if let Some(place) = former(state, settings, node).filter(|place| taken.insert(*place)) {
-                given.insert((*node).to_owned(), place);
+            if let Some(index) = former(state, settings, node).filter(|index| taken.insert(*index)) {
+                given.insert((*node).to_owned(), index);
             }
         }
-        let mut free = (0..cluster.blocks(prefix)).filter(|place| !taken.contains(place));
+        let mut free = (0..cluster.blocks(prefix)).filter(|index| !taken.contains(index));
         for node in waiting {
             if !given.contains_key(node)
-                && let Some(place) = free.next()
+                && let Some(index) = free.next()
             {
-                given.insert(node.to_owned(), place);
+                given.insert(node.to_owned(), index);
             }
         }
         Self(given)
     }
 
     pub(super) fn block_of(&self, settings: &Settings, node: &str) -> Option<Cidr> {
-        let place = *self.0.get(node)?;
-        settings.cluster_cidr.block(settings.node_cidr_prefix, place)
+        let index = *self.0.get(node)?;
+        settings.cluster_cidr.block(settings.node_cidr_prefix, index)
     }
 }
 

@@ -24,8 +24,8 @@ pub(super) fn is_lost(node: &Node) -> bool {
 /// For a node without a lease, the time counts from its creation.
 pub(super) fn check(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled) {
     let lease = ctx.leases.get(&node.metadata.name).map(|lease| lease.renewed);
-    let heard = lease.or(node.metadata.creation_timestamp).unwrap_or_default();
-    let lost = heard.plus(ctx.settings.lease(ctx.state.count(Kind::Node)));
+    let last_heartbeat = lease.or(node.metadata.creation_timestamp).unwrap_or_default();
+    let lost = last_heartbeat.plus(ctx.settings.lease(ctx.state.count(Kind::Node)));
     if ctx.now < lost {
         return result.again_at(ctx.now, lost);
     }

@@ -1,29 +1,29 @@
 //! Node lifecycle: pod addresses, taints from conditions, and eviction from lost nodes.
 
 mod address;
-mod elsewhere;
 mod eviction;
+mod eviction_forecast;
 mod free_blocks;
 mod health;
 mod lease;
 pub(crate) mod out_of_service;
 mod outages;
-mod outlook;
 mod taints;
+mod trial_placement;
 
 use skep_api::{Ipv6Prefix, Kind, Namespace, Node, ObjectKey, Pod, Resource, TaintEffect};
 use skep_state::{Change, Precondition, State, StateEvent};
 
 use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
-pub(crate) use elsewhere::Elsewhere;
 pub use eviction::is_taken_for_lost;
 pub(crate) use eviction::{outage_deadline, stranded_pods};
-pub(crate) use free_blocks::Addresses;
+pub use eviction_forecast::Evictions;
+pub(crate) use free_blocks::FreeBlocks;
 pub(crate) use lease::NodeLeaseController;
 pub use lease::{LEASE_NAMESPACE, with_renewal};
 pub use outages::Outages;
 pub(crate) use outages::is_retired;
-pub use outlook::Evictions;
+pub(crate) use trial_placement::TrialPlacement;
 
 pub(crate) const NAME: &str = "node-controller";
 

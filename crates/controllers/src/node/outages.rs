@@ -63,7 +63,7 @@ impl Outages {
     }
 
     /// Sets the time; has to be called before events are processed or outages queried.
-    pub fn look(&mut self, at: Duration) {
+    pub fn set_time(&mut self, at: Duration) {
         for outage in self.nodes.values_mut().filter(|outage| outage.since.is_none()) {
             outage.since = Some(at);
         }

@@ -17,7 +17,7 @@ const TIMEOUT_SECONDS: i32 = 600;
 pub(super) fn advance(pool: &mut Pool<'_>, machine: &mut Machine, changes: &mut Vec<Change>) {
     match blockers::check(pool, machine).and_then(|()| evictions(pool, machine)) {
         Ok(next) => changes.extend(next),
-        Err(why) => return give_up(pool, machine, &why, changes),
+        Err(why) => return abort(pool, machine, &why, changes),
     }
     let node = pool.node(machine);
     // No agent confirms the end of the evicted pods of an unready node.
@@ -38,7 +38,7 @@ pub(super) fn advance(pool: &mut Pool<'_>, machine: &mut Machine, changes: &mut 
 }
 
 /// Returns the node to service.
-pub(super) fn give_up(pool: &mut Pool<'_>, machine: &mut Machine, why: &str, changes: &mut Vec<Change>) {
+pub(super) fn abort(pool: &mut Pool<'_>, machine: &mut Machine, why: &str, changes: &mut Vec<Change>) {
     machine.enter(MachinePhase::Running, pool.now);
     pool.warn("ScaleDownFailed", format!("Keeping {}: {why}", machine.name));
     for mut pod in pods_to_move(pool.state, &machine.node).cloned() {
@@ -75,7 +75,7 @@ fn evictions(pool: &Pool<'_>, machine: &Machine) -> Result<Vec<Change>, String> 
 
 fn step(pool: &Pool<'_>, pod: &Pod) -> Result<Option<Change>, String> {
     match replaceable(pool.state, pod).map(|set| replacement(pool.state, &set, pod, pool.now)) {
-        Some(Replacement::HasNoPlace(why)) => Err(format!("pod {} stays, as {why}", pod.key())),
+        Some(Replacement::Unschedulable(why)) => Err(format!("pod {} stays, as {why}", pod.key())),
         Some(Replacement::Awaited(_)) => Ok(keep_up(pod, pool.now)),
         Some(Replacement::Ready) | None => {
             Ok(blockers::check_budgets(pool.state, pod).ok().map(|()| Change {

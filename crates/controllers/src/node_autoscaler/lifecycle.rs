@@ -78,12 +78,12 @@ pub(super) fn advance(pool: &mut Pool<'_>, is_paused: bool, changes: &mut Vec<Ch
                 await_node(pool, &mut machine, is_paused);
             }
             MachinePhase::Draining if is_paused => {
-                drain::give_up(pool, &mut machine, "too many nodes are not ready", changes);
+                drain::abort(pool, &mut machine, "too many nodes are not ready", changes);
             }
             MachinePhase::Draining => drain::advance(pool, &mut machine, changes),
             MachinePhase::PoweringOff if !ready => machine.enter(MachinePhase::Asleep, pool.now),
             MachinePhase::PoweringOff if pool.has_lasted(machine.since, POWER_OFF_SECONDS) => {
-                drain::give_up(
+                drain::abort(
                     pool,
                     &mut machine,
                     "it has not powered off; see its agent's log",
@@ -107,8 +107,8 @@ fn enrol(pool: &mut Pool<'_>) {
         .unmanaged
         .iter()
         .filter(|node| is_ready(node) && address(node).is_some());
-    let room = PoolAutoscaling::MACHINES_MAX.saturating_sub(machines.len());
-    machines.extend(offered.take(room).map(|node| Machine {
+    let slots = PoolAutoscaling::MACHINES_MAX.saturating_sub(machines.len());
+    machines.extend(offered.take(slots).map(|node| Machine {
         name: node.metadata.name.clone(),
         node: node.metadata.name.clone(),
         provider: pool.settings.provider.clone(),

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_pause_or_a_step_of_the_clock_starts_the_observation_anew() {
+    fn a_long_pause_or_a_step_of_the_clock_starts_the_observation_again() {
         let mut observation = Observation::default();
         let since = [100, 101, 110, 500, 501, 200].map(|now| {
             let since = observation.resume(at(now));

@@ -10,7 +10,7 @@ use skep_api::{ObjectKey, Pod, Quantity, Resource, Time};
 use skep_scheduler::{NodeFullness, Relocation, Scheduler, Scoring, Unmoved};
 use skep_state::State;
 
-use super::{Held, MARGIN, Move, Moving, is_better, movable, told};
+use super::{Held, MARGIN, Move, Moving, describe_fullness, is_better, movable};
 
 /// The most pods tried in one search; the next search follows soon.
 const TRIES_MAX: usize = 256;
@@ -47,18 +47,18 @@ impl Choice {
     }
 }
 
-/// Chooses pods to move among those that satisfy `asked`. The moves are applied to the scheduler's tables: pass a clone.
+/// Chooses pods to move among those that satisfy `enabled`. The moves are applied to the scheduler's tables: pass a clone.
 pub(crate) fn choose(
     state: &State,
     scheduler: &mut Scheduler,
-    asked: &dyn Fn(&Pod) -> bool,
+    enabled: &dyn Fn(&Pod) -> bool,
     now: Time,
     choice: &mut Choice,
 ) {
     let mut chooser = Chooser {
         state,
         scheduler,
-        asked,
+        enabled,
         now,
         choice,
     };
@@ -74,7 +74,7 @@ pub(crate) fn choose(
 struct Chooser<'a> {
     state: &'a State,
     scheduler: &'a mut Scheduler,
-    asked: &'a dyn Fn(&Pod) -> bool,
+    enabled: &'a dyn Fn(&Pod) -> bool,
     now: Time,
     choice: &'a mut Choice,
 }
@@ -141,7 +141,7 @@ impl<'a> Chooser<'a> {
     fn candidate(&self, key: &ObjectKey, node: &str) -> Option<&'a Pod> {
         let pod = self.state.get::<Pod>(key)?;
         let here = pod.spec.node_name == node && !pod.is_terminal() && !pod.metadata.is_deleting();
-        let open = here && !self.choice.moved.contains(key) && (self.asked)(pod);
+        let open = here && !self.choice.moved.contains(key) && (self.enabled)(pod);
         (open && Moving::of(pod).is_none()).then_some(pod)
     }
 
@@ -172,13 +172,13 @@ impl<'a> Chooser<'a> {
                 true
             }
             Err(refused) => {
-                let place = match &refused {
+                let destination = match &refused {
                     // The result is the same for the set's pods on any node.
-                    Unmoved::NoRoom(_) | Unmoved::Unwanted(_) => String::new(),
+                    Unmoved::NoFeasibleNode(_) | Unmoved::Unwanted(_) => String::new(),
                     Unmoved::Stays | Unmoved::Harms(_) => node.clone(),
                 };
                 match refused {
-                    Unmoved::NoRoom(none) => {
+                    Unmoved::NoFeasibleNode(none) => {
                         let why = self.why_at(&node, why);
                         self.hold(pod, why, format!("no room for its replacement: {none}"));
                     }
@@ -188,7 +188,7 @@ impl<'a> Chooser<'a> {
                     }
                     Unmoved::Stays | Unmoved::Unwanted(_) => {}
                 }
-                self.choice.in_vain.insert((set, place));
+                self.choice.in_vain.insert((set, destination));
                 false
             }
         }
@@ -206,16 +206,16 @@ impl<'a> Chooser<'a> {
             return;
         }
         self.choice.tries -= 1;
-        let mut wish = None;
+        let mut preference = None;
         let refused = self.scheduler.relocate(pod, |to| {
-            wish = accept(to).then(|| why(to));
+            preference = accept(to).then(|| why(to));
             false
         });
-        if let Err(Unmoved::NoRoom(_)) = refused {
-            wish = Some(self.why_at(&pod.spec.node_name, why));
+        if let Err(Unmoved::NoFeasibleNode(_)) = refused {
+            preference = Some(self.why_at(&pod.spec.node_name, why));
         }
-        if let Some(wish) = wish {
-            self.hold(pod, wish, by);
+        if let Some(preference) = preference {
+            self.hold(pod, preference, by);
         }
     }
 
@@ -264,11 +264,11 @@ impl<'a> Chooser<'a> {
 
 /// `n1 uses 92% of its memory (88% without it), n2 would use 41% of its cpu`.
 fn numbers(to: &Relocation) -> String {
-    let before = format!("{} uses {}", to.from, told(to.left[0]));
+    let before = format!("{} uses {}", to.from, describe_fullness(to.left[0]));
     if to.to.is_empty() {
         return before;
     }
-    let after = told(to.left[1]);
-    let joined = told(to.joined[1]);
+    let after = describe_fullness(to.left[1]);
+    let joined = describe_fullness(to.joined[1]);
     format!("{before} ({after} without it), {} would use {joined}", to.to)
 }

@@ -10,10 +10,10 @@
 //! A move is an annotation on the pod, which makes its replica set create a replacement, as for a drain; the pod is evicted
 //! once the replacement is ready. The annotation holds the complete state of a move, so a new leader can continue it.
 
-mod carry;
 mod choose;
 mod mark;
 mod movable;
+mod progress;
 
 use skep_api::{Kind, Namespace, ObjectKey, Pod, Resource, Time, well_known};
 use skep_scheduler::Fullness;
@@ -21,9 +21,9 @@ use skep_state::State;
 
 use crate::Settings;
 
-pub(crate) use carry::{carry_on, started, stopped};
 pub(crate) use choose::{Choice, choose};
 pub use mark::Moving;
+pub(crate) use progress::{advance, started, stopped};
 
 /// Component name in events.
 pub(crate) const COMPONENT: &str = "rebalancer";
@@ -76,7 +76,7 @@ pub struct RebalancePlan {
     /// The namespaces with rebalancing enabled; `None` for all.
     pub namespaces: Option<Vec<String>>,
     /// Moves in progress: the pod, its current node, and its annotation.
-    pub under_way: Vec<(ObjectKey, String, Moving)>,
+    pub in_progress: Vec<(ObjectKey, String, Moving)>,
     /// Planned moves, in order.
     pub moves: Vec<Move>,
     /// Pods that are held back, by name.
@@ -86,40 +86,40 @@ pub struct RebalancePlan {
 /// Plans rebalancing for this state, first where it is enabled and then everywhere else; nothing is changed.
 pub fn plan(state: &State, settings: &Settings, now: Time) -> RebalancePlan {
     let mut scheduler = crate::manager::scheduler_of(state, settings);
-    let under_way: Vec<_> = state
+    let in_progress: Vec<_> = state
         .list::<Pod>(None)
         .filter_map(|pod| Some((pod.key(), pod.spec.node_name.clone(), Moving::of(pod)?)))
         .collect();
     let limits = settings.rebalancing;
     let open = limits
         .at_once
-        .saturating_sub(under_way.len())
+        .saturating_sub(in_progress.len())
         .min(limits.per_minute);
     let mut plan = RebalancePlan {
-        namespaces: (!limits.everywhere).then(|| asking(state)),
-        under_way,
+        namespaces: (!limits.everywhere).then(|| opted_in(state)),
+        in_progress,
         ..RebalancePlan::default()
     };
     let mut choice = Choice::new(PLANNED_MAX, true);
     choose(
         state,
         &mut scheduler,
-        &|pod| is_asked(state, settings, pod),
+        &|pod| is_enabled(state, settings, pod),
         now,
         &mut choice,
     );
-    let asked = choice.moves.len();
+    let enabled = choice.moves.len();
     choose(
         state,
         &mut scheduler,
-        &|pod| !is_asked(state, settings, pod),
+        &|pod| !is_enabled(state, settings, pod),
         now,
         &mut choice,
     );
     let mut sets = std::collections::BTreeSet::new();
     let mut begun = 0;
     for (index, one) in choice.moves.iter_mut().enumerate() {
-        one.held_by = if index >= asked {
+        one.held_by = if index >= enabled {
             "rebalancing is off here".to_owned()
         } else if !sets.insert(one.set.clone()) {
             "one pod of a replica set at a time".to_owned()
@@ -137,29 +137,29 @@ pub fn plan(state: &State, settings: &Settings, now: Time) -> RebalancePlan {
 }
 
 /// True if rebalancing is enabled for the pod's namespace.
-pub(crate) fn is_asked(state: &State, settings: &Settings, pod: &Pod) -> bool {
+pub(crate) fn is_enabled(state: &State, settings: &Settings, pod: &Pod) -> bool {
     let namespace = state.get::<Namespace>(&ObjectKey::cluster(&pod.metadata.namespace));
-    match namespace.and_then(says) {
-        Some(says) => says,
+    match namespace.and_then(opt_in) {
+        Some(opt_in) => opt_in,
         None => settings.rebalancing.everywhere,
     }
 }
 
 /// The setting of a namespace, if it has one.
-pub(crate) fn says(namespace: &Namespace) -> Option<bool> {
-    let said = namespace.metadata.annotations.get(well_known::REBALANCE)?;
-    said.parse().ok()
+pub(crate) fn opt_in(namespace: &Namespace) -> Option<bool> {
+    let value = namespace.metadata.annotations.get(well_known::REBALANCE)?;
+    value.parse().ok()
 }
 
-fn asking(state: &State) -> Vec<String> {
-    let asking = state
+fn opted_in(state: &State) -> Vec<String> {
+    let opted_in = state
         .list::<Namespace>(None)
-        .filter(|one| says(one) == Some(true));
-    asking.map(|one| one.metadata.name.clone()).collect()
+        .filter(|one| opt_in(one) == Some(true));
+    opted_in.map(|one| one.metadata.name.clone()).collect()
 }
 
 /// `92% of its memory`.
-pub(crate) fn told(fullness: Fullness) -> String {
+pub(crate) fn describe_fullness(fullness: Fullness) -> String {
     let percent = fullness.most() * 100 / skep_scheduler::WHOLE;
     format!("{percent}% of its {}", fullness.scarcer())
 }

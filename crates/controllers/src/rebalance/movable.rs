@@ -29,7 +29,7 @@ pub(super) fn check<'a>(state: &'a State, pod: &Pod, now: Time) -> Result<Replic
     let annotations = &pod.metadata.annotations;
     if annotations
         .get(well_known::REBALANCE)
-        .is_some_and(|says| says == "false")
+        .is_some_and(|opt_in| opt_in == "false")
     {
         return Err(format!(
             "it is not to be moved (annotation {})",
@@ -113,8 +113,8 @@ fn stays(pod: &Pod, volume: &Volume) -> Result<(), String> {
     if empty_dir.is_none() {
         return Err(format!("the data of its volume {name} is on its node (hostPath)"));
     }
-    let says = pod.metadata.annotations.get(well_known::REBALANCE);
-    if says.is_some_and(|says| says == "true") {
+    let opt_in = pod.metadata.annotations.get(well_known::REBALANCE);
+    if opt_in.is_some_and(|opt_in| opt_in == "true") {
         return Ok(());
     }
     Err(format!(

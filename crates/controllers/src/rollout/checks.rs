@@ -49,7 +49,7 @@ pub struct PodRequest {
 
 /// The result of a request.
 #[derive(Clone, Debug)]
-pub enum Answer {
+pub enum CheckResponse {
     /// Status and body.
     Response(u16, Vec<u8>),
     /// The pod refused the connection, broke it off or took too long.
@@ -101,8 +101,8 @@ impl Due {
         let pods = self.new_pods(state, workload);
         match &self.check.measurement {
             Measurement::Http(http) => {
-                let asked = usize::from(self.status.check.passed + self.status.check.failed) * PODS_MAX;
-                let next = pods.iter().cycle().skip(asked).take(pods.len().min(PODS_MAX));
+                let requested = usize::from(self.status.check.passed + self.status.check.failed) * PODS_MAX;
+                let next = pods.iter().cycle().skip(requested).take(pods.len().min(PODS_MAX));
                 let request = |pod: &&Pod| PodRequest {
                     pod: pod.key(),
                     port: http.port,
@@ -132,16 +132,20 @@ impl Due {
     }
 
     /// The worst finding among the answers.
-    pub fn judge(&self, answers: &[(PodRequest, Answer)]) -> Finding {
+    pub fn judge(&self, answers: &[(PodRequest, CheckResponse)]) -> Finding {
         let findings = answers.iter().map(|(request, answer)| {
             let pod = &request.pod.name;
             match (&self.check.measurement, answer) {
-                (Measurement::Http(check), Answer::Response(status, body)) => http(check, pod, *status, body),
-                (Measurement::Prometheus(check), Answer::Response(status, body)) => {
+                (Measurement::Http(check), CheckResponse::Response(status, body)) => {
+                    http(check, pod, *status, body)
+                }
+                (Measurement::Prometheus(check), CheckResponse::Response(status, body)) => {
                     prometheus(check, *status, body)
                 }
-                (Measurement::Http(_), Answer::Broken(why)) => Finding::Failed(format!("{pod}: {why}")),
-                (_, Answer::Broken(why) | Answer::Unreachable(why)) => {
+                (Measurement::Http(_), CheckResponse::Broken(why)) => {
+                    Finding::Failed(format!("{pod}: {why}"))
+                }
+                (_, CheckResponse::Broken(why) | CheckResponse::Unreachable(why)) => {
                     Finding::Inconclusive(format!("{pod}: {why}"))
                 }
             }

@@ -57,16 +57,20 @@ impl<'a> Health<'a> {
             "{} of {} new pods failed: {}",
             failed.len(),
             self.pods.len(),
-            told(first)
+            describe(first)
         ))
     }
 
     /// The first pod that is not ready, with the reason.
     pub(super) fn first_problem(&self) -> Option<String> {
-        self.pods.iter().copied().find(|pod| !pod.is_ready()).map(told)
+        self.pods
+            .iter()
+            .copied()
+            .find(|pod| !pod.is_ready())
+            .map(describe)
     }
 }
 
-fn told(pod: &Pod) -> String {
+fn describe(pod: &Pod) -> String {
     format!("{}: {}", pod.metadata.name, problem(pod))
 }

@@ -7,7 +7,7 @@ use skep_api::{
 };
 use skep_state::{Change, DeleteOptions, State};
 
-use super::step_outcome::Verdict;
+use super::step_outcome::StepOutcome;
 use crate::{Context, Reconciled, creation::RETRY_AFTER, cron_job::refusal, pods::dependents};
 
 /// The part of a job's name that comes from its template; the rest leaves room for a completion index in host names.
@@ -24,14 +24,14 @@ pub(super) fn run(
     template: &str,
     pods: &[&Pod],
     result: &mut Reconciled,
-) -> Verdict {
+) -> StepOutcome {
     let key = |name: &str| ObjectKey::new(&workload.meta().namespace, name);
     let name = name(workload, status, template);
-    let wait = |awaited| Verdict::Wait(RolloutPhase::Checking, awaited);
+    let wait = |awaited| StepOutcome::Wait(RolloutPhase::Checking, awaited);
     let running = wait(format!("waiting for job {name}"));
     match ctx.state.get::<Job>(&key(&name)).map(Job::end) {
-        Some(Some(end)) if end.r#type == Job::COMPLETE => return Verdict::Done,
-        Some(Some(end)) => return Verdict::RollBack(format!("job {name} failed: {}", end.message)),
+        Some(Some(end)) if end.r#type == Job::COMPLETE => return StepOutcome::Done,
+        Some(Some(end)) => return StepOutcome::RollBack(format!("job {name} failed: {}", end.message)),
         // The name depends on the step's start, which has to be stored first: else a lost write would start two jobs.
         None if workload.rollout().map(position) == Some(position(status)) => {}
         Some(None) | None => return running,

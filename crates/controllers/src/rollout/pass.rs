@@ -9,7 +9,7 @@ use skep_api::{
     rollout::{BLUE_GREEN, CANARY, Check, CheckStatus, Policy, Request, RolloutPhase, RolloutStatus, Step},
 };
 
-use super::{Hold, NAME, Observed, health::Health, job, spec, step_outcome::Verdict, traffic};
+use super::{Hold, NAME, Observed, health::Health, job, spec, step_outcome::StepOutcome, traffic};
 use crate::{Context, EventNote, Reconciled};
 
 /// How far the clocks of two leaders may differ without an effect.
@@ -38,9 +38,9 @@ pub(super) fn run<'a>(
         result,
     };
     match pass.advance() {
-        Verdict::Done => pass.complete(),
-        Verdict::Wait(phase, awaited) => pass.wait(phase, &awaited),
-        Verdict::RollBack(why) => {
+        StepOutcome::Done => pass.complete(),
+        StepOutcome::Wait(phase, awaited) => pass.wait(phase, &awaited),
+        StepOutcome::RollBack(why) => {
             pass.roll_back(&why);
             return None;
         }
@@ -118,13 +118,15 @@ struct Pass<'p, 'a> {
 
 impl Pass<'_, '_> {
     /// Goes through the steps until one has to wait.
-    fn advance(&mut self) -> Verdict {
+    fn advance(&mut self) -> StepOutcome {
         if self.status.phase == RolloutPhase::Complete {
-            return Verdict::Done;
+            return StepOutcome::Done;
         }
         let policy = self.policy;
         match Request::of(self.workload.meta(), &self.status) {
-            Some(Request::Abort) => return Verdict::RollBack("aborted with `skep rollout abort`".to_owned()),
+            Some(Request::Abort) => {
+                return StepOutcome::RollBack("aborted with `skep rollout abort`".to_owned());
+            }
             Some(Request::PromoteFull) => self.status.promoted = true,
             Some(Request::Promote) if policy.step(&self.status).is_some_and(Step::is_gate) => {
                 self.next_step("promoted");
@@ -137,7 +139,7 @@ impl Pass<'_, '_> {
                 continue;
             }
             match self.judge(step) {
-                Verdict::Done => self.next_step("done"),
+                StepOutcome::Done => self.next_step("done"),
                 other => return other,
             }
         }
@@ -150,11 +152,11 @@ impl Pass<'_, '_> {
         self.status.promoted && (!self.policy.is_blue_green() || step.is_gate() && !is_last)
     }
 
-    fn judge(&mut self, step: &Step) -> Verdict {
+    fn judge(&mut self, step: &Step) -> StepOutcome {
         let now = self.ctx.now;
         let size = self.seen.size;
         if size == 0 {
-            return Verdict::Wait(RolloutPhase::Paused, "there are no pods to judge".to_owned());
+            return StepOutcome::Wait(RolloutPhase::Paused, "there are no pods to judge".to_owned());
         }
         let wanted = Hold::of(self.policy, &self.status).map_or(size, |hold| hold.new_pods(size));
         if self.health.healthy < wanted {
@@ -162,21 +164,21 @@ impl Pass<'_, '_> {
         }
         let began = *self.status.step_start_time.get_or_insert(now);
         match step {
-            Step::Pause(None) => Verdict::Wait(
+            Step::Pause(None) => StepOutcome::Wait(
                 RolloutPhase::Paused,
                 "waiting for `skep rollout promote`".to_owned(),
             ),
             Step::Pause(Some(time)) if now < began.plus(*time) => {
                 self.result.again_at(now, began.plus(*time));
-                Verdict::Wait(
+                StepOutcome::Wait(
                     RolloutPhase::Paused,
                     format!("waiting until {}", began.plus(*time).whole_secs()),
                 )
             }
-            Step::Pods(_) | Step::Traffic(_) | Step::Switch | Step::Pause(_) => Verdict::Done,
+            Step::Pods(_) | Step::Traffic(_) | Step::Switch | Step::Pause(_) => StepOutcome::Done,
             Step::Check(check) => self.within_deadline(measured(check, &self.status.check), check.interval),
             Step::Job(template) => {
-                let verdict = job::run(
+                let step_result = job::run(
                     self.ctx,
                     self.workload,
                     &self.status,
@@ -184,13 +186,13 @@ impl Pass<'_, '_> {
                     &self.health.pods,
                     self.result,
                 );
-                self.within_deadline(verdict, Duration::ZERO)
+                self.within_deadline(step_result, Duration::ZERO)
             }
         }
     }
 
     /// After the steps: all pods have to be new and healthy.
-    fn judge_rest(&mut self) -> Verdict {
+    fn judge_rest(&mut self) -> StepOutcome {
         let Observed {
             size, partition, old, ..
         } = *self.seen;
@@ -198,21 +200,21 @@ impl Pass<'_, '_> {
         if self.health.healthy < size - kept {
             self.await_pods(size - kept)
         } else if kept > 0 {
-            Verdict::Wait(RolloutPhase::Paused, "waiting for a lower partition".to_owned())
+            StepOutcome::Wait(RolloutPhase::Paused, "waiting for a lower partition".to_owned())
         } else if old > 0 {
-            Verdict::Wait(
+            StepOutcome::Wait(
                 RolloutPhase::Progressing,
                 "waiting for the old pods to end".to_owned(),
             )
         } else {
-            Verdict::Done
+            StepOutcome::Done
         }
     }
 
-    fn await_pods(&mut self, wanted: i32) -> Verdict {
+    fn await_pods(&mut self, wanted: i32) -> StepOutcome {
         let awaited = format!("{} of {wanted} new pods are healthy", self.health.healthy);
         if !self.policy.supervised {
-            return Verdict::Wait(RolloutPhase::Progressing, awaited);
+            return StepOutcome::Wait(RolloutPhase::Progressing, awaited);
         }
         // Only a new maximum is progress: a pod that flaps must not restart the deadline.
         let progress = self.seen.available + self.health.healthy;
@@ -226,24 +228,24 @@ impl Pass<'_, '_> {
         let failed = self.health.too_many_failed(self.policy, self.seen.size);
         let rolls_back = self.policy.auto_rollback && self.status.is_leaving_stable();
         match (failed, late) {
-            (None, None) => Verdict::Wait(RolloutPhase::Progressing, awaited),
-            (Some(why), _) if rolls_back => Verdict::RollBack(why),
-            (_, Some(late)) if rolls_back => Verdict::RollBack(format!(
+            (None, None) => StepOutcome::Wait(RolloutPhase::Progressing, awaited),
+            (Some(why), _) if rolls_back => StepOutcome::RollBack(why),
+            (_, Some(late)) if rolls_back => StepOutcome::RollBack(format!(
                 "{late}: {}",
                 self.health.first_problem().unwrap_or(awaited)
             )),
-            (_, Some(late)) => Verdict::Wait(RolloutPhase::Failed, format!("{late}: {awaited}")),
-            (Some(why), None) => Verdict::Wait(RolloutPhase::Failed, why),
+            (_, Some(late)) => StepOutcome::Wait(RolloutPhase::Failed, format!("{late}: {awaited}")),
+            (Some(why), None) => StepOutcome::Wait(RolloutPhase::Failed, why),
         }
     }
 
     /// A check that comes to no result has failed.
-    fn within_deadline(&mut self, verdict: Verdict, interval: Duration) -> Verdict {
+    fn within_deadline(&mut self, step_result: StepOutcome, interval: Duration) -> StepOutcome {
         if self.status.phase != RolloutPhase::Checking {
             self.status.progress_time = None;
         }
-        match verdict {
-            Verdict::Wait(_, awaited) if self.is_late(interval) => Verdict::RollBack(format!(
+        match step_result {
+            StepOutcome::Wait(_, awaited) if self.is_late(interval) => StepOutcome::RollBack(format!(
                 "no result for {}: {awaited}",
                 human(self.policy.deadline)
             )),
@@ -268,7 +270,7 @@ impl Pass<'_, '_> {
     }
 
     fn next_step(&mut self, how: &str) {
-        self.tell(EventType::Normal, "RolloutStep", self.at_step(how));
+        self.emit_event(EventType::Normal, "RolloutStep", self.at_step(how));
         let status = &mut self.status;
         status.step += 1;
         status.check = CheckStatus::default();
@@ -278,7 +280,7 @@ impl Pass<'_, '_> {
     fn wait(&mut self, phase: RolloutPhase, awaited: &str) {
         let message = self.at_step(awaited);
         if phase == RolloutPhase::Failed && self.status.phase != phase {
-            self.tell(EventType::Warning, "RolloutFailed", message.clone());
+            self.emit_event(EventType::Warning, "RolloutFailed", message.clone());
         }
         self.status.phase = phase;
         self.status.message = if self.policy.supervised {
@@ -304,7 +306,7 @@ impl Pass<'_, '_> {
                 left
             };
             if self.policy.supervised {
-                self.tell(
+                self.emit_event(
                     EventType::Normal,
                     "RolloutComplete",
                     format!("All pods of {revision} are healthy"),
@@ -327,7 +329,7 @@ impl Pass<'_, '_> {
         self.result
             .changes
             .extend(spec::roll_back(self.ctx.state, self.workload, stable, &message));
-        self.tell(EventType::Warning, "RolledBack", format!("Rolled back {message}"));
+        self.emit_event(EventType::Warning, "RolledBack", format!("Rolled back {message}"));
     }
 
     /// `step 2 of 4 (pause: 5m): TEXT`.
@@ -342,23 +344,23 @@ impl Pass<'_, '_> {
         }
     }
 
-    fn tell(&mut self, r#type: EventType, reason: &str, message: String) {
+    fn emit_event(&mut self, r#type: EventType, reason: &str, message: String) {
         self.result
             .events
             .push(EventNote::about(self.workload, r#type, NAME, reason, message));
     }
 }
 
-fn measured(check: &Check, status: &CheckStatus) -> Verdict {
+fn measured(check: &Check, status: &CheckStatus) -> StepOutcome {
     if status.failed > check.failure_limit {
-        return Verdict::RollBack(status.message.clone());
+        return StepOutcome::RollBack(status.message.clone());
     }
     if status.passed >= check.count {
-        return Verdict::Done;
+        return StepOutcome::Done;
     }
     let mut awaited = format!("{} of {} measurements passed", status.passed, check.count);
     if !status.message.is_empty() {
         awaited = format!("{awaited}, {} failed; last: {}", status.failed, status.message);
     }
-    Verdict::Wait(RolloutPhase::Checking, awaited)
+    StepOutcome::Wait(RolloutPhase::Checking, awaited)
 }

@@ -3,7 +3,7 @@
 use skep_api::rollout::RolloutPhase;
 
 /// Where a step stands.
-pub(super) enum Verdict {
+pub(super) enum StepOutcome {
     Done,
     /// The phase meanwhile, and what is awaited.
     Wait(RolloutPhase, String),

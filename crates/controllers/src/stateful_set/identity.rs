@@ -19,9 +19,9 @@ pub(super) fn check(set: &StatefulSet, pod: &Pod) -> Result<(), String> {
     for label in [REVISION_HASH, POD_NAME] {
         let length = pod.metadata.labels.get(label).map_or(0, String::len);
         if length > LABEL_CHARS_MAX {
-            let room = (set.metadata.name.len() + LABEL_CHARS_MAX).saturating_sub(length);
+            let length_max = (set.metadata.name.len() + LABEL_CHARS_MAX).saturating_sub(length);
             return Err(format!(
-                "pod is invalid: metadata.labels[{label}]: must be no more than {LABEL_CHARS_MAX} characters: give the set a name of at most {room}"
+                "pod is invalid: metadata.labels[{label}]: must be no more than {LABEL_CHARS_MAX} characters: give the set a name of at most {length_max}"
             ));
         }
     }

@@ -26,8 +26,8 @@ pub(super) struct Candidates<'a> {
     /// Best first.
     existing: Vec<&'a PersistentVolume>,
     provision: Result<Provision<'a>, String>,
-    /// See [`csi::placement::with_room`].
-    with_room: OnceCell<Option<Vec<LabelSelector>>>,
+    /// See [`csi::placement::with_capacity_left`].
+    with_capacity_left: OnceCell<Option<Vec<LabelSelector>>>,
 }
 
 impl<'a> Candidates<'a> {
@@ -58,13 +58,13 @@ impl<'a> Candidates<'a> {
             claim,
             existing,
             provision,
-            with_room: OnceCell::new(),
+            with_capacity_left: OnceCell::new(),
         }
     }
 
     /// True if other claims may be offered the same volumes, or the same room on a disk.
     pub(super) fn competes(&self) -> bool {
-        !self.existing.is_empty() || self.provision.as_ref().is_ok_and(Provision::reserves_room)
+        !self.existing.is_empty() || self.provision.as_ref().is_ok_and(Provision::reserves_capacity)
     }
 
     /// The claim's class, if no volume matches and the class has an external provisioner, which knows nothing of backups.
@@ -94,8 +94,8 @@ impl<'a> Candidates<'a> {
             .state
             .pods_mounting(&self.claim.key())
             .map(|pod| &pod.spec.node_name);
-        let asked = self.claim.metadata.annotations.get(well_known::SELECTED_NODE);
-        asked
+        let requested = self.claim.metadata.annotations.get(well_known::SELECTED_NODE);
+        requested
             .into_iter()
             .chain(pods)
             .filter_map(|name| self.state.get::<Node>(&ObjectKey::cluster(name)))
@@ -110,7 +110,7 @@ impl<'a> Candidates<'a> {
     ) -> Result<Option<&'a PersistentVolume>, String> {
         if let Some(class) = self.external() {
             return check_topology(class, node)
-                .and_then(|()| self.check_room(class, node))
+                .and_then(|()| self.check_capacity(class, node))
                 .map(|()| None);
         }
         let is_free = |volume: &PersistentVolume| {
@@ -173,11 +173,11 @@ impl<'a> Candidates<'a> {
         Err(why.unwrap_or_else(|| "no node with storage drivers is ready".to_owned()))
     }
 
-    fn check_room(&self, class: &StorageClass, node: &Node) -> Result<(), String> {
+    fn check_capacity(&self, class: &StorageClass, node: &Node) -> Result<(), String> {
         let size = self.claim.spec.size();
         let selectors = self
-            .with_room
-            .get_or_init(|| csi::placement::with_room(self.state, class, size));
+            .with_capacity_left
+            .get_or_init(|| csi::placement::with_capacity_left(self.state, class, size));
         if selectors
             .as_ref()
             .is_none_or(|all| all.iter().any(|one| one.matches(&node.metadata.labels)))

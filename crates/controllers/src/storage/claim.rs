@@ -221,13 +221,13 @@ fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
 /// The new volume of a move goes to the requested node, and no other. Without one, the pods follow it if they have to.
 fn moved(candidates: &Candidates<'_>, claim: &PersistentVolumeClaim) -> Result<Change, String> {
     let selected = candidates.selected_node();
-    let Some(asked) = claim.metadata.annotations.get(well_known::SELECTED_NODE) else {
+    let Some(requested) = claim.metadata.annotations.get(well_known::SELECTED_NODE) else {
         let beside_pods = selected.and_then(|node| candidates.bind_on(node, &mut Vec::new()).ok());
         return beside_pods.map_or_else(|| candidates.bind_anywhere(), Ok);
     };
-    let node = selected.filter(|node| node.metadata.name == *asked);
+    let node = selected.filter(|node| node.metadata.name == *requested);
     let node = node.ok_or_else(|| {
-        format!("there is no ready node {asked}: give the move up with `skep volume move --undo`")
+        format!("there is no ready node {requested}: give the move up with `skep volume move --undo`")
     })?;
     candidates.bind_on(node, &mut Vec::new())
 }

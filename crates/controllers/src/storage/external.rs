@@ -32,12 +32,12 @@ pub(super) fn request(
     class: &StorageClass,
     node: Option<&str>,
 ) -> Option<Change> {
-    let mut asking = claim.clone();
-    asking.spec.storage_class_name = Some(class.metadata.name.clone());
-    let annotations = &mut asking.metadata.annotations;
+    let mut annotated = claim.clone();
+    annotated.spec.storage_class_name = Some(class.metadata.name.clone());
+    let annotations = &mut annotated.metadata.annotations;
     annotations.extend(PROVISIONER.map(|key| (key.to_owned(), class.provisioner.clone())));
     annotations.extend(node.map(|node| (well_known::SELECTED_NODE.to_owned(), node.to_owned())));
-    (asking != *claim).then(|| Change::update(asking))
+    (annotated != *claim).then(|| Change::update(annotated))
 }
 
 /// True if the volume was created for the claim, which has yet to name it.

@@ -6,7 +6,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::room;
+use super::disk_space;
 
 /// The best node for the second copy: one with the other volumes of the same pods, in another zone, and with few volumes.
 pub(super) fn new_peer<'a>(
@@ -31,7 +31,8 @@ pub(super) fn new_peer<'a>(
             && node.has_driver(StorageDriver::Replicated)
             && record.active().all(|copy| copy.node != node.metadata.name)
             && class.is_none_or(|class| class.allows(node))
-            && (record.copy(&node.metadata.name).is_some() || room::check_volume(state, node, volume).is_ok())
+            && (record.copy(&node.metadata.name).is_some()
+                || disk_space::check_volume(state, node, volume).is_ok())
     });
     candidates.min_by_key(|node| {
         let name = &node.metadata.name;

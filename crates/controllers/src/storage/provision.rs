@@ -9,7 +9,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{csi, room, snapshot_volume};
+use super::{csi, disk_space, snapshot_volume};
 
 const LACKS_DRBD: &str = "lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd";
 
@@ -88,7 +88,7 @@ impl<'a> Provision<'a> {
         if self.driver == StorageDriver::Replicated && !node.has_driver(self.driver) {
             return Err(format!("node {name} {LACKS_DRBD}"));
         }
-        room::check(
+        disk_space::check(
             self.state,
             node,
             (self.driver, &self.class.parameters),
@@ -97,7 +97,7 @@ impl<'a> Provision<'a> {
     }
 
     /// True if the volume takes its whole size from the node's disk at once.
-    pub(super) fn reserves_room(&self) -> bool {
+    pub(super) fn reserves_capacity(&self) -> bool {
         self.driver.is_image(&self.class.parameters)
     }
 

@@ -218,10 +218,12 @@ fn needs_new_copy(
     let stated = volume
         .driver()
         .map(|(_, source)| source.attribute(StorageDriver::REBUILD_AFTER));
-    let patience = stated.and_then(|text| duration::parse(text).ok());
+    let rebuild_after = stated.and_then(|text| duration::parse(text).ok());
     let ready = NodeCondition::find(&away.status.conditions, NodeConditionType::Ready);
     let since = ready.and_then(|ready| ready.last_transition_time);
-    let due = since.unwrap_or_default().plus(patience.unwrap_or(REBUILD_AFTER));
+    let due = since
+        .unwrap_or_default()
+        .plus(rebuild_after.unwrap_or(REBUILD_AFTER));
     if ctx.now < due {
         result.again_at(ctx.now, due);
     }

@@ -65,12 +65,12 @@ fn a_size_outside_the_bounds_is_corrected_without_metrics() {
 }
 
 #[test]
-fn each_limit_says_what_it_withholds() {
+fn each_limit_reports_what_it_withholds() {
     let mut bench = Bench::new(
         3,
         &json!({ "metrics": [queue()], "minReplicas": 3, "maxReplicas": 12 }),
     );
-    let told = [30, 30, 1].map(|jobs| {
+    let reported = [30, 30, 1].map(|jobs| {
         bench.follow(&[jobs]);
         bench.why()
     });
@@ -84,7 +84,7 @@ fn each_limit_says_what_it_withholds() {
 
         The size is 12: jobs at 84m a pod (target 1) calls for 1, but the stabilization window of 5m applies.
         Without the stabilization window of 5m it would be 3."#]]
-    .assert_eq(&told.join("\n\n"));
+    .assert_eq(&reported.join("\n\n"));
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn a_service_of_another_namespace_has_to_invite_queries() {
         port: None,
     };
     expect!["there is no service other/queue with the annotation skep.io/rollout-queries-from=default"]
-        .assert_eq(&query::pods_to_ask(&bench.state, &bench.autoscaler(), &origin).unwrap_err());
+        .assert_eq(&query::pods_to_query(&bench.state, &bench.autoscaler(), &origin).unwrap_err());
 }
 
 #[test]

@@ -130,7 +130,7 @@ fn each_type_of_metric() {
 }
 
 #[test]
-fn the_largest_metric_wins_and_a_broken_one_only_blocks_the_way_down() {
+fn the_largest_metric_wins_and_a_broken_one_only_blocks_scaling_down() {
     for (jobs, pods, wanted, reason) in [
         (answer(7.0), "100 100", 7, "ValidMetricFound"),
         (answer(1.0), "100 100", 4, "ValidMetricFound"),

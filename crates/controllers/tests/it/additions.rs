@@ -20,7 +20,7 @@ fn pod(spec: &str) -> String {
 }
 
 #[test]
-fn the_token_is_mounted_where_nothing_is_in_its_way() {
+fn the_token_is_mounted_where_nothing_conflicts() {
     let sim = Sim::new();
     let spec = "volumes: [{name: s, secret: {secretName: s}}], containers: [{name: a, image: a},
         {name: b, image: b, volumeMounts: [{name: s, mountPath: run/secrets}]}]";

@@ -8,7 +8,7 @@ use skep_api::{
     Secret, Time, admit, yaml,
 };
 use skep_controllers::certificates::{
-    AnyIssuer, Challenge, Content, Found, Step, challenge, check_issued, failed, filled, issued,
+    AnyIssuer, Challenge, Content, ExistingSecret, Step, challenge, check_issued, failed, filled, issued,
     issuer_status, labelled, next, next_try, status,
 };
 use skep_state::Propagation;
@@ -80,13 +80,13 @@ fn issue(sim: &mut Sim, content: &Content) {
 }
 
 /// The certificate's next step; its status is written as the leader does.
-fn look(sim: &mut Sim, content: Option<Result<&Content, &str>>) -> Step {
+fn next_step(sim: &mut Sim, content: Option<Result<&Content, &str>>) -> Step {
     let secret = sim.find::<Secret>("web-tls");
     let content = content.map(|content| content.cloned().map_err(str::to_owned));
     let found = secret
         .as_ref()
         .zip(content)
-        .map(|(secret, content)| Found { secret, content });
+        .map(|(secret, content)| ExistingSecret { secret, content });
     let certificate = sim.get::<Certificate>("web");
     let step = next(&sim.state, &certificate, found.as_ref(), sim.now);
     let status = status(&certificate, found.as_ref(), &step, sim.now);
@@ -113,18 +113,18 @@ fn conditions(sim: &Sim) -> String {
 fn a_certificate_is_issued_kept_and_renewed_when_its_time_has_come() {
     let mut sim = with_issuer(WEB);
     let why = "secret web-tls does not exist yet".to_owned();
-    assert_eq!(look(&mut sim, None), Step::Issue(why));
+    assert_eq!(next_step(&mut sim, None), Step::Issue(why));
     let first = content(sim.now);
     issue(&mut sim, &first);
     let renewal = sim.now.plus(Duration::from_secs(60 * 24 * 3600));
-    assert_eq!(look(&mut sim, Some(Ok(&first))), Step::Keep(renewal));
+    assert_eq!(next_step(&mut sim, Some(Ok(&first))), Step::Keep(renewal));
     let web = sim.get::<Certificate>("web").status;
     assert_eq!((web.revision, web.renewal_time), (Some(1), Some(renewal)));
     sim.set_clock(60 * 24 * 3600);
-    assert!(matches!(look(&mut sim, Some(Ok(&first))), Step::Issue(_)));
+    assert!(matches!(next_step(&mut sim, Some(Ok(&first))), Step::Issue(_)));
     expect!["Ready True Ready: it is up to date\n"].assert_eq(&conditions(&sim));
     sim.set_clock(30 * 24 * 3600);
-    look(&mut sim, Some(Ok(&first)));
+    next_step(&mut sim, Some(Ok(&first)));
     assert!(
         conditions(&sim).starts_with("Ready False"),
         "{}",
@@ -133,45 +133,45 @@ fn a_certificate_is_issued_kept_and_renewed_when_its_time_has_come() {
 }
 
 #[test]
-fn what_is_no_longer_asked_for_is_replaced() {
+fn a_certificate_that_differs_from_its_spec_is_replaced() {
     let mut sim = with_issuer(WEB);
     let good = content(sim.now);
     issue(&mut sim, &good);
-    let why = |sim: &mut Sim, content: Result<&Content, &str>| match look(sim, Some(content)) {
+    let why = |sim: &mut Sim, content: Result<&Content, &str>| match next_step(sim, Some(content)) {
         Step::Issue(why) => why + "\n",
         other => panic!("{other:?}"),
     };
-    let mut told = why(&mut sim, Err("`tls.key` is not the key"));
-    let stranger = Content {
+    let mut reported = why(&mut sim, Err("`tls.key` is not the key"));
+    let foreign = Content {
         is_of_issuer: false,
         ..good.clone()
     };
-    told += &why(&mut sim, Ok(&stranger));
+    reported += &why(&mut sim, Ok(&foreign));
     sim.edit::<Certificate>("web", |web| web.spec.duration = Some("48h".to_owned()));
-    told += &why(&mut sim, Ok(&good));
+    reported += &why(&mut sim, Ok(&good));
     sim.edit::<Certificate>("web", |web| web.spec.dns_names.push("b.com".to_owned()));
-    told += &why(&mut sim, Ok(&good));
+    reported += &why(&mut sim, Ok(&good));
     expect![[r#"
         secret web-tls: `tls.key` is not the key
         its issuer has another CA by now
         the certificate in secret web-tls is one that was asked for before
         the certificate in secret web-tls is another one: it is not for b.com
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&reported);
 }
 
 #[test]
-fn failures_are_told_and_pauses_grow() {
+fn failures_are_reported_and_pauses_grow() {
     let mut sim = with_issuer(WEB);
     let mut pauses = Vec::new();
     for _ in 0..10 {
         let now = sim.now;
         sim.status::<Certificate>("web", |web| web.status = failed(web, "the server is away", now));
         let at = next_try(&sim.get::<Certificate>("web").status).unwrap();
-        assert_eq!(look(&mut sim, None), Step::Wait(at));
+        assert_eq!(next_step(&mut sim, None), Step::Wait(at));
         pauses.push(at.since(now).as_secs() / 60);
         sim.set_clock(at.since(now).as_secs());
-        assert!(matches!(look(&mut sim, None), Step::Issue(_)));
+        assert!(matches!(next_step(&mut sim, None), Step::Issue(_)));
     }
     assert_eq!(pauses, [5, 10, 20, 40, 80, 160, 320, 640, 720, 720]);
     let now = sim.now;
@@ -195,16 +195,16 @@ fn a_useless_certificate_is_a_failure_instead_of_being_issued_again_and_again() 
         names: ["b.com".to_owned()].into(),
         ..content(sim.now)
     };
-    let told = [short, other].map(|content| check_issued(&spec, &content, sim.now).unwrap_err());
+    let reported = [short, other].map(|content| check_issued(&spec, &content, sim.now).unwrap_err());
     expect![[r#"
         the issuer gives certificates until 2026-01-01T00:00:00Z only: renew its CA
         the issuer has given a certificate that is of no use: it is not for a.com"#]]
-    .assert_eq(&told.join("\n"));
+    .assert_eq(&reported.join("\n"));
 }
 
 fn blocked(manifests: &str, expected: &Expect) {
     let mut sim = with_issuer(manifests);
-    let Step::Blocked { reason, message } = look(&mut sim, None) else {
+    let Step::Blocked { reason, message } = next_step(&mut sim, None) else {
         panic!("it is issued")
     };
     expected.assert_eq(&format!("{reason}: {message}"));
@@ -212,7 +212,7 @@ fn blocked(manifests: &str, expected: &Expect) {
 }
 
 #[test]
-fn what_keeps_a_certificate_from_being_issued_says_what_to_change() {
+fn a_blocked_certificate_reports_the_remedy() {
     let acme = |certificate: &str, solvers: &str| {
         format!(
             "
@@ -372,24 +372,24 @@ spec: {{tls: [{tls}], rules: [{{host: a.com}}, {{host: b.com}}]}}
 
 /// The Certificates, and the events of the Ingress.
 fn certificates(sim: &Sim) -> String {
-    let mut told = String::new();
+    let mut reported = String::new();
     for certificate in sim.state.list::<Certificate>(None) {
         let mut spec = serde_json::to_value(&certificate.spec).unwrap();
         spec["issuerRef"].as_object_mut().unwrap().remove("group");
-        told += &format!("{}: {spec}\n", certificate.metadata.name);
+        reported += &format!("{}: {spec}\n", certificate.metadata.name);
     }
     let events = sim.state.list::<Event>(None);
     let events = events.filter(|event| event.reason == "BadConfig");
     let mut messages: Vec<&str> = events.map(|event| event.message.as_str()).collect();
     messages.sort_unstable();
     for message in messages {
-        told += &format!("{message}\n");
+        reported += &format!("{message}\n");
     }
-    told
+    reported
 }
 
 #[test]
-fn an_ingress_gets_a_certificate_for_each_secret_as_long_as_it_asks_for_one() {
+fn an_ingress_gets_a_certificate_for_each_secret_as_long_as_it_requests_one() {
     let mut sim = cluster("");
     let annotations = "cert-manager.io/cluster-issuer: skep, cert-manager.io/duration: 48h, cert-manager.io/private-key-algorithm: RSA";
     sim.create(ingress(
@@ -417,7 +417,7 @@ fn an_ingress_gets_a_certificate_for_each_secret_as_long_as_it_asks_for_one() {
 }
 
 #[test]
-fn annotations_that_make_no_sense_are_told_and_others_certificates_left_alone() {
+fn annotations_that_make_no_sense_are_reported_and_others_certificates_left_alone() {
     let mut sim = cluster(&WEB.replace("name: web}", "name: web-tls}"));
     let annotations = "cert-manager.io/cluster-issuer: ca, cert-manager.io/private-key-size: big";
     sim.create(ingress(annotations, "{hosts: [a.com], secretName: web-tls}"));

@@ -169,7 +169,7 @@ fn namespace_keeps_all_else_until_its_last_pod_is_gone() {
 }
 
 #[test]
-fn pods_of_a_node_that_is_gone_are_replaced_elsewhere_once_nothing_was_heard_of_it_for_a_while() {
+fn pods_of_a_node_that_is_gone_are_replaced_elsewhere_after_a_time_without_heartbeats() {
     let mut sim = Sim::new();
     sim.create(deployment("web", 6));
     sim.advance(5);
@@ -219,7 +219,7 @@ fn only_so_many_ended_pods_are_kept_and_the_oldest_go() {
 }
 
 #[test]
-fn pod_that_holds_a_finalizer_is_not_asked_to_go_again_and_again() {
+fn pod_that_holds_a_finalizer_is_not_deleted_again_and_again() {
     let mut sim = Sim::new();
     sim.create(pod("held").finalizer("example.com/hold").cpu("1000"));
     sim.delete::<Pod>("held", Propagation::Background);

@@ -101,7 +101,7 @@ fn a_suspended_cron_job_starts_a_missed_run_once_it_is_resumed() {
 }
 
 #[test]
-fn the_concurrency_policy_says_what_happens_to_a_job_that_still_runs() {
+fn the_concurrency_policy_decides_what_happens_to_a_job_that_still_runs() {
     for (policy, expected) in [
         (ConcurrencyPolicy::Allow, vec![10, 20, 30]),
         (ConcurrencyPolicy::Forbid, vec![10]),
@@ -142,7 +142,7 @@ fn a_job_deleted_by_hand_does_not_hold_up_the_next_one() {
 }
 
 #[test]
-fn a_strangers_job_of_the_same_name_is_left_alone() {
+fn a_foreign_job_of_the_same_name_is_left_alone() {
     let mut sim = Sim::new();
     let minute = start().as_millis() / 60_000 + 10;
     sim.create(job(&format!("sum-{minute}")));

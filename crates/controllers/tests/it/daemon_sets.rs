@@ -8,11 +8,11 @@ use crate::sim::Sim;
 
 /// The nodes with their pods' images: `a v1, b v1 ending`.
 fn pods(sim: &Sim) -> String {
-    let told = |pod: &Pod| {
+    let reported = |pod: &Pod| {
         let ending = if pod.metadata.is_deleting() { " ending" } else { "" };
         format!("{} {}{ending}", pod.spec.node_name, pod.spec.containers[0].image)
     };
-    let mut pods: Vec<String> = sim.pods().into_iter().map(told).collect();
+    let mut pods: Vec<String> = sim.pods().into_iter().map(reported).collect();
     pods.sort();
     pods.join(", ")
 }
@@ -82,7 +82,7 @@ fn a_taint_keeps_new_pods_away_or_drives_all_out() {
 }
 
 #[test]
-fn a_pod_without_room_counts_for_its_node() {
+fn a_pod_that_does_not_fit_counts_for_its_node() {
     let mut sim = Sim::empty();
     sim.create(node("a").cpu("1"));
     sim.create(pod("full").cpu("1").node("a").ready());

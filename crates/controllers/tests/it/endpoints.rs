@@ -141,7 +141,7 @@ fn peers_of_a_headless_service_find_each_other_by_name_before_they_are_ready() {
 }
 
 #[test]
-fn clients_are_told_which_endpoints_are_near() {
+fn endpoints_get_topology_hints() {
     let mut sim = Sim::new();
     let mut near = service("web").port("", 80, 80).build();
     near.spec.traffic_distribution = Some(TrafficDistribution::PreferSameNode);
@@ -180,15 +180,15 @@ fn old_clients_find_the_same_in_endpoints() {
     sim.create(web("unready", "b", "10.244.1.2").image("unready").running());
     sim.advance(3);
     let endpoints = sim.get::<Endpoints>("web");
-    let told = |addresses: &[EndpointAddress]| {
-        let told = addresses.iter().map(|address| address.ip.clone());
-        told.collect::<Vec<_>>().join(" ")
+    let reported = |addresses: &[EndpointAddress]| {
+        let reported = addresses.iter().map(|address| address.ip.clone());
+        reported.collect::<Vec<_>>().join(" ")
     };
     let [subset] = endpoints.subsets.as_slice() else {
         panic!("{endpoints:?}")
     };
-    assert_eq!(told(&subset.addresses), "10.244.0.1");
-    assert_eq!(told(&subset.not_ready_addresses), "10.244.1.2");
+    assert_eq!(reported(&subset.addresses), "10.244.0.1");
+    assert_eq!(reported(&subset.not_ready_addresses), "10.244.1.2");
     assert_eq!(ports(&subset.ports), " 8080");
     assert_eq!(endpoints.metadata.labels["team"], "shop");
 }
@@ -248,13 +248,13 @@ fn endpoints_of_users_are_mirrored_and_nothing_of_theirs_is_touched() {
     endpoints.metadata.namespace = "default".to_owned();
     sim.create(endpoints);
     sim.settle();
-    let told = slices(&sim);
+    let reported = slices(&sim);
     for slice in [
         "outside:\n  192.168.1.7 ready serving\n",
         "outside:  5432\n  192.168.1.8 ready serving\n  192.168.1.9\n",
         "outside:  5432\n  fd00::8 ready serving\n",
     ] {
-        assert!(told.contains(slice), "{told}");
+        assert!(reported.contains(slice), "{reported}");
     }
     assert_eq!(sim.get::<Endpoints>("outside").metadata.generation, 1);
 

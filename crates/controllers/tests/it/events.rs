@@ -40,23 +40,27 @@ fn note(message: &str) -> EventNote {
 }
 
 #[test]
-fn same_happening_is_counted_in_one_event() {
+fn a_repeated_occurrence_is_counted_in_one_event() {
     let mut state = cluster();
     record(&mut state, &[note("no room"), note("no room")], 1);
     record(&mut state, &[note("no room"), note("cordoned")], 5);
     let mut events: Vec<&Event> = state.list::<Event>(None).collect();
     events.sort_by_key(|event| event.count);
-    let [cordoned, no_room] = events[..] else {
+    let [cordoned, unschedulable] = events[..] else {
         panic!("{events:?}")
     };
     assert_eq!((cordoned.count, cordoned.first_timestamp), (1, Some(at(5))));
     assert_eq!(
-        (no_room.count, no_room.first_timestamp, no_room.last_timestamp),
+        (
+            unschedulable.count,
+            unschedulable.first_timestamp,
+            unschedulable.last_timestamp
+        ),
         (3, Some(at(1)), Some(at(5)))
     );
-    assert_eq!(no_room.source.component, "scheduler");
-    assert_eq!(no_room.source.host, "host-1");
-    assert!(no_room.metadata.name.starts_with("web."));
+    assert_eq!(unschedulable.source.component, "scheduler");
+    assert_eq!(unschedulable.source.host, "host-1");
+    assert!(unschedulable.metadata.name.starts_with("web."));
 }
 
 #[test]

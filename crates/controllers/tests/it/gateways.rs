@@ -55,7 +55,7 @@ fn cluster(listeners: &str) -> Sim {
 }
 
 /// The reasons of the conditions at a place in the status.
-fn reasons(sim: &Sim, kind: GatewayKind, (namespace, name): (&str, &str), place: &str) -> String {
+fn reasons(sim: &Sim, kind: GatewayKind, (namespace, name): (&str, &str), field_path: &str) -> String {
     let object = kind
         .named(ObjectKey::new(namespace, name))
         .get(&sim.state)
@@ -63,13 +63,13 @@ fn reasons(sim: &Sim, kind: GatewayKind, (namespace, name): (&str, &str), place:
     let conditions = object
         .field("status")
         .unwrap()
-        .pointer(&format!("{place}/conditions"));
+        .pointer(&format!("{field_path}/conditions"));
     let conditions = conditions.and_then(Value::as_array).unwrap().iter();
     Vec::from_iter(conditions.map(|condition| condition["reason"].as_str().unwrap())).join(" ")
 }
 
 #[test]
-fn a_listener_says_why_it_does_not_serve() {
+fn a_listener_reports_why_it_does_not_serve() {
     let secure = |reference: &str| {
         format!("{{name: b, port: 443, protocol: HTTPS, tls: {{certificateRefs: [{reference}]}}}}")
     };
@@ -109,7 +109,7 @@ fn a_listener_says_why_it_does_not_serve() {
 }
 
 #[test]
-fn a_route_says_why_it_is_not_served() {
+fn a_route_reports_why_it_is_not_served() {
     let mut sim = cluster(HTTP);
     assert_eq!(
         reasons(&sim, GatewayKind::Gateway, ("default", "front"), ""),

@@ -15,7 +15,7 @@ fn small() -> Sim {
 }
 
 #[test]
-fn a_workload_stops_at_what_the_nodes_hold_says_so_and_grows_with_them() {
+fn a_workload_stops_at_what_the_nodes_hold_reports_it_and_grows_with_them() {
     let most = i32::MAX;
     for workload in [
         replica_set("web", most).object(),

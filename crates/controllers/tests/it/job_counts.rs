@@ -11,7 +11,7 @@ use crate::sim::Sim;
 
 /// An action of another client on one of the pods.
 #[derive(Clone, Copy, Debug)]
-enum Deed {
+enum Interference {
     Succeed,
     Fail,
     Delete,
@@ -59,7 +59,7 @@ impl Truth {
     }
 }
 
-fn act(sim: &mut Sim, deed: Deed, choice: usize) {
+fn act(sim: &mut Sim, interference: Interference, choice: usize) {
     let pods: Vec<Pod> = sim.pods().into_iter().cloned().collect();
     if pods.is_empty() {
         return;
@@ -78,12 +78,12 @@ fn act(sim: &mut Sim, deed: Deed, choice: usize) {
         sim.propose(Change::delete(&pod.clone().into_object(), options))
             .unwrap();
     };
-    match deed {
-        Deed::Succeed => end(sim, PodPhase::Succeeded),
-        Deed::Fail => end(sim, PodPhase::Failed),
-        Deed::Delete => delete(sim, None),
-        Deed::DeleteByForce => delete(sim, Some(0)),
-        Deed::ChangeLeader => sim.new_leader(),
+    match interference {
+        Interference::Succeed => end(sim, PodPhase::Succeeded),
+        Interference::Fail => end(sim, PodPhase::Failed),
+        Interference::Delete => delete(sim, None),
+        Interference::DeleteByForce => delete(sim, Some(0)),
+        Interference::ChangeLeader => sim.new_leader(),
     }
 }
 
@@ -92,10 +92,10 @@ proptest! {
 
     #[test]
     fn each_pod_is_counted_exactly_once(
-        deeds in prop::collection::vec(
+        interferences in prop::collection::vec(
             (
                 prop::sample::select(vec![
-                    Deed::Succeed, Deed::Fail, Deed::Delete, Deed::DeleteByForce, Deed::ChangeLeader,
+                    Interference::Succeed, Interference::Fail, Interference::Delete, Interference::DeleteByForce, Interference::ChangeLeader,
                 ]),
                 0..9_usize,
                 0..15_u64,
@@ -110,8 +110,8 @@ proptest! {
         sim.invariant = Some(Box::new(move |state| checked.borrow_mut().check(state)));
         sim.create(job("sum").size(9, 4).with(|spec| spec.backoff_limit = Some(1000)));
         sim.lag = lag;
-        for (deed, choice, secs) in deeds {
-            act(&mut sim, deed, choice);
+        for (interference, choice, secs) in interferences {
+            act(&mut sim, interference, choice);
             sim.advance(secs);
         }
         sim.lag = 0;
@@ -119,7 +119,7 @@ proptest! {
         for _ in 0..10 {
             sim.advance(400);
             for choice in 0..sim.pods().len() {
-                act(&mut sim, Deed::Succeed, choice);
+                act(&mut sim, Interference::Succeed, choice);
             }
         }
         sim.advance(400);

@@ -255,7 +255,7 @@ fn failures_of_containers_count_towards_the_limit_and_the_last_retry_runs_to_its
 }
 
 #[test]
-fn a_suspended_job_has_no_pods_and_its_deadline_begins_anew() {
+fn a_suspended_job_has_no_pods_and_its_deadline_begins_again() {
     let mut sim = Sim::new();
     sim.create(
         job("sum")

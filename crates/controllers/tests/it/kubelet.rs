@@ -46,12 +46,12 @@ fn plan(pod: &Pod) -> Option<(Time, Change)> {
         if grace == 0 && !pod.metadata.finalizers.is_empty() {
             return None;
         }
-        let asked = Time::from_millis(deadline.as_millis() - grace * 1000);
+        let requested = Time::from_millis(deadline.as_millis() - grace * 1000);
         let options = DeleteOptions {
             grace_seconds: Some(0),
             ..DeleteOptions::default()
         };
-        return Some((asked.plus(STOP), Change::delete(&pod.clone().into(), options)));
+        return Some((requested.plus(STOP), Change::delete(&pod.clone().into(), options)));
     }
     if pod.is_terminal() {
         return None;

@@ -41,7 +41,7 @@ pub(crate) fn balanced(name: &str, port: i32) -> ServiceBuilder {
 }
 
 /// Where each Service is reached, or why it is not.
-pub(crate) fn told(sim: &Sim) -> String {
+pub(crate) fn reported(sim: &Sim) -> String {
     let mut text = String::new();
     for service in sim.state.list::<Service>(None) {
         let addresses = service.status.load_balancer.ingress.iter();
@@ -68,16 +68,16 @@ fn without_a_pool_all_nodes_answer_and_each_port_is_one_services() {
         first at [10.0.0.1 10.0.0.2 10.0.0.3] NodeAddresses: there is no AddressPool with addresses to give: all nodes answer
         inside at []
         second at [] PortTaken: port 80 of the nodes belongs to Service default/first: choose another port, or add an AddressPool
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
     sim.delete::<Service>("first", Propagation::Background);
     sim.settle();
     expect![[r#"
         inside at []
         second at [10.0.0.1 10.0.0.2 10.0.0.3] NodeAddresses: there is no AddressPool with addresses to give: all nodes answer
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
     sim.edit::<Service>("second", |second| second.spec.r#type = ServiceType::ClusterIP);
     sim.settle();
-    assert!(told(&sim).contains("second at []\n"), "{}", told(&sim));
+    assert!(reported(&sim).contains("second at []\n"), "{}", reported(&sim));
 }
 
 #[test]
@@ -87,16 +87,16 @@ fn services_get_addresses_of_pools_and_keep_them() {
     for name in ["one", "two", "three"] {
         sim.create(balanced(name, 80));
     }
-    let mut asking = balanced("asking", 80).build();
-    asking.spec.load_balancer_ip = "192.168.2.7".to_owned();
-    sim.create(asking);
+    let mut requesting = balanced("asking", 80).build();
+    requesting.spec.load_balancer_ip = "192.168.2.7".to_owned();
+    sim.create(requesting);
     sim.settle();
     expect![[r#"
         asking at [] AddressUnknown: 192.168.2.7 is of no AddressPool: put it into one, or ask for another address
         one at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
         three at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
         two at [] NoFreeAddress: all addresses of AddressPool office are taken: add some, or delete Services of type LoadBalancer
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
     let status = sim.get::<AddressPool>("office").status;
     assert_eq!((status.assigned, status.free), (2, 1));
 
@@ -110,7 +110,7 @@ fn services_get_addresses_of_pools_and_keep_them() {
         three at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
         two at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
     "#]]
-    .assert_eq(&told(&sim));
+    .assert_eq(&reported(&sim));
 }
 
 #[test]
@@ -123,13 +123,17 @@ fn an_address_that_is_taken_out_of_its_pool_is_replaced() {
         office.spec.addresses = vec!["192.168.1.9".to_owned()];
     });
     sim.settle();
-    assert!(told(&sim).starts_with("web at [192.168.1.9]"), "{}", told(&sim));
+    assert!(
+        reported(&sim).starts_with("web at [192.168.1.9]"),
+        "{}",
+        reported(&sim)
+    );
     sim.delete::<AddressPool>("office", Propagation::Background);
     sim.settle();
     assert!(
-        told(&sim).starts_with("web at [10.0.0.1 10.0.0.2 10.0.0.3]"),
+        reported(&sim).starts_with("web at [10.0.0.1 10.0.0.2 10.0.0.3]"),
         "{}",
-        told(&sim)
+        reported(&sim)
     );
 }
 
@@ -173,7 +177,7 @@ fn the_first_ingress_brings_a_class_and_is_reached_at_the_nodes_that_serve_it() 
     sim.create(balanced("late", 80));
     sim.settle();
     let taken = "late at [] PortTaken: port 80 of the nodes belongs to the proxy for Ingresses";
-    assert!(told(&sim).starts_with(taken), "{}", told(&sim));
+    assert!(reported(&sim).starts_with(taken), "{}", reported(&sim));
     sim.edit::<Ingress>("theirs", |theirs| {
         theirs.spec.ingress_class_name = Some("skep".to_owned());
     });
@@ -207,7 +211,7 @@ fn a_service_overrides_the_machines_ports_only_by_a_grant_or_since_an_earlier_re
     sim.settle();
     assert_eq!(overriding(&sim, "new"), ["2222/TCP"]);
     let reserved = "api at [] PortTaken: port 7443/TCP of the nodes belongs to skep";
-    assert!(told(&sim).starts_with(reserved), "{}", told(&sim));
+    assert!(reported(&sim).starts_with(reserved), "{}", reported(&sim));
 }
 
 #[test]
@@ -265,7 +269,11 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
         live.metadata.annotations = edge.metadata.annotations;
     });
     sim.settle();
-    assert!(told(&sim).starts_with("edge at [10.0.0.1 "), "{}", told(&sim));
+    assert!(
+        reported(&sim).starts_with("edge at [10.0.0.1 "),
+        "{}",
+        reported(&sim)
+    );
 }
 
 #[test]

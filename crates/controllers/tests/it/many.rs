@@ -20,7 +20,7 @@ fn apply(state: &mut State, changes: impl IntoIterator<Item = Change>) {
 }
 
 /// A namespace with this number of unmanaged pods, and as many replica sets that select none of them.
-fn strangers(count: usize) -> State {
+fn foreign_pods(count: usize) -> State {
     let mut state = State::default();
     apply(
         &mut state,
@@ -59,8 +59,8 @@ fn term(state: &State) -> Duration {
 
 #[test]
 fn what_a_new_leader_does_grows_with_the_objects_and_not_with_their_square() {
-    let few = strangers(500);
-    let many = strangers(4000);
+    let few = foreign_pods(500);
+    let many = foreign_pods(4000);
     let best = |state: &State| (0..3).map(|_| term(state)).min().unwrap();
     let few = best(&few);
     let many = best(&many);

@@ -9,7 +9,7 @@ use skep_state::{Change, DeleteOptions, Propagation};
 use skep_test_kit::namespace;
 
 use crate::{
-    load_balancers::{cluster, pool, told},
+    load_balancers::{cluster, pool, reported},
     sim::{Sim, manifest},
 };
 
@@ -53,7 +53,7 @@ fn events(sim: &mut Sim) -> String {
 }
 
 #[test]
-fn annotations_ask_for_an_address_or_a_pool() {
+fn annotations_request_an_address_or_a_pool() {
     let mut sim = office();
     let mut spare = pool("spare", &["192.168.2.1"]);
     spare.spec.auto_assign = false;
@@ -98,7 +98,7 @@ fn annotations_ask_for_an_address_or_a_pool() {
         pool-unknown at [] PoolUnknown: there is no AddressPool attic: create it, or ask for another pool
         twice at [] InvalidAnnotation: the annotation metallb.io/loadBalancerIPs asks for 192.168.1.10, and spec.loadBalancerIP for 192.168.1.11: remove one of them
         two at [] InvalidAnnotation: the annotation metallb.io/loadBalancerIPs is `192.168.1.10,192.168.1.11`: write one address of IPv4
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn each_family_gets_an_address_of_a_pool_that_has_it() {
         b-six at [fd00::8] FromPool: fd00::8 is of AddressPool six
         c-late at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office; no address of IPv6: all addresses of AddressPool six are taken: add some, or delete Services of type LoadBalancer
         d-wrong-pool at [] NoFreeAddress: AddressPool office has no addresses of IPv6: add some, or ask for another pool
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn services_swap_their_addresses_by_annotations() {
         a at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
         b at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
     "#]]
-    .assert_eq(&told(&sim));
+    .assert_eq(&reported(&sim));
 }
 
 #[test]
@@ -154,14 +154,14 @@ fn an_annotation_that_no_pool_can_meet_leaves_a_service_where_it_is() {
         pooled at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
         nodes PoolUnknown: there is no AddressPool attic: create it, or ask for another pool; the Service stays where it is
         pooled AddressUnknown: 192.168.2.2 is of no AddressPool: put it into one, or ask for another address; the Service stays where it is
-    "#]].assert_eq(&(told(&sim) + &events(&mut sim)));
+    "#]].assert_eq(&(reported(&sim) + &events(&mut sim)));
     sim.create(pool("attic", &["192.168.2.1-192.168.2.2"]));
     sim.settle();
     expect![[r#"
         nodes at [192.168.2.1] FromPool: 192.168.2.1 is of AddressPool attic
         pooled at [192.168.2.2] FromPool: 192.168.2.2 is of AddressPool attic
     "#]]
-    .assert_eq(&told(&sim));
+    .assert_eq(&reported(&sim));
 }
 
 #[test]
@@ -226,11 +226,15 @@ fn services_share_an_address_with_one_key_distinct_ports_and_fitting_policies() 
         e-none at [] AddressTaken: 192.168.1.9 belongs to Service default/a-tcp: ask for another address
         f-pods at [] AddressTaken: 192.168.1.9 belongs to Service default/a-tcp, and cannot be shared: they select different pods, and one has externalTrafficPolicy Local
         g-local at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
     assert_eq!(sim.get::<AddressPool>("office").status.assigned, 1);
     sim.delete::<Service>("a-tcp", Propagation::Background);
     sim.settle();
-    assert!(told(&sim).contains("c-port at [192.168.1.9]"), "{}", told(&sim));
+    assert!(
+        reported(&sim).contains("c-port at [192.168.1.9]"),
+        "{}",
+        reported(&sim)
+    );
 }
 
 #[test]
@@ -244,9 +248,9 @@ fn the_service_that_is_edited_leaves_a_shared_address() {
     expect![[r#"
         old at [] AddressTaken: 192.168.1.9 belongs to Service default/young, and cannot be shared: they do not have the same key in the annotation metallb.io/allow-shared-ip
         young at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
     annotate(&mut sim, "young", "metallb.io/allow-shared-ip", "renamed");
-    assert_eq!(told(&sim).matches("at [192.168.1.9]").count(), 2);
+    assert_eq!(reported(&sim).matches("at [192.168.1.9]").count(), 2);
 }
 
 #[test]
@@ -260,26 +264,34 @@ fn the_address_of_another_namespace_takes_a_grant() {
         };
         check(&sim.state, request, None, service).map_err(|errors| errors[0].to_string())
     };
-    let asking = balancer("asking", SHARED, &port(8080));
-    assert_eq!(write(&sim, &asking), Ok(Vec::new()), "nobody has the address yet");
+    let requesting = balancer("asking", SHARED, &port(8080));
+    assert_eq!(
+        write(&sim, &requesting),
+        Ok(Vec::new()),
+        "nobody has the address yet"
+    );
     sim.create(balancer("bank/vault", SHARED, &port(443)));
     sim.settle();
-    expect!["metadata.annotations[metallb.io/loadBalancerIPs]: 192.168.1.9 belongs to a Service of another namespace; an administrator allows it with `192.168.1.9` in the annotation skep.io/allow-addresses of namespace default"].assert_eq(&write(&sim, &asking).unwrap_err());
-    sim.create(asking.clone());
+    expect!["metadata.annotations[metallb.io/loadBalancerIPs]: 192.168.1.9 belongs to a Service of another namespace; an administrator allows it with `192.168.1.9` in the annotation skep.io/allow-addresses of namespace default"].assert_eq(&write(&sim, &requesting).unwrap_err());
+    sim.create(requesting.clone());
     sim.create(balancer("keyed", "metallb.io/allow-shared-ip: key", &port(8081)));
     sim.settle();
     expect![[r#"
         vault at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
         asking at [] AddressTaken: 192.168.1.9 belongs to Service bank/vault: to share it, an administrator lists it in the annotation skep.io/allow-addresses of namespace default
         keyed at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
     sim.edit::<Namespace>("default", |namespace| {
         namespace.metadata.annotations =
             [("skep.io/allow-addresses".to_owned(), "192.168.1.9".to_owned())].into();
     });
-    assert_eq!(write(&sim, &asking), Ok(Vec::new()));
+    assert_eq!(write(&sim, &requesting), Ok(Vec::new()));
     sim.settle();
-    assert!(told(&sim).contains("asking at [192.168.1.9]"), "{}", told(&sim));
+    assert!(
+        reported(&sim).contains("asking at [192.168.1.9]"),
+        "{}",
+        reported(&sim)
+    );
 }
 
 #[test]
@@ -304,7 +316,7 @@ fn an_address_that_another_load_balancer_has_given_is_not_given_again() {
         any at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
         asking at [] AddressTaken: another load balancer has given 192.168.1.8 to Service default/theirs: ask for another address
         theirs at [192.168.1.8]
-    "#]].assert_eq(&told(&sim));
+    "#]].assert_eq(&reported(&sim));
 }
 
 #[test]
@@ -349,7 +361,7 @@ fn a_reserved_pool_serves_its_services_first_and_no_others() {
         by-name at [] PoolReserved: the serviceAllocation of AddressPool c-first leaves this Service out
         mail at [192.168.2.4] FromPool: 192.168.2.4 is of AddressPool mail
     "#]]
-    .assert_eq(&told(&sim));
+    .assert_eq(&reported(&sim));
 }
 
 /// With the namespace `metallb-system`.
@@ -400,7 +412,7 @@ fn an_ip_address_pool_gives_addresses_until_it_is_deleted() {
         mail at [192.168.4.0] FromPool: 192.168.4.0 is of AddressPool spare
         web at [192.168.2.1] FromPool: 192.168.2.1 is of AddressPool lan
     "#]]
-    .assert_eq(&(told(&sim) + &events(&mut sim)));
+    .assert_eq(&(reported(&sim) + &events(&mut sim)));
     let lan = sim.get::<AddressPool>("lan").spec;
     let spare = sim.get::<AddressPool>("spare").spec;
     assert_eq!(
@@ -415,7 +427,7 @@ fn an_ip_address_pool_gives_addresses_until_it_is_deleted() {
     sim.propose(Change::delete(&source, DeleteOptions::default()))
         .unwrap();
     sim.settle();
-    assert!(told(&sim).contains("web at [10.0.0.1 "), "{}", told(&sim));
+    assert!(reported(&sim).contains("web at [10.0.0.1 "), "{}", reported(&sim));
 }
 
 #[test]
@@ -505,7 +517,11 @@ fn what_is_not_honoured_of_pools_is_reported_and_takes_no_address_away() {
         warnings.len() == 2 && warnings.iter().all(|one| events.contains(one)),
         "{warnings:?}"
     );
-    assert!(told(&sim).starts_with("web at [192.168.1.8]"), "{}", told(&sim));
+    assert!(
+        reported(&sim).starts_with("web at [192.168.1.8]"),
+        "{}",
+        reported(&sim)
+    );
     assert_eq!(sim.get::<AddressPool>("office").spec.addresses, ["192.168.9.9"]);
 }
 
@@ -548,12 +564,20 @@ fn pools_are_left_to_a_metallb_that_runs_even_for_a_class_only() {
     template.spec.containers[0].args = vec!["--lb-class=metallb".to_owned()];
     sim.create(controller);
     sim.settle();
-    assert!(told(&sim).starts_with("web at [10.0.0.1 "), "{}", told(&sim));
+    assert!(
+        reported(&sim).starts_with("web at [10.0.0.1 "),
+        "{}",
+        reported(&sim)
+    );
     assert_eq!(
         apply(&mut sim, "L2Advertisement", "all", "spec: {interfaces: [eth1]}"),
         [""; 0]
     );
     sim.delete::<skep_api::Deployment>("metallb", Propagation::Background);
     sim.settle();
-    assert!(told(&sim).starts_with("web at [192.168.1.8]"), "{}", told(&sim));
+    assert!(
+        reported(&sim).starts_with("web at [192.168.1.8]"),
+        "{}",
+        reported(&sim)
+    );
 }

@@ -6,7 +6,7 @@ use skep_api::{
     Event, Namespace, Node, Object, ObjectKey, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time,
 };
 use skep_controllers::{
-    Fate, Lease, Manager, Moment, Moving, Origin, RebalancePlan, Settings, rebalance_plan,
+    Lease, Manager, Moment, Moving, Origin, RebalancePlan, Settings, WriteOutcome, rebalance_plan,
 };
 use skep_scheduler::Scheduler;
 use skep_state::{Change, Entry, State, Verb};
@@ -73,10 +73,10 @@ impl Led {
     }
 
     /// Sets the annotation for rebalancing of `default`.
-    pub(crate) fn ask(&mut self, says: &str) {
+    pub(crate) fn opt_in(&mut self, value: &str) {
         self.edit::<Namespace>(&ObjectKey::cluster("default"), |namespace| {
             let annotations = &mut namespace.metadata.annotations;
-            annotations.insert("skep.io/rebalance".to_owned(), says.to_owned());
+            annotations.insert("skep.io/rebalance".to_owned(), value.to_owned());
         });
     }
 
@@ -93,7 +93,8 @@ impl Led {
 
     /// Simulates a write that did not reach the log.
     pub(crate) fn lose_write(&mut self) {
-        self.manager.settle(Origin::Note, Fate::NotWritten, self.at);
+        self.manager
+            .settle(Origin::Note, WriteOutcome::NotWritten, self.at);
     }
 
     pub(crate) fn advance(&mut self, secs: u64) {
@@ -130,8 +131,10 @@ impl Led {
             }
             let outcomes = self.apply(draft.changes);
             for (origin, outcome) in draft.origins.into_iter().zip(&outcomes) {
-                let fate = outcome.as_ref().map_or_else(Fate::Refused, |_| Fate::Accepted);
-                self.manager.settle(origin, fate, at);
+                let write_outcome = outcome
+                    .as_ref()
+                    .map_or_else(WriteOutcome::Refused, |_| WriteOutcome::Accepted);
+                self.manager.settle(origin, write_outcome, at);
             }
             let begun = moving(&self.state).len().saturating_sub(before);
             self.begun.extend(std::iter::repeat_n(at, begun));
@@ -209,9 +212,9 @@ impl Led {
     }
 
     /// Events with these reasons as `Kind reason: message`, without the hashes in pod names.
-    pub(crate) fn told(&self, reasons: &[&str]) -> Vec<String> {
+    pub(crate) fn reported(&self, reasons: &[&str]) -> Vec<String> {
         let events = self.state.list::<Event>(None);
-        let mut told: Vec<String> = events
+        let mut reported: Vec<String> = events
             .filter(|event| reasons.contains(&event.reason.as_str()))
             .map(|event| {
                 format!(
@@ -220,8 +223,8 @@ impl Led {
                 )
             })
             .collect();
-        told.sort();
-        told
+        reported.sort();
+        reported
     }
 }
 

@@ -157,7 +157,7 @@ fn pods_of_a_lost_node_are_not_ready_and_are_replaced_after_a_while() {
 }
 
 #[test]
-fn patience_is_measured_from_the_taint_to_the_second() {
+fn toleration_time_is_measured_from_the_taint_to_the_second() {
     let mut sim = Sim::new();
     sim.create(deployment("usual", 3));
     sim.create(
@@ -179,7 +179,7 @@ fn patience_is_measured_from_the_taint_to_the_second() {
 }
 
 #[test]
-fn a_cluster_that_never_gives_a_node_up_leaves_its_pods_there_but_those_that_ask_to_go() {
+fn a_cluster_that_never_gives_a_node_up_leaves_its_pods_there_but_those_that_opt_in() {
     let mut sim = Sim::new();
     sim.settings.default_toleration = None;
     sim.create(pod("usual").node("a"));
@@ -347,14 +347,14 @@ fn pod_stays_as_long_as_it_tolerates_a_taint_that_somebody_added() {
 }
 
 #[test]
-fn people_are_told_when_a_node_is_lost() {
+fn an_event_is_recorded_when_a_node_is_lost() {
     let mut sim = Sim::new();
     sim.create(pod("web").node("a"));
     sim.advance(10);
     sim.notes.clear();
     sim.kubelet.dead.insert("a".to_owned());
     sim.advance(45);
-    let told: Vec<String> = sim
+    let reported: Vec<String> = sim
         .notes
         .iter()
         .map(|note| {
@@ -367,7 +367,7 @@ fn people_are_told_when_a_node_is_lost() {
     expect![[r#"
         Node a: NodeNotReady: Node a status is now: NodeNotReady
         Pod web: NodeNotReady: Node is not ready"#]]
-    .assert_eq(&told.join("\n"));
+    .assert_eq(&reported.join("\n"));
 }
 
 #[test]

@@ -101,12 +101,12 @@ fn a_pod_of_another_namespace_neither_fails_a_job_nor_blocks_its_deletion() {
     sim.create(namespace("other"));
     sim.create(job("sum"));
     sim.advance(5);
-    let mut stranger = Pod::clone(sim.pods()[0]);
-    stranger.metadata.namespace = "other".to_owned();
-    stranger.spec.node_name.clear();
-    stranger.metadata.finalizers.push("example.com/hold".to_owned());
-    stranger.status = pod("failed").failed(1).build().status;
-    sim.create(stranger);
+    let mut foreign = Pod::clone(sim.pods()[0]);
+    foreign.metadata.namespace = "other".to_owned();
+    foreign.spec.node_name.clear();
+    foreign.metadata.finalizers.push("example.com/hold".to_owned());
+    foreign.status = pod("failed").failed(1).build().status;
+    sim.create(foreign);
     sim.advance(5);
     assert_eq!(sim.get::<Job>("sum").status.failed, 0);
     sim.delete::<Job>("sum", Propagation::Foreground);

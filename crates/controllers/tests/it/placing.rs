@@ -13,7 +13,7 @@ fn important(name: &str, priority: i32) -> Pod {
 }
 
 #[test]
-fn a_pod_that_others_make_room_for_says_where() {
+fn a_preempting_pod_has_a_nominated_node() {
     let mut led = Led::new();
     led.create(node("a").cpu("4"));
     led.create(important("small", -5));
@@ -22,7 +22,7 @@ fn a_pod_that_others_make_room_for_says_where() {
     led.advance(5);
     let events = led.state.list::<Event>(None);
     let placing = events.filter(|event| event.source.component == "default-scheduler");
-    let mut told: Vec<String> = placing
+    let mut reported: Vec<String> = placing
         .map(|event| {
             format!(
                 "{} of {}: {}",
@@ -30,12 +30,12 @@ fn a_pod_that_others_make_room_for_says_where() {
             )
         })
         .collect();
-    told.sort();
+    reported.sort();
     expect![[r#"
         FailedScheduling of large: 0/1 nodes fit: 1 has too little cpu (3 wanted, 1 free at most); room is being made for it on a
         Preempted of small: Preempted by pod default/large (priority 7) on node a
         Scheduled of large: Successfully assigned default/large to a
-        Scheduled of small: Successfully assigned default/small to a"#]].assert_eq(&told.join("\n"));
+        Scheduled of small: Successfully assigned default/small to a"#]].assert_eq(&reported.join("\n"));
 }
 
 #[test]

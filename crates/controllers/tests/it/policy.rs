@@ -37,7 +37,7 @@ fn tiered() -> Sim {
 }
 
 fn budgets(sim: &Sim) -> Vec<String> {
-    let told = |budget: &PodDisruptionBudget| {
+    let reported = |budget: &PodDisruptionBudget| {
         let status = &budget.status;
         format!(
             "{}: {} allowed, {} of {} healthy, {} needed",
@@ -48,7 +48,10 @@ fn budgets(sim: &Sim) -> Vec<String> {
             status.desired_healthy
         )
     };
-    sim.state.list::<PodDisruptionBudget>(None).map(told).collect()
+    sim.state
+        .list::<PodDisruptionBudget>(None)
+        .map(reported)
+        .collect()
 }
 
 #[test]
@@ -64,7 +67,7 @@ fn each_tier_gives_its_pods_what_they_leave_open() {
         sim.create(web);
     }
     sim.settle();
-    let mut told: Vec<String> = sim
+    let mut reported: Vec<String> = sim
         .pods()
         .iter()
         .map(|pod| {
@@ -76,7 +79,7 @@ fn each_tier_gives_its_pods_what_they_leave_open() {
             )
         })
         .collect();
-    told.sort();
+    reported.sort();
     expect![[r#"
         general-x priority 1000000: priorityClassName=high-priority, nodeSelector[skep.io/pool]=general-pool, topologySpreadConstraints[kubernetes.io/hostname]=ScheduleAnyway, main.requests=cpu 700m memory 751619277
         general-y priority 1000000: priorityClassName=high-priority, nodeSelector[skep.io/pool]=general-pool, topologySpreadConstraints[kubernetes.io/hostname]=ScheduleAnyway, main.requests=cpu 700m memory 751619277
@@ -85,7 +88,7 @@ fn each_tier_gives_its_pods_what_they_leave_open() {
         spot-x priority -1000000: priorityClassName=low-priority, nodeSelector[skep.io/pool]=spot-pool, main.requests=cpu 900m memory 966367642
         spot-y priority -1000000: priorityClassName=low-priority, nodeSelector[skep.io/pool]=spot-pool, main.requests=cpu 900m memory 966367642
     "#]]
-    .assert_eq(&told.concat());
+    .assert_eq(&reported.concat());
     sim.advance(10);
     expect![[r#"
         [
@@ -98,7 +101,7 @@ fn each_tier_gives_its_pods_what_they_leave_open() {
 }
 
 #[test]
-fn what_a_pod_says_itself_wins() {
+fn a_pods_own_settings_win() {
     let sim = tiered();
     let mut own: Pod = pod("own")
         .label(well_known::TIER, "mission-critical")
@@ -151,7 +154,7 @@ fn admission_again_changes_nothing() {
 }
 
 #[test]
-fn an_unknown_tier_is_told_with_those_there_are_and_a_replica_set_says_so() {
+fn an_unknown_tier_is_reported_with_those_there_are_and_a_replica_set_reports_it() {
     let mut sim = tiered();
     let mut lost = pod("lost").label(well_known::TIER, "gold").build();
     let errors = skep_admission::pod(&sim.state, &mut lost).unwrap_err();
@@ -171,7 +174,7 @@ fn an_unknown_tier_is_told_with_those_there_are_and_a_replica_set_says_so() {
 }
 
 #[test]
-fn a_budget_of_ones_own_takes_the_place_of_the_tiers() {
+fn a_budget_of_ones_own_replaces_that_of_the_tier() {
     let mut sim = tiered();
     sim.create(deployment("web", 2).template_label(well_known::TIER, "mission-critical"));
     sim.advance(10);
@@ -204,7 +207,7 @@ fn quota(cpu: &str) -> Object {
 }
 
 #[test]
-fn a_replica_set_makes_as_many_pods_as_the_quota_allows_and_says_what_stands_in_the_way() {
+fn a_replica_set_makes_as_many_pods_as_the_quota_allows_and_reports_the_limit() {
     let mut sim = Sim::new();
     sim.create(quota("1"));
     sim.create(deployment("web", 3).cpu("400m"));
@@ -290,22 +293,24 @@ fn a_limit_range_gives_defaults_and_keeps_bounds() {
 }
 
 #[test]
-fn what_asks_for_more_than_the_default_limit_is_limited_to_that() {
+fn a_pod_that_requests_more_than_the_default_limit_is_limited_to_that() {
     let mut sim = Sim::new();
     sim.create(object(json!({
         "apiVersion": "v1", "kind": "LimitRange", "metadata": { "name": "l" },
         "spec": { "limits": [{ "type": "Container", "default": { "cpu": "500m" }, "defaultRequest": { "cpu": "500m" } }] },
     })));
-    let mut asking: Object = pod("asking").cpu("700m").build().into();
-    let told = skep_admission::object(&sim.state, &mut asking).unwrap();
-    let Object::Pod(asking) = asking else { panic!() };
+    let mut requesting: Object = pod("asking").cpu("700m").build().into();
+    let reported = skep_admission::object(&sim.state, &mut requesting).unwrap();
+    let Object::Pod(requesting) = requesting else {
+        panic!()
+    };
     assert_eq!(
-        asking.spec.containers[0].resources.limits["cpu"].to_string(),
+        requesting.spec.containers[0].resources.limits["cpu"].to_string(),
         "700m"
     );
     assert!(
-        told[0].contains("more than the default limit 500m (limit range l)"),
-        "{told:?}"
+        reported[0].contains("more than the default limit 500m (limit range l)"),
+        "{reported:?}"
     );
 }
 
@@ -330,8 +335,11 @@ fn pods_keep_to_the_security_level_of_their_namespace() {
     expect![[r#"spec: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)"#]]
         .assert_eq(&errors[0].to_string());
     sim.create(web(false));
-    let told = skep_admission::check(&sim.state, &namespace("restricted")).unwrap();
-    assert!(told[0].ends_with("(see skep audit -n safe): web"), "{told:?}");
+    let reported = skep_admission::check(&sim.state, &namespace("restricted")).unwrap();
+    assert!(
+        reported[0].ends_with("(see skep audit -n safe): web"),
+        "{reported:?}"
+    );
 }
 
 #[test]
@@ -360,7 +368,7 @@ fn apparmor_annotations_become_fields_and_count_for_the_standards() {
 }
 
 #[test]
-fn what_metadata_asks_for_in_vain_is_told() {
+fn ineffective_metadata_is_reported() {
     let sim = Sim::new();
     let exported = object(json!({
         "apiVersion": "v1", "kind": "ConfigMap",
@@ -368,23 +376,23 @@ fn what_metadata_asks_for_in_vain_is_told() {
             { "apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": "4f3c" },
         ] },
     }));
-    let told = skep_admission::check(&sim.state, &exported).unwrap();
+    let reported = skep_admission::check(&sim.state, &exported).unwrap();
     assert!(
-        told[0].contains("there is no Deployment `web` with the uid 4f3c"),
-        "{told:?}"
+        reported[0].contains("there is no Deployment `web` with the uid 4f3c"),
+        "{reported:?}"
     );
 }
 
 #[test]
-fn what_a_tier_or_a_pod_names_and_there_is_not_is_told_to_its_author() {
+fn missing_references_of_a_tier_or_a_pod_are_reported() {
     let sim = tiered();
-    let told = |document: serde_json::Value| {
+    let reported = |document: serde_json::Value| {
         skep_admission::check(&sim.state, &object(document))
             .unwrap()
             .join("\n")
     };
     let tier = |class: &str, pool: &str| {
-        told(json!({
+        reported(json!({
             "apiVersion": "skep.io/v1", "kind": "WorkloadTier", "metadata": { "name": "mine" },
             "spec": { "priorityClassName": class, "nodePool": pool },
         }))
@@ -397,7 +405,7 @@ fn what_a_tier_or_a_pod_names_and_there_is_not_is_told_to_its_author() {
         "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" },
         "spec": { "nodeName": "n9", "containers": [{ "name": "main", "image": "web:1" }] },
     });
-    expect!["spec.nodeName: there is no node `n9`: the pod is removed at once; leave the field out to have a node chosen, or name one of skep get nodes"].assert_eq(&told(named));
+    expect!["spec.nodeName: there is no node `n9`: the pod is removed at once; leave the field out to have a node chosen, or name one of skep get nodes"].assert_eq(&reported(named));
     let mut sim = sim;
     let class = |name: &str, value: i32| {
         object(json!({
@@ -433,7 +441,7 @@ fn a_pods_priority_is_that_of_its_class() {
 }
 
 #[test]
-fn nodes_get_what_their_pool_says_and_lose_it_when_it_no_longer_does() {
+fn nodes_get_what_their_pool_specifies_and_lose_it_when_it_no_longer_does() {
     let mut sim = tiered();
     let member = |sim: &Sim| {
         let node: Node = sim.get("spot-x");
@@ -517,7 +525,7 @@ fn a_replacement_that_nobody_waits_for_any_more_goes_again() {
 }
 
 #[test]
-fn a_forecast_says_who_would_make_room_and_leaves_the_state_alone() {
+fn a_forecast_names_the_victims_and_leaves_the_state_alone() {
     let mut sim = Sim::empty();
     sim.create(node("a").cpu("4"));
     let mut small = pod("small").cpu("3").build();
@@ -535,9 +543,9 @@ fn a_forecast_says_who_would_make_room_and_leaves_the_state_alone() {
     };
     after.apply(&entry).pop().unwrap().unwrap();
     let before = sim.state.clone();
-    let told = skep_controllers::forecast(&sim.state, after, &sim.settings, sim.now);
-    assert_eq!(told.preempted.len(), 1);
-    let victim = &told.preempted[0];
+    let reported = skep_controllers::forecast(&sim.state, after, &sim.settings, sim.now);
+    assert_eq!(reported.preempted.len(), 1);
+    let victim = &reported.preempted[0];
     assert_eq!((victim.pod.name.as_str(), victim.priority), ("small", -5));
     assert!(
         victim
@@ -547,7 +555,7 @@ fn a_forecast_says_who_would_make_room_and_leaves_the_state_alone() {
         victim.why
     );
     assert_eq!(
-        (told.placements[0].node.as_str(), told.placements[0].pods),
+        (reported.placements[0].node.as_str(), reported.placements[0].pods),
         ("a", 1)
     );
     assert!(sim.state == before);

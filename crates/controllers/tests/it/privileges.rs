@@ -297,7 +297,7 @@ fn an_object_keeps_its_privileges_gains_none_and_is_named_until_they_are_granted
 }
 
 #[test]
-fn an_issuer_that_turns_to_acme_answers_for_its_certificates() {
+fn an_issuer_that_switches_to_acme_answers_for_its_certificates() {
     let mut sim = cluster();
     sim.create(certificate("{name: own}", "dnsNames: [bank.example.com]"));
     let issuer = acme_issuer("https://acme-v02.api.letsencrypt.org/directory");

@@ -33,31 +33,31 @@ fn default(name: &str) -> ObjectKey {
 }
 
 #[test]
-fn nothing_is_moved_unless_somebody_asks_for_it() {
+fn nothing_is_moved_unless_it_is_enabled() {
     let mut led = lopsided();
     led.advance(600);
     assert_eq!(on(&led, "b"), 0);
-    led.ask("true");
+    led.opt_in("true");
     led.advance(600);
     assert!(on(&led, "b") >= 2, "{:?}", led.placed());
 }
 
 #[test]
-fn a_cluster_may_ask_for_all_namespaces_and_one_of_them_refuse() {
+fn a_cluster_may_opt_in_all_namespaces_and_one_of_them_refuse() {
     let mut led = lopsided();
     led.settings.rebalancing.everywhere = true;
-    led.ask("false");
+    led.opt_in("false");
     led.advance(600);
     assert_eq!(on(&led, "b"), 0);
-    led.ask("true");
+    led.opt_in("true");
     led.advance(600);
     assert!(on(&led, "b") >= 2, "{:?}", led.placed());
 }
 
 #[test]
-fn pods_of_an_overfull_node_are_moved_and_it_is_said_why() {
+fn pods_of_an_overfull_node_are_moved_and_the_reason_is_reported() {
     let mut led = lopsided();
-    led.ask("true");
+    led.opt_in("true");
     led.advance(61);
     let marked: Vec<String> = moving(&led.state)
         .iter()
@@ -66,27 +66,28 @@ fn pods_of_an_overfull_node_are_moved_and_it_is_said_why() {
     assert_eq!(marked.len(), 1, "one pod of a replica set at a time");
     let name = marked[0].clone();
     led.advance(600);
-    let told = led.told(&["Rebalancing"]).join("\n").replace(&name, "POD");
+    let reported = led.reported(&["Rebalancing"]).join("\n").replace(&name, "POD");
     assert!(
-        told.contains(
+        reported.contains(
             "Pod Rebalancing: Moves from a to b: a uses 50% of its cpu (43% of its cpu without it), b would use 6% of its cpu; \
              a replacement is started first"
         ),
-        "{told}"
+        "{reported}"
     );
     assert!(
-        told.contains("Deployment Rebalancing: Moves pod POD from a to b: a uses 50% of its cpu"),
-        "{told}"
+        reported.contains("Deployment Rebalancing: Moves pod POD from a to b: a uses 50% of its cpu"),
+        "{reported}"
     );
-    let done = led.told(&["Rebalanced"]);
+    let done = led.reported(&["Rebalanced"]);
     assert!(
         done.iter()
-            .any(|told| told.starts_with("Deployment Rebalanced: Pod web-")),
+            .any(|reported| reported.starts_with("Deployment Rebalanced: Pod web-")),
         "{done:?}"
     );
     assert!(
         done.iter()
-            .any(|told| told.starts_with("Pod Rebalanced: Leaves a: web-") && told.contains("serves on b")),
+            .any(|reported| reported.starts_with("Pod Rebalanced: Leaves a: web-")
+                && reported.contains("serves on b")),
         "{done:?}"
     );
     // Moves stop at the margin.
@@ -103,15 +104,16 @@ fn pods_that_would_not_be_placed_where_they_are_go_where_they_would() {
     led.advance(90);
     led.create(node("b").label("disk", "ssd"));
     led.label("a", "disk", "hdd");
-    led.ask("true");
+    led.opt_in("true");
     led.invariant = Box::new(nobody_suffers);
     led.advance(300);
     assert_eq!(led.placed(), [("b".to_owned(), 2)].into());
-    let told = led.told(&["Rebalancing"]);
+    let reported = led.reported(&["Rebalancing"]);
     assert!(
-        told.iter()
-            .any(|told| told.contains("from a to b: a lacks the label disk=ssd;")),
-        "{told:?}"
+        reported
+            .iter()
+            .any(|reported| reported.contains("from a to b: a lacks the label disk=ssd;")),
+        "{reported:?}"
     );
 }
 
@@ -131,7 +133,7 @@ fn a_taint_that_evicts_nobody_moves_those_that_do_not_tolerate_it() {
                 .taints,
         );
     });
-    led.ask("true");
+    led.opt_in("true");
     led.advance(200);
     assert_eq!(led.placed(), [("b".to_owned(), 1)].into());
 }
@@ -149,15 +151,15 @@ fn held(edit: impl FnOnce(&mut Deployment)) -> Vec<String> {
     led.advance(2);
     let plan = led.plan();
     assert_eq!(plan.moves, []);
-    let mut told: Vec<String> = plan.held.into_iter().map(|held| held.by).collect();
-    told.dedup();
+    let mut reported: Vec<String> = plan.held.into_iter().map(|held| held.by).collect();
+    reported.dedup();
     led.advance(300);
-    assert_eq!(on(&led, "b"), 0, "{told:?}");
-    told
+    assert_eq!(on(&led, "b"), 0, "{reported:?}");
+    reported
 }
 
 #[test]
-fn what_may_not_be_moved_stays_and_the_plan_says_why() {
+fn what_may_not_be_moved_stays_and_the_plan_reports_why() {
     let annotated = held(|web| {
         let annotations = &mut web.spec.template.metadata.annotations;
         annotations.insert("skep.io/rebalance".to_owned(), "false".to_owned());
@@ -195,7 +197,7 @@ fn what_may_not_be_moved_stays_and_the_plan_says_why() {
 }
 
 #[test]
-fn scratch_data_goes_with_its_pod_where_the_pod_says_that_it_may() {
+fn scratch_data_goes_with_its_pod_where_the_pod_allows_it() {
     let mut led = Led::new();
     led.create(node("a").cpu("8"));
     let mut web = deployment("web", 8).cpu("500m").build();
@@ -243,7 +245,7 @@ fn a_budget_that_even_a_replacement_does_not_satisfy_holds_pods_back() {
     object.spec = serde_json::from_value(budget).unwrap();
     led.invariant = Box::new(|_| {});
     led.create(object);
-    led.ask("true");
+    led.opt_in("true");
     led.advance(300);
     assert_eq!(on(&led, "b"), 0);
     let plan = led.plan();
@@ -259,23 +261,24 @@ fn a_budget_that_allows_nobody_to_be_missing_does_not_stop_moves_that_start_firs
     object.metadata.namespace = "default".to_owned();
     object.spec = serde_json::from_value(budget).unwrap();
     led.create(object);
-    led.ask("true");
+    led.opt_in("true");
     led.advance(600);
     assert_eq!((on(&led, "a"), on(&led, "b")), (5, 3));
 }
 
 #[test]
-fn a_replacement_that_does_not_serve_in_time_is_given_up_and_the_pod_left_alone_for_a_while() {
+fn a_replacement_that_does_not_serve_in_time_is_abandoned_and_the_pod_left_alone_for_a_while() {
     let mut led = lopsided();
     led.kubelet.dead.insert("b".to_owned());
-    led.ask("true");
+    led.opt_in("true");
     led.advance(100);
     assert_eq!(moving(&led.state).len(), 1);
     led.advance(320);
-    let told = led.told(&["RebalancingGivenUp"]);
+    let reported = led.reported(&["RebalancingGivenUp"]);
     assert!(
-        told.iter().any(|told| told == "Pod RebalancingGivenUp: Stays on a: its replacement did not serve within 5m"),
-        "{told:?}"
+        reported.iter().any(|reported| reported
+            == "Pod RebalancingGivenUp: Stays on a: its replacement did not serve within 5m"),
+        "{reported:?}"
     );
     let plan = led.plan();
     let tried = plan
@@ -294,7 +297,7 @@ fn a_rollout_comes_before_rebalancing() {
         web.spec.template.spec.containers[0].image = "unready:2".to_owned();
     });
     led.advance(20);
-    led.ask("true");
+    led.opt_in("true");
     led.advance(200);
     assert!(led.begun.is_empty(), "{:?}", led.begun);
     let plan = led.plan();
@@ -333,7 +336,7 @@ fn moves_are_few_at_once_and_few_in_a_minute() {
 #[test]
 fn a_new_leader_finishes_what_the_one_before_it_began_and_keeps_the_pace() {
     let mut led = lopsided();
-    led.ask("true");
+    led.opt_in("true");
     led.advance(61);
     assert_eq!(moving(&led.state).len(), 1);
     led.new_leader();
@@ -349,7 +352,7 @@ fn a_new_leader_finishes_what_the_one_before_it_began_and_keeps_the_pace() {
 }
 
 #[test]
-fn the_plan_says_what_comes_next_and_what_later_and_changes_nothing() {
+fn the_plan_reports_what_comes_next_and_what_later_and_changes_nothing() {
     let mut led = lopsided();
     let off = led.plan();
     assert_eq!(off.namespaces, Some(vec![]));
@@ -359,7 +362,7 @@ fn the_plan_says_what_comes_next_and_what_later_and_changes_nothing() {
             .all(|one| one.held_by == "rebalancing is off here"),
         "{off:#?}"
     );
-    led.ask("true");
+    led.opt_in("true");
     led.advance(1);
     let before = led.state.clone();
     let plan = led.plan();
@@ -375,16 +378,19 @@ fn the_plan_says_what_comes_next_and_what_later_and_changes_nothing() {
         ]
     );
     led.advance(60);
-    let under_way = led.plan().under_way;
-    assert_eq!(under_way.len(), 1);
-    assert_eq!((under_way[0].1.as_str(), under_way[0].2.to.as_str()), ("a", "b"));
+    let in_progress = led.plan().in_progress;
+    assert_eq!(in_progress.len(), 1);
+    assert_eq!(
+        (in_progress[0].1.as_str(), in_progress[0].2.to.as_str()),
+        ("a", "b")
+    );
 }
 
 #[test]
 fn a_packed_cluster_is_not_spread_out() {
     let mut led = lopsided();
     led.settings.scoring = skep_controllers::Scoring::Pack;
-    led.ask("true");
+    led.opt_in("true");
     led.advance(300);
     assert_eq!(on(&led, "b"), 0);
 }

@@ -185,7 +185,7 @@ fn set_that_is_deleted_takes_its_pods_along_unless_they_are_orphaned() {
 }
 
 #[test]
-fn events_say_what_was_done() {
+fn events_report_what_was_done() {
     let mut sim = Sim::new();
     sim.create(replica_set("web", 7));
     sim.settle();

@@ -13,9 +13,9 @@ use skep_volume_replication::{Report, Request, arbiter};
 use crate::{moving::Led, sim::manifest};
 
 /// Nodes with DRBD and disks of 100 GiB, and the class `replicated`.
-struct Site(Led);
+struct Cluster(Led);
 
-impl Site {
+impl Cluster {
     fn new(nodes: &[&str]) -> Self {
         let mut led = Led::new();
         led.apply(vec![Change::new(Verb::Raise(Format::newest("test")))]);
@@ -37,9 +37,9 @@ impl Site {
 
     /// With the stateful set `db`, whose pod runs on `a`.
     fn with_database(nodes: &[&str]) -> Self {
-        let mut site = Self::new(nodes);
-        site.set("db", &["data"], "1Gi");
-        site
+        let mut cluster = Self::new(nodes);
+        cluster.set("db", &["data"], "1Gi");
+        cluster
     }
 
     fn set(&mut self, name: &str, claims: &[&str], size: &str) {
@@ -229,9 +229,9 @@ fn report(record: &mut VolumeReplication, node: &str, request: Option<Request>) 
 
 #[test]
 fn the_volumes_of_a_pod_get_the_same_two_nodes() {
-    let mut site = Site::new(&["a", "b", "c"]);
-    site.set("db", &["data", "log"], "1Gi");
-    site.check(
+    let mut cluster = Cluster::new(&["a", "b", "c"]);
+    cluster.set("db", &["data", "log"], "1Gi");
+    cluster.check(
         1,
         &expect![[r#"
         data-db-0: a* current, b current
@@ -242,26 +242,26 @@ fn the_volumes_of_a_pod_get_the_same_two_nodes() {
 }
 
 #[test]
-fn a_claim_says_what_the_nodes_lack() {
-    Site::with_database(&["a"]).check(1, &expect![[r#"
+fn a_claim_reports_what_the_nodes_lack() {
+    Cluster::with_database(&["a"]).check(1, &expect![[r#"
         data-db-0: class replicated needs two nodes: add one with `skep invite`, or name the class local
         pod db-0: claim data-db-0: class replicated needs two nodes: add one with `skep invite`, or name the class local
     "#]]);
-    let mut site = Site::new(&["a", "b"]);
-    site.change_node("b", |node| node.status.storage_drivers.truncate(1));
-    site.set("db", &["data"], "1Gi");
-    site.check(1, &expect![[r#"
+    let mut cluster = Cluster::new(&["a", "b"]);
+    cluster.change_node("b", |node| node.status.storage_drivers.truncate(1));
+    cluster.set("db", &["data"], "1Gi");
+    cluster.check(1, &expect![[r#"
         data-db-0: class replicated needs two nodes, and node b lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd
         pod db-0: claim data-db-0: class replicated needs two nodes, and node b lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd
     "#]]);
 }
 
 #[test]
-fn both_copies_take_room() {
-    let mut site = Site::new(&["a", "b"]);
-    site.set("first", &["data"], "60Gi");
-    site.set("second", &["data"], "60Gi");
-    site.check(1, &expect![[r#"
+fn both_copies_take_disk_space() {
+    let mut cluster = Cluster::new(&["a", "b"]);
+    cluster.set("first", &["data"], "60Gi");
+    cluster.set("second", &["data"], "60Gi");
+    cluster.check(1, &expect![[r#"
         data-first-0: a* current, b current
         data-second-0: other volumes leave 40960Mi of the disk of node b: request less than 60Gi, or delete some
         pod first-0: a
@@ -271,14 +271,14 @@ fn both_copies_take_room() {
 
 #[test]
 fn a_pod_follows_a_takeover_before_its_node_is_known_to_be_lost() {
-    let mut site = Site::with_database(&["a", "b"]);
-    site.takes_over("b", "a");
-    site.check(3, &expect![[r#"
+    let mut cluster = Cluster::with_database(&["a", "b"]);
+    cluster.takes_over("b", "a");
+    cluster.check(3, &expect![[r#"
         data-db-0: a outdated, b* current, the copy on node a is outdated until node b reaches it at a:17000 (TCP)
         pod db-0: b
     "#]]);
-    site.set_ready("a", true);
-    site.check(
+    cluster.set_ready("a", true);
+    cluster.check(
         3,
         &expect![[r#"
         data-db-0: a current, b* current
@@ -289,11 +289,12 @@ fn a_pod_follows_a_takeover_before_its_node_is_known_to_be_lost() {
 
 #[test]
 fn the_volume_follows_a_drained_pod() {
-    let mut site = Site::with_database(&["a", "b", "c"]);
-    site.0
+    let mut cluster = Cluster::with_database(&["a", "b", "c"]);
+    cluster
+        .0
         .edit::<Node>(&ObjectKey::cluster("a"), |node| node.spec.unschedulable = true);
-    site.delete(Kind::Pod, "db-0");
-    site.check(
+    cluster.delete(Kind::Pod, "db-0");
+    cluster.check(
         10,
         &expect![[r#"
         data-db-0: a current, b* current
@@ -304,16 +305,16 @@ fn the_volume_follows_a_drained_pod() {
 
 #[test]
 fn a_node_that_is_not_ready_keeps_the_volume_while_its_pod_tolerates_that() {
-    let mut site = Site::with_database(&["a", "b"]);
-    site.set_ready("a", false);
-    site.check(
+    let mut cluster = Cluster::with_database(&["a", "b"]);
+    cluster.set_ready("a", false);
+    cluster.check(
         25,
         &expect![[r#"
         data-db-0: a* current, b current
         pod db-0: a
     "#]],
     );
-    site.check(
+    cluster.check(
         15,
         &expect![[r#"
         data-db-0: a outdated, b* current, it has one current copy: node a is not ready
@@ -324,26 +325,28 @@ fn a_node_that_is_not_ready_keeps_the_volume_while_its_pod_tolerates_that() {
 
 #[test]
 fn only_a_person_goes_on_with_an_outdated_copy() {
-    let mut site = Site::with_database(&["a", "b"]);
-    site.takes_over("a", "b");
-    site.set_ready("a", false);
-    site.set_ready("b", true);
-    site.check(120, &expect![[r#"
+    let mut cluster = Cluster::with_database(&["a", "b"]);
+    cluster.takes_over("a", "b");
+    cluster.set_ready("a", false);
+    cluster.set_ready("b", true);
+    cluster.check(120, &expect![[r#"
         data-db-0: a* current, b outdated, its data is on node a, which is not ready, and the copy on node b is outdated; if that is for good: skep volume lost data-db-0 -n default
         pod db-0: a
     "#]]);
-    let volume = site.volume();
+    let volume = cluster.volume();
     for (epoch, primary) in [(0, "a"), (volume.replication().unwrap().epoch, "b")] {
-        site.0.edit::<PersistentVolume>(&volume.metadata.key(), |volume| {
-            volume
-                .metadata
-                .annotations
-                .insert(well_known::USE_COPY.to_owned(), format!("{epoch}/b"));
-        });
-        site.run(3);
-        assert_eq!(site.volume().home(), Some(primary));
+        cluster
+            .0
+            .edit::<PersistentVolume>(&volume.metadata.key(), |volume| {
+                volume
+                    .metadata
+                    .annotations
+                    .insert(well_known::USE_COPY.to_owned(), format!("{epoch}/b"));
+            });
+        cluster.run(3);
+        assert_eq!(cluster.volume().home(), Some(primary));
     }
-    site.check(
+    cluster.check(
         1,
         &expect![[r#"
         data-db-0: a outdated, b* current, it has one current copy: node a is not ready
@@ -354,25 +357,25 @@ fn only_a_person_goes_on_with_an_outdated_copy() {
 
 #[test]
 fn a_copy_that_stays_away_is_rebuilt_and_the_old_one_erased_on_its_return() {
-    let mut site = Site::with_database(&["a", "b", "c"]);
-    site.takes_over("a", "b");
-    site.set_ready("b", false);
-    site.check(
+    let mut cluster = Cluster::with_database(&["a", "b", "c"]);
+    cluster.takes_over("a", "b");
+    cluster.set_ready("b", false);
+    cluster.check(
         590,
         &expect![[r#"
         data-db-0: a* current, b outdated, it has one current copy: node b is not ready
         pod db-0: a
     "#]],
     );
-    site.check(
+    cluster.check(
         20,
         &expect![[r#"
         data-db-0: a* current, b retired, c current
         pod db-0: a
     "#]],
     );
-    site.set_ready("b", true);
-    site.check(
+    cluster.set_ready("b", true);
+    cluster.check(
         3,
         &expect![[r#"
         data-db-0: a* current, c current
@@ -384,15 +387,15 @@ fn a_copy_that_stays_away_is_rebuilt_and_the_old_one_erased_on_its_return() {
 #[test]
 fn the_last_copy_outlives_its_node_object_whether_the_primary_is_known_to_be_dead_or_not() {
     for is_known in [false, true] {
-        let mut site = Site::with_database(&["a", "b"]);
-        site.0.kubelet.dead.insert("a".to_owned());
+        let mut cluster = Cluster::with_database(&["a", "b"]);
+        cluster.0.kubelet.dead.insert("a".to_owned());
         if is_known {
-            site.set_ready("a", false);
+            cluster.set_ready("a", false);
         }
-        site.register_again("b");
-        site.0.advance(3);
+        cluster.register_again("b");
+        cluster.0.advance(3);
         // A copy without a report would be created again.
-        let volume = site.volume();
+        let volume = cluster.volume();
         let copy = volume.replication().unwrap().copy("b").unwrap();
         assert_eq!(copy.observed.disk, CopyDisk::UpToDate, "{is_known}");
     }
@@ -400,17 +403,17 @@ fn the_last_copy_outlives_its_node_object_whether_the_primary_is_known_to_be_dea
 
 #[test]
 fn a_node_that_registers_again_beside_a_live_primary_gets_a_current_copy() {
-    let mut site = Site::with_database(&["a", "b"]);
-    site.register_again("b");
-    site.run(5);
-    assert!(site.volume().replication().unwrap().is_redundant());
+    let mut cluster = Cluster::with_database(&["a", "b"]);
+    cluster.register_again("b");
+    cluster.run(5);
+    assert!(cluster.volume().replication().unwrap().is_redundant());
 }
 
 #[test]
 fn the_next_volume_of_a_claim_keeps_retain_and_what_people_have_noted() {
-    let mut site = Site::with_database(&["a", "b"]);
-    let old = site.volume().metadata.key();
-    site.0.edit::<PersistentVolume>(&old, |volume| {
+    let mut cluster = Cluster::with_database(&["a", "b"]);
+    let old = cluster.volume().metadata.key();
+    cluster.0.edit::<PersistentVolume>(&old, |volume| {
         volume.spec.persistent_volume_reclaim_policy = ReclaimPolicy::Retain;
         volume
             .metadata
@@ -422,16 +425,20 @@ fn the_next_volume_of_a_claim_keeps_retain_and_what_people_have_noted() {
             .insert(well_known::USE_COPY.to_owned(), "0/b".to_owned());
     });
     let claim = ObjectKey::new("default", "data-db-0");
-    site.0.edit::<PersistentVolumeClaim>(&claim, |claim| {
+    cluster.0.edit::<PersistentVolumeClaim>(&claim, |claim| {
         let name = std::mem::take(&mut claim.spec.volume_name);
         claim
             .metadata
             .annotations
             .insert(well_known::ABANDONED_VOLUME.to_owned(), name);
     });
-    site.delete(Kind::Pod, "db-0");
-    site.run(12);
-    let new = site.0.state.volume_of(site.0.state.get(&claim).unwrap()).unwrap();
+    cluster.delete(Kind::Pod, "db-0");
+    cluster.run(12);
+    let new = cluster
+        .0
+        .state
+        .volume_of(cluster.0.state.get(&claim).unwrap())
+        .unwrap();
     assert_ne!(new.metadata.name, old.name);
     assert_eq!(new.spec.persistent_volume_reclaim_policy, ReclaimPolicy::Retain);
     assert_eq!(new.metadata.labels["team"], "till");
@@ -440,10 +447,10 @@ fn the_next_volume_of_a_claim_keeps_retain_and_what_people_have_noted() {
 
 #[test]
 fn a_removed_node_is_replaced_at_once() {
-    let mut site = Site::with_database(&["a", "b", "c"]);
-    site.0.kubelet.dead.insert("a".to_owned());
-    site.delete(Kind::Node, "a");
-    site.check(
+    let mut cluster = Cluster::with_database(&["a", "b", "c"]);
+    cluster.0.kubelet.dead.insert("a".to_owned());
+    cluster.delete(Kind::Node, "a");
+    cluster.check(
         10,
         &expect![[r#"
         data-db-0: b* current, c current
@@ -454,14 +461,15 @@ fn a_removed_node_is_replaced_at_once() {
 
 #[test]
 fn a_volume_is_removed_once_both_copies_are_erased() {
-    let mut site = Site::with_database(&["a", "b"]);
-    site.set_ready("b", false);
-    site.delete(Kind::StatefulSet, "db");
-    site.delete(Kind::PersistentVolumeClaim, "data-db-0");
-    site.run(10);
+    let mut cluster = Cluster::with_database(&["a", "b"]);
+    cluster.set_ready("b", false);
+    cluster.delete(Kind::StatefulSet, "db");
+    cluster.delete(Kind::PersistentVolumeClaim, "data-db-0");
+    cluster.run(10);
     assert_eq!(
         Vec::from_iter(
-            site.volume()
+            cluster
+                .volume()
                 .replication()
                 .unwrap()
                 .copies
@@ -470,7 +478,7 @@ fn a_volume_is_removed_once_both_copies_are_erased() {
         ),
         ["b"]
     );
-    site.set_ready("b", true);
-    site.run(3);
-    assert_eq!(site.0.state.count(Kind::PersistentVolume), 0);
+    cluster.set_ready("b", true);
+    cluster.run(3);
+    assert_eq!(cluster.0.state.count(Kind::PersistentVolume), 0);
 }

@@ -210,7 +210,7 @@ fn the_pass_that_annotates_a_deployment_keeps_a_condition_written_meanwhile() {
 }
 
 #[test]
-fn broken_rollout_stops_at_its_deadline_and_says_why() {
+fn broken_rollout_stops_at_its_deadline_and_reports_why() {
     let mut sim = Sim::new();
     sim.create(
         deployment("web", 3)
@@ -312,7 +312,7 @@ fn undo_uses_the_old_replica_set_with_a_new_number() {
     sim.advance(10);
     let mut sets: Vec<ReplicaSet> = sim.state.list::<ReplicaSet>(None).cloned().collect();
     sets.sort_by_key(revision);
-    let told: Vec<String> = sets
+    let reported: Vec<String> = sets
         .iter()
         .map(|set| {
             let annotation = |key: &str| set.metadata.annotations.get(key).map_or("-", String::as_str);
@@ -329,7 +329,7 @@ fn undo_uses_the_old_replica_set_with_a_new_number() {
     expect![[r#"
         v2: revision 2, before -, cause second, 0 pods
         v1: revision 3, before 1, cause second, 1 pods"#]]
-    .assert_eq(&told.join("\n"));
+    .assert_eq(&reported.join("\n"));
     let web = sim.get::<Deployment>("web");
     assert_eq!(web.metadata.annotations["deployment.kubernetes.io/revision"], "3");
 }

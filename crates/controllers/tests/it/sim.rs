@@ -29,7 +29,7 @@ const ROUNDS_MAX: usize = 1000;
 const LAGGING_ROUNDS: usize = 3;
 
 /// The index of a controller, and one of its keys.
-type Wish = (usize, ObjectKey);
+type WorkItem = (usize, ObjectKey);
 
 /// Checked after every entry; panics if it does not hold.
 type Invariant = Box<dyn Fn(&State)>;
@@ -53,8 +53,8 @@ pub(crate) struct Sim {
     set_forward: Duration,
     /// On the monotonic clock.
     term_began: Duration,
-    queue: BTreeSet<Wish>,
-    timers: BTreeMap<Wish, Time>,
+    queue: BTreeSet<WorkItem>,
+    timers: BTreeMap<WorkItem, Time>,
     seen: u64,
     uids: u32,
     log: String,
@@ -195,7 +195,7 @@ impl Sim {
                 changes = binds;
             }
             self.apply(changes);
-            self.tell();
+            self.dispatch_events();
         }
         panic!("the controllers do not come to rest; so far:\n{}", self.log);
     }
@@ -282,7 +282,7 @@ impl Sim {
     fn absorb(&mut self) {
         let events: Vec<_> = self.state.changes_since(self.seen).unwrap().cloned().collect();
         let at = self.at();
-        self.outages.look(at);
+        self.outages.set_time(at);
         for event in events {
             self.seen = event.revision;
             if self.outages.follow(&self.state, &event, at) {
@@ -332,11 +332,11 @@ impl Sim {
 
     fn reconcile(&mut self) -> Vec<Change> {
         let now = self.now;
-        let due: Vec<Wish> = self
+        let due: Vec<WorkItem> = self
             .timers
             .iter()
             .filter(|(_, at)| **at <= now)
-            .map(|(wish, _)| wish.clone())
+            .map(|(item, _)| item.clone())
             .collect();
         self.queue.extend(due);
         let mut changes = Vec::new();
@@ -434,7 +434,7 @@ impl Sim {
         }
     }
 
-    fn tell(&mut self) {
+    fn dispatch_events(&mut self) {
         let mut line = String::new();
         for deployment in self.state.list::<Deployment>(None) {
             let mut sets: Vec<&ReplicaSet> = self

@@ -10,7 +10,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
 
     #[test]
-    fn deployment_ends_up_as_it_was_last_asked_for(
+    fn deployment_ends_up_as_it_was_last_requested(
         steps in prop::collection::vec((0..9_i32, 0..4_u8, any::<bool>(), 0..5_u64), 1..6),
     ) {
         let mut sim = Sim::new();

@@ -85,7 +85,7 @@ fn the_volume_of_one_of_several_replicas_ends_with_its_pod() {
 }
 
 #[test]
-fn a_completed_task_runs_again_only_when_somebody_says_so() {
+fn a_completed_task_runs_again_only_on_request() {
     let mut sim = service("db", &json!({"restart": "never"}));
     let first = first_pod(&sim);
     sim.kubelet.dead.insert(sim.pods()[0].spec.node_name.clone());

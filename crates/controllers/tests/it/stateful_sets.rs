@@ -9,7 +9,7 @@ use crate::sim::Sim;
 
 /// The pods with their images, in the order of their names: `web-0 v1, web-1 v2 ending`.
 fn pods(sim: &Sim) -> String {
-    let told = |pod: &Pod| {
+    let reported = |pod: &Pod| {
         let state = if pod.metadata.is_deleting() {
             " ending"
         } else if pod.is_ready() {
@@ -19,7 +19,7 @@ fn pods(sim: &Sim) -> String {
         };
         format!("{} {}{state}", pod.metadata.name, pod.spec.containers[0].image)
     };
-    let mut pods: Vec<String> = sim.pods().into_iter().map(told).collect();
+    let mut pods: Vec<String> = sim.pods().into_iter().map(reported).collect();
     pods.sort();
     if pods.is_empty() {
         return "none".to_owned();
@@ -50,11 +50,11 @@ fn set_image(sim: &mut Sim, image: &str) {
 
 fn revisions(sim: &Sim) -> Vec<(i64, String)> {
     let revisions = sim.state.list::<ControllerRevision>(None);
-    let told = |revision: &ControllerRevision| {
+    let reported = |revision: &ControllerRevision| {
         let image = &revision.data.spec.template.spec.containers[0].image;
         (revision.revision, image.clone())
     };
-    let mut revisions: Vec<_> = revisions.map(told).collect();
+    let mut revisions: Vec<_> = revisions.map(reported).collect();
     revisions.sort();
     revisions
 }
@@ -289,11 +289,11 @@ fn a_pod_on_a_lost_node_is_replaced_only_once_somebody_gives_it_up() {
     set_image(&mut sim, "v2");
     sim.advance(60);
     assert_eq!(pods(&sim), "web-0 v1, web-1 v1 unready");
-    let given_up = DeleteOptions {
+    let abandoned = DeleteOptions {
         grace_seconds: Some(0),
         ..DeleteOptions::default()
     };
-    sim.propose(Change::delete(&pod.into(), given_up)).unwrap();
+    sim.propose(Change::delete(&pod.into(), abandoned)).unwrap();
     sim.advance(20);
     assert_eq!(pods(&sim), "web-0 v2, web-1 v2");
     assert_ne!(sim.get::<Pod>("web-1").spec.node_name, node);

@@ -2,20 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{
-    Node, NodeCondition, NodeIngress, Pod, Quantity, Resource as _, ResourceList, Taint, Time,
-    tunnels::{Encryption, Tunnels},
-    well_known,
-};
+use skep_api::{Node, NodeCondition, NodeIngress, Pod, Quantity, Resource as _, ResourceList, Taint, Time, tunnels::{Encryption, Tunnels}, well_known};
 use skep_controllers::Evictions;
 use skep_state::State;
 
 use super::{labels, lookup, names, page::Page};
-use crate::{
-    age::{age, date},
-    cells::or_none,
-    table::roles,
-};
+use crate::{age::{age, date}, cells::or_none, table::roles};
 
 /// The most pods whose eviction is described.
 const EVICTIONS_MAX: usize = 10;
@@ -135,10 +127,10 @@ fn system_info(page: &mut Page, node: &Node) {
 fn evicted(page: &mut Page, pods: &[&Pod], evictions: &Evictions<'_>) {
     let lines = pods
         .iter()
-        .filter_map(|pod| Some((pod.key(), evictions.outlook(pod)?)));
+        .filter_map(|pod| Some((pod.key(), evictions.forecast(pod)?)));
     let mut lines: Vec<String> = lines
         .take(EVICTIONS_MAX + 1)
-        .map(|(pod, outlook)| format!("{pod} {outlook}"))
+        .map(|(pod, forecast)| format!("{pod} {forecast}"))
         .collect();
     if lines.len() > EVICTIONS_MAX {
         lines[EVICTIONS_MAX] = "more pods: see each by `skep describe pod`".to_owned();

@@ -71,7 +71,7 @@ fn rows() -> Vec<Row> {
     rows.extend(BY_WORKLOAD.map(|(workload, secs)| row(workload, 5_000, 10_000, Some(secs))));
     let ours = [
         Workload::Deployments,
-        Workload::Strangers,
+        Workload::Distinct,
         Workload::OneByOne,
         Workload::PreemptionNear,
     ];

@@ -16,7 +16,7 @@ pub(crate) enum Workload {
     /// Plain pods of many deployments.
     Deployments,
     /// Plain pods, all different.
-    Strangers,
+    Distinct,
     /// Affinity to the nodes of two zones out of ten.
     NodeAffinity,
     /// Sets of 500 pods with anti-affinity: at most one on each node.
@@ -48,7 +48,7 @@ impl Workload {
             Self::Plain => "plain",
             Self::OneByOne => "plain, one call each",
             Self::Deployments => "plain, of 1,000 deployments",
-            Self::Strangers => "plain, no two alike",
+            Self::Distinct => "plain, no two alike",
             Self::NodeAffinity => "node affinity",
             Self::AntiAffinity => "anti-affinity",
             Self::PreferredAffinity => "preferred affinity",
@@ -92,7 +92,7 @@ impl Workload {
     pub(crate) fn pod(self, index: usize) -> Pod {
         let set = match self {
             Self::Deployments => index * DEPLOYMENTS / 10_000,
-            Self::Strangers => index,
+            Self::Distinct => index,
             Self::AntiAffinity => index / 500,
             _ => 0,
         };

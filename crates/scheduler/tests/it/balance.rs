@@ -8,9 +8,9 @@ use skep_test_kit::{node, pod, replica_set};
 use crate::cluster::cluster;
 
 fn misplaced(scheduler: &mut Scheduler) -> String {
-    let told = scheduler.misplaced().into_iter();
-    let told = told.map(|one| format!("{} on {}", one.pod.name, one.why.of_node(&one.node)));
-    told.collect::<Vec<_>>().join("\n")
+    let described = scheduler.misplaced().into_iter();
+    let described = described.map(|one| format!("{} on {}", one.pod.name, one.why.of_node(&one.node)));
+    described.collect::<Vec<_>>().join("\n")
 }
 
 fn percents(relocation: &Relocation) -> String {
@@ -76,7 +76,7 @@ fn a_nodes_condition_is_no_reason_to_move_its_pods() {
 }
 
 #[test]
-fn room_that_is_kept_for_another_does_not_make_pods_misplaced() {
+fn capacity_that_is_reserved_for_another_does_not_make_pods_misplaced() {
     let mut nominated = pod("waits").cpu("3").build();
     nominated.status.nominated_node_name = "a".to_owned();
     let mut scheduler = cluster([node("a").cpu("4").build()])
@@ -110,7 +110,7 @@ fn pods_that_are_too_many_of_their_like_are_misplaced_until_they_are_evenly_spre
 }
 
 #[test]
-fn a_move_is_told_in_numbers_and_one_that_nobody_wants_changes_nothing() {
+fn a_move_is_reported_in_numbers_and_one_that_nobody_wants_changes_nothing() {
     let set = replica_set("web", 2).build();
     let web = pod("web").owned_by(&set).cpu("2").node("a").build();
     let mut scheduler = cluster([node("a").build(), node("b").build()])
@@ -135,7 +135,7 @@ fn a_move_is_told_in_numbers_and_one_that_nobody_wants_changes_nothing() {
 }
 
 #[test]
-fn a_pod_stays_where_no_other_node_has_a_place_or_the_scheduler_likes_its_own_best() {
+fn a_pod_stays_where_no_other_node_fits_or_the_scheduler_likes_its_own_best() {
     let web = pod("web").cpu("3").node("a").build();
     let mut scheduler = cluster([node("a").cpu("8").build(), node("b").cpu("2").build()])
         .with([web.clone()])
@@ -144,7 +144,7 @@ fn a_pod_stays_where_no_other_node_has_a_place_or_the_scheduler_likes_its_own_be
     let large = pod("large").cpu("5").node("a").build();
     scheduler.pod(&large);
     let refused = scheduler.relocate(&large, |_| true).expect_err("it is refused");
-    let Unmoved::NoRoom(why) = refused else {
+    let Unmoved::NoFeasibleNode(why) = refused else {
         panic!("{refused:?}")
     };
     assert!(why.to_string().contains("too little cpu"), "{why}");

@@ -49,10 +49,10 @@ impl Cluster {
 
 /// Compares one line for each decision.
 pub(crate) fn check(cluster: &Cluster, expected: &Expect) {
-    expected.assert_eq(&told(&cluster.decide()));
+    expected.assert_eq(&described(&cluster.decide()));
 }
 
-pub(crate) fn told(decisions: &[Decision]) -> String {
+pub(crate) fn described(decisions: &[Decision]) -> String {
     let mut text = String::new();
     for decision in decisions {
         let outcome = match &decision.outcome {

@@ -10,7 +10,7 @@ use skep_scheduler::{Explanation, Outcome, Scheduler};
 
 use crate::{
     choices::{Choices, choices},
-    cluster::told,
+    cluster::described,
     reference::{World, priority},
 };
 
@@ -95,7 +95,7 @@ fn judge_cost(
     victims: &[skep_scheduler::Victim],
 ) -> Result<(), TestCaseError> {
     let costs = world.nodes.iter().filter_map(|node| {
-        let (cost, going) = world.room_made(pod, node, leaving)?;
+        let (cost, going) = world.preemption(pod, node, leaving)?;
         Some((cost, node.metadata.name.as_str(), going))
     });
     let (cost, node, mut going) = costs.min().expect("room can be made");
@@ -152,17 +152,17 @@ fn judge_victims(
 }
 
 fn lines(scheduler: &mut Scheduler, pods: &[&Pod]) -> String {
-    told(&scheduler.schedule(pods))
+    described(&scheduler.schedule(pods))
 }
 
 /// Feeds events in random order, some repeatedly, that result in `world`.
 fn wander(choices: &mut Choices, world: &World) -> Scheduler {
     let mut scheduler = Scheduler::new();
     let others = choices.world();
-    let strangers = choices.pods("stranger", 6);
+    let unrelated = choices.pods("stranger", 6);
     others.nodes.iter().for_each(|node| scheduler.node(node));
     others.placed.iter().for_each(|pod| scheduler.pod(pod));
-    scheduler.schedule(&strangers.iter().collect::<Vec<_>>());
+    scheduler.schedule(&unrelated.iter().collect::<Vec<_>>());
     for round in 0..3 {
         for pod in world.placed.iter().filter(|_| choices.once_in(2) || round == 2) {
             scheduler.pod(pod);
@@ -186,7 +186,7 @@ fn wander(choices: &mut Choices, world: &World) -> Scheduler {
             others
                 .placed
                 .iter()
-                .chain(&strangers)
+                .chain(&unrelated)
                 .for_each(|pod| scheduler.remove_pod(&pod.metadata.uid));
         }
     }
@@ -249,18 +249,18 @@ proptest! {
     }
 
     #[test]
-    fn trying_and_asking_change_nothing(mut choices in choices()) {
+    fn trials_and_queries_change_nothing(mut choices in choices()) {
         let world = choices.world();
         let pending = choices.pods("new", 8);
         let ordered = in_order(&pending);
-        let mut asked = scheduler(&world);
-        asked.what_if(&ordered);
+        let mut queried = scheduler(&world);
+        queried.what_if(&ordered);
         for pod in world.placed.iter().chain(&pending) {
             for node in &world.nodes {
-                asked.check(pod, &node.metadata.name).ok();
-                asked.score_of(pod, &node.metadata.name);
+                queried.check(pod, &node.metadata.name).ok();
+                queried.score_of(pod, &node.metadata.name);
             }
         }
-        prop_assert_eq!(lines(&mut asked, &ordered), lines(&mut scheduler(&world), &ordered));
+        prop_assert_eq!(lines(&mut queried, &ordered), lines(&mut scheduler(&world), &ordered));
     }
 }

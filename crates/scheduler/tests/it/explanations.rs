@@ -125,7 +125,7 @@ fn pod_that_names_its_node_goes_nowhere_else() {
 }
 
 #[test]
-fn what_is_asked_for_and_nowhere_to_be_had_is_named_with_what_there_is() {
+fn a_request_that_no_node_meets_is_reported_with_the_available_values() {
     let nodes = [
         node("a").label("pool", "general").label("gen", "6").build(),
         node("b").label("pool", "spot").build(),
@@ -178,7 +178,7 @@ fn what_is_asked_for_and_nowhere_to_be_had_is_named_with_what_there_is() {
 }
 
 #[test]
-fn cluster_without_nodes_says_so() {
+fn cluster_without_nodes_reports_it() {
     check(
         &cluster([]).pending([pod("web").build()]),
         &expect![[r#"
@@ -199,7 +199,7 @@ fn amounts_are_readable_and_never_too_large() {
 }
 
 #[test]
-fn one_node_is_asked_about_without_placing_anything() {
+fn one_node_is_checked_without_placing_anything() {
     let cluster = cluster([node("a").cpu("1").build(), node("b").cordoned().build()]);
     let mut scheduler = cluster.scheduler();
     let web = pod("web").cpu("800m").build();

@@ -4,7 +4,7 @@ use expect_test::expect;
 use skep_api::{Node, Pod};
 use skep_scheduler::Scheduler;
 
-use crate::{choices::Choices, cluster::told};
+use crate::{choices::Choices, cluster::described};
 
 /// Knuth's MMIX random number generator, independent of libraries and machine.
 struct Numbers(u64);
@@ -29,9 +29,9 @@ fn hash(text: &str) -> String {
 
 /// The decisions, one line each, without the reasons of pending pods.
 fn decided(scheduler: &mut Scheduler, pending: &[Pod]) -> String {
-    let told = told(&scheduler.schedule(&pending.iter().collect::<Vec<_>>()));
+    let described = described(&scheduler.schedule(&pending.iter().collect::<Vec<_>>()));
     let decision = |line: &str| line.split(": ").next().unwrap_or_default().to_owned() + "\n";
-    told.lines().map(decision).collect()
+    described.lines().map(decision).collect()
 }
 
 /// Many small clusters with all kinds of constraints.

@@ -4,7 +4,7 @@ use expect_test::expect;
 use skep_api::{Pod, Protocol, TaintEffect};
 use skep_test_kit::{at, node, pod, replica_set};
 
-use crate::cluster::{check, cluster, told};
+use crate::cluster::{check, cluster, described};
 
 /// Equal pods of one replica set.
 fn copies(name: &str, count: usize, cpu: &str) -> Vec<Pod> {
@@ -31,7 +31,7 @@ fn copies_are_spread_over_the_nodes() {
 }
 
 #[test]
-fn copies_go_where_there_is_room_once_small_nodes_are_full() {
+fn copies_go_where_there_is_capacity_once_small_nodes_are_full() {
     let nodes = [node("large").cpu("16").build(), node("small").cpu("1").build()];
     check(
         &cluster(nodes).pending(copies("web", 6, "400m")),
@@ -164,7 +164,7 @@ fn host_ports_conflict_on_overlapping_addresses_of_one_protocol() {
 }
 
 #[test]
-fn ended_pods_make_room_and_ending_ones_do_not_yet() {
+fn ended_pods_free_resources_and_ending_ones_do_not_yet() {
     let nodes = [node("a").cpu("2").build()];
     let bound = [
         pod("done").cpu("1").node("a").succeeded().build(),
@@ -225,11 +225,11 @@ fn extended_resources_and_pods_are_counted() {
 }
 
 #[test]
-fn changes_are_followed_without_starting_anew() {
+fn changes_are_followed_without_starting_again() {
     let cluster = cluster(["a", "b"].map(|name| node(name).cpu("1").build()));
     let mut scheduler = cluster.scheduler();
     let place = |scheduler: &mut skep_scheduler::Scheduler, name: &str| {
-        told(&scheduler.schedule(&[&pod(name).cpu("800m").build()]))
+        described(&scheduler.schedule(&[&pod(name).cpu("800m").build()]))
     };
     assert_eq!(place(&mut scheduler, "one"), "one -> a\n");
     assert_eq!(place(&mut scheduler, "two"), "two -> b\n");

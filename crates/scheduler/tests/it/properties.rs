@@ -10,7 +10,7 @@ use skep_api::{
 use skep_scheduler::{Outcome, Scheduler};
 use skep_test_kit::{NodeBuilder, PodBuilder, node, pod, replica_set};
 
-use crate::cluster::{Cluster, told};
+use crate::cluster::{Cluster, described};
 
 fn some_node(index: usize) -> impl Strategy<Value = Node> {
     let flag = prop::bool::weighted(0.15);
@@ -165,8 +165,8 @@ proptest! {
                 Outcome::Wait(explanation) => {
                     let fits = cluster.nodes.iter().find(|node| feasible(pod, node, &beside(node)));
                     prop_assert!(fits.is_none(), "{} fits: {explanation}", pod.metadata.name);
-                    let told: usize = explanation.rejections.iter().map(|(_, count)| count).sum();
-                    prop_assert!(told >= cluster.nodes.len(), "{explanation}");
+                    let described: usize = explanation.rejections.iter().map(|(_, count)| count).sum();
+                    prop_assert!(described >= cluster.nodes.len(), "{explanation}");
                 }
             }
         }
@@ -176,7 +176,7 @@ proptest! {
     fn batch_is_decided_as_if_one_by_one(cluster in some_cluster()) {
         let mut scheduler = cluster.scheduler();
         let alone: Vec<_> = cluster.pending.iter().flat_map(|pod| scheduler.schedule(&[pod])).collect();
-        prop_assert_eq!(told(&cluster.decide()), told(&alone));
+        prop_assert_eq!(described(&cluster.decide()), described(&alone));
     }
 
     #[test]
@@ -194,6 +194,6 @@ proptest! {
         let mut backwards = Scheduler::new();
         bound.iter().rev().for_each(|pod| backwards.pod(pod));
         cluster.nodes.iter().rev().for_each(|node| backwards.node(node));
-        prop_assert_eq!(told(&forwards.schedule(&more)), told(&backwards.schedule(&more)));
+        prop_assert_eq!(described(&forwards.schedule(&more)), described(&backwards.schedule(&more)));
     }
 }

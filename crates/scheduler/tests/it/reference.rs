@@ -31,7 +31,7 @@ impl World {
         condition(pod, node)
             && selected(pod, node)
             && tolerated(pod, node)
-            && self.room(pod, node)
+            && self.has_resources(pod, node)
             && self.near_enough(pod, node)
             && self.far_enough(pod, node)
             && self.even(pod, node)
@@ -54,7 +54,7 @@ impl World {
     }
 
     /// The cost of preemption on a node, and the victims; `None` if it does not help. `leaving` are terminating already.
-    pub(crate) fn room_made(
+    pub(crate) fn preemption(
         &self,
         pod: &Pod,
         node: &Node,
@@ -149,7 +149,7 @@ impl World {
             .filter(|pod| pod.spec.node_name == node.metadata.name)
     }
 
-    fn room(&self, pod: &Pod, node: &Node) -> bool {
+    fn has_resources(&self, pod: &Pod, node: &Node) -> bool {
         let kept = self.nominated.iter().filter(|(other, at)| {
             *at == node.metadata.name
                 && priority(other) >= priority(pod)
@@ -200,7 +200,7 @@ impl World {
             && term.mismatch_label_keys.iter().all(differ)
     }
 
-    fn same_place(&self, key: &str, pod: &Pod, node: &Node) -> bool {
+    fn same_domain(&self, key: &str, pod: &Pod, node: &Node) -> bool {
         let here = node.metadata.labels.get(key);
         let there = self
             .nodes
@@ -213,7 +213,7 @@ impl World {
         let terms = near_terms(pod);
         let all = |other: &Pod| terms.iter().all(|term| self.selects(term, pod, other));
         let placed_anywhere = |key: &str| {
-            let has = |other: &Pod| self.nodes.iter().any(|node| self.same_place(key, other, node));
+            let has = |other: &Pod| self.nodes.iter().any(|node| self.same_domain(key, other, node));
             self.placed.iter().any(|other| all(other) && has(other))
         };
         let first =
@@ -222,7 +222,7 @@ impl World {
             let near = self
                 .placed
                 .iter()
-                .any(|other| all(other) && self.same_place(&term.topology_key, other, node));
+                .any(|other| all(other) && self.same_domain(&term.topology_key, other, node));
             node.metadata.labels.contains_key(&term.topology_key) && (near || first)
         })
     }
@@ -231,7 +231,7 @@ impl World {
         self.placed.iter().all(|other| {
             let repels = |holder: &Pod, other: &Pod, placed: &Pod| {
                 away_terms(holder).iter().any(|term| {
-                    self.selects(term, holder, other) && self.same_place(&term.topology_key, placed, node)
+                    self.selects(term, holder, other) && self.same_domain(&term.topology_key, placed, node)
                 })
             };
             !repels(pod, other, other) && !repels(other, pod, other)
@@ -254,7 +254,7 @@ impl World {
         pod: &Pod,
         one: &TopologySpreadConstraint,
         keys: &[&String],
-        place: &String,
+        domain: &String,
     ) -> (i64, i64, i64) {
         let counts = |node: &&Node| {
             keys.iter().all(|key| node.metadata.labels.contains_key(*key))
@@ -262,23 +262,23 @@ impl World {
                 && (one.node_taints_policy != Some(NodeInclusionPolicy::Honor)
                     || (tolerated(pod, node) && condition(pod, node)))
         };
-        let mut places: BTreeMap<&String, i64> = BTreeMap::new();
+        let mut domains: BTreeMap<&String, i64> = BTreeMap::new();
         for node in self.nodes.iter().filter(counts) {
-            let here = places
+            let here = domains
                 .entry(&node.metadata.labels[&one.topology_key])
                 .or_default();
             *here += self.on(node).filter(|other| counted(pod, one, other)).count() as i64;
         }
         let few = one
             .min_domains
-            .is_some_and(|min| (places.len() as i64) < i64::from(min));
+            .is_some_and(|min| (domains.len() as i64) < i64::from(min));
         let min = if few {
             0
         } else {
-            places.values().copied().min().unwrap_or(0)
+            domains.values().copied().min().unwrap_or(0)
         };
         (
-            places.get(place).copied().unwrap_or(0),
+            domains.get(domain).copied().unwrap_or(0),
             min,
             i64::from(counted(pod, one, pod)),
         )

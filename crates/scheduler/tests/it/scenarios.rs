@@ -10,7 +10,7 @@ use skep_api::{
 use skep_scheduler::{Budget, Outcome, Scheduler, SchedulerSettings, Scoring};
 use skep_test_kit::{PodBuilder, node, pod};
 
-use crate::cluster::{Cluster, check, cluster, told};
+use crate::cluster::{Cluster, check, cluster, described};
 
 const HOST: &str = "kubernetes.io/hostname";
 
@@ -137,7 +137,7 @@ fn first_of_its_like_goes_anywhere_and_the_others_follow() {
 }
 
 #[test]
-fn cheapest_victims_go_and_their_room_is_kept() {
+fn cheapest_victims_go_and_their_resources_are_reserved() {
     let placed = |name: &str, node: &str, cpu: &str, priority| {
         important(pod(name).cpu(cpu).node(node).ready(), priority)
     };
@@ -191,7 +191,7 @@ fn budgets_are_violated_only_where_nothing_else_helps() {
         1 -> b after free
         2 -> a after guarded
     "#]]
-    .assert_eq(&told(&decisions));
+    .assert_eq(&described(&decisions));
     let violated = |outcome: &Outcome| match outcome {
         Outcome::Preempt { victims, .. } => victims[0].violates_budget,
         _ => panic!("{outcome:?}"),
@@ -212,18 +212,18 @@ fn nominated_node_is_taken_once_its_victims_are_gone() {
     let cluster = cluster(["a", "b"].map(|name| node(name).cpu("1").build())).with([low, blocker]);
     let mut scheduler = cluster.scheduler();
     let mut high = important(pod("high").cpu("1"), 5);
-    assert_eq!(told(&scheduler.schedule(&[&high])), "high -> b after low\n");
+    assert_eq!(described(&scheduler.schedule(&[&high])), "high -> b after low\n");
     high.status.nominated_node_name = "b".to_owned();
     scheduler.pod(&high);
-    assert_eq!(told(&scheduler.schedule(&[&high])), "high -> b after \n");
+    assert_eq!(described(&scheduler.schedule(&[&high])), "high -> b after \n");
     scheduler.remove_pod("pod-default-low");
-    let rival = important(pod("rival").cpu("1"), 5);
-    let lines = told(&scheduler.schedule(&[&rival]));
+    let competitor = important(pod("rival").cpu("1"), 5);
+    let lines = described(&scheduler.schedule(&[&competitor]));
     assert!(
         lines.starts_with("rival -> pending: 0/2 nodes fit: 2 have too little cpu"),
         "{lines}"
     );
-    assert_eq!(told(&scheduler.schedule(&[&high])), "high -> b\n");
+    assert_eq!(described(&scheduler.schedule(&[&high])), "high -> b\n");
 }
 
 #[test]
@@ -314,23 +314,23 @@ fn namespaces_are_selected_by_their_labels() {
 }
 
 #[test]
-fn whose_pods_are_meant_is_said_where_they_are_in_other_namespaces() {
+fn whose_pods_are_meant_is_reported_where_they_are_in_other_namespaces() {
     let mut scheduler = cluster([node("a").label("zone", "x").build()]).scheduler();
     scheduler.namespace("default", &BTreeMap::new());
     scheduler.namespace("shop", &BTreeMap::from([("team".to_owned(), "blue".to_owned())]));
-    let mut told_of = |edit: fn(&mut PodAffinityTerm)| {
+    let mut description_of = |edit: fn(&mut PodAffinityTerm)| {
         let mut pod = near(pod("p"), "app=db", "zone");
         let affinity = pod.spec.affinity.as_mut().unwrap().pod_affinity.as_mut().unwrap();
         edit(&mut affinity.required_during_scheduling_ignored_during_execution[0]);
-        let told = told(&scheduler.schedule(&[&pod]));
-        told.split_once("must be with ").unwrap().1.to_owned()
+        let described = described(&scheduler.schedule(&[&pod]));
+        described.split_once("must be with ").unwrap().1.to_owned()
     };
-    let told = [
-        told_of(|_| {}),
-        told_of(|term| term.namespaces = vec!["shop".to_owned(), "nowhere".to_owned()]),
-        told_of(|term| term.namespace_selector = selector("team=blue")),
-        told_of(|term| term.namespace_selector = selector("team=green")),
-        told_of(|term| term.namespace_selector = selector("")),
+    let described = [
+        description_of(|_| {}),
+        description_of(|term| term.namespaces = vec!["shop".to_owned(), "nowhere".to_owned()]),
+        description_of(|term| term.namespace_selector = selector("team=blue")),
+        description_of(|term| term.namespace_selector = selector("team=green")),
+        description_of(|term| term.namespace_selector = selector("")),
     ];
     expect![[r#"
         (app=db by zone)
@@ -339,11 +339,11 @@ fn whose_pods_are_meant_is_said_where_they_are_in_other_namespaces() {
         (app=db in namespaces with team=green (there are none) by zone)
         (app=db in all namespaces by zone)
     "#]]
-    .assert_eq(&told.concat());
+    .assert_eq(&described.concat());
 }
 
 #[test]
-fn a_spread_over_more_places_than_there_are_says_how_many_are_missing() {
+fn a_spread_over_more_domains_than_there_are_reports_how_many_are_missing() {
     let pods = ["1", "2", "3"].map(|name| {
         let mut pod = spread(pod(name), "zone");
         pod.spec.topology_spread_constraints[0].min_domains = Some(3);
@@ -384,7 +384,7 @@ fn amounts_beyond_all_bounds_do_no_harm() {
     expect![[r#"
         never -> pending: 0/1 nodes fit: 1 has no pod near that it must be with (app=none by no-such-key)
     "#]]
-    .assert_eq(&told(&scheduler.schedule(&[&never])));
+    .assert_eq(&described(&scheduler.schedule(&[&never])));
     assert_eq!(Scheduler::new().schedule(&[]), []);
 }
 
@@ -410,7 +410,7 @@ fn a_pod_that_comes_in_between_changes_where_those_after_it_may_go() {
 }
 
 #[test]
-fn making_room_follows_what_was_placed_in_between() {
+fn preemption_follows_what_was_placed_in_between() {
     let nodes = ["a", "b", "c", "d"].map(|name| {
         let zone = if name < "c" { "x" } else { "y" };
         node(name).label("zone", zone).cpu("2").build()

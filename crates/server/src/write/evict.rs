@@ -103,7 +103,7 @@ async fn replace_first(replica: &Replica, state: &State, pod: &Pod) -> Result<Op
     }
     match replacement(state, &set, pod, now) {
         Replacement::Ready => Ok(None),
-        Replacement::HasNoPlace(why) => Ok(Some(why)),
+        Replacement::Unschedulable(why) => Ok(Some(why)),
         Replacement::Awaited(what) => {
             let cause = FieldError::new("", Reason::StartFirst, what);
             let message = "a replacement is started first".to_owned();

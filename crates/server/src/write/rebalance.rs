@@ -17,19 +17,22 @@ pub(crate) async fn plan_rebalance(replica: &Replica) -> Result<PlanRebalanceRes
 }
 
 fn response(plan: RebalancePlan) -> PlanRebalanceResponse {
-    let under_way = plan.under_way.into_iter().map(|(pod, from, moving)| PlannedMove {
-        pod: Some(reference(Kind::Pod, &pod)),
-        owner: None,
-        from,
-        to: moving.to,
-        why: moving.why,
-        since: moving.since.to_string(),
-        held_by: String::new(),
-    });
+    let in_progress = plan
+        .in_progress
+        .into_iter()
+        .map(|(pod, from, moving)| PlannedMove {
+            pod: Some(reference(Kind::Pod, &pod)),
+            owner: None,
+            from,
+            to: moving.to,
+            why: moving.why,
+            since: moving.since.to_string(),
+            held_by: String::new(),
+        });
     PlanRebalanceResponse {
         everywhere: plan.namespaces.is_none(),
         namespaces: plan.namespaces.unwrap_or_default(),
-        moves: under_way.chain(plan.moves.into_iter().map(planned)).collect(),
+        moves: in_progress.chain(plan.moves.into_iter().map(planned)).collect(),
         held: plan.held.into_iter().map(held).collect(),
     }
 }

@@ -8,7 +8,7 @@ use skep_api::{
     Time, admit::Validation, validate, well_known,
 };
 use skep_controllers::{
-    Allocation, Fate, Lease, Manager, Moment, Settings, Transaction,
+    Allocation, Lease, Manager, Moment, Settings, Transaction, WriteOutcome,
     autoscaler::{self, History, Readings, Series, Usage},
     forecast, missing_defaults,
     node_autoscaler::NodeAutoscaler,
@@ -135,7 +135,9 @@ impl Cluster {
             for (origin, outcome) in draft.origins.into_iter().zip(&outcomes) {
                 manager.settle(
                     origin,
-                    outcome.as_ref().map_or_else(Fate::Refused, |_| Fate::Accepted),
+                    outcome
+                        .as_ref()
+                        .map_or_else(WriteOutcome::Refused, |_| WriteOutcome::Accepted),
                     at,
                 );
             }

@@ -5,10 +5,10 @@ use std::{cmp::Reverse, time::Duration};
 use skep_api::Pod;
 use skep_state::State;
 
-use super::{Happening, Simulation};
+use super::{SimEvent, Simulation};
 use crate::{
     Scenario, ScenarioError,
-    agents::{self, Fact},
+    agents::{self, PodEvent},
     autoscaling, steps,
 };
 
@@ -43,8 +43,8 @@ impl Simulation {
             self.agenda.pop();
             self.now = at;
             progress(at);
-            if let Some(happening) = self.happenings.remove(&id) {
-                self.happen(happening)?;
+            if let Some(sim_event) = self.sim_events.remove(&id) {
+                self.handle(sim_event)?;
             }
         }
         self.now = end;
@@ -52,15 +52,15 @@ impl Simulation {
     }
 
     fn prepare(&mut self) -> Result<(), ScenarioError> {
-        self.plan(self.scenario.timing.heartbeat.0, Happening::Heartbeat);
-        self.plan(autoscaling::TICK, Happening::Autoscale);
+        self.plan(self.scenario.timing.heartbeat.0, SimEvent::Heartbeat);
+        self.plan(autoscaling::TICK, SimEvent::Autoscale);
         let times: Vec<Duration> = self.scenario.steps.iter().map(|step| step.at.0).collect();
         for (index, at) in times.into_iter().enumerate() {
-            self.plan(at, Happening::Step(index));
+            self.plan(at, SimEvent::Step(index));
         }
         let groups = self.scenario.nodes.clone();
         let objects = std::mem::take(&mut self.scenario.objects);
-        steps::furnish(self);
+        steps::create_defaults(self);
         for group in &groups {
             steps::join(self, group)
                 .map_err(|why| ScenarioError::at(format!("nodes ({})", group.name), why))?;
@@ -82,32 +82,32 @@ impl Simulation {
         Ok(())
     }
 
-    fn happen(&mut self, happening: Happening) -> Result<(), ScenarioError> {
-        match happening {
+    fn handle(&mut self, sim_event: SimEvent) -> Result<(), ScenarioError> {
+        match sim_event {
             // An earlier pass has replaced this one, and planned its own successor.
-            Happening::Lead if self.lead_at != Some(self.now) => {}
-            Happening::Lead => self.decide(),
-            Happening::Heartbeat => {
+            SimEvent::Lead if self.lead_at != Some(self.now) => {}
+            SimEvent::Lead => self.decide(),
+            SimEvent::Heartbeat => {
                 let now = self.wall();
                 self.agents.heartbeat(now);
-                self.plan(self.now + self.scenario.timing.heartbeat.0, Happening::Heartbeat);
+                self.plan(self.now + self.scenario.timing.heartbeat.0, SimEvent::Heartbeat);
             }
-            Happening::Autoscale => {
+            SimEvent::Autoscale => {
                 autoscaling::tick(self);
-                self.plan(self.now + autoscaling::TICK, Happening::Autoscale);
+                self.plan(self.now + autoscaling::TICK, SimEvent::Autoscale);
             }
-            Happening::Step(index) => steps::take(self, index)?,
-            Happening::Pod(key, uid, fact) => self.happen_to(&key, &uid, &fact),
+            SimEvent::Step(index) => steps::take(self, index)?,
+            SimEvent::Pod(key, uid, pod_event) => self.handle_pod_event(&key, &uid, &pod_event),
         }
         Ok(())
     }
 
-    fn happen_to(&mut self, key: &skep_api::ObjectKey, uid: &str, fact: &Fact) {
+    fn handle_pod_event(&mut self, key: &skep_api::ObjectKey, uid: &str, pod_event: &PodEvent) {
         let Some(pod) = self.state.get::<Pod>(key).filter(|pod| pod.metadata.uid == uid) else {
             return;
         };
         let alive = agents::node_of(pod).is_some_and(|node| self.agents.is_alive(node));
-        let change = agents::report(pod, fact, self.wall()).filter(|_| alive);
+        let change = agents::report(pod, pod_event, self.wall()).filter(|_| alive);
         if let Some(change) = change {
             self.write(vec![change]);
         }

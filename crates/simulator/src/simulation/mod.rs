@@ -10,12 +10,12 @@ use std::{
 
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use skep_api::{Node, Object, Pod, Resource, Time};
-use skep_controllers::{Fate, Manager, Moment, Settings};
+use skep_controllers::{Manager, Moment, Settings, WriteOutcome};
 use skep_state::{Change, Entry, Outcome, State, StateEvent};
 
 use crate::{
     Report, Scenario,
-    agents::{self, Agents, Fact},
+    agents::{self, Agents, PodEvent},
     autoscaling::Autoscaling,
     observer::Observer,
     stamp::Stamp,
@@ -33,7 +33,7 @@ pub struct Simulation {
     pub(crate) scenario: Scenario,
     pub(crate) state: State,
     pub(crate) agents: Agents,
-    pub(crate) chance: StdRng,
+    pub(crate) rng: StdRng,
     begin: Time,
     start_times: StartTimes,
     /// Time since the beginning.
@@ -44,21 +44,21 @@ pub struct Simulation {
     stamp: Stamp,
     observer: Observer,
     agenda: BinaryHeap<Reverse<(Duration, u64)>>,
-    happenings: BTreeMap<u64, Happening>,
-    next_happening: u64,
+    sim_events: BTreeMap<u64, SimEvent>,
+    next_event_id: u64,
     /// When the leader makes its next decision; it makes one in the time of a write.
     lead_at: Option<Duration>,
     lead_earliest: Duration,
     seen: u64,
 }
 
-enum Happening {
+enum SimEvent {
     Lead,
     Autoscale,
     Heartbeat,
     Step(usize),
     /// An event of the pod with this name and uid.
-    Pod(skep_api::ObjectKey, String, Fact),
+    Pod(skep_api::ObjectKey, String, PodEvent),
 }
 
 impl Simulation {
@@ -76,7 +76,7 @@ impl Simulation {
         for pod in state.list::<Pod>(None) {
             simulation.attend(pod);
         }
-        simulation.plan(Duration::ZERO, Happening::Heartbeat);
+        simulation.plan(Duration::ZERO, SimEvent::Heartbeat);
         simulation.lead();
         simulation
     }
@@ -89,15 +89,15 @@ impl Simulation {
             manager: Manager::new(&state),
             state,
             agents: Agents::default(),
-            chance: StdRng::seed_from_u64(seed),
+            rng: StdRng::seed_from_u64(seed),
             stamp: Stamp::new(seed),
             now: Duration::ZERO,
             settings: settings(&scenario),
             observer: Observer::default(),
             autoscaling: Autoscaling::default(),
             agenda: BinaryHeap::new(),
-            happenings: BTreeMap::new(),
-            next_happening: 0,
+            sim_events: BTreeMap::new(),
+            next_event_id: 0,
             lead_at: None,
             lead_earliest: Duration::ZERO,
 
@@ -148,13 +148,13 @@ impl Simulation {
         if !self.agents.is_alive(node) {
             return;
         }
-        if let Some((fact, wait)) = agents::next(pod, &self.scenario.timing)
+        if let Some((pod_event, wait)) = agents::next(pod, &self.scenario.timing)
             && let Some(wait) = self.start_times.wait(pod, wait)
         {
             let wait = self.jittered(wait);
             self.plan(
                 self.now + wait,
-                Happening::Pod(pod.key(), pod.metadata.uid.clone(), fact),
+                SimEvent::Pod(pod.key(), pod.metadata.uid.clone(), pod_event),
             );
         }
     }
@@ -184,11 +184,11 @@ impl Simulation {
         let origins = draft.origins;
         let outcomes = self.write(draft.changes);
         for (origin, outcome) in origins.into_iter().zip(&outcomes) {
-            let fate = match outcome {
-                Ok(_) => Fate::Accepted,
-                Err(refusal) => Fate::Refused(refusal),
+            let write_outcome = match outcome {
+                Ok(_) => WriteOutcome::Accepted,
+                Err(refusal) => WriteOutcome::Refused(refusal),
             };
-            self.manager.settle(origin, fate, self.now);
+            self.manager.settle(origin, write_outcome, self.now);
         }
     }
 
@@ -201,7 +201,7 @@ impl Simulation {
         let at = at.max(self.lead_earliest).max(self.now);
         if self.lead_at.is_none_or(|planned| at < planned) {
             self.lead_at = Some(at);
-            self.plan(at, Happening::Lead);
+            self.plan(at, SimEvent::Lead);
         }
     }
 
@@ -236,13 +236,13 @@ impl Simulation {
             return wait;
         }
         let nanos = u64::try_from(part.as_nanos()).unwrap_or(u64::MAX);
-        wait + Duration::from_nanos(self.chance.random_range(0..nanos))
+        wait + Duration::from_nanos(self.rng.random_range(0..nanos))
     }
 
-    fn plan(&mut self, at: Duration, happening: Happening) {
-        self.agenda.push(Reverse((at, self.next_happening)));
-        self.happenings.insert(self.next_happening, happening);
-        self.next_happening += 1;
+    fn plan(&mut self, at: Duration, sim_event: SimEvent) {
+        self.agenda.push(Reverse((at, self.next_event_id)));
+        self.sim_events.insert(self.next_event_id, sim_event);
+        self.next_event_id += 1;
     }
 }
 

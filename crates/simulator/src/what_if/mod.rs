@@ -179,7 +179,7 @@ fn stranded(simulation: &Simulation, lost: &BTreeSet<String>) -> Vec<Obstacle> {
         .iter()
         .flat_map(|node| state.pods_on(node))
         .filter(|pod| !pod.is_daemon());
-    Obstacle::group(pods.filter_map(|pod| Some((Workload::of(state, pod), evictions.outlook(pod)?))))
+    Obstacle::group(pods.filter_map(|pod| Some((Workload::of(state, pod), evictions.forecast(pod)?))))
 }
 
 /// The run time of a job is unknown: simulated ones would never end, and fill the cluster.

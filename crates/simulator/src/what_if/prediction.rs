@@ -155,7 +155,7 @@ impl Prediction {
 }
 
 impl Impact {
-    fn verdict(&self) -> String {
+    fn summary(&self) -> String {
         if self.ready_after == 0 {
             "down, and does not come back".to_owned()
         } else if self.down_seconds > 0 {
@@ -179,7 +179,7 @@ impl Impact {
             self.ready_before.to_string(),
             self.ready_lowest.to_string(),
             self.ready_after.to_string(),
-            self.verdict(),
+            self.summary(),
         ]
     }
 }

@@ -152,7 +152,7 @@ fn a_budget_blocks_a_drain() {
 }
 
 #[test]
-fn scaling_names_the_pods_that_nodes_and_quotas_have_no_room_for() {
+fn scaling_names_the_pods_that_nodes_and_quotas_have_no_capacity_for() {
     let quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: pods}, spec: {hard: {pods: 30}}}";
     let live = live(&[deployment("web", 3, ""), quota.to_owned()]);
     expect![[r#"

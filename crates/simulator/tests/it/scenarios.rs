@@ -99,7 +99,7 @@ fn large_clusters_that_lose_nodes_and_grow_have_all_their_pods_in_the_end() {
 }
 
 #[test]
-fn the_same_seed_tells_the_same_story_and_another_seed_another_one() {
+fn the_same_seed_gives_the_same_timeline_and_another_seed_another_one() {
     let one = played(EDGE, Some(7));
     assert_eq!(one, played(EDGE, Some(7)));
     assert_ne!(one.0.started, played(EDGE, Some(8)).0.started);
@@ -142,7 +142,7 @@ fn tiers_take_effect_as_in_a_cluster() {
 }
 
 #[test]
-fn what_does_not_fit_waits_and_says_why() {
+fn what_does_not_fit_waits_and_reports_why() {
     let text = EDGE.replace("cpu: 500m", "cpu: 3500m");
     let (report, _) = played(&text, None);
     assert_eq!(
@@ -153,7 +153,7 @@ fn what_does_not_fit_waits_and_says_why() {
 }
 
 #[test]
-fn what_is_wrong_with_a_scenario_is_said() {
+fn errors_in_a_scenario_are_reported() {
     refused("", &expect!["scenario: the file is empty"]);
     refused(
         "kind: Pod",
@@ -217,7 +217,7 @@ fn new_nodes_are_filled_and_pods_leave_a_node_that_is_not_for_them_any_more() {
         });
         words.collect::<Vec<_>>().join(" ").trim_start().to_owned()
     });
-    let told: Vec<String> = without_names.collect();
+    let reported: Vec<String> = without_names.collect();
     expect![[r#"
         3m  Rebalancing        Deployment/api: Moves pod POD from old-1 to new-2: old-1 uses 62% of its cpu (56% of its cpu without it), new-2 would use 6% of its cpu; a replacement is started first
         3m  Rebalancing        Deployment/web: Moves pod POD from old-1 to new-1: old-1 uses 75% of its cpu (62% of its cpu without it), new-1 would use 12% of its cpu; a replacement is started first
@@ -240,7 +240,7 @@ fn new_nodes_are_filled_and_pods_leave_a_node_that_is_not_for_them_any_more() {
         8m20s  Rebalancing        Deployment/web: Moves pod POD from old-3 to old-2: old-3 has the taint dedicated=db:NoSchedule, which it does not tolerate; a replacement is started first
         8m23s  Rebalanced         Deployment/web: Pod POD leaves old-3: POD serves on old-2 in its place
         8m30s  Rebalancing        Deployment/web: Moves pod POD from old-3 to old-1: old-3 has the taint dedicated=db:NoSchedule, which it does not tolerate; a replacement is started first
-        8m33s  Rebalanced         Deployment/web: Pod POD leaves old-3: POD serves on old-1 in its place"#]].assert_eq(&told.join("\n"));
+        8m33s  Rebalanced         Deployment/web: Pod POD leaves old-3: POD serves on old-1 in its place"#]].assert_eq(&reported.join("\n"));
     // Nothing is moved unless rebalancing is enabled.
     let still = REBALANCE.replace("policy: { rebalance: true", "policy: { rebalance: false");
     let (report, _) = played(&still, None);
@@ -248,7 +248,7 @@ fn new_nodes_are_filled_and_pods_leave_a_node_that_is_not_for_them_any_more() {
 }
 
 #[test]
-fn pods_on_their_way_out_of_a_lost_node_are_in_no_zone() {
+fn terminating_pods_of_a_lost_node_are_in_no_zone() {
     // A machine that stays lost: its pods cannot terminate, and their replacements run elsewhere.
     let lost = EDGE.replace("  - at: 4m\n    recover: { names: [box-2] }\n", "");
     assert_ne!(lost, EDGE);

@@ -62,10 +62,10 @@ fn shorten(current: &Arc<Object>, options: &DeleteOptions) -> Step {
     let Some(grace) = options.grace_seconds.filter(|grace| *grace < before) else {
         return Step::Nothing(current.clone());
     };
-    let asked = Time::from_millis(deadline.as_millis().saturating_sub(before.saturating_mul(1000)));
+    let requested = Time::from_millis(deadline.as_millis().saturating_sub(before.saturating_mul(1000)));
     let mut object = (**current).clone();
     let meta = object.meta_mut();
-    meta.deletion_timestamp = Some(plus_seconds(asked, grace));
+    meta.deletion_timestamp = Some(plus_seconds(requested, grace));
     meta.deletion_grace_period_seconds = Some(grace);
     if is_done(&object) {
         Step::Remove(object)

@@ -11,7 +11,7 @@ fn names<'a>(pods: impl Iterator<Item = &'a Pod>) -> Vec<&'a str> {
 }
 
 #[test]
-fn binding_names_the_node_and_says_that_the_pod_is_scheduled() {
+fn binding_names_the_node_and_reports_that_the_pod_is_scheduled() {
     let mut state = state();
     state.accepted(Change::create(pod("a")));
     state.accepted(Change::create(pod("b")));

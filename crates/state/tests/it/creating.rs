@@ -28,7 +28,7 @@ fn what_only_the_server_may_set_is_not_taken_from_the_proposer() {
 }
 
 #[test]
-fn copies_of_a_pod_are_said_once_and_are_pods_like_any_other() {
+fn copies_of_a_pod_are_encoded_once_and_are_pods_like_any_other() {
     let changes = ["a", "b", "c"].map(|name| Change::create(pod(name).label("app", "web").uid(name)));
     let folded = fold_copies(changes.to_vec());
     assert!(matches!(folded[0].verb, Verb::Create(_)));

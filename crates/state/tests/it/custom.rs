@@ -183,7 +183,7 @@ fn replicas_from_log_and_snapshot_agree_across_a_change_of_version() {
 }
 
 #[test]
-fn servers_of_format_4_hear_nothing_of_custom_kinds() {
+fn servers_of_format_4_receive_nothing_of_custom_kinds() {
     let (state, _) = with_mouse();
     let changes =
         [definition(NAME, "Mouse"), mouse(&state, "a", 1, 1)].map(|one| [delete(&one), Change::create(one)]);

@@ -71,7 +71,7 @@ fn a_second_deletion_may_shorten_the_time_but_not_lengthen_it() {
     let mut state = running();
     state.accepted(delete(&object(&state, Kind::Pod, "a")));
     let revision = state.revision();
-    let asked_later = |seconds: Option<i64>, state: &mut State| {
+    let requested_later = |seconds: Option<i64>, state: &mut State| {
         let mut change = delete(&object(state, Kind::Pod, "a"));
         if let Verb::Delete { options, .. } = &mut change.verb {
             options.grace_seconds = seconds;
@@ -84,21 +84,21 @@ fn a_second_deletion_may_shorten_the_time_but_not_lengthen_it() {
         };
         state.apply(&entry).remove(0).unwrap().effect
     };
-    assert_eq!(asked_later(Some(60), &mut state), Effect::Nothing);
-    assert_eq!(asked_later(Some(30), &mut state), Effect::Nothing);
-    assert_eq!(asked_later(None, &mut state), Effect::Nothing);
+    assert_eq!(requested_later(Some(60), &mut state), Effect::Nothing);
+    assert_eq!(requested_later(Some(30), &mut state), Effect::Nothing);
+    assert_eq!(requested_later(None, &mut state), Effect::Nothing);
     assert_eq!(state.revision(), revision);
-    assert_eq!(asked_later(Some(10), &mut state), Effect::Modified);
+    assert_eq!(requested_later(Some(10), &mut state), Effect::Modified);
     assert_eq!(
         end_of(&state),
         (Some(at(10)), Some(10)),
         "it counts from when it was first asked"
     );
-    assert_eq!(asked_later(Some(0), &mut state), Effect::Removed);
+    assert_eq!(requested_later(Some(0), &mut state), Effect::Removed);
 }
 
 #[test]
-fn a_pod_goes_once_its_node_says_that_it_has_ended() {
+fn a_pod_goes_once_its_node_reports_that_it_has_ended() {
     let mut state = running();
     state.accepted(delete(&object(&state, Kind::Pod, "a")));
     let mut other: Pod = now(&state, "a");

@@ -99,7 +99,7 @@ fn pods_that_never_ran_or_are_going_anyway_cost_nothing() {
 }
 
 #[test]
-fn pods_that_run_and_are_not_ready_go_as_the_policy_says() {
+fn pods_that_run_and_are_not_ready_go_as_the_policy_specifies() {
     let mut state = with(budget(0), vec![web("ill").running()]);
     state.accepted(evict("ill"));
     let mut short = budget(0);

@@ -33,16 +33,16 @@ fn the_format_goes_up_alone_and_is_part_of_the_state() {
 }
 
 #[test]
-fn a_snapshot_says_nothing_of_the_first_format_which_older_programs_read() {
+fn a_snapshot_omits_the_first_format_which_older_programs_read() {
     let mut state = state();
     let before = state.records().count();
-    let says = |state: &State| {
+    let mentions_format = |state: &State| {
         let mut records = state.records();
         records.any(|record| record.windows(6).any(|word| word == b"Format"))
     };
-    assert!(!says(&state));
+    assert!(!mentions_format(&state));
     state.accepted(raise(2));
-    assert!(says(&state));
+    assert!(mentions_format(&state));
     assert_eq!(state.records().count(), before + 1);
 }
 
@@ -50,20 +50,20 @@ fn a_snapshot_says_nothing_of_the_first_format_which_older_programs_read() {
 fn what_a_newer_program_went_on_to_is_not_touched() {
     let next = format::NEWEST + 1;
     let entry: Entry = entry([Change::create(config_map("a")), raise(next)]);
-    let told = entry.check().unwrap_err().to_string();
+    let reported = entry.check().unwrap_err().to_string();
     assert!(
-        told.contains(&format!("at format {next}")) && told.contains("skep 9.8.7"),
-        "{told}"
+        reported.contains(&format!("at format {next}")) && reported.contains("skep 9.8.7"),
+        "{reported}"
     );
     let mut newer = state();
     newer.accepted(raise(next));
     let error = restored(&newer).unwrap_err();
     assert!(matches!(&error, RestoreError::TooNew(_)), "{error}");
-    assert_eq!(error.to_string(), told);
+    assert_eq!(error.to_string(), reported);
 }
 
 #[test]
-fn the_format_is_not_raised_by_the_way() {
+fn the_format_is_not_raised_as_a_side_effect() {
     let mut state = state();
     let all = Verb::All(vec![Change::create(config_map("a")), raise(2)]);
     state.refused(Change::new(all));
@@ -71,7 +71,7 @@ fn the_format_is_not_raised_by_the_way() {
 }
 
 #[test]
-fn pods_that_a_lost_node_keeps_from_ending_stand_in_nobodys_way_from_format_2_on() {
+fn pods_that_a_lost_node_keeps_from_ending_block_nobody_from_format_2_on() {
     let mut state = state();
     let quota = ResourceQuota {
         metadata: ObjectMeta {
@@ -116,7 +116,7 @@ fn pods_that_a_lost_node_keeps_from_ending_stand_in_nobodys_way_from_format_2_on
 }
 
 #[test]
-fn pods_need_not_say_how_much_disk_they_take_from_format_2_on() {
+fn pods_need_not_state_how_much_disk_they_take_from_format_2_on() {
     let mut state = state();
     let mut quota = ResourceQuota::default();
     quota.metadata.name = "q".to_owned();

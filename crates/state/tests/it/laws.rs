@@ -26,7 +26,7 @@ const NAMES: [&str; 3] = ["a", "b", "c"];
 
 /// A generated proposal, relative to the state when it is made.
 #[derive(Clone, Debug)]
-struct Wish {
+struct Proposal {
     kind: Kind,
     namespace: &'static str,
     name: &'static str,
@@ -76,8 +76,8 @@ fn acts() -> impl Strategy<Value = Act> {
     ]
 }
 
-fn wishes() -> impl Strategy<Value = Vec<Wish>> {
-    let wish = (
+fn proposals() -> impl Strategy<Value = Vec<Proposal>> {
+    let proposal = (
         prop::sample::select(&KINDS[..]),
         prop::sample::select(&NAMES[..2]),
         prop::sample::select(&NAMES[..]),
@@ -86,7 +86,7 @@ fn wishes() -> impl Strategy<Value = Vec<Wish>> {
         any::<(bool, bool)>(),
     )
         .prop_map(
-            |(kind, namespace, name, act, revision, (remembered, sent))| Wish {
+            |(kind, namespace, name, act, revision, (remembered, sent))| Proposal {
                 kind,
                 namespace: if kind.namespaced() { namespace } else { "" },
                 name,
@@ -96,7 +96,7 @@ fn wishes() -> impl Strategy<Value = Vec<Wish>> {
                 sent,
             },
         );
-    let space = |name| Wish {
+    let space = |name| Proposal {
         kind: Kind::Namespace,
         namespace: "",
         name,
@@ -108,11 +108,11 @@ fn wishes() -> impl Strategy<Value = Vec<Wish>> {
         remembered: false,
         sent: false,
     };
-    prop::collection::vec(wish, 1..100)
-        .prop_map(move |wishes| [space("a"), space("b")].into_iter().chain(wishes).collect())
+    prop::collection::vec(proposal, 1..100)
+        .prop_map(move |proposals| [space("a"), space("b")].into_iter().chain(proposals).collect())
 }
 
-impl Wish {
+impl Proposal {
     fn key(&self) -> ObjectKey {
         ObjectKey::new(self.namespace, self.name)
     }
@@ -259,7 +259,7 @@ fn restored(state: &State) -> State {
 
 /// Selectors for some of the labels in use.
 fn selectors() -> [LabelSelector; 4] {
-    let asks = |labels: &[(&str, &str)], exists: &[&str]| LabelSelector {
+    let selector_of = |labels: &[(&str, &str)], exists: &[&str]| LabelSelector {
         match_labels: labels
             .iter()
             .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
@@ -274,10 +274,10 @@ fn selectors() -> [LabelSelector; 4] {
             .collect(),
     };
     [
-        asks(&[("k", "0")], &[]),
-        asks(&[("k", "1")], &["k"]),
-        asks(&[], &["k"]),
-        asks(&[("k", "1"), ("x", "y")], &[]),
+        selector_of(&[("k", "0")], &[]),
+        selector_of(&[("k", "1")], &["k"]),
+        selector_of(&[], &["k"]),
+        selector_of(&[("k", "1"), ("x", "y")], &[]),
     ]
 }
 
@@ -334,10 +334,10 @@ fn by_index(state: &State) -> Vec<String> {
     });
     let owners = owners.iter().map(|owner| {
         let groups = state.pods_managed_by(owner).iter();
-        let told: BTreeSet<_> = groups
+        let reported: BTreeSet<_> = groups
             .map(|group| format!("{:?} {:?}", group.labels, group.counts))
             .collect();
-        format!("{owner} {told:?}")
+        format!("{owner} {reported:?}")
     });
     found.chain(pods).chain(owners).collect()
 }
@@ -360,11 +360,11 @@ fn counted(state: &State, owner: &str) -> String {
         let marked = pod.metadata.annotations.contains_key(well_known::REPLACED_UNTIL);
         counts.replaced += usize::from(active && marked);
     }
-    let told: BTreeSet<_> = by_labels
+    let reported: BTreeSet<_> = by_labels
         .iter()
         .map(|(labels, counts)| format!("{labels:?} {counts:?}"))
         .collect();
-    format!("{owner} {told:?}")
+    format!("{owner} {reported:?}")
 }
 
 /// The same from a full scan.
@@ -501,27 +501,27 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
     #[test]
-    fn every_history_keeps_the_laws(wishes in wishes(), middle in any::<prop::sample::Index>()) {
+    fn every_history_keeps_the_laws(proposals in proposals(), middle in any::<prop::sample::Index>()) {
         let mut state = State::default();
         let mut entries = Vec::new();
         let mut outcomes = Vec::new();
         let mut earlier = State::default();
-        for (step, wish) in wishes.iter().enumerate() {
-            let entry = wish.entry(&state, step);
+        for (step, proposal) in proposals.iter().enumerate() {
+            let entry = proposal.entry(&state, step);
             let before = state.clone();
             let answer = state.apply(&entry);
             check_revisions(before.revision(), &state, &answer);
             check_nothing_lingers(&state);
             prop_assert_eq!(by_index(&state), by_scan(&state));
             prop_assert_eq!(selected_by_index(&state), selected_by_scan(&state));
-            if wish.remembered || wish.sent {
+            if proposal.remembered || proposal.sent {
                 let after = state.clone();
                 prop_assert_eq!(&state.apply(&entry), &answer, "a retry is answered as before");
                 prop_assert!(state == after, "a retry changes nothing");
             }
             entries.push(entry);
             outcomes.push(answer);
-            if step == middle.index(wishes.len()) {
+            if step == middle.index(proposals.len()) {
                 earlier = state.clone();
             }
         }
@@ -543,16 +543,16 @@ proptest! {
     }
 
     #[test]
-    fn a_restored_state_goes_on_like_the_original(wishes in wishes(), middle in any::<prop::sample::Index>()) {
+    fn a_restored_state_goes_on_like_the_original(proposals in proposals(), middle in any::<prop::sample::Index>()) {
         let mut state = State::default();
         let mut copy = None;
-        for (step, wish) in wishes.iter().enumerate() {
-            let entry = wish.entry(&state, step);
+        for (step, proposal) in proposals.iter().enumerate() {
+            let entry = proposal.entry(&state, step);
             let answer = state.apply(&entry);
             if let Some(copy) = &mut copy {
                 prop_assert_eq!(State::apply(copy, &entry), answer);
             }
-            if step == middle.index(wishes.len()) {
+            if step == middle.index(proposals.len()) {
                 copy = Some(restored(&state));
             }
         }
@@ -560,11 +560,11 @@ proptest! {
     }
 
     #[test]
-    fn a_refused_change_leaves_no_trace(wishes in wishes(), size in 1usize..6) {
+    fn a_refused_change_leaves_no_trace(proposals in proposals(), size in 1usize..6) {
         let mut state = State::default();
-        for (number, wishes) in wishes.chunks(size).enumerate() {
-            let changes = wishes.iter().enumerate();
-            let changes = changes.filter_map(|(place, wish)| wish.change(&state, number * size + place));
+        for (number, proposals) in proposals.chunks(size).enumerate() {
+            let changes = proposals.iter().enumerate();
+            let changes = changes.filter_map(|(position, proposal)| proposal.change(&state, number * size + position));
             let entry = Entry { request_id: String::new(), sent: None, now: at(number as u64), changes: changes.collect() };
             let before = state.clone();
             let outcomes = state.apply(&entry);
@@ -586,12 +586,12 @@ proptest! {
     }
 
     #[test]
-    fn copies_that_are_said_once_come_to_the_same(wishes in wishes(), size in 1usize..9) {
+    fn copies_that_are_encoded_once_come_to_the_same(proposals in proposals(), size in 1usize..9) {
         let mut state = State::default();
         let mut folding = State::default();
-        for (number, wishes) in wishes.chunks(size).enumerate() {
-            let changes = wishes.iter().enumerate();
-            let changes = changes.filter_map(|(place, wish)| wish.change(&state, number * size + place));
+        for (number, proposals) in proposals.chunks(size).enumerate() {
+            let changes = proposals.iter().enumerate();
+            let changes = changes.filter_map(|(position, proposal)| proposal.change(&state, number * size + position));
             let entry = Entry { request_id: String::new(), sent: None, now: at(number as u64), changes: changes.collect() };
             let folded = Entry { changes: fold_copies(entry.changes.clone()), ..entry.clone() };
             let folded: Entry = serde_json::from_slice(&serde_json::to_vec(&folded).unwrap()).unwrap();
@@ -602,10 +602,10 @@ proptest! {
     }
 
     #[test]
-    fn an_entry_is_the_same_after_the_log(wishes in wishes()) {
+    fn an_entry_is_the_same_after_the_log(proposals in proposals()) {
         let mut state = State::default();
-        for (step, wish) in wishes.iter().enumerate() {
-            let entry = wish.entry(&state, step);
+        for (step, proposal) in proposals.iter().enumerate() {
+            let entry = proposal.entry(&state, step);
             let json = serde_json::to_vec(&entry).unwrap();
             prop_assert_eq!(&serde_json::from_slice::<Entry>(&json).unwrap(), &entry);
             state.apply(&entry);

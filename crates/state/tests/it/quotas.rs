@@ -53,7 +53,7 @@ fn what_goes_beyond_is_refused_with_the_numbers_though_it_rides_in_one_entry() {
 }
 
 #[test]
-fn what_has_ended_or_gone_makes_room() {
+fn what_has_ended_or_gone_frees_quota() {
     let mut state = state();
     state.accepted(Change::create(quota("q", &[("cpu", "1")])));
     state.accepted(Change::create(pod("a").cpu("1")));
@@ -84,7 +84,7 @@ fn a_quota_below_what_there_is_takes_nothing_away_and_lets_nothing_in() {
 }
 
 #[test]
-fn a_pod_that_says_nothing_of_what_is_bounded_is_asked_to() {
+fn a_pod_must_state_the_resources_that_a_quota_bounds() {
     let mut state = state();
     state.accepted(Change::create(quota(
         "q",

@@ -72,7 +72,7 @@ fn dependents_and_uids_are_found() {
 }
 
 #[test]
-fn the_history_tells_what_happened_after_a_revision() {
+fn the_history_reports_what_happened_after_a_revision() {
     let mut state = state();
     state.accepted(Change::create(config_map("a")));
     let mut changed: ConfigMap = now(&state, "a");

@@ -96,20 +96,20 @@ fn entry(step: u64, changes: Vec<Change>) -> Entry {
 /// Generates a log with every verb, for existing and missing objects.
 fn record(format: u32) -> String {
     let mut state = at_format(format);
-    let mut dice = Dice(7);
+    let mut rng = Rng(7);
     let mut lines = String::new();
     for step in 0..ENTRIES {
-        let count = 1 + dice.roll(2);
+        let count = 1 + rng.roll(2);
         let mut changes: Vec<Change> = match step {
             0 => ["default", "other"]
                 .map(|name| Change::create(namespace(name)))
                 .into(),
             _ => (0..count)
-                .map(|part| dice.change(&state, step * 10 + part))
+                .map(|part| rng.change(&state, step * 10 + part))
                 .collect(),
         };
-        if dice.roll(8) == 0 {
-            let template = dice.pod(step * 10 + 7);
+        if rng.roll(8) == 0 {
+            let template = rng.pod(step * 10 + 7);
             changes.push(Change::create(template));
             changes.extend(["x", "y"].map(|name| {
                 let name = format!("{name}{step}");
@@ -126,9 +126,9 @@ fn record(format: u32) -> String {
     lines
 }
 
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     /// A random number below `sides`.
     fn roll(&mut self, sides: usize) -> u64 {
         self.0 = self

@@ -64,18 +64,18 @@ impl PayloadRecord {
             }
             Self::Sealed(tag, sealed) => (tag, sealed),
         };
-        let plain = seal.open(&place(tag, id), &sealed).map_err(|why| at(id, why))?;
+        let plain = seal.open(&aad(tag, id), &sealed).map_err(|why| at(id, why))?;
         decoded(tag, plain)
     }
 }
 
 /// The associated data of an entry: its kind, term and index.
-fn place(tag: u8, id: LogId) -> [u8; 20] {
-    let mut place = *b"log                 ";
-    place[3] = tag;
-    place[4..12].copy_from_slice(&id.committed_leader_id().term.to_be_bytes());
-    place[12..].copy_from_slice(&id.index.to_be_bytes());
-    place
+fn aad(tag: u8, id: LogId) -> [u8; 20] {
+    let mut aad = *b"log                 ";
+    aad[3] = tag;
+    aad[4..12].copy_from_slice(&id.committed_leader_id().term.to_be_bytes());
+    aad[12..].copy_from_slice(&id.index.to_be_bytes());
+    aad
 }
 
 fn at(id: LogId, why: io::Error) -> io::Error {
@@ -156,7 +156,7 @@ fn decoded(tag: u8, bytes: Vec<u8>) -> io::Result<Payload> {
 fn write_entry(w: &mut impl Write, tag: u8, bytes: &[u8], seal: &Seal, id: LogId) -> io::Result<usize> {
     match seal.vault() {
         None => write_payload(w, tag, bytes),
-        Some(vault) => write_payload(w, SEALED | tag, &vault.seal(&place(tag, id), bytes)),
+        Some(vault) => write_payload(w, SEALED | tag, &vault.seal(&aad(tag, id), bytes)),
     }
 }
 
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_opened_at_its_place_alone() {
+    fn a_record_is_opened_only_at_its_own_position() {
         let seal = keyed(1);
         let here = log_id(2, 7);
         let bytes = written(normal(b"word"), &seal, here);

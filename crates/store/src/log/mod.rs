@@ -73,7 +73,7 @@ impl raft_log::Types for LogTypes {
     type LogId = LogIdRecord;
     type LogPayload = PayloadRecord;
     type Vote = VoteRecord;
-    type Callback = Done;
+    type Callback = FlushCallback;
     type UserData = ();
 
     fn log_index(log_id: &LogIdRecord) -> u64 {
@@ -86,9 +86,9 @@ impl raft_log::Types for LogTypes {
 }
 
 /// Notified once a write is durable.
-struct Done(oneshot::Sender<io::Result<()>>);
+struct FlushCallback(oneshot::Sender<io::Result<()>>);
 
-impl Callback for Done {
+impl Callback for FlushCallback {
     fn send(self, result: io::Result<()>) {
         // The receiver is gone if the store is being shut down.
         self.0.send(result).ok();
@@ -203,7 +203,7 @@ impl Log {
 
     fn wait_until_durable(&self) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
-        self.with(|file| file.flush(true, Some(Done(sender))))?;
+        self.with(|file| file.flush(true, Some(FlushCallback(sender))))?;
         futures::executor::block_on(receiver).map_err(|_| io::Error::other("the log has stopped"))?
     }
 
@@ -288,7 +288,7 @@ impl Log {
             return self.with(|file| file.wait_worker_idle());
         }
         let (sender, receiver) = oneshot::channel();
-        self.with(|file| file.flush(true, Some(Done(sender))))?;
+        self.with(|file| file.flush(true, Some(FlushCallback(sender))))?;
         receiver
             .await
             .map_err(|_| io::Error::other("the log has stopped"))?

@@ -41,7 +41,7 @@ pub(crate) struct Peers {
 
 /// Why a request to another server failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum AskError {
+pub(crate) enum RpcError {
     /// The request was not delivered.
     #[error("{0}")]
     Unreachable(String),
@@ -116,23 +116,23 @@ impl Peers {
     }
 
     /// Sends a request and waits for the answer, at most for `limit`.
-    pub(crate) async fn ask(
+    pub(crate) async fn call(
         &self,
         to: &Member,
         request: &Request,
         limit: Duration,
-    ) -> Result<Reply, AskError> {
-        self.ask_on(Lane::Talk, to, request, limit).await
+    ) -> Result<Reply, RpcError> {
+        self.call_on(Lane::Talk, to, request, limit).await
     }
 
-    /// As [`Self::ask`], on the given lane.
-    pub(crate) async fn ask_on(
+    /// As [`Self::call`], on the given lane.
+    pub(crate) async fn call_on(
         &self,
         lane: Lane,
         to: &Member,
         request: &Request,
         limit: Duration,
-    ) -> Result<Reply, AskError> {
+    ) -> Result<Reply, RpcError> {
         let moved = self
             .moved_to(to)
             .map(|address| Member::new(to.id, &to.name, address));
@@ -140,13 +140,13 @@ impl Peers {
             .await
     }
 
-    /// As [`Self::ask`], at exactly the given address.
-    pub(crate) async fn ask_there(
+    /// As [`Self::call`], at exactly the given address.
+    pub(crate) async fn call_at(
         &self,
         to: &Member,
         request: &Request,
         limit: Duration,
-    ) -> Result<Reply, AskError> {
+    ) -> Result<Reply, RpcError> {
         self.send(Lane::Talk, to, request, limit).await
     }
 
@@ -156,9 +156,9 @@ impl Peers {
         to: &Member,
         request: &Request,
         limit: Duration,
-    ) -> Result<Reply, AskError> {
+    ) -> Result<Reply, RpcError> {
         let Some(transport) = &self.transport else {
-            return Err(AskError::Unreachable(format!(
+            return Err(RpcError::Unreachable(format!(
                 "there is no way to server {}",
                 to.id
             )));
@@ -176,20 +176,20 @@ impl Peers {
         };
         let answer = match tokio::time::timeout(limit, call).await {
             Ok(Ok(answer)) => answer,
-            Ok(Err(TransportError::Unreachable(why))) => return Err(AskError::Unreachable(why)),
-            Ok(Err(TransportError::Lost(why))) => return Err(AskError::Lost(why)),
-            Ok(Err(TransportError::TimedOut)) | Err(_) => return Err(AskError::TimedOut),
+            Ok(Err(TransportError::Unreachable(why))) => return Err(RpcError::Unreachable(why)),
+            Ok(Err(TransportError::Lost(why))) => return Err(RpcError::Lost(why)),
+            Ok(Err(TransportError::TimedOut)) | Err(_) => return Err(RpcError::TimedOut),
         };
         match message::decode(&answer) {
-            Ok((_, Reply::Refused(why))) => Err(AskError::Refused(why)),
+            Ok((_, Reply::Refused(why))) => Err(RpcError::Refused(why)),
             Ok((envelope, reply)) => self.check_mark(to.id, envelope.mark).map(|()| reply),
-            Err(why) => Err(AskError::Lost(why)),
+            Err(why) => Err(RpcError::Lost(why)),
         }
     }
 
     /// A server that returns with an empty directory has lost the entries that it acknowledged and the votes that it cast. It
     /// must not take part under its old number.
-    fn check_mark(&self, id: u64, mark: u64) -> Result<(), AskError> {
+    fn check_mark(&self, id: u64, mark: u64) -> Result<(), RpcError> {
         let mut marks = self.marks.locked();
         if *marks.entry(id).or_insert(mark) == mark {
             return Ok(());
@@ -198,6 +198,6 @@ impl Peers {
             "server {id} has lost its directory: remove it, and let it join under a new number with an empty directory"
         );
         tracing::error!(id, "{why}");
-        Err(AskError::Lost(why))
+        Err(RpcError::Lost(why))
     }
 }

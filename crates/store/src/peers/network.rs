@@ -25,14 +25,14 @@ use openraft::{
 };
 
 use super::{
-    AskError, Peers, Reply, Request,
+    Peers, Reply, Request, RpcError,
     message::{Chunk, ChunkReply},
     yielding::Yielding,
 };
 use crate::{
     Lane, Member,
     blocking::blocking,
-    member::Place,
+    member::NodeInfo,
     raft::{Types, Vote},
     snapshot::{self, ClearFile, SnapshotFile},
     vault::Seal,
@@ -69,27 +69,27 @@ pub(crate) struct Peer {
 impl RaftNetworkFactory<Types> for Network {
     type Network = Peer;
 
-    async fn new_client(&mut self, target: u64, place: &Place) -> Peer {
+    async fn new_client(&mut self, target: u64, node_info: &NodeInfo) -> Peer {
         Peer {
             me: self.me,
             peers: self.peers.clone(),
             seal: self.seal.clone(),
-            member: Member::at(target, place),
+            member: Member::at(target, node_info),
         }
     }
 }
 
 impl Peer {
-    async fn ask(
+    async fn call(
         &self,
         request: &Request,
         action: RPCTypes,
         limit: Duration,
     ) -> Result<Reply, RPCError<Types>> {
-        self.ask_on(Lane::Talk, request, action, limit).await
+        self.call_on(Lane::Talk, request, action, limit).await
     }
 
-    async fn ask_on(
+    async fn call_on(
         &self,
         lane: Lane,
         request: &Request,
@@ -99,12 +99,12 @@ impl Peer {
         let target = self.member.id;
         let member = self.peers.member(target).unwrap_or_else(|| self.member.clone());
         self.peers
-            .ask_on(lane, &member, request, limit)
+            .call_on(lane, &member, request, limit)
             .await
             .map_err(|error| match error {
-                AskError::Unreachable(why) | AskError::Refused(why) => Unreachable::from_string(why).into(),
-                AskError::Lost(why) => NetworkError::from_string(why).into(),
-                AskError::TimedOut => Timeout {
+                RpcError::Unreachable(why) | RpcError::Refused(why) => Unreachable::from_string(why).into(),
+                RpcError::Lost(why) => NetworkError::from_string(why).into(),
+                RpcError::TimedOut => Timeout {
                     action,
                     id: self.me,
                     target,
@@ -127,7 +127,7 @@ impl Peer {
         };
         let request = Request::Append(request);
         match self
-            .ask_on(lane, &request, RPCTypes::AppendEntries, limit)
+            .call_on(lane, &request, RPCTypes::AppendEntries, limit)
             .await?
         {
             Reply::Append(response) => Ok(response),
@@ -138,13 +138,13 @@ impl Peer {
     /// As [`Self::append`], for one of several pipelined requests; returns how far the follower's log is known to match.
     async fn append_next(
         &self,
-        place: usize,
+        position: usize,
         request: AppendEntriesRequest<Types>,
     ) -> Result<StreamAppendResult<Types>, RPCError<Types>> {
         let prev = request.prev_log_id;
         let last = request.entries.last().map(|entry| entry.log_id).or(prev);
         let response = self.append(Lane::Log, request).await?;
-        if place > 0 && response.is_conflict() {
+        if position > 0 && response.is_conflict() {
             // The append overtook its predecessor: nothing is lost, and the missing entries will arrive.
             return Err(NetworkError::from_string("it came before what goes before it").into());
         }
@@ -171,7 +171,7 @@ impl Peer {
                 last,
             };
             let reply = self
-                .ask(&Request::Snapshot(chunk), RPCTypes::InstallSnapshot, limit)
+                .call(&Request::Snapshot(chunk), RPCTypes::InstallSnapshot, limit)
                 .await?;
             match reply {
                 Reply::Snapshot(ChunkReply::Written) if !last => offset += len,
@@ -210,7 +210,7 @@ impl RaftNetworkV2<Types> for Peer {
         let peer = &*self;
         let answers = Yielding::new(input)
             .enumerate()
-            .map(move |(place, request)| peer.append_next(place, request))
+            .map(move |(position, request)| peer.append_next(position, request))
             .buffered(APPENDS_AT_ONCE);
         Box::pin(ready(Ok(Box::pin(answers) as BoxStream<'s, _>)))
     }
@@ -221,7 +221,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self
-            .ask(&Request::Vote(request), RPCTypes::Vote, VOTE_LIMIT)
+            .call(&Request::Vote(request), RPCTypes::Vote, VOTE_LIMIT)
             .await?
         {
             Reply::Vote(response) => Ok(response),
@@ -235,7 +235,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self
-            .ask(&Request::PreVote(request), RPCTypes::Vote, VOTE_LIMIT)
+            .call(&Request::PreVote(request), RPCTypes::Vote, VOTE_LIMIT)
             .await?
         {
             Reply::Vote(response) => Ok(response),
@@ -266,7 +266,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let request = Request::TransferLeader(request);
-        match self.ask(&request, RPCTypes::TransferLeader, VOTE_LIMIT).await? {
+        match self.call(&request, RPCTypes::TransferLeader, VOTE_LIMIT).await? {
             Reply::TransferLeader(response) => Ok(response),
             _ => Err(nonsense()),
         }

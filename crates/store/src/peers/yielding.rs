@@ -8,18 +8,18 @@ use std::{
 use futures::{Stream, StreamExt};
 
 /// How many rounds of the scheduler the stream yields: the tasks that a commit wakes need a few to append the next entries.
-const TURNS: u8 = 4;
+const YIELDS: u8 = 4;
 
 /// Delays the stream that is sent to a follower by a few turns of the scheduler, not by time: the new commit index then
 /// travels together with the entries proposed in response to it, instead of in a message of its own.
 pub(super) struct Yielding<S> {
     stream: S,
-    turns: u8,
+    yields: u8,
 }
 
 impl<S> Yielding<S> {
     pub(super) fn new(stream: S) -> Self {
-        Self { stream, turns: 0 }
+        Self { stream, yields: 0 }
     }
 }
 
@@ -27,13 +27,13 @@ impl<S: Stream + Unpin> Stream for Yielding<S> {
     type Item = S::Item;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<S::Item>> {
-        if self.turns < TURNS {
-            self.turns += 1;
+        if self.yields < YIELDS {
+            self.yields += 1;
             // A task that wakes itself is queued behind the others.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
-        self.turns = 0;
+        self.yields = 0;
         self.stream.poll_next_unpin(cx)
     }
 }
@@ -50,10 +50,10 @@ mod tests {
         let [first, second, third] = [(); 3].map(|()| watch::Sender::new(0));
         let change = first.subscribe();
         let latest = third.subscribe();
-        let news = stream::unfold((change, latest), |(mut change, latest)| async move {
+        let updates = stream::unfold((change, latest), |(mut change, latest)| async move {
             change.changed().await.ok()?;
-            let told = *latest.borrow();
-            Some((told, (change, latest)))
+            let observed_value = *latest.borrow();
+            Some((observed_value, (change, latest)))
         });
         for (from, to) in [(&first, &second), (&second, &third)] {
             let mut from = from.subscribe();
@@ -63,22 +63,22 @@ mod tests {
                 to.send_replace(1);
             });
         }
-        let mut news = wrap(news.boxed());
-        let told = tokio::spawn(async move { news.next().await });
-        for _ in 0..2 * TURNS {
+        let mut updates = wrap(updates.boxed());
+        let observed_value = tokio::spawn(async move { updates.next().await });
+        for _ in 0..2 * YIELDS {
             tokio::task::yield_now().await;
         }
         first.send_replace(1);
-        told.await.expect("it does not panic")
+        observed_value.await.expect("it does not panic")
     }
 
     #[tokio::test]
-    async fn what_comes_of_a_change_is_told_with_it() {
-        assert_eq!(seen(|news| Yielding::new(news).boxed()).await, Some(1));
+    async fn the_effects_of_a_change_are_delivered_with_it() {
+        assert_eq!(seen(|updates| Yielding::new(updates).boxed()).await, Some(1));
     }
 
     #[tokio::test]
-    async fn without_patience_the_change_is_told_by_itself() {
-        assert_eq!(seen(|news| news).await, Some(0));
+    async fn without_yielding_the_change_is_reported_by_itself() {
+        assert_eq!(seen(|updates| updates).await, Some(0));
     }
 }

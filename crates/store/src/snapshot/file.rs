@@ -51,11 +51,11 @@ pub(crate) fn write(
     head: &Head,
     state: &State,
     seal: &Seal,
-    care: &WriteLimits,
+    limits: &WriteLimits,
 ) -> io::Result<u64> {
     let mut bytes = 0;
     directory::write_file(path, |file| {
-        let out = ThrottledWriter::new(file, path.parent().unwrap_or(Path::new(".")), care);
+        let out = ThrottledWriter::new(file, path.parent().unwrap_or(Path::new(".")), limits);
         bytes = encode(out, head, state, seal)?;
         Ok(())
     })?;

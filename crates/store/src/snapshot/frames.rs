@@ -63,8 +63,8 @@ impl<W: Write> FrameWriter<W> {
 
 impl<W: Write> Write for FrameWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let room = FRAME_BYTES - self.frame.len();
-        let taken = bytes.len().min(room);
+        let remaining = FRAME_BYTES - self.frame.len();
+        let taken = bytes.len().min(remaining);
         self.frame.extend_from_slice(&bytes[..taken]);
         if self.frame.len() == FRAME_BYTES {
             self.end_frame()?;

@@ -23,7 +23,7 @@ impl Head {
     /// The servers of the cluster.
     pub(crate) fn members(&self) -> Vec<Member> {
         let nodes = self.meta.last_membership.nodes();
-        nodes.map(|(id, place)| Member::at(*id, place)).collect()
+        nodes.map(|(id, node_info)| Member::at(*id, node_info)).collect()
     }
 }
 

@@ -60,7 +60,7 @@ pub(crate) struct Attempt {
 pub(crate) struct Snapshots {
     dir: PathBuf,
     seal: Seal,
-    care: Arc<WriteLimits>,
+    limits: Arc<WriteLimits>,
     newest: Mutex<Option<(SnapshotMeta, SnapshotInfo)>>,
     /// Held while the directory changes.
     busy: Mutex<()>,
@@ -80,7 +80,7 @@ impl Snapshots {
         let snapshots = Self {
             dir,
             seal,
-            care: Arc::new(WriteLimits::new(reserve)),
+            limits: Arc::new(WriteLimits::new(reserve)),
             newest: Mutex::default(),
             busy: Mutex::default(),
             attempts: watch::Sender::default(),
@@ -105,7 +105,7 @@ impl Snapshots {
     pub(crate) fn take(&self, head: &Head, state: &State) -> Result<SnapshotInfo, SnapshotError> {
         let _busy = self.lock();
         let path = self.path_of(&head.meta);
-        let result = file::write(&path, head, state, &self.seal, &self.care)
+        let result = file::write(&path, head, state, &self.seal, &self.limits)
             .map(|bytes| SnapshotInfo {
                 path,
                 revision: state.revision(),
@@ -164,13 +164,13 @@ impl Snapshots {
     }
 
     /// Limits for writing large files.
-    pub(crate) fn care(&self) -> &Arc<WriteLimits> {
-        &self.care
+    pub(crate) fn limits(&self) -> &Arc<WriteLimits> {
+        &self.limits
     }
 
     /// Aborts running writes, and blocks until the directory no longer changes.
     pub(crate) fn settle(&self) {
-        self.care.close();
+        self.limits.close();
         drop(self.lock());
     }
 

@@ -66,11 +66,11 @@ impl Header {
     }
 
     /// The associated data of a chunk.
-    fn place(&self, number: u64, last: bool) -> Vec<u8> {
-        let mut place = self.bytes.clone();
-        place.extend(number.to_be_bytes());
-        place.push(u8::from(last));
-        place
+    fn aad(&self, number: u64, last: bool) -> Vec<u8> {
+        let mut aad = self.bytes.clone();
+        aad.extend(number.to_be_bytes());
+        aad.push(u8::from(last));
+        aad
     }
 }
 
@@ -132,7 +132,7 @@ impl<W: Write> SealedWriter<W> {
         let (Some(vault), Some(header)) = (self.seal.vault(), &self.header) else {
             return Ok(());
         };
-        let sealed = vault.seal(&header.place(self.number, last), &self.piece);
+        let sealed = vault.seal(&header.aad(self.number, last), &self.piece);
         let len = u32::try_from(sealed.len()).map_err(io::Error::other)?;
         let len = if last { len | LAST } else { len };
         self.out.write_all(&len.to_be_bytes())?;
@@ -228,7 +228,7 @@ impl<R: Read> SealedReader<R> {
         }
         let mut sealed = vec![0; len];
         self.input.read_exact(&mut sealed)?;
-        self.piece = self.seal.open(&header.place(self.number, last), &sealed)?;
+        self.piece = self.seal.open(&header.aad(self.number, last), &sealed)?;
         self.at = 0;
         self.number += 1;
         if last {

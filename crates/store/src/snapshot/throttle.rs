@@ -45,27 +45,27 @@ impl WriteLimits {
 pub(super) struct ThrottledWriter<'a> {
     file: &'a mut File,
     dir: &'a Path,
-    care: &'a WriteLimits,
+    limits: &'a WriteLimits,
     /// Bytes written since the last sync.
     waiting: usize,
 }
 
 impl<'a> ThrottledWriter<'a> {
     /// `dir` is the directory of the file.
-    pub(super) fn new(file: &'a mut File, dir: &'a Path, care: &'a WriteLimits) -> Self {
+    pub(super) fn new(file: &'a mut File, dir: &'a Path, limits: &'a WriteLimits) -> Self {
         Self {
             file,
             dir,
-            care,
+            limits,
             waiting: 0,
         }
     }
 
     fn check(&self, bytes: usize) -> io::Result<()> {
-        if self.care.closing.load(Relaxed) {
+        if self.limits.closing.load(Relaxed) {
             return Err(io::Error::other("the store is being shut down"));
         }
-        let reserve = self.care.reserve;
+        let reserve = self.limits.reserve;
         match space::free_bytes(self.dir) {
             Some(free) if free < reserve + bytes as u64 => Err(io::Error::new(
                 io::ErrorKind::StorageFull,

@@ -28,7 +28,7 @@ use crate::{
     log::Log,
     machine::{Raft, Shared},
     peers::{Incoming, Manage, Peers},
-    queues::{ProposalQueues, Waiting},
+    queues::{ProposalQueues, QueuedRead},
     raft::Types,
     sequence::Sequencer,
     snapshot::Snapshots,
@@ -38,7 +38,7 @@ use crate::{
 const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Timeout for transferring the leadership at shutdown.
-const FAREWELL: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The replicated state, durable in a directory. Clones are handles to the same store.
 #[derive(Clone)]
@@ -61,8 +61,8 @@ pub(crate) struct Inner {
     pub(crate) leads: watch::Receiver<bool>,
     pub(crate) members: watch::Receiver<Vec<Member>>,
     pub(crate) failure: watch::Receiver<Option<String>>,
-    pub(crate) reads: mpsc::Sender<Waiting>,
-    pub(crate) lines: ProposalQueues,
+    pub(crate) reads: mpsc::Sender<QueuedRead>,
+    pub(crate) queues: ProposalQueues,
     pub(crate) sending: Arc<Sequencer>,
     /// Notified when a write was refused for lack of disk space.
     pub(crate) short_of_space: Arc<Notify>,
@@ -172,9 +172,9 @@ impl Store {
     /// Other handles return [`crate::ProposeError::Stopped`] from then on.
     pub async fn shutdown(self) {
         let inner = self.inner();
-        if inner.view.borrow().leads && inner.heir().is_some() {
+        if inner.view.borrow().leads && inner.transferee().is_some() {
             // Without a successor, the other servers elect one after the heartbeat timeout.
-            timeout(FAREWELL, inner.manage_here(Manage::Transfer(None)))
+            timeout(TRANSFER_TIMEOUT, inner.manage_here(Manage::Transfer(None)))
                 .await
                 .ok();
         }

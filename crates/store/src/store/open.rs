@@ -88,7 +88,7 @@ impl Store {
             snapshots,
             head,
             state,
-        } = open_patiently(&config).await?;
+        } = open_with_retries(&config).await?;
         let identity = Arc::new(StoreIdentity::new(directory));
         let sending = Arc::new(Sequencer::new());
         let shared = Arc::new(Shared::new(state, head.numbers, sending.by()));
@@ -148,8 +148,8 @@ impl Store {
         let (members_sender, members) = watch::channel(Vec::new());
         let (view_sender, view) = watch::channel(view);
         let (failure_sender, failure) = watch::channel(None);
-        let (reads, line) = reads::line();
-        let (lines, own_line) = ProposalQueues::new();
+        let (reads, queue) = reads::queue();
+        let (queues, local_queue) = ProposalQueues::new();
         let leadership = Leadership {
             peers: peers.clone(),
             view: view_sender,
@@ -180,15 +180,15 @@ impl Store {
             members,
             failure,
             reads,
-            lines,
+            queues,
             sending,
             short_of_space: Arc::default(),
             removing: tokio::sync::Mutex::default(),
             tasks: Mutex::default(),
         });
-        tasks.spawn(batch::write_own(Arc::downgrade(&inner), own_line));
+        tasks.spawn(batch::write_own(Arc::downgrade(&inner), local_queue));
         if inner.peers.any() {
-            tasks.spawn(reads::answer_reads(Arc::downgrade(&inner), line));
+            tasks.spawn(reads::answer_reads(Arc::downgrade(&inner), queue));
             tasks.spawn(announce(Arc::downgrade(&inner)));
             tasks.spawn(keep_heartbeats(Arc::downgrade(&inner), inner.peers.pace.clone()));
             if inner.config.is_witness {
@@ -211,7 +211,7 @@ impl Store {
 
 /// Opens a directory, retrying while it is locked: a process that another thread has just forked holds our open files until it
 /// executes its program.
-async fn open_patiently(config: &StoreConfig) -> Result<Opened, OpenError> {
+async fn open_with_retries(config: &StoreConfig) -> Result<Opened, OpenError> {
     for attempt in 1.. {
         let config = config.clone();
         let opened = blocking(move || open_directory(&config))
@@ -246,7 +246,7 @@ fn open_directory(config: &StoreConfig) -> Result<Opened, OpenError> {
         });
     }
     let (head, state) = loaded.unwrap_or_default();
-    check_joint(&directory.dir, &log, &head.meta)?;
+    check_contiguous(&directory.dir, &log, &head.meta)?;
     let logged = log.last().map_or(0, |id| id.index + 1);
     let covered = head.meta.last_log_id.map_or(0, |id| id.index + 1);
     let bytes = log
@@ -265,7 +265,7 @@ fn open_directory(config: &StoreConfig) -> Result<Opened, OpenError> {
 }
 
 /// The log must continue where the snapshot ends.
-pub(crate) fn check_joint(dir: &Path, log: &Log, meta: &SnapshotMeta) -> Result<(), OpenError> {
+pub(crate) fn check_contiguous(dir: &Path, log: &Log, meta: &SnapshotMeta) -> Result<(), OpenError> {
     let snapshot_end = meta.last_log_id.map(|id| id.index);
     match log.purged().map(|id| id.index) {
         Some(log_after) if snapshot_end.is_none_or(|end| end < log_after) => Err(OpenError::Gap {
@@ -314,16 +314,16 @@ async fn start(raft: &Raft, config: &StoreConfig, identity: &StoreIdentity) -> R
     if initialized {
         let voters: Vec<u64> = raft.voter_ids().collect();
         if voters != [me] {
-            return check_way(config, voters.len());
+            return check_transport(config, voters.len());
         }
         raft.trigger()
             .elect(false)
             .await
             .map_err(|fatal| failed(&describe(&fatal)))?;
     } else if identity.joins() {
-        return check_way(config, 1);
+        return check_transport(config, 1);
     } else {
-        let members = BTreeMap::from([(me, config.member.place())]);
+        let members = BTreeMap::from([(me, config.member.node_info())]);
         raft.initialize(members).await.map_err(|error| failed(&error))?;
     }
     raft.wait(Some(START_TIMEOUT))
@@ -337,7 +337,7 @@ async fn start(raft: &Raft, config: &StoreConfig, identity: &StoreIdentity) -> R
 }
 
 /// Several servers need a transport.
-fn check_way(config: &StoreConfig, servers: usize) -> Result<(), OpenError> {
+fn check_transport(config: &StoreConfig, servers: usize) -> Result<(), OpenError> {
     match config.transport {
         Some(_) => Ok(()),
         None => Err(OpenError::Several {

@@ -96,7 +96,7 @@ async fn what_is_proposed_at_the_same_time_shares_an_entry_and_is_accepted_or_re
 }
 
 #[tokio::test]
-async fn a_watch_tells_what_happens_after_its_revision_once_and_in_order() {
+async fn a_watch_reports_what_happens_after_its_revision_once_and_in_order() {
     let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let mut watch = store.watch(store.state().revision()).unwrap();
@@ -117,7 +117,7 @@ async fn a_watch_tells_what_happens_after_its_revision_once_and_in_order() {
 }
 
 #[tokio::test]
-async fn a_watch_from_before_the_history_is_told_to_list_again() {
+async fn a_watch_from_before_the_history_has_to_list_again() {
     let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     write(&store, "a", 10).await.unwrap();
@@ -173,7 +173,7 @@ async fn a_directory_belongs_to_one_server() {
 }
 
 #[tokio::test]
-async fn a_store_that_is_shut_down_says_so() {
+async fn a_store_that_is_shut_down_reports_it() {
     let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     let other = store.clone();

@@ -46,15 +46,15 @@ async fn killed_while_writing_it_keeps_every_acknowledged_write() {
         .enumerate()
     {
         let child = writer(dir.path(), &format!("r{round}"));
-        let told = tokio::task::spawn_blocking(move || kill_after(child, count))
+        let reported = tokio::task::spawn_blocking(move || kill_after(child, count))
             .await
             .unwrap();
         assert!(
-            told.len() >= count,
+            reported.len() >= count,
             "the writer stopped by itself after {} writes",
-            told.len()
+            reported.len()
         );
-        acknowledged.extend(told);
+        acknowledged.extend(reported);
 
         let store = open(StoreConfig::new(dir.path())).await;
         let state = store.read().await.unwrap();

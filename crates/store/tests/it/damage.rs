@@ -231,7 +231,7 @@ async fn an_emptied_log_is_noticed_and_its_loss_taken_only_knowingly() {
 }
 
 #[tokio::test]
-async fn a_young_store_without_its_log_is_not_begun_anew() {
+async fn a_young_store_without_its_log_is_not_begun_again() {
     let dir = directory();
     let store = open(StoreConfig::new(dir.path())).await;
     write(&store, "m", 500).await.unwrap();

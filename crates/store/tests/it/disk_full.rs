@@ -145,7 +145,7 @@ async fn without_reserve_it_stops_with_a_clear_error_and_keeps_what_it_acknowled
 }
 
 #[tokio::test]
-async fn a_snapshot_that_has_no_room_leaves_the_store_running() {
+async fn a_snapshot_that_has_no_space_leaves_the_store_running() {
     let disk = SmallDisk::new(24);
     let store = open(StoreConfig {
         free_bytes_min: 4 * MIB,

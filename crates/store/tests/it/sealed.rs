@@ -34,12 +34,12 @@ impl Vault for Ring {
         format!("key {}", self.0[0].key_id())
     }
 
-    fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {
-        self.0[0].seal(place, plain)
+    fn seal(&self, aad: &[u8], plain: &[u8]) -> Vec<u8> {
+        self.0[0].seal(aad, plain)
     }
 
-    fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
-        let opened = self.0.iter().map(|sealer| sealer.open(place, sealed));
+    fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
+        let opened = self.0.iter().map(|sealer| sealer.open(aad, sealed));
         let found = opened.reduce(|first, next| if first.is_ok() { first } else { next });
         found.unwrap().map_err(|error| match error {
             SealError::OtherKey(id) => VaultError::NoKey(format!("with key {id}, which is not at hand")),
@@ -62,12 +62,12 @@ impl Vault for Changing {
         self.now().label()
     }
 
-    fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {
-        self.now().seal(place, plain)
+    fn seal(&self, aad: &[u8], plain: &[u8]) -> Vec<u8> {
+        self.now().seal(aad, plain)
     }
 
-    fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
-        self.now().open(place, sealed)
+    fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
+        self.now().open(aad, sealed)
     }
 }
 
@@ -132,12 +132,12 @@ fn files_in(dir: &Path) -> Vec<PathBuf> {
 /// The files that contain the secret word, in plaintext or base64.
 fn telling(dir: &Path) -> Vec<PathBuf> {
     let coded = STANDARD.encode(WORD);
-    let tells = |path: &PathBuf| {
+    let contains_word = |path: &PathBuf| {
         let bytes = fs::read(path).unwrap();
         let holds = |word: &[u8]| bytes.windows(word.len()).any(|window| window == word);
         holds(WORD.as_bytes()) || holds(coded.as_bytes())
     };
-    files_in(dir).into_iter().filter(tells).collect()
+    files_in(dir).into_iter().filter(contains_word).collect()
 }
 
 async fn assert_complete(config: StoreConfig) {
@@ -192,7 +192,7 @@ async fn a_directory_in_the_clear_is_sealed_as_it_is_opened() {
 }
 
 #[tokio::test]
-async fn a_changed_key_seals_everything_anew() {
+async fn a_changed_key_seals_everything_again() {
     let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     assert_complete(sealed(dir.path(), &[2, 1])).await;
     assert_complete(sealed(dir.path(), &[2])).await;
@@ -313,7 +313,7 @@ impl Drop for ReadOnly {
 }
 
 #[tokio::test]
-async fn an_earlier_key_is_needed_until_every_backup_is_sealed_anew() {
+async fn an_earlier_key_is_needed_until_every_backup_is_sealed_again() {
     let dir = used_directory(|config| config.vault(ring(&[1]))).await;
     let needs_old_key = || !is_sealed_with(dir.path(), &ring(&[2]).label()).unwrap();
     let backups = ReadOnly::new(dir.path().join("backups"));

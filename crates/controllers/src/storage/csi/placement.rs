@@ -81,7 +81,7 @@ pub(in crate::storage) fn driver_of<'a>(state: &'a State, key: &ObjectKey) -> Op
 }
 
 /// The selectors of the nodes that reach enough free space for a new volume; `None` if the driver publishes none.
-pub(in crate::storage) fn with_room(
+pub(in crate::storage) fn with_capacity_left(
     state: &State,
     class: &StorageClass,
     size: Quantity,

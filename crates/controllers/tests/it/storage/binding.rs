@@ -89,7 +89,7 @@ fn existing_volumes_go_to_one_claim_each() {
 }
 
 #[test]
-fn claims_that_cannot_be_served_say_why() {
+fn claims_that_cannot_be_served_report_why() {
     let mut store = Store::new();
     store.used("huge", "1Ti", "");
     store.led.create(claim("cloud", "1Gi", "storageClassName: gp2"));
@@ -160,7 +160,7 @@ fn hundreds_of_claims_get_a_volume_each() {
 }
 
 #[test]
-fn an_external_provisioner_is_asked_for_a_volume_on_the_chosen_node() {
+fn an_external_provisioner_gets_a_request_for_a_volume_on_the_chosen_node() {
     let mut store = Store::new();
     store.class(
         "ext",

@@ -224,7 +224,7 @@ fn out_of_service_frees_the_pod_and_the_volume_of_a_node_that_is_not_ready() {
 }
 
 #[test]
-fn pods_go_to_nodes_that_have_the_driver_and_room_for_another_volume() {
+fn pods_go_to_nodes_that_have_the_driver_and_capacity_for_another_volume() {
     let mut store = Store::with_driver();
     store.node_status("b", |node| {
         node.status.csi_drivers[0].topology = [("skep.io/pool".to_owned(), "x".to_owned())].into();
@@ -277,7 +277,7 @@ fn a_new_volume_goes_where_the_driver_reports_free_space() {
 }
 
 #[test]
-fn a_volume_that_its_claim_gives_up_is_never_released_for_erasure() {
+fn a_volume_that_its_claim_abandons_is_never_released_for_erasure() {
     let mut store = Store::with_driver();
     store.disk("data", "ReadWriteOnce");
     store.run();

@@ -77,7 +77,7 @@ fn the_claim_of_a_removed_node_waits_for_a_person() {
 }
 
 #[test]
-fn the_claims_of_a_stateful_set_go_only_as_its_policy_says() {
+fn the_claims_of_a_stateful_set_go_only_as_its_policy_specifies() {
     for (policy, erased) in [
         ("", ""),
         ("whenScaled: Delete", "data-db-1"),
@@ -163,7 +163,7 @@ fn copies_are_made_on_the_node_of_their_source() {
 }
 
 #[test]
-fn a_snapshot_of_another_drivers_class_waits_and_says_why() {
+fn a_snapshot_of_another_drivers_class_waits_and_reports_why() {
     let mut store = Store::new();
     store.led.create(object(
         "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshotClass, metadata: {name: other},

@@ -64,7 +64,7 @@ fn a_service_has_all_pods_of_one_version_also_after_a_full_promotion() {
     let expected = "3 v1, 3 v2 -> 3 v1 | 3 v1, 3 v2 -> 3 v2 | 3 v2 -> 3 v2";
     assert_eq!(stages(web("true").image("v2"), 60), expected);
     assert_eq!(
-        stages(web(GATED).image("v2").ask(Request::PromoteFull), 60),
+        stages(web(GATED).image("v2").request(Request::PromoteFull), 60),
         expected
     );
 }
@@ -74,8 +74,8 @@ fn the_preview_leads_to_the_new_pods_and_an_abort_moves_back() {
     let mut web = web(GATED);
     assert_eq!(stages(web.image("v2"), 20), "3 v1, 3 v2 -> 3 v1");
     assert_eq!(served(&web, "preview"), "3 v2");
-    assert_eq!(stages(web.ask(Request::Promote), 5), "3 v1, 3 v2 -> 3 v2");
-    assert_eq!(stages(web.ask(Request::Abort), 5), "3 v1 -> 3 v1");
+    assert_eq!(stages(web.request(Request::Promote), 5), "3 v1, 3 v2 -> 3 v2");
+    assert_eq!(stages(web.request(Request::Abort), 5), "3 v1 -> 3 v1");
     assert_eq!(web.status().serving_revision, "");
 }
 
@@ -93,12 +93,12 @@ fn pausing_scaling_and_newer_versions_leave_the_traffic_with_the_stable_one() {
 fn the_promoted_version_keeps_the_traffic_when_template_or_steps_change_after_the_switch() {
     let mut web = web("{before: [{pause: manual}], keepOld: 10m}");
     web.image("v2").run(20);
-    assert_eq!(stages(web.ask(Request::Promote), 5), "3 v1, 3 v2 -> 3 v2");
+    assert_eq!(stages(web.request(Request::Promote), 5), "3 v1, 3 v2 -> 3 v2");
     web.annotate(BLUE_GREEN, "{before: [{pause: manual}], keepOld: 20m}");
     assert_eq!(stages(&mut web, 5), "3 v1, 3 v2 -> 3 v2");
     web.image("v3").run(1);
     assert_eq!(served(&web, "web"), "3 v2");
     web.run(20);
     assert_eq!(stages(&mut web, 5), "3 v2, 3 v3 -> 3 v2");
-    assert_eq!(stages(web.ask(Request::Abort), 5), "3 v2 -> 3 v2");
+    assert_eq!(stages(web.request(Request::Abort), 5), "3 v2 -> 3 v2");
 }

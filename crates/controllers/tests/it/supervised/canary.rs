@@ -51,7 +51,7 @@ fn a_pause_outlasts_the_deadline_and_a_promotion_counts_once() {
         for _ in 0..2 {
             assert_eq!(web.annotate(REQUEST, &request).run(20), "1 v1, 2 v2");
         }
-        assert_eq!(web.ask(Request::Promote).run(20), "3 v2");
+        assert_eq!(web.request(Request::Promote).run(20), "3 v2");
         assert!(web.is_complete());
     });
 }
@@ -60,8 +60,8 @@ fn a_pause_outlasts_the_deadline_and_a_promotion_counts_once() {
 fn aborts_full_promotions_and_undos_skip_the_steps() {
     each_kind(&MANUAL, |web| {
         web.image("v2").run(20);
-        assert_eq!(web.ask(Request::Abort).run(20), "3 v1");
-        assert_eq!(web.image("v2").ask(Request::PromoteFull).run(30), "3 v2");
+        assert_eq!(web.request(Request::Abort).run(20), "3 v1");
+        assert_eq!(web.image("v2").request(Request::PromoteFull).run(30), "3 v2");
         assert_eq!(web.image("v1").run(30), "3 v1");
         assert_eq!(
             web.image("v2").run(30),
@@ -75,9 +75,9 @@ fn aborts_full_promotions_and_undos_skip_the_steps() {
 fn a_newer_version_or_other_steps_start_over() {
     each_kind(&MANUAL, |web| {
         web.image("v2").run(20);
-        assert_eq!(web.ask(Request::Promote).run(20), "1 v1, 2 v2");
+        assert_eq!(web.request(Request::Promote).run(20), "1 v1, 2 v2");
         assert_eq!(web.image("v3").run(30), "2 v1, 1 v3");
-        web.ask(Request::Promote).run(20);
+        web.request(Request::Promote).run(20);
         assert_eq!(
             web.annotate(CANARY, "[{pods: 1}, {pause: 1h}]").run(20),
             "2 v1, 1 v3"
@@ -122,7 +122,7 @@ fn a_daemon_set_s_canary_avoids_dead_nodes_and_new_ones() {
     web.image("v2").run(20);
     web.sim.create(node("aa"));
     assert_eq!(web.run(10), "3 v1, 1 v2");
-    web.ask(Request::PromoteFull).run(30);
+    web.request(Request::PromoteFull).run(30);
     assert!(web.is_complete());
 }
 

@@ -8,7 +8,7 @@ use skep_api::{
     Job, Kind, Pod,
     rollout::{CANARY, QUERIES_FROM, Request},
 };
-use skep_controllers::checks::{Answer, Due, Finding, PodRequest};
+use skep_controllers::checks::{CheckResponse, Due, Finding, PodRequest};
 use skep_test_kit::{cron_job, namespace, pod, service};
 
 use super::{Web, each_kind};
@@ -31,18 +31,18 @@ fn requests(web: &Web) -> Result<Vec<PodRequest>, Finding> {
     due(web).requests(&web.sim.state, web.object())
 }
 
-fn judged(web: &Web, answer: Answer) -> Finding {
+fn judged(web: &Web, answer: CheckResponse) -> Finding {
     due(web).judge(&[(requests(web).unwrap().remove(0), answer)])
 }
 
-fn measure(web: &mut Web, answer: Answer) -> &mut Web {
+fn measure(web: &mut Web, answer: CheckResponse) -> &mut Web {
     let change = due(web).record(web.object(), &judged(web, answer), web.sim.now);
     web.sim.propose(change.unwrap()).unwrap();
     web
 }
 
-fn response(status: u16, body: &str) -> Answer {
-    Answer::Response(status, body.into())
+fn response(status: u16, body: &str) -> CheckResponse {
+    CheckResponse::Response(status, body.into())
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn enough_good_answers_of_the_new_pods_pass() {
         for answer in [
             response(200, "ok"),
             response(500, "ok"),
-            Answer::Unreachable("no agent".to_owned()),
+            CheckResponse::Unreachable("no agent".to_owned()),
         ] {
             assert_eq!(measure(web, answer).run(4), "2 v1, 1 v2");
             assert_eq!(due(web).wait(web.sim.now), Duration::from_secs(6));
@@ -70,7 +70,7 @@ fn enough_good_answers_of_the_new_pods_pass() {
 fn too_many_bad_answers_or_none_at_all_roll_back() {
     each_kind(&[HTTP], |web| {
         web.image("v2").run(20);
-        measure(web, Answer::Broken("refused".to_owned()));
+        measure(web, CheckResponse::Broken("refused".to_owned()));
         assert_eq!(measure(web, response(200, "no")).run(20), "3 v1");
         assert!(web.rolled_back().unwrap().ends_with("answered 200 without `ok`"));
         web.image("v2").sim.advance(700);
@@ -158,7 +158,7 @@ fn every_value_of_a_query_has_to_be_within_the_bounds() {
         data("matrix", json!([])),
         response(400, r#"{"errorType": "bad_data", "error": "parse error"}"#),
         response(503, "starting"),
-        Answer::Broken("refused".to_owned()),
+        CheckResponse::Broken("refused".to_owned()),
     ];
     expect![[r#"
         Passed("the query returned 0.01")
@@ -231,5 +231,5 @@ fn an_abort_stops_the_job() {
     let mut web = Web::new(Kind::Deployment, &[JOB]);
     smoke(&mut web, "endless");
     assert_eq!(web.image("v2").run(20), "1 endless, 2 v1, 1 v2");
-    assert_eq!(web.ask(Request::Abort).run(10), "3 v1");
+    assert_eq!(web.request(Request::Abort).run(10), "3 v1");
 }

@@ -34,7 +34,7 @@ fn change(name: &str) -> impl FnOnce(&mut Sim) {
 }
 
 #[test]
-fn only_changed_data_in_use_rolls_and_only_when_asked() {
+fn only_changed_data_in_use_rolls_and_only_when_requested() {
     each_kind(&[], |web| {
         configure(web);
         assert!(!rolls(web, change("app")));
@@ -68,7 +68,7 @@ fn a_rollback_does_not_start_the_rollout_again() {
             web.annotate(CANARY, "[{pods: 1}, {pause: manual}]"),
             change("app")
         ));
-        web.ask(Request::Abort).run(30);
+        web.request(Request::Abort).run(30);
         assert!(web.is_complete() && web.rolled_back().is_some());
     });
 }

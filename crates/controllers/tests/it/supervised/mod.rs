@@ -96,7 +96,7 @@ impl Web {
         self.edit(|web| web["metadata"]["annotations"][key] = value.into())
     }
 
-    fn ask(&mut self, request: Request) -> &mut Self {
+    fn request(&mut self, request: Request) -> &mut Self {
         self.annotate(rollout::REQUEST, &request.text(self.status()))
     }
 

@@ -103,7 +103,7 @@ fn a_first_version_has_nowhere_to_return_to() {
         .create(deployment("web", 2).image("broken").annotation(AUTO.0, AUTO.1));
     assert_eq!(web.run(5), "2 broken");
     assert_eq!(web.status().phase, RolloutPhase::Failed);
-    assert_eq!(web.ask(Request::Abort).run(5), "2 broken");
+    assert_eq!(web.request(Request::Abort).run(5), "2 broken");
     assert_eq!(web.image("v1").run(30), "2 v1");
     assert!(web.is_complete());
 }
@@ -122,12 +122,12 @@ fn a_partition_is_no_lack_of_progress() {
 fn any_rollout_can_be_aborted_and_requests_without_one_change_nothing() {
     each_kind(&[], |web| {
         web.image("unready").run(5);
-        assert_eq!(web.ask(Request::Abort).run(10), "3 v1");
+        assert_eq!(web.request(Request::Abort).run(10), "3 v1");
         web.image("v2").run(30);
         web.keep_ready(3);
         let before = web.object().meta().clone();
         for request in [Request::Abort, Request::Promote, Request::PromoteFull] {
-            assert_eq!(web.ask(request).run(5), "3 v2");
+            assert_eq!(web.request(request).run(5), "3 v2");
             assert!(web.object().meta().is_same_but_for_revision(&before));
         }
     });

@@ -30,7 +30,7 @@ fn the_canary_gets_no_traffic_before_its_step_and_the_share_ends_with_the_steps(
         web.image("v2").run(30);
         for expected in ["0% to 1 v2", "5% to 1 v2", "50% to 1 v2"] {
             assert_eq!(share(web).as_deref(), Some(expected));
-            web.ask(Request::Promote);
+            web.request(Request::Promote);
         }
         assert_eq!(share(web), None);
         assert_eq!(web.run(90), "3 v2");
@@ -47,7 +47,7 @@ fn a_rollback_takes_the_traffic_from_the_canary_at_once() {
     each_kind(&[(CANARY, STEPS)], |web| {
         web.sim.create(service("web"));
         web.image("v2").run(30);
-        web.ask(Request::Promote).ask(Request::Abort);
+        web.request(Request::Promote).request(Request::Abort);
         for _ in 0..40 {
             let pods = web
                 .sim

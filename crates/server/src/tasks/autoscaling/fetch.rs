@@ -79,7 +79,7 @@ impl Fetch<'_> {
         if let Origin::Configured(name) = &self.source.origin {
             return self.query_configured(name).await;
         }
-        let pods = query::pods_to_ask(
+        let pods = query::pods_to_query(
             &self.autoscaling.replica.view(),
             self.autoscaler,
             &self.source.origin,

@@ -9,8 +9,8 @@ use skep_api::{
 use skep_controllers::{
     EventNote,
     certificates::{
-        AnyIssuer, COMPONENT, Content, Found, Step, TLS_SECRET, acme_names, check_issued, failed, filled,
-        issued, issuing, key_of, labelled, next, next_try, status,
+        AnyIssuer, COMPONENT, Content, ExistingSecret, Step, TLS_SECRET, acme_names, check_issued, failed,
+        filled, issued, issuing, key_of, labelled, next, next_try, status,
     },
     status_change,
 };
@@ -83,12 +83,12 @@ pub(super) async fn reconcile(
     })
 }
 
-fn find<'a>(state: &'a State, certificate: &Certificate) -> Option<Found<'a>> {
+fn find<'a>(state: &'a State, certificate: &Certificate) -> Option<ExistingSecret<'a>> {
     let key = ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name);
     let secret = state.get::<Secret>(&key)?;
     let authority = AnyIssuer::of(state, certificate).and_then(|issuer| authority(state, issuer).ok());
     let content = long(|| read(secret, authority.as_ref())).map_err(|error| error.to_string());
-    Some(Found { secret, content })
+    Some(ExistingSecret { secret, content })
 }
 
 /// The CA that an issuer signs with.
@@ -111,7 +111,7 @@ async fn issue(
     (orders, waiting): (&Orders, Option<Order>),
     state: &State,
     certificate: &Certificate,
-    found: Option<&Found<'_>>,
+    found: Option<&ExistingSecret<'_>>,
     why: &str,
 ) -> Result<Option<Time>, Failure> {
     let issuer = AnyIssuer::of(state, certificate).expect("next has found it");
@@ -196,7 +196,7 @@ async fn make(
     state: &State,
     certificate: &Certificate,
     issuer: AnyIssuer<'_>,
-    found: Option<&Found<'_>>,
+    found: Option<&ExistingSecret<'_>>,
 ) -> Result<Option<(BTreeMap<String, String>, Content)>, String> {
     let spec = &certificate.spec;
     let text = |error: skep_server_certificates::Error| error.to_string();
@@ -229,7 +229,7 @@ async fn make(
 }
 
 /// The present key, if it stays.
-fn kept_key(spec: &CertificateSpec, found: &Found<'_>) -> Option<PrivateKey> {
+fn kept_key(spec: &CertificateSpec, found: &ExistingSecret<'_>) -> Option<PrivateKey> {
     let policy = spec.private_key.as_ref()?.rotation_policy;
     let is_kept = policy == Some(PrivateKeyRotationPolicy::Never);
     let fits = found
@@ -240,7 +240,7 @@ fn kept_key(spec: &CertificateSpec, found: &Found<'_>) -> Option<PrivateKey> {
     PrivateKey::from_pem(&text).ok()
 }
 
-async fn next_key(spec: &CertificateSpec, found: Option<&Found<'_>>) -> Result<PrivateKey, String> {
+async fn next_key(spec: &CertificateSpec, found: Option<&ExistingSecret<'_>>) -> Result<PrivateKey, String> {
     if let Some(key) = found.and_then(|found| kept_key(spec, found)) {
         return Ok(key);
     }

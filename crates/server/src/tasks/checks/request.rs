@@ -8,7 +8,7 @@ use http::{
     Request,
     header::{HOST, USER_AGENT},
 };
-use skep_controllers::checks::{Answer, PodRequest};
+use skep_controllers::checks::{CheckResponse, PodRequest};
 use skep_http::Connection;
 use tokio::time::timeout;
 use tonic::Code;
@@ -23,24 +23,24 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
-pub(super) async fn send(streams: &Arc<Streams>, request: &PodRequest) -> Answer {
+pub(super) async fn send(streams: &Arc<Streams>, request: &PodRequest) -> CheckResponse {
     let late = || format!("no answer within {} s", TIMEOUT.as_secs());
     let connection = match timeout(TIMEOUT, outbound::to_pod(streams, &request.pod, request.port)).await {
         Ok(Ok(connection)) => connection,
         Ok(Err(status)) if status.code() == Code::FailedPrecondition => {
-            return Answer::Broken(status.message().to_owned());
+            return CheckResponse::Broken(status.message().to_owned());
         }
-        Ok(Err(status)) => return Answer::Unreachable(status.message().to_owned()),
-        Err(_) => return Answer::Unreachable(late()),
+        Ok(Err(status)) => return CheckResponse::Unreachable(status.message().to_owned()),
+        Err(_) => return CheckResponse::Unreachable(late()),
     };
     match timeout(TIMEOUT, get(connection, request)).await {
         Ok(Ok(answer)) => answer,
-        Ok(Err(error)) => Answer::Broken(error.to_string()),
-        Err(_) => Answer::Broken(late()),
+        Ok(Err(error)) => CheckResponse::Broken(error.to_string()),
+        Err(_) => CheckResponse::Broken(late()),
     }
 }
 
-async fn get(connection: Connection, request: &PodRequest) -> Result<Answer, AnyError> {
+async fn get(connection: Connection, request: &PodRequest) -> Result<CheckResponse, AnyError> {
     let mut target = request.path.clone();
     if let Some(query) = &request.query {
         target.push_str("?query=");
@@ -51,7 +51,7 @@ async fn get(connection: Connection, request: &PodRequest) -> Result<Answer, Any
         .header(USER_AGENT, "skep-rollout")
         .body(Bytes::new())?;
     let response = skep_http::exchange(connection, request, BODY_BYTES_MAX).await?;
-    Ok(Answer::Response(
+    Ok(CheckResponse::Response(
         response.status().as_u16(),
         response.into_body().into(),
     ))
@@ -86,6 +86,6 @@ mod tests {
         };
         let (answer, line) = tokio::join!(get(Box::new(ours), &request), pod);
         assert_eq!(line, "GET /q?query=a+%2B+b%26c%3D%23%0D%0A HTTP/1.1\r\n");
-        assert!(matches!(answer, Ok(Answer::Response(302, body)) if body.len() == BODY_BYTES_MAX));
+        assert!(matches!(answer, Ok(CheckResponse::Response(302, body)) if body.len() == BODY_BYTES_MAX));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_controllers::{Draft, Fate, Manager, Moment, Work};
+use skep_controllers::{Draft, Manager, Moment, Work, WriteOutcome};
 use skep_state::{Refusal, State, StateEvent};
 use skep_store::ProposeError;
 use tokio::time::Instant;
@@ -109,12 +109,12 @@ impl Term {
         let at = self.began.elapsed();
         let mut failure = None;
         for (origin, result) in results {
-            let fate = match &result {
-                Ok(Ok(_)) => Fate::Accepted,
-                Ok(Err(refusal)) => Fate::Refused(refusal),
-                Err(_) => Fate::NotWritten,
+            let write_outcome = match &result {
+                Ok(Ok(_)) => WriteOutcome::Accepted,
+                Ok(Err(refusal)) => WriteOutcome::Refused(refusal),
+                Err(_) => WriteOutcome::NotWritten,
             };
-            if let Some((controller, work, refusal)) = self.manager.settle(origin, fate, at) {
+            if let Some((controller, work, refusal)) = self.manager.settle(origin, write_outcome, at) {
                 report(controller, &work, refusal);
             }
             // Oversized changes are retried in smaller entries.

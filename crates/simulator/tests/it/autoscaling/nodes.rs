@@ -137,7 +137,7 @@ fn no_node_goes_within_10_minutes_of_growing() {
 }
 
 #[test]
-fn a_machine_that_never_comes_is_given_up_for_the_next_pool() {
+fn a_machine_that_never_comes_is_abandoned_for_the_next_pool() {
     let simulation = play(scenario(
         "duration: 17m, timing: {provision: 1h}",
         &[
@@ -155,7 +155,7 @@ fn a_machine_that_never_comes_is_given_up_for_the_next_pool() {
 }
 
 #[test]
-fn a_pod_that_no_new_node_would_take_is_told_why_once() {
+fn a_pod_that_no_new_node_would_take_gets_one_explanation() {
     let simulation = play(scenario(
         "duration: 5m",
         &[
@@ -202,7 +202,7 @@ fn pods_are_consolidated_although_their_budget_allows_no_gap() {
 }
 
 #[test]
-fn a_node_that_stays_says_what_keeps_it() {
+fn a_node_that_stays_reports_what_keeps_it() {
     let web = |spec: &str| deployment("web", 1, "1", spec).replace("Deployment", "StatefulSet");
     let marked = |workload: String, value: &str| {
         workload.replace(
@@ -302,7 +302,7 @@ fn time_without_a_leader_counts_neither_as_idle_nor_towards_the_timeout_of_an_or
         let simulation = play(scenario(&fields, &[&general(), &deployment("web", 1, "3", "")]));
         let began = machines(&simulation)[0].since;
         let now = began.plus(Duration::from_secs(3600));
-        let gives_up = |observed_since| {
+        let times_out = |observed_since| {
             let autoscaler = NodeAutoscaler {
                 state: simulation.state(),
                 settings: &Settings::default(),
@@ -315,6 +315,6 @@ fn time_without_a_leader_counts_neither_as_idle_nor_towards_the_timeout_of_an_or
                 .flat_map(|step| step.events)
                 .any(|event| event.reason == reason)
         };
-        assert_eq!([began, now].map(gives_up), [true, false], "{reason}");
+        assert_eq!([began, now].map(times_out), [true, false], "{reason}");
     }
 }

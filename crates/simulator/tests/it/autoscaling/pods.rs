@@ -26,7 +26,7 @@ fn outcome(scenario: Scenario) -> AutoscalerReport {
 }
 
 #[test]
-fn load_that_rises_and_falls_turns_the_size_once() {
+fn load_that_rises_and_falls_reverses_the_scaling_once() {
     let report = outcome(gateway(
         "ramp: true, values: [[0s, 1], [10m, 12], [25m, 0]]",
         "10Mi",

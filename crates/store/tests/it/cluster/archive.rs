@@ -35,11 +35,11 @@ async fn what_was_exported_becomes_a_new_cluster_that_others_can_join() {
     let follower = old.store(old.follower().await);
     let bytes = follower.export(File::create(&path).unwrap()).await.unwrap();
 
-    let told = inspect(&path, None).unwrap();
-    assert_eq!((told.revision, told.bytes), (3, bytes));
-    assert_eq!(told.objects[&Kind::ConfigMap], 2);
-    assert_eq!(told.members.len(), 3);
-    assert_eq!(told.cluster_id, follower.cluster_id());
+    let reported = inspect(&path, None).unwrap();
+    assert_eq!((reported.revision, reported.bytes), (3, bytes));
+    assert_eq!(reported.objects[&Kind::ConfigMap], 2);
+    assert_eq!(reported.members.len(), 3);
+    assert_eq!(reported.cluster_id, follower.cluster_id());
 
     let mut new = Servers::none(Net::new(2));
     new.add(&member(5));
@@ -93,7 +93,7 @@ async fn a_restored_cluster_keeps_its_id_and_never_mixes_with_the_old_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_file_is_told_from_a_good_one_and_a_used_directory_from_an_empty_one() {
+async fn a_damaged_file_is_distinguished_from_a_good_one_and_a_used_directory_from_an_empty_one() {
     let servers = three_with(&["a"], Net::new(3)).await;
     let directory = fast_directory();
     let path = directory.path().join("state.snapshot");
@@ -280,7 +280,7 @@ impl Write for Full {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_that_finds_no_room_says_so() {
+async fn an_export_that_finds_no_space_reports_it() {
     let servers = three_with(&["a", "b"], Net::new(5)).await;
     let error = servers.store(1).export(Full::default()).await.unwrap_err();
     assert!(error.to_string().contains("could not be written"), "{error}");

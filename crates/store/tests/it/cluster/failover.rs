@@ -32,15 +32,19 @@ async fn a_leader_that_stops_hands_over_first() {
 async fn the_lead_is_handed_to_whom_it_is_meant_for() {
     let servers = Servers::start(3, Net::new(2)).await;
     let leader = servers.leader().await;
-    let heir = servers.follower().await;
-    let asked = servers
+    let transferee = servers.follower().await;
+    let requested = servers
         .up()
         .into_iter()
-        .find(|id| *id != leader && *id != heir)
+        .find(|id| *id != leader && *id != transferee)
         .unwrap();
-    servers.store(asked).transfer_leader(Some(heir)).await.unwrap();
-    assert_eq!(servers.leader().await, heir);
-    assert!(servers.store(asked).transfer_leader(Some(99)).await.is_err());
+    servers
+        .store(requested)
+        .transfer_leader(Some(transferee))
+        .await
+        .unwrap();
+    assert_eq!(servers.leader().await, transferee);
+    assert!(servers.store(requested).transfer_leader(Some(99)).await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -53,7 +53,7 @@ async fn a_read_anywhere_sees_what_was_acknowledged_anywhere() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_server_tells_its_watchers_the_same() {
+async fn every_server_sends_its_watchers_the_same_events() {
     let servers = Servers::start(3, Net::new(3)).await;
     servers.settle().await;
     let from = servers.store(1).state().revision();
@@ -75,7 +75,7 @@ async fn every_server_tells_its_watchers_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_alone_among_dead_ones_says_that_nobody_leads() {
+async fn a_server_alone_among_dead_ones_reports_that_nobody_leads() {
     let mut servers = Servers::start(3, Net::new(4)).await;
     let follower = servers.follower().await;
     for id in servers.up() {
@@ -121,22 +121,22 @@ impl Vault for Own {
         self.0.key_id()
     }
 
-    fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {
-        self.0.seal(place, plain)
+    fn seal(&self, aad: &[u8], plain: &[u8]) -> Vec<u8> {
+        self.0.seal(aad, plain)
     }
 
-    fn open(&self, place: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
-        let opened = self.0.open(place, sealed);
+    fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, VaultError> {
+        let opened = self.0.open(aad, sealed);
         opened.map_err(|error| VaultError::NoKey(error.to_string()))
     }
 }
 
 /// True if a file below this directory contains these bytes.
-fn tells(dir: &Path, word: &[u8]) -> bool {
+fn contains_word(dir: &Path, word: &[u8]) -> bool {
     fs::read_dir(dir).unwrap().any(|entry| {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            return tells(&path, word);
+            return contains_word(&path, word);
         }
         let bytes = fs::read(&path).unwrap_or_default();
         bytes.windows(word.len()).any(|window| window == word)
@@ -158,7 +158,7 @@ async fn servers_that_seal_with_keys_of_their_own_understand_each_other() {
 }
 
 /// A stopped server catches up with a snapshot and later entries; returns whether its disk contains the secret.
-async fn catches_up(seal: impl Fn(StoreConfig) -> StoreConfig + Send + Sync + 'static, told: bool) {
+async fn catches_up(seal: impl Fn(StoreConfig) -> StoreConfig + Send + Sync + 'static, reported: bool) {
     let mut servers = Servers::configured(3, Net::new(6), move |config| {
         seal(StoreConfig {
             snapshot_bytes: 512 * 1024,
@@ -191,6 +191,10 @@ async fn catches_up(seal: impl Fn(StoreConfig) -> StoreConfig + Send + Sync + 's
     .await;
     servers.settle().await;
     for id in [leader, follower] {
-        assert_eq!(tells(servers.dir(id), b"ConfigMap"), told, "server {id}");
+        assert_eq!(
+            contains_word(servers.dir(id), b"ConfigMap"),
+            reported,
+            "server {id}"
+        );
     }
 }

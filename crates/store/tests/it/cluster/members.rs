@@ -120,7 +120,7 @@ async fn servers_that_were_given_their_numbers_together_enter_in_any_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_emptied_server_takes_its_old_place_under_a_new_number() {
+async fn an_emptied_server_rejoins_under_a_new_number() {
     let mut servers = Servers::start(3, Net::new(5)).await;
     write(&servers.store(1), "a", 10).await.unwrap();
     let emptied = servers.follower().await;
@@ -231,13 +231,13 @@ async fn a_server_of_another_cluster_is_refused() {
     let net = Net::new(9);
     let servers = Servers::start(1, net.clone()).await;
     let dir = fast_directory();
-    let stranger = StoreConfig::new(dir.path())
+    let outsider = StoreConfig::new(dir.path())
         .member(member(2))
         .transport(net.wire(2, Alive::default()));
-    let stranger = skep_store::Store::open(stranger).await.unwrap();
+    let outsider = skep_store::Store::open(outsider).await.unwrap();
     net.listen(
         "server-2:7443",
-        &stranger,
+        &outsider,
         Alive::default(),
         tokio::runtime::Handle::current(),
     );
@@ -247,11 +247,11 @@ async fn a_server_of_another_cluster_is_refused() {
     let error = first.promote(2);
     let waited = tokio::time::timeout(std::time::Duration::from_secs(2), error).await;
     assert!(waited.is_err(), "it never catches up");
-    assert!(!has(&stranger.state(), "a"));
-    assert_ne!(stranger.cluster_id(), first.cluster_id());
+    assert!(!has(&outsider.state(), "a"));
+    assert_ne!(outsider.cluster_id(), first.cluster_id());
     first.remove(2).await.unwrap();
     net.hang_up("server-2:7443");
-    stranger.shutdown().await;
+    outsider.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -284,7 +284,7 @@ async fn a_server_that_lost_its_directory_does_not_pass_for_the_one_it_was() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_has_joined_stays_with_its_cluster_whatever_it_is_told_later() {
+async fn a_server_that_has_joined_stays_with_its_cluster_whatever_its_later_configuration() {
     let mut servers = Servers::start(1, Net::new(11)).await;
     servers.add(&member(2));
     servers.run(2).await;
@@ -302,7 +302,7 @@ async fn a_server_that_has_joined_stays_with_its_cluster_whatever_it_is_told_lat
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_of_a_server_takes_no_place_while_the_other_lives() {
+async fn a_copy_of_a_server_is_refused_while_the_other_lives() {
     let mut servers = Servers::start(3, Net::new(13)).await;
     let original = servers.follower().await;
     servers.stop(original).await;
@@ -341,7 +341,7 @@ async fn a_copy_of_a_server_takes_no_place_while_the_other_lives() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_takes_no_place_of_a_living_server_with_its_name() {
+async fn a_learner_does_not_replace_a_living_server_with_its_name() {
     let mut servers = Servers::start(2, Net::new(14)).await;
     let namesake = Member::new(3, "server-2", "server-3:7443");
     servers.add(&namesake);

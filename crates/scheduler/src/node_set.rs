@@ -34,7 +34,7 @@ pub(crate) struct Demands {
 
 /// A set of demands, and the nodes that satisfy them.
 #[derive(Clone, Debug)]
-pub(crate) struct Standing {
+pub(crate) struct NodeSet {
     pub(crate) demands: Demands,
     /// The eligible nodes; `None` for pods that name their node, which need no table.
     pub(crate) good: Option<Bits>,
@@ -45,8 +45,8 @@ pub(crate) struct Standing {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Standings {
-    pub(crate) rows: Slab<Standing>,
+pub(crate) struct NodeSets {
+    pub(crate) rows: Slab<NodeSet>,
     /// For lookups only: iteration order would not be deterministic.
     by_identity: HashMap<String, usize>,
 }
@@ -163,7 +163,7 @@ fn requirement_words(wanted: &NodeSelectorRequirement) -> String {
     }
 }
 
-impl Standing {
+impl NodeSet {
     /// The score of preferred node affinity.
     pub(crate) fn marks(&self, index: usize, node: &NodeRow) -> i64 {
         match self.good {
@@ -188,7 +188,7 @@ impl Standing {
     }
 }
 
-impl Standings {
+impl NodeSets {
     /// Interns demands. A table of nodes is kept if `tabled`.
     pub(crate) fn hold<'a>(
         &mut self,
@@ -201,7 +201,7 @@ impl Standings {
             self.rows[*index].templates += 1;
             return *index;
         }
-        let mut standing = Standing {
+        let mut node_set = NodeSet {
             demands: demands(),
             good: tabled.then(Bits::default),
             marks: Vec::new(),
@@ -209,9 +209,9 @@ impl Standings {
             templates: 1,
         };
         if tabled {
-            nodes.for_each(|(index, node)| standing.judge(index, Some(node)));
+            nodes.for_each(|(index, node)| node_set.judge(index, Some(node)));
         }
-        let index = self.rows.insert(standing);
+        let index = self.rows.insert(node_set);
         self.by_identity.insert(identity.to_owned(), index);
         index
     }
@@ -231,8 +231,8 @@ impl Standings {
 
     /// Updates a changed node; `None` if it was removed.
     pub(crate) fn node(&mut self, index: usize, node: Option<&NodeRow>) {
-        for (_, standing) in self.rows.iter_mut() {
-            standing.judge(index, node);
+        for (_, node_set) in self.rows.iter_mut() {
+            node_set.judge(index, node);
         }
     }
 }

@@ -7,7 +7,7 @@ use skep_api::{Pod, PodAffinityTerm, TopologySpreadConstraint, UnsatisfiableCons
 use crate::{
     load::Load,
     tables::Tables,
-    template::{Even, Template, affinity_part, demands, demands_identity, pinned, spread_part},
+    template::{SpreadConstraint, Template, affinity_part, demands, demands_identity, pinned, spread_part},
     term::{Eligible, Part},
 };
 
@@ -17,18 +17,22 @@ impl Tables {
         let load = self.share(load);
         let meta = &pod.metadata;
         let spec = &pod.spec;
-        let (look, new) = self.looks.hold(&meta.namespace, &meta.labels, meta.is_deleting());
+        let (label_set, new) = self
+            .label_sets
+            .hold(&meta.namespace, &meta.labels, meta.is_deleting());
         if new {
-            let terms = self.terms.selecting(&self.looks.rows[look], &self.namespaces);
-            self.looks.rows[look].terms = terms;
+            let terms = self
+                .terms
+                .selecting(&self.label_sets.rows[label_set], &self.namespaces);
+            self.label_sets.rows[label_set].terms = terms;
         }
         let pinned = pinned(spec, wanted);
         let tabled = pinned.is_none();
         let rows = self.nodes.rows.iter().filter(|(_, row)| row.exists);
-        let standing = self
-            .standings
+        let node_set = self
+            .node_sets
             .hold(&demands_identity(spec, tabled), || demands(spec), tabled, rows);
-        let mut template = Template::plain(pod, load, look, standing);
+        let mut template = Template::plain(pod, load, label_set, node_set);
         template.named = !wanted.is_empty();
         template.pinned = pinned;
         template.owner = match meta.controller() {
@@ -85,8 +89,8 @@ impl Tables {
         } else {
             Vec::new()
         };
-        let look = &self.looks.rows[template.look];
-        let selects_itself = |part: &Part| part.selects(look, &self.namespaces);
+        let label_set = &self.label_sets.rows[template.label_set];
+        let selects_itself = |part: &Part| part.selects(label_set, &self.namespaces);
         template.self_affine = !all.is_empty() && all.iter().all(selects_itself);
         for (term, part) in required.iter().zip(parts) {
             let held = self.hold_term(&term.topology_key, all.clone(), None);
@@ -112,29 +116,29 @@ impl Tables {
             let keys: Vec<String> = constraints.iter().map(|one| one.topology_key.clone()).collect();
             for constraint in constraints {
                 let parts: Vec<Part> = spread_part(constraint, pod).into_iter().collect();
-                let eligible = self.eligible(constraint, &keys, template.standing);
+                let eligible = self.eligible(constraint, &keys, template.node_set);
                 let term = self.hold_term(&constraint.topology_key, parts, Some(eligible));
-                let look = &self.looks.rows[template.look];
-                list.push(Even {
+                let label_set = &self.label_sets.rows[template.label_set];
+                list.push(SpreadConstraint {
                     term,
                     max_skew: constraint.max_skew.max(1).into(),
-                    min_places: constraint.min_domains.map_or(0, |min| min.max(0).unsigned_abs()),
-                    own: i64::from(self.terms.rows[term].selects(look, &self.namespaces)),
+                    min_domains: constraint.min_domains.map_or(0, |min| min.max(0).unsigned_abs()),
+                    own: i64::from(self.terms.rows[term].selects(label_set, &self.namespaces)),
                 });
             }
         }
     }
 
-    fn eligible(&self, constraint: &TopologySpreadConstraint, keys: &[String], standing: usize) -> Eligible {
+    fn eligible(&self, constraint: &TopologySpreadConstraint, keys: &[String], node_set: usize) -> Eligible {
         let other = |key: &&String| **key != constraint.topology_key;
         let mut keys: Vec<String> = keys.iter().filter(other).cloned().collect();
         keys.sort_unstable();
         keys.dedup();
-        let choosy = self.standings.rows[standing].demands.is_choosy();
+        let choosy = self.node_sets.rows[node_set].demands.is_choosy();
         Eligible {
             keys,
-            selected: (choosy && constraint.honors_affinity()).then_some(standing),
-            tolerated: constraint.honors_taints().then_some(standing),
+            selected: (choosy && constraint.honors_affinity()).then_some(node_set),
+            tolerated: constraint.honors_taints().then_some(node_set),
         }
     }
 
@@ -144,8 +148,8 @@ impl Tables {
         if let Some(index) = self.terms.find(&identity) {
             return index;
         }
-        if let Some(standing) = eligible.as_ref().and_then(Eligible::standing) {
-            self.standings.keep(standing);
+        if let Some(node_set) = eligible.as_ref().and_then(Eligible::node_set) {
+            self.node_sets.keep(node_set);
         }
         let rows = self.nodes.rows.iter().filter(|(_, row)| row.exists);
         let topology = self
@@ -155,16 +159,16 @@ impl Tables {
         let term = &mut self.terms.rows[index];
         if term.spread.is_some() {
             for (node, row) in self.nodes.rows.iter().filter(|(_, row)| row.exists) {
-                term.judge(node, row, &self.standings);
-                term.node_enters(self.topologies.place(topology, node), node);
+                term.judge(node, row, &self.node_sets);
+                term.node_enters(self.topologies.domain(topology, node), node);
             }
         }
         let anchor = term
             .parts
             .first()
-            .and_then(|part| crate::look::anchor(&part.selector));
-        for look in self.looks.with(anchor.as_ref()) {
-            self.select_anew(index, look);
+            .and_then(|part| crate::label_set::anchor(&part.selector));
+        for label_set in self.label_sets.with(anchor.as_ref()) {
+            self.reselect(index, label_set);
         }
         index
     }
@@ -177,15 +181,15 @@ impl Tables {
         let anchor = gone
             .parts
             .first()
-            .and_then(|part| crate::look::anchor(&part.selector));
-        for look in self.looks.with(anchor.as_ref()) {
-            let terms = &mut self.looks.rows[look].terms;
+            .and_then(|part| crate::label_set::anchor(&part.selector));
+        for label_set in self.label_sets.with(anchor.as_ref()) {
+            let terms = &mut self.label_sets.rows[label_set].terms;
             if let Ok(at) = terms.binary_search(&index) {
                 terms.remove(at);
             }
         }
-        if let Some(standing) = gone.spread.and_then(|spread| spread.rule.standing()) {
-            self.standings.release(standing);
+        if let Some(node_set) = gone.spread.and_then(|spread| spread.rule.node_set()) {
+            self.node_sets.release(node_set);
         }
     }
 }

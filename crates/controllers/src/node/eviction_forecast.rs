@@ -6,7 +6,7 @@ use skep_api::{Kind, Node, ObjectKey, Pod, TaintEffect, Time, duration};
 use skep_state::State;
 
 use super::{
-    Elsewhere, Outages,
+    Outages, TrialPlacement,
     eviction::{deadlines, is_made_again},
     taints::is_outage,
 };
@@ -18,7 +18,7 @@ pub struct Evictions<'a> {
     settings: &'a Settings,
     now: Time,
     outages: OnceCell<Outages>,
-    elsewhere: OnceCell<RefCell<Elsewhere>>,
+    trial_placement: OnceCell<RefCell<TrialPlacement>>,
 }
 
 impl<'a> Evictions<'a> {
@@ -29,12 +29,12 @@ impl<'a> Evictions<'a> {
             settings,
             now,
             outages: OnceCell::new(),
-            elsewhere: OnceCell::new(),
+            trial_placement: OnceCell::new(),
         }
     }
 
     /// Why the pod stays on its node, or when it is evicted; `None` if no taint affects it.
-    pub fn outlook(&self, pod: &Pod) -> Option<String> {
+    pub fn forecast(&self, pod: &Pod) -> Option<String> {
         let name = &pod.spec.node_name;
         let node = self.state.get::<Node>(&ObjectKey::cluster(name))?;
         let mut taints = node.spec.taints.iter();
@@ -67,14 +67,14 @@ impl<'a> Evictions<'a> {
                  more of them are back"
             ));
         }
-        let elsewhere = self.elsewhere.get_or_init(|| {
-            RefCell::new(Elsewhere::new(
+        let trial_placement = self.trial_placement.get_or_init(|| {
+            RefCell::new(TrialPlacement::new(
                 self.state,
                 &scheduler_of(self.state, self.settings),
                 outages,
             ))
         });
-        Some(match elsewhere.borrow_mut().take(self.state, pod) {
+        Some(match trial_placement.borrow_mut().take(self.state, pod) {
             Ok(()) => format!(
                 "leaves node {name} {} unless that is ready again: another node can take it",
                 self.when(at)

@@ -7,7 +7,7 @@ use skep_api::{EventType, ObjectKey, Pod, PodDisruptionBudget, ReplicaSet, Resou
 use skep_scheduler::Scheduler;
 use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
 
-use super::{COMPONENT, Move, Moving, is_better, told};
+use super::{COMPONENT, Move, Moving, describe_fullness, is_better};
 use crate::{
     EventNote, Replicated,
     pods::{dependents, is_active},
@@ -34,7 +34,7 @@ impl Move {
 }
 
 /// The next step for a pod that is being moved.
-pub(crate) fn carry_on(
+pub(crate) fn advance(
     state: &State,
     scheduler: &Scheduler,
     key: &ObjectKey,
@@ -47,10 +47,10 @@ pub(crate) fn carry_on(
     match next(state, scheduler, pod, &moving, now) {
         Next::Wait => (replacement::keep_up(pod, now), None),
         Next::Go => (Some(evict(pod)), None),
-        Next::GiveUp(why) => {
+        Next::Abort(why) => {
             let message = format!("Stays on {}: {why}", pod.spec.node_name);
             let note = EventNote::warning(pod, COMPONENT, "RebalancingGivenUp", message);
-            (Some(give_up(pod, now)), Some(note))
+            (Some(abort(pod, now)), Some(note))
         }
     }
 }
@@ -58,22 +58,22 @@ pub(crate) fn carry_on(
 enum Next {
     Wait,
     Go,
-    GiveUp(String),
+    Abort(String),
 }
 
 fn next(state: &State, scheduler: &Scheduler, pod: &Pod, moving: &Moving, now: Time) -> Next {
     let Some(set) = &replaceable(state, pod) else {
-        return Next::GiveUp("it is not ready any more, or its replica set is gone".to_owned());
+        return Next::Abort("it is not ready any more, or its replica set is gone".to_owned());
     };
     if now.since(moving.since) > MOVE_TIMEOUT {
         let waited = skep_api::duration::human(MOVE_TIMEOUT);
-        return Next::GiveUp(format!("its replacement did not serve within {waited}"));
+        return Next::Abort(format!("its replacement did not serve within {waited}"));
     }
     match replacement::replacement(state, set, pod, now) {
         Replacement::Awaited(_) => Next::Wait,
-        Replacement::HasNoPlace(why) => Next::GiveUp(why),
+        Replacement::Unschedulable(why) => Next::Abort(why),
         Replacement::Ready => match is_still_better(state, scheduler, set, pod, moving) {
-            Err(why) => Next::GiveUp(why),
+            Err(why) => Next::Abort(why),
             Ok(()) if budgets_allow(state, pod) => Next::Go,
             Ok(()) => Next::Wait,
         },
@@ -105,8 +105,8 @@ fn is_still_better(
     if moving.overfull && !is_better(left, joined) {
         return Err(format!(
             "things have changed: {from} uses {}, and {to} {} with its replacement {}",
-            told(left),
-            told(joined),
+            describe_fullness(left),
+            describe_fullness(joined),
             new.metadata.name
         ));
     }
@@ -149,7 +149,7 @@ fn evict(pod: &Pod) -> Change {
 }
 
 /// Removes the mark: the replica set deletes the surplus pod, and this one is left alone for a while.
-fn give_up(pod: &Pod, now: Time) -> Change {
+fn abort(pod: &Pod, now: Time) -> Change {
     let mut pod = pod.clone();
     let annotations = &mut pod.metadata.annotations;
     annotations.remove(well_known::REBALANCE_MOVE);
@@ -170,7 +170,7 @@ pub(crate) fn started(state: &State, pod: &Pod, moving: &Moving) -> Vec<EventNot
         "Moves pod {} from {from} to {to}: {why}; {first}",
         pod.metadata.name
     );
-    told_both(state, pod, "Rebalancing", of_pod, of_owner)
+    events_for_both(state, pod, "Rebalancing", of_pod, of_owner)
 }
 
 /// Events for the eviction of a moved pod.
@@ -178,18 +178,24 @@ pub(crate) fn stopped(state: &State, pod: &Pod) -> Vec<EventNote> {
     let set = Replicated::owning(state, pod);
     let from = &pod.spec.node_name;
     let new = set.as_ref().and_then(|set| newest(state, set, pod));
-    let place = new.map_or_else(String::new, |new| {
+    let destination = new.map_or_else(String::new, |new| {
         format!(
             ": {} serves on {} in its place",
             new.metadata.name, new.spec.node_name
         )
     });
-    let of_pod = format!("Leaves {from}{place}");
-    let of_owner = format!("Pod {} leaves {from}{place}", pod.metadata.name);
-    told_both(state, pod, "Rebalanced", of_pod, of_owner)
+    let of_pod = format!("Leaves {from}{destination}");
+    let of_owner = format!("Pod {} leaves {from}{destination}", pod.metadata.name);
+    events_for_both(state, pod, "Rebalanced", of_pod, of_owner)
 }
 
-fn told_both(state: &State, pod: &Pod, reason: &str, of_pod: String, of_owner: String) -> Vec<EventNote> {
+fn events_for_both(
+    state: &State,
+    pod: &Pod,
+    reason: &str,
+    of_pod: String,
+    of_owner: String,
+) -> Vec<EventNote> {
     let owner = controllers_of(state, &pod.metadata).last();
     let of_owner = owner.map(|owner| EventNote::about(owner, EventType::Normal, COMPONENT, reason, of_owner));
     [EventNote::normal(pod, COMPONENT, reason, of_pod)]

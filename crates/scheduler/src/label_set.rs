@@ -8,7 +8,7 @@ use crate::slab::Slab;
 
 /// The namespace and labels of a pod: all that selectors match.
 #[derive(Clone, Debug)]
-pub(crate) struct Look {
+pub(crate) struct LabelSet {
     pub(crate) namespace: String,
     pub(crate) labels: BTreeMap<String, String>,
     /// True for terminating pods.
@@ -21,15 +21,15 @@ pub(crate) struct Look {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Looks {
-    pub(crate) rows: Slab<Look>,
+pub(crate) struct LabelSets {
+    pub(crate) rows: Slab<LabelSet>,
     /// For lookups only: iteration order would not be deterministic.
     by_identity: HashMap<(String, BTreeMap<String, String>, bool), usize>,
     /// By label; ascending.
     by_label: BTreeMap<(String, String), Vec<usize>>,
 }
 
-impl Looks {
+impl LabelSets {
     /// Interns a label set; returns its number, and whether it is new.
     pub(crate) fn hold(
         &mut self,
@@ -42,7 +42,7 @@ impl Looks {
             self.rows[*index].templates += 1;
             return (*index, false);
         }
-        let index = self.rows.insert(Look {
+        let index = self.rows.insert(LabelSet {
             namespace: namespace.to_owned(),
             labels: labels.clone(),
             deleting,
@@ -68,9 +68,9 @@ impl Looks {
         let gone = self.rows.remove(index);
         for (key, value) in &gone.labels {
             let label = (key.clone(), value.clone());
-            if let Some(looks) = self.by_label.get_mut(&label) {
-                looks.retain(|look| *look != index);
-                if looks.is_empty() {
+            if let Some(label_sets) = self.by_label.get_mut(&label) {
+                label_sets.retain(|label_set| *label_set != index);
+                if label_sets.is_empty() {
                     self.by_label.remove(&label);
                 }
             }

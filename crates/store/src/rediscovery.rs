@@ -21,8 +21,8 @@ impl Store {
     /// is reached at its present address from then on, and learns this one's. Wrong addresses do no harm.
     pub fn meet_at(&self, addresses: BTreeSet<String>) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let heard_of = self.inner().greet_all(&addresses).await;
-            self.inner().greet_all(&(&heard_of - &addresses)).await;
+            let discovered = self.inner().greet_all(&addresses).await;
+            self.inner().greet_all(&(&discovered - &addresses)).await;
         })
     }
 }
@@ -44,8 +44,8 @@ impl Inner {
 
     async fn greet(&self, guess: Member) -> Vec<String> {
         let greeting = Request::Greet(self.config.member.clone());
-        let asked = self.peers.ask_there(&guess, &greeting, GREETING_LIMIT);
-        let Ok(Reply::Greet(answering, addresses)) = asked.await else {
+        let requested = self.peers.call_at(&guess, &greeting, GREETING_LIMIT);
+        let Ok(Reply::Greet(answering, addresses)) = requested.await else {
             return Vec::new();
         };
         if answering.id == guess.id {

@@ -8,9 +8,9 @@ use skep_state::{Change, DeleteOptions, Precondition, State, StateEvent, Verb};
 
 use super::{
     Moment, Step,
+    binding_events::{self, COMPONENT},
     policies::Policies,
     steps::Steps,
-    told::{self, COMPONENT},
     waiting::Waiting,
 };
 use crate::{EventNote, Settings, pods::disrupted, storage::Restriction};
@@ -41,7 +41,7 @@ pub(super) struct Placed {
 
 /// Pending pods, and the scheduler.
 #[derive(Default)]
-pub(super) struct Placing {
+pub(super) struct Scheduling {
     scheduler: Scheduler,
     policies: Policies,
     waiting: Waiting,
@@ -51,23 +51,23 @@ pub(super) struct Placing {
     retried_at: Option<Duration>,
 }
 
-impl Placing {
+impl Scheduling {
     /// Loads the whole state.
     pub(super) fn of(state: &State) -> Self {
-        let mut placing = Self::default();
-        placing.policies = Policies::of(state, &mut placing.scheduler);
+        let mut scheduling = Self::default();
+        scheduling.policies = Policies::of(state, &mut scheduling.scheduler);
         for node in state.list::<Node>(None) {
-            placing.scheduler.node(node);
+            scheduling.scheduler.node(node);
         }
         for pod in state.list::<Pod>(None) {
-            placing.scheduler.pod(pod);
+            scheduling.scheduler.pod(pod);
         }
         for pod in state.unbound_pods().filter(|pod| wants_node(pod)) {
-            placing
+            scheduling
                 .waiting
                 .insert(pod.metadata.key(), pod.spec.effective_priority());
         }
-        placing
+        scheduling
     }
 
     /// Sets the scoring for nodes without a pool, and for pools that state none.
@@ -126,7 +126,7 @@ impl Placing {
         match (node(&event.before), node(&event.after)) {
             (before, Some(after)) => {
                 self.scheduler.node(&after);
-                before.is_none_or(|before| differs_for_placing(&before, &after))
+                before.is_none_or(|before| differs_for_scheduling(&before, &after))
             }
             (_, None) => {
                 self.scheduler.remove_node(&event.key.name);
@@ -138,8 +138,8 @@ impl Placing {
     fn follow_pod(&mut self, event: &StateEvent) -> bool {
         let before = event.before.as_deref().and_then(pod_in);
         let after = event.after.as_deref().and_then(pod_in);
-        let frees = before.is_some_and(takes_room)
-            && (!after.is_some_and(takes_room) || before.is_some_and(Pod::is_resizing));
+        let frees = before.is_some_and(uses_resources)
+            && (!after.is_some_and(uses_resources) || before.is_some_and(Pod::is_resizing));
         let Some(pod) = after else {
             if let Some(before) = before {
                 self.scheduler.remove_pod(&before.metadata.uid);
@@ -154,12 +154,12 @@ impl Placing {
         if !wants_node(pod) {
             self.forget(&event.key);
             // Pods with affinity may be waiting for this one.
-            let joins = takes_room(pod) && !before.is_some_and(takes_room);
+            let joins = uses_resources(pod) && !before.is_some_and(uses_resources);
             return frees || joins && self.scheduler.placing_may_help();
         }
         // A status written by the scheduler itself is no reason for a retry.
-        let asks_the_same = before.is_some_and(|before| before.spec == pod.spec);
-        if !(asks_the_same && self.unschedulable.contains(&event.key)) {
+        let has_same_requests = before.is_some_and(|before| before.spec == pod.spec);
+        if !(has_same_requests && self.unschedulable.contains(&event.key)) {
             self.unschedulable.remove(&event.key);
             self.waiting
                 .insert((*event.key).clone(), pod.spec.effective_priority());
@@ -223,7 +223,7 @@ impl Placing {
                 Outcome::Bind { node } if !one.awaits_provisioner() => Some((&*one.pod, node.as_str())),
                 _ => None,
             });
-        let notes = told::bindings(&bound.collect::<Vec<_>>());
+        let notes = binding_events::bindings(&bound.collect::<Vec<_>>());
         let decided = batch.iter().zip(decisions);
         placements.extend(decided.map(|(pod, decision)| self.carry_out(state, pod, decision, wall)));
         Placed { placements, notes }
@@ -350,12 +350,12 @@ fn wants_node(pod: &Pod) -> bool {
         && pod.spec.other_scheduler().is_none()
 }
 
-fn takes_room(pod: &Pod) -> bool {
+fn uses_resources(pod: &Pod) -> bool {
     !pod.spec.node_name.is_empty() && !pod.is_terminal()
 }
 
 /// True if a change of a node may make room for an unschedulable pod.
-fn differs_for_placing(before: &Node, after: &Node) -> bool {
+fn differs_for_scheduling(before: &Node, after: &Node) -> bool {
     let statuses = |node: &Node| {
         node.status
             .conditions
@@ -444,12 +444,12 @@ fn unscheduled(
         last_transition_time: Some(wall.whole_secs()),
         ..Condition::new("PodScheduled", ConditionStatus::False, reason, &message)
     };
-    let mut told = pod.clone();
-    let news = Condition::set(&mut told.status.conditions, condition);
-    if !news && told.status.nominated_node_name == nominated {
+    let mut updated = pod.clone();
+    let is_changed = Condition::set(&mut updated.status.conditions, condition);
+    if !is_changed && updated.status.nominated_node_name == nominated {
         return (Vec::new(), Vec::new());
     }
-    nominated.clone_into(&mut told.status.nominated_node_name);
+    nominated.clone_into(&mut updated.status.nominated_node_name);
     let note = EventNote::warning(pod, COMPONENT, "FailedScheduling", message);
     // The precondition protects a status that somebody else has written meanwhile.
     let only_if = Precondition {
@@ -458,14 +458,14 @@ fn unscheduled(
     };
     let change = Change {
         only_if,
-        verb: Verb::UpdateStatus(Box::new(told.into())),
+        verb: Verb::UpdateStatus(Box::new(updated.into())),
     };
     (vec![change], vec![note])
 }
 
 /// A scheduler with the nodes and pods of the state.
 pub(crate) fn scheduler_of(state: &State, settings: &Settings) -> Scheduler {
-    let mut placing = Placing::of(state);
-    placing.fill(settings.scoring);
-    placing.into_scheduler()
+    let mut scheduling = Scheduling::of(state);
+    scheduling.fill(settings.scoring);
+    scheduling.into_scheduler()
 }

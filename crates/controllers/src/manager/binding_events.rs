@@ -75,7 +75,7 @@ mod tests {
 
     use super::*;
 
-    fn told(pods: &[Pod]) -> Vec<String> {
+    fn messages(pods: &[Pod]) -> Vec<String> {
         let bound: Vec<_> = pods.iter().map(|pod| (pod, "a")).collect();
         let notes = bindings(&bound).into_iter();
         notes
@@ -84,13 +84,13 @@ mod tests {
     }
 
     #[test]
-    fn a_few_pods_are_told_of_one_by_one_and_many_of_one_owner_together() {
+    fn a_few_pods_are_reported_one_by_one_and_many_of_one_owner_together() {
         let set = replica_set("web", 20).build();
         let of_set =
             |count: usize| (0..count).map(|index| pod(&format!("web-{index}")).owned_by(&set).build());
         let mut pods: Vec<Pod> = of_set(2).collect();
         assert_eq!(
-            told(&pods),
+            messages(&pods),
             [
                 "web-0: Successfully assigned default/web-0 to a",
                 "web-1: Successfully assigned default/web-1 to a"
@@ -99,12 +99,12 @@ mod tests {
         pods = of_set(20).collect();
         let together = "web: Successfully assigned 20 pods: web-0 to a, web-1 to a, web-2 to a, web-3 to a, web-4 to a \
                         and 15 more";
-        assert_eq!(told(&pods), [together]);
+        assert_eq!(messages(&pods), [together]);
         pods = (0..20)
             .map(|index| pod(&format!("bare-{index}")).build())
             .collect();
         assert_eq!(
-            told(&pods).len(),
+            messages(&pods).len(),
             20,
             "pods without an owner have nobody else to tell of them"
         );

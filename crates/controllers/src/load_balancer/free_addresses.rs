@@ -19,7 +19,7 @@ use super::foreign;
 /// Addresses for the Services that wait for one at the same time, though all see the same state. Services that request a certain
 /// address come first; otherwise the order is by age, then by name.
 #[derive(Debug, Default)]
-pub(crate) struct Vacancies(BTreeMap<(ObjectKey, IpFamily), Assignment>);
+pub(crate) struct FreeAddresses(BTreeMap<(ObjectKey, IpFamily), Assignment>);
 
 /// An address, and the name of its pool.
 pub(super) type Assignment = Result<(IpAddr, String), Unmet>;
@@ -35,7 +35,7 @@ struct Ledger<'a> {
     unseen: BTreeMap<(&'a str, IpFamily), Box<dyn Iterator<Item = IpAddr> + 'a>>,
 }
 
-impl Vacancies {
+impl FreeAddresses {
     pub(super) fn of(state: &State) -> Self {
         let services = state.list::<Service>(None).filter(|service| is_ours(service));
         let demands = services.flat_map(|service| {

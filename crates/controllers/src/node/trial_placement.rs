@@ -18,9 +18,9 @@ const WAITING_MAX: usize = 1024;
 
 /// A copy of the scheduler for trial placements: each pod that fits takes resources from the following ones.
 #[derive(Debug)]
-pub(crate) struct Elsewhere(Scheduler);
+pub(crate) struct TrialPlacement(Scheduler);
 
-impl Elsewhere {
+impl TrialPlacement {
     pub(crate) fn new(state: &State, scheduler: &Scheduler, outages: &Outages) -> Self {
         let mut copy = Self(scheduler.clone());
         let waiting = state.unbound_pods();
