@@ -9,6 +9,7 @@ mod policies;
 mod queue;
 mod rebalancing;
 mod scheduling;
+mod scheduling_changes;
 mod steps;
 mod waiting;
 

@@ -2,18 +2,19 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use skep_api::{Condition, ConditionStatus, Kind, Node, NodeCondition, Object, ObjectKey, Pod, Time};
-use skep_scheduler::{Decision, Explanation, Outcome, Scheduler, Scoring, Victim};
-use skep_state::{Change, DeleteOptions, Precondition, State, StateEvent, Verb};
+use skep_api::{Kind, Node, NodeCondition, Object, ObjectKey, Pod, Time};
+use skep_scheduler::{Decision, Outcome, Scheduler, Scoring};
+use skep_state::{Change, State, StateEvent};
 
 use super::{
     Moment, Step,
     binding_events::{self, COMPONENT},
     policies::Policies,
+    scheduling_changes::{bind, evict, explain, unscheduled},
     steps::Steps,
     waiting::Waiting,
 };
-use crate::{EventNote, Settings, pods::disrupted, storage::Restriction};
+use crate::{EventNote, Settings, storage::Restriction};
 
 /// The most pods placed in one pass.
 const BATCH_MAX: usize = 1024;
@@ -368,99 +369,6 @@ fn differs_for_scheduling(before: &Node, after: &Node) -> bool {
         || before.status.storage_drivers != after.status.storage_drivers
         || before.status.allocatable != after.status.allocatable
         || statuses(before) != statuses(after)
-}
-
-fn bind(pod: &Pod, node: String) -> Change {
-    Change {
-        only_if: Precondition {
-            uid: Some(pod.metadata.uid.clone()),
-            revision: None,
-        },
-        verb: Verb::Bind {
-            pod: pod.metadata.key(),
-            node,
-        },
-    }
-}
-
-/// Evicts a pod that is preempted by another.
-fn evict(state: &State, pod: &Pod, victim: &Victim, wall: Time) -> Option<(Change, Change, EventNote)> {
-    let object = state.get::<Pod>(&victim.key)?;
-    let message = format!(
-        "Preempted by pod {} (priority {}) on node {}",
-        pod.metadata.key(),
-        pod.spec.effective_priority(),
-        object.spec.node_name
-    );
-    let why = format!(
-        "{COMPONENT}: makes room for pod {} of priority {}",
-        pod.metadata.key(),
-        pod.spec.effective_priority()
-    );
-    let only_if = Precondition {
-        uid: Some(victim.uid.clone()),
-        revision: None,
-    };
-    let mark = disrupted(object, "PreemptionByScheduler", why, wall);
-    let verb = Verb::Delete {
-        kind: Kind::Pod,
-        key: victim.key.clone(),
-        options: DeleteOptions::default(),
-    };
-    let note = EventNote::normal(object, COMPONENT, "Preempted", message);
-    Some((mark, Change { only_if, verb }, note))
-}
-
-/// Writes why a pod is unschedulable, and its nominated node; nothing if the status has both already.
-fn explain(
-    restricted: &Restriction<'_>,
-    why: &Explanation,
-    nominated: &str,
-    wall: Time,
-) -> (Vec<Change>, Vec<EventNote>) {
-    let mut message = why.to_string();
-    for reason in restricted.reasons.iter().filter(|_| !why.is_gated()) {
-        message += &format!("; {reason}");
-    }
-    if !nominated.is_empty() {
-        message += &format!("; room is being made for it on {nominated}");
-    }
-    let reason = if why.is_gated() {
-        "SchedulingGated"
-    } else {
-        "Unschedulable"
-    };
-    unscheduled(&restricted.pod, reason, message, nominated, wall)
-}
-
-fn unscheduled(
-    pod: &Pod,
-    reason: &str,
-    message: String,
-    nominated: &str,
-    wall: Time,
-) -> (Vec<Change>, Vec<EventNote>) {
-    let condition = Condition {
-        last_transition_time: Some(wall.whole_secs()),
-        ..Condition::new("PodScheduled", ConditionStatus::False, reason, &message)
-    };
-    let mut updated = pod.clone();
-    let is_changed = Condition::set(&mut updated.status.conditions, condition);
-    if !is_changed && updated.status.nominated_node_name == nominated {
-        return (Vec::new(), Vec::new());
-    }
-    nominated.clone_into(&mut updated.status.nominated_node_name);
-    let note = EventNote::warning(pod, COMPONENT, "FailedScheduling", message);
-    // The precondition protects a status that somebody else has written meanwhile.
-    let only_if = Precondition {
-        uid: Some(pod.metadata.uid.clone()),
-        revision: Some(pod.metadata.revision()),
-    };
-    let change = Change {
-        only_if,
-        verb: Verb::UpdateStatus(Box::new(updated.into())),
-    };
-    (vec![change], vec![note])
 }
 
 /// A scheduler with the nodes and pods of the state.
