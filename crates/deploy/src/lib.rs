@@ -1,5 +1,5 @@
 //! Brings applications to a cluster and pods off its nodes, as a client: bundles, charts, stacks, waves over a fleet, drain, the data of volumes.
-//! Also creates bundles and support bundles.
+//! Also creates bundles and support bundles, and switches IPv6 and WireGuard.
 //!
 //! Nothing here parses arguments or prints: progress and warnings go to the [`skep_client::Reporter`] of the context.
 
@@ -14,6 +14,7 @@ pub mod fleet;
 pub mod manifests;
 mod marks;
 pub mod node;
+pub mod node_network;
 pub mod plan;
 pub mod recreate;
 pub mod redact;
@@ -22,6 +23,6 @@ pub mod rollout;
 pub mod running;
 pub mod stack;
 pub mod support_bundle;
-pub mod upgrade;
 mod untyped;
+pub mod upgrade;
 pub mod volume;

@@ -4,10 +4,8 @@ use std::fmt;
 
 use clap::{Args, ValueEnum};
 use serde_json::{Map, Value};
+use skep_deploy::rollout::revisions::CHANGE_CAUSE;
 use skep_proto::Validation;
-
-/// The annotation with the cause of a change.
-pub(crate) const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 
 /// `--dry-run`; to be flattened into a command's arguments.
 #[derive(Args, Clone, Copy, Debug, Default)]

@@ -41,7 +41,6 @@ pub(crate) mod logs;
 pub(crate) mod member;
 mod new_container;
 pub(crate) mod node;
-mod node_network;
 pub(crate) mod patch;
 pub(crate) mod ping;
 pub(crate) mod plan;

@@ -1,5 +1,6 @@
 //! The stage of a rollout, in the words of kubectl, and waiting for its end.
 
+pub mod revisions;
 mod sets;
 mod steady;
 mod workload;

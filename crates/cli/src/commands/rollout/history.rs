@@ -6,12 +6,12 @@ use anyhow::anyhow;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_client::{Context, ResourceId, reads};
-use skep_deploy::rollout::Workload;
-
-use super::{
+use skep_deploy::rollout::{
+    Workload,
     revisions::{self, Revision},
-    workloads,
 };
+
+use super::workloads;
 use crate::{
     args::Selection,
     failures::Failures,

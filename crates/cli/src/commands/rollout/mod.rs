@@ -4,7 +4,6 @@ mod history;
 mod pause;
 mod progress;
 mod restart;
-mod revisions;
 mod status;
 mod steer;
 mod undo;

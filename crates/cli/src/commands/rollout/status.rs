@@ -6,9 +6,9 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::Value;
 use skep_client::{Context, ResourceId, live};
-use skep_deploy::rollout::{Stage, Workload, explain, look, within};
+use skep_deploy::rollout::{Stage, Workload, explain, look, revisions, within};
 
-use super::{progress::Progress, revisions, workloads};
+use super::{progress::Progress, workloads};
 use crate::{
     args::{Selection, wait::TimeoutArgs},
     failures::Failures,

@@ -6,13 +6,13 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use skep_client::{Context, ResourceId, live, writes};
-use skep_deploy::rollout::Workload;
+use skep_deploy::rollout::{
+    Workload,
+    revisions::{self, CHANGE_CAUSE, Revision},
+};
 use skep_proto::patch_request;
 
-use super::{
-    revisions::{self, CHANGE_CAUSE, Revision},
-    workloads,
-};
+use super::workloads;
 use crate::{
     args::{
         Selection,

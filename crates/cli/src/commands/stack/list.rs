@@ -4,12 +4,18 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::{Kind, Time, stack::STACK, Pod};
+use skep_api::{Kind, Pod, Time, stack::STACK};
 use skep_client::Context;
-use skep_deploy::stack::{inventory::{self, Item, WORKLOADS}, status};
+use skep_deploy::stack::{
+    inventory::{self, Item, WORKLOADS},
+    status,
+};
 
 use super::stack_name;
-use crate::{duration, output::{self, ListOutput, Table, non_empty}};
+use crate::{
+    duration,
+    output::{self, ListOutput, Table, non_empty},
+};
 
 /// The cells of the table, and the entry for `-o`.
 type Row<const N: usize> = ([String; N], Value);

@@ -12,7 +12,11 @@ use skep_image_registry::{CopyOptions, Plan};
 use skep_upgrade::MANUAL_INSTALL;
 
 use super::progress;
-use crate::{commands::bundle::TrustArgs, output, args::{wait::WaitArgs, write::DryRunArgs}};
+use crate::{
+    args::{wait::WaitArgs, write::DryRunArgs},
+    commands::bundle::TrustArgs,
+    output,
+};
 
 #[derive(Args, Debug)]
 #[command(mut_arg("dry_run", |arg| arg.help("Check and show the plan, and change nothing")))]

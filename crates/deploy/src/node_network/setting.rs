@@ -1,4 +1,4 @@
-//! What `skep wireguard` and `skep ipv6` share: a setting in the namespace `kube-system`, and the nodes' reports.
+//! Reads and writes a network setting in the namespace `kube-system`, and checks that the nodes can follow it.
 
 use std::time::Duration;
 

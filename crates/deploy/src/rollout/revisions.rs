@@ -2,10 +2,11 @@
 
 use skep_api::{ControllerRevision, Kind, ObjectMeta, PodTemplateSpec, ReplicaSet, Resource};
 use skep_client::{Context, live};
-use skep_deploy::rollout::Workload;
 
-pub(super) use crate::args::write::CHANGE_CAUSE;
+use super::Workload;
 
+/// Annotation of workloads and their revisions: the cause of the change.
+pub const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 /// Annotation of deployments and replica sets: the revision's number.
 const REVISION: &str = "deployment.kubernetes.io/revision";
 /// Label with which the deployment controller distinguishes revisions; not part of the template.
@@ -13,15 +14,15 @@ const TEMPLATE_HASH: &str = "pod-template-hash";
 
 /// A revision of a workload.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Revision {
+pub struct Revision {
     /// Number, from 1.
-    pub(super) number: i64,
+    pub number: i64,
     /// The recorded cause of the change, if any.
-    pub(super) change_cause: Option<String>,
+    pub change_cause: Option<String>,
     /// The object that stores it.
-    pub(super) name: String,
+    pub name: String,
     /// The pod template.
-    pub(super) template: PodTemplateSpec,
+    pub template: PodTemplateSpec,
 }
 
 impl Revision {
@@ -51,7 +52,7 @@ impl Revision {
 }
 
 /// The kind of object that stores the revisions of a workload.
-pub(super) fn stored_as(kind: Kind) -> Kind {
+pub fn stored_as(kind: Kind) -> Kind {
     match kind {
         Kind::Deployment => Kind::ReplicaSet,
         _ => Kind::ControllerRevision,
@@ -62,7 +63,7 @@ pub(super) fn stored_as(kind: Kind) -> Kind {
 ///
 /// # Errors
 /// If the server cannot be reached.
-pub(super) async fn list(ctx: &Context, workload: &Workload) -> anyhow::Result<Vec<Revision>> {
+pub async fn list(ctx: &Context, workload: &Workload) -> anyhow::Result<Vec<Revision>> {
     let meta = workload.meta();
     let selector = workload.selector.to_string();
     if stored_as(workload.kind()) == Kind::ReplicaSet {
@@ -93,7 +94,7 @@ fn sorted(revisions: impl Iterator<Item = Revision>) -> Vec<Revision> {
 }
 
 /// The workload's current revision; 0 before the first.
-pub(super) fn current(workload: &ObjectMeta, revisions: &[Revision]) -> i64 {
+pub fn current(workload: &ObjectMeta, revisions: &[Revision]) -> i64 {
     let number = workload.annotations.get(REVISION);
     let number = number.and_then(|number| number.parse().ok());
     number.unwrap_or_else(|| revisions.last().map_or(0, |newest| newest.number))
