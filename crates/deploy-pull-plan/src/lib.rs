@@ -1,5 +1,5 @@
 //! The pure part of pulling an application: the server's state machine, [`Reconcile::step`], and the messages between the server and
-//! the process in `skep-deploy-pull`, [`PullSpec`] and [`Outcome`].
+//! the process in `skep-deploy-pull`, [`PullSpec`] and [`PullResponse`].
 
 mod action;
 mod memory;
@@ -12,7 +12,7 @@ mod verdict;
 
 pub use action::{Action, Event, Now, Observation, Requeue, Step};
 pub use memory::Memory;
-pub use protocol::{Access, Outcome, PullSpec, Work};
+pub use protocol::{Access, Outcome, PullResponse, PullSpec, Work};
 pub use reconcile::Reconcile;
 pub use revision::{choose_revision, short_revision};
 pub use site_report::SiteReport;

@@ -63,6 +63,15 @@ pub struct Access {
 
 /// The standard output of a process that has succeeded. Any other writes its causes to standard error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PullResponse {
+    /// The result of the work.
+    pub outcome: Outcome,
+    /// The warnings of an installation: sorted, redacted, and with control characters escaped. Empty for other outcomes.
+    pub warnings: Vec<String>,
+}
+
+/// The result of a process's work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// A revision, or the references of a repository; nothing for a directory without bundles.
     Offered(String),

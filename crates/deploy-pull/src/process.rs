@@ -17,20 +17,15 @@ use nix::{
 use serde_json::json;
 use skep_client::{Context, Options};
 use skep_deploy::{fleet::one_line, redact::Redactor};
-use skep_deploy_pull_plan::{Access, Outcome, PullSpec, Work};
-use skep_sys::Locked;
+use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
 
-use crate::{
-    reporter::{QuietReporter, write_stderr},
-    source,
-    work::work_in_cluster,
-};
+use crate::{reporter::QuietReporter, source, work::work_in_cluster};
 
 /// For this process and for each that it starts.
 const MEMORY_BYTES_MAX: u64 = 1 << 30;
 const PROCESSOR_SECONDS_MAX: u64 = 120;
 
-/// Carries out the [`PullSpec`] on standard input, and returns the [`Outcome`] as JSON for standard output. This takes over the process:
+/// Carries out the [`PullSpec`] on standard input, and returns the [`PullResponse`] as JSON for standard output. This takes over the process:
 /// it sets resource limits and the working directory, and kills the process group when standard input ends.
 ///
 /// # Errors
@@ -41,8 +36,11 @@ pub async fn run() -> anyhow::Result<String> {
         .context("this command is for servers: `skep app sync` has a source pulled")?;
     limit(&spec)?;
     source::prepare_directory(&spec)?;
-    let outcome = match &spec.work {
-        None => source::offer(&spec).await.map(Outcome::Offered),
+    let response = match &spec.work {
+        None => source::offer(&spec).await.map(|offer| PullResponse {
+            outcome: Outcome::Offered(offer),
+            warnings: Vec::new(),
+        }),
         Some((work, access)) => redacted_work(&spec, work, access).await,
     };
     fs::remove_file(spec.directory.join("config")).ok();
@@ -50,7 +48,7 @@ pub async fn run() -> anyhow::Result<String> {
     // Only if they are empty: a revision may wait there.
     fs::remove_dir(spec.directory.join("tree")).ok();
     fs::remove_dir(&spec.directory).ok();
-    Ok(serde_json::to_string(&outcome?)?)
+    Ok(serde_json::to_string(&response?)?)
 }
 
 fn limit(spec: &PullSpec) -> anyhow::Result<()> {
@@ -80,24 +78,23 @@ fn limit(spec: &PullSpec) -> anyhow::Result<()> {
 }
 
 /// The causes go into the application's status, its events and the server's log.
-async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow::Result<Outcome> {
+async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow::Result<PullResponse> {
     let reporter = Arc::new(QuietReporter {
         redactor: Redactor::of(spec.values.iter().flat_map(|values| values.values())),
         warnings: Mutex::default(),
     });
     let ctx = connect(spec, access, reporter.clone())?;
-    match Box::pin(work_in_cluster(&ctx, spec, work)).await {
-        Ok(Outcome::Rejected(why)) => Ok(Outcome::Rejected(ctx.redact(&why))),
-        Ok(Outcome::Unapplied(why)) => Ok(Outcome::Unapplied(ctx.redact(&why))),
-        Ok(installed @ Outcome::Installed(_)) => {
-            for warning in &*reporter.warnings.locked() {
-                write_stderr(&format!("{warning}\n"));
-            }
-            Ok(installed)
-        }
-        Ok(outcome) => Ok(outcome),
+    let outcome = match Box::pin(work_in_cluster(&ctx, spec, work)).await {
+        Ok(Outcome::Rejected(why)) => Outcome::Rejected(ctx.redact(&why)),
+        Ok(Outcome::Unapplied(why)) => Outcome::Unapplied(ctx.redact(&why)),
+        Ok(outcome) => outcome,
         Err(error) => anyhow::bail!(ctx.redact(&one_line(&error))),
-    }
+    };
+    let warnings = match outcome {
+        Outcome::Installed(_) => reporter.last_warnings(),
+        _ => Vec::new(),
+    };
+    Ok(PullResponse { outcome, warnings })
 }
 
 /// Helm reads the same file.

@@ -1,4 +1,4 @@
-//! The standard error of the process, which the server turns into messages and events.
+//! The errors and warnings of the process, which the server turns into messages and events.
 
 use std::{
     collections::BTreeSet,
@@ -10,11 +10,35 @@ use skep_client::{Meter, Reporter};
 use skep_deploy::redact::Redactor;
 use skep_sys::{Locked, terminal};
 
-/// Standard output is for the outcome, and standard error for the causes of a failure or the warnings of an installation.
+/// Starts the notes that are warnings.
+const WARNING: &str = "Warning: ";
+
+/// Bounds the warnings of one event, counted as the lines that a command would print.
+const WARNINGS_BYTES_MAX: usize = 2000;
+
+/// Drops progress, writes the causes of a failure to standard error, and collects warnings for the response.
 #[derive(Debug)]
 pub(crate) struct QuietReporter {
     pub redactor: Redactor,
     pub warnings: Mutex<BTreeSet<String>>,
+}
+
+impl QuietReporter {
+    /// The last warnings in sort order that fit into an event, with control characters escaped.
+    pub(crate) fn last_warnings(&self) -> Vec<String> {
+        let mut last = Vec::new();
+        let mut bytes = 0;
+        for warning in self.warnings.locked().iter().rev() {
+            let warning = terminal::escape(warning).into_owned();
+            bytes += WARNING.len() + warning.len() + 1;
+            if bytes > WARNINGS_BYTES_MAX {
+                break;
+            }
+            last.push(warning);
+        }
+        last.reverse();
+        last
+    }
 }
 
 impl Reporter for QuietReporter {
@@ -26,8 +50,8 @@ impl Reporter for QuietReporter {
         // Errors about single documents come before the error that sums them up.
         if line.starts_with("error") || line.starts_with("Error") || line.contains(": error: ") {
             write_stderr(&format!("{}\n", self.redact(line)));
-        } else if line.starts_with("Warning: ") {
-            self.warnings.locked().insert(self.redact(line));
+        } else if let Some(warning) = line.strip_prefix(WARNING) {
+            self.warnings.locked().insert(self.redact(warning));
         }
     }
 
@@ -43,4 +67,22 @@ impl Reporter for QuietReporter {
 /// Escapes control characters, as the text quotes a source that is not trusted.
 pub(crate) fn write_stderr(text: &str) {
     io::stderr().write_all(terminal::escape(text).as_bytes()).ok();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_are_sorted_escaped_and_bounded() {
+        let reporter = QuietReporter {
+            redactor: Redactor::of(std::iter::empty::<&String>()),
+            warnings: Mutex::default(),
+        };
+        reporter.note("progress");
+        for warning in ["c\x1b", "b", "b", &"a".repeat(WARNINGS_BYTES_MAX)] {
+            reporter.note(&format!("{WARNING}{warning}"));
+        }
+        assert_eq!(reporter.last_warnings(), ["b", "c^["]);
+    }
 }

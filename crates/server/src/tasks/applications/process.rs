@@ -4,7 +4,7 @@ use std::{convert::Infallible, env, net::SocketAddr, time::Duration};
 
 use rustix::process::geteuid;
 use skep_api::{Application, Resource};
-use skep_deploy_pull_plan::{Access, Outcome, PullSpec, Work};
+use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
 use skep_pki::Stream;
 use skep_proto::IssueTokenRequest;
 use skep_sys::child::{self, Capture, Input};
@@ -30,9 +30,6 @@ const OUTPUT_BYTES_MAX: usize = 16 << 20;
 
 /// The end of standard error that becomes the message.
 const MESSAGE_BYTES_MAX: usize = 2000;
-
-/// Starts each of the warnings, which come last on standard error.
-const WARNING: &str = "Warning: ";
 
 /// All that the process inherits.
 const VARIABLES: [&str; 10] = [
@@ -118,15 +115,16 @@ pub(super) async fn run(spec: &PullSpec, limit: Duration) -> Result<(Outcome, Op
     match output.status {
         status if status.success() => match serde_json::from_slice(&output.stdout) {
             // The errors about single documents are on standard error.
-            Ok(Outcome::Unapplied(cause)) => {
+            Ok(PullResponse {
+                outcome: Outcome::Unapplied(cause),
+                ..
+            }) => {
                 let separator = if errors.is_empty() { "" } else { "; " };
                 let cause = &cause[..cause.floor_char_boundary(MESSAGE_BYTES_MAX)];
                 Ok((Outcome::Unapplied(format!("{errors}{separator}{cause}")), None))
             }
-            Ok(outcome) => {
-                let warnings = errors
-                    .split_once(WARNING)
-                    .map(|(_, rest)| rest.replace(WARNING, ""));
+            Ok(PullResponse { outcome, warnings }) => {
+                let warnings = (!warnings.is_empty()).then(|| one_line(warnings.join("\n").as_bytes()));
                 Ok((outcome, warnings))
             }
             Err(error) => Err(format!("the answer of its process is damaged: {error}")),
@@ -138,8 +136,8 @@ pub(super) async fn run(spec: &PullSpec, limit: Duration) -> Result<(Outcome, Op
     }
 }
 
-fn one_line(stderr: &[u8]) -> String {
-    let text = String::from_utf8_lossy(stderr);
+fn one_line(output: &[u8]) -> String {
+    let text = String::from_utf8_lossy(output);
     let lines = text
         .lines()
         .map(|line| line.trim().trim_start_matches("error: "))
