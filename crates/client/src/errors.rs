@@ -222,6 +222,12 @@ pub fn innermost<'a>(
     error
 }
 
+/// An error's message on a single line.
+pub fn one_line(error: &anyhow::Error) -> String {
+    let text = message(error);
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 #[cfg(test)]
 mod tests {
     use skep_grpc::status;

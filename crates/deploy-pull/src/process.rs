@@ -15,8 +15,8 @@ use nix::{
     unistd::Pid,
 };
 use serde_json::json;
-use skep_client::{Context, Options};
-use skep_deploy::{fleet::one_line, redact::Redactor};
+use skep_client::{Context, Options, errors::one_line};
+use skep_deploy::redact::Redactor;
 use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
 
 use crate::{reporter::QuietReporter, source, work::work_in_cluster};

@@ -2,10 +2,12 @@
 
 use anyhow::{Context as _, ensure};
 use skep_api::{Application, ApplicationRelease, ReleasePhase, Time};
-use skep_client::{Context, errors};
+use skep_client::{
+    Context,
+    errors::{self, one_line},
+};
 use skep_deploy::{
     app::{self, Pruning, Recovery},
-    fleet::one_line,
     release::{InstallOptions, is_transient},
 };
 use skep_deploy_pull_plan::{Outcome, PullSpec, Work, short_revision};

@@ -201,7 +201,7 @@ async fn record(ctx: &Context, namespace: &str, release: &str, helm: &HelmArgs) 
     {
         ctx.warn(format_args!(
             "the application of {release} is not up to date: {}",
-            skep_deploy::fleet::one_line(&error)
+            skep_client::errors::one_line(&error)
         ));
     }
 }

@@ -12,7 +12,6 @@ use skep_image_registry::{Descriptor, Digest};
 
 pub use self::overlay::Overlay;
 use self::splice::Splice;
-use crate::Bundle;
 
 /// By the digest of the layer that the patch produces.
 pub(crate) type Patches = BTreeMap<Digest, Patch>;
@@ -31,17 +30,4 @@ pub(crate) struct Diff {
     pub(crate) bases: Vec<Descriptor>,
     /// A blob of this bundle.
     pub(crate) patch: Digest,
-}
-
-impl Bundle {
-    /// The blobs of the base without which an [`Overlay`] cannot produce this one.
-    pub fn prerequisites<'a>(&'a self, blob: &'a Descriptor) -> Vec<&'a Descriptor> {
-        let mut inputs = match self.patches.get(&blob.digest) {
-            None => vec![blob],
-            Some(Patch::Diff(diff)) => diff.bases.iter().collect(),
-            Some(Patch::Splice(splice)) => splice.used_inputs(),
-        };
-        inputs.retain(|input| self.stored_blob(input.digest).is_none());
-        inputs
-    }
 }

@@ -133,3 +133,16 @@ fn unfit(layer: Digest) -> Error {
         layer.short()
     ))
 }
+
+impl Bundle {
+    /// The blobs of the base without which an [`Overlay`] cannot produce this one.
+    pub fn prerequisites<'a>(&'a self, blob: &'a Descriptor) -> Vec<&'a Descriptor> {
+        let mut inputs = match self.patches.get(&blob.digest) {
+            None => vec![blob],
+            Some(Patch::Diff(diff)) => diff.bases.iter().collect(),
+            Some(Patch::Splice(splice)) => splice.used_inputs(),
+        };
+        inputs.retain(|input| self.stored_blob(input.digest).is_none());
+        inputs
+    }
+}

@@ -13,9 +13,8 @@ use skep_api::{
 use super::{
     Converter, Service,
     content::ProjectFile,
-    homes::{Data, Place},
     mounts::{Entry, Mount},
-    volumes::Claim,
+    storage::{Claim, Data, Place},
 };
 use crate::{Directory, Files, Project, Upload, files, node::Node};
 

@@ -7,7 +7,7 @@ use skep_api::names;
 
 use super::{
     Converter, Service,
-    output::flag,
+    fields::flag,
     ports::{self, Port},
     resources, security,
 };

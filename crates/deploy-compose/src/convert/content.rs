@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use skep_api::{DOCKER_CONFIG_JSON_SECRET, Kind};
 
 use super::{
-    Converter, Requirement, Service, checked_name, mounts::Mount, output::hash, security, unsupported,
+    Converter, Requirement, Service, checked_name, fields::hash, mounts::Mount, security, unsupported,
 };
 use crate::{Entry, FILE_BYTES_MAX, Location, files, node::Node};
 

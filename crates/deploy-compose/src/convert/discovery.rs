@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, stack::COMPOSE_NAME};
 
-use super::{Converter, Service, checked_name, networks, output::flag, ports};
+use super::{Converter, Service, checked_name, fields::flag, networks, ports};
 use crate::Location;
 
 /// The names of a stack, by the name of their Service.

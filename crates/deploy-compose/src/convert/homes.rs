@@ -8,37 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 use skep_api::well_known::SELECTED_NODE;
 
-use super::{Converter, Service, ports, sharing::Pod};
+use super::{
+    Converter, Service, ports,
+    sharing::Pod,
+    storage::{Data, Place},
+};
 use crate::files;
-
-/// Data that only one node has.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Data {
-    pub(super) place: Place,
-    /// That node, if it is known.
-    pub(super) node: Option<String>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Place {
-    /// A claim whose volume is on one node.
-    Claim(String),
-    /// A claim that is another volume on each node.
-    PerNode(String),
-    /// An absolute path.
-    Path(String),
-    /// A port at a single address, such as 127.0.0.1.
-    Address(String),
-}
-
-impl Place {
-    fn describe(&self) -> String {
-        match self {
-            Self::Claim(name) | Self::PerNode(name) => format!("volume {name}"),
-            Self::Path(text) | Self::Address(text) => text.clone(),
-        }
-    }
-}
 
 /// What keeps a pod on its node, for people.
 pub(super) fn reason(pod: &Pod<'_>) -> Option<String> {

@@ -1,24 +1,17 @@
 //! The mounts of a container: volumes, paths of the node or the project, memory, secrets and configs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 use skep_api::Kind;
 
-use super::{Converter, Service, homes::Data, output::hash, sharing, volumes::Claim};
+use super::{
+    Converter, Service,
+    fields::hash,
+    sharing,
+    storage::{Claim, Data, Mounts},
+};
 use crate::{Location, files, node::Node, units};
-
-/// The volumes of a pod and the mounts of its container.
-#[derive(Default)]
-pub(super) struct Mounts {
-    /// By name.
-    pub(super) volumes: BTreeMap<String, Json>,
-    pub(super) by_target: BTreeMap<String, Json>,
-    /// True if the container writes to a named volume that lives on one node.
-    pub(super) writes_local_volume: bool,
-    /// The claims, paths and addresses that tie the container to one node.
-    pub(super) data: Vec<Data>,
-}
 
 /// An item of `volumes`: a service's own, or one that it gets through `volumes_from`.
 #[derive(Clone, Copy)]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, names};
 
-use super::{Converter, Service, output::hash, ports::Port, unsupported};
+use super::{Converter, Service, fields::hash, ports::Port, unsupported};
 
 /// The networks of a service, by their keys in the file.
 pub(super) fn keys<'a>(service: &Service<'a>) -> BTreeSet<&'a str> {

@@ -3,14 +3,13 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::{Value as Json, json};
-use sha2::{Digest, Sha256};
 use skep_api::{
     Kind,
     admit::{self, Validation},
     stack::{SERVICE, STACK},
 };
 
-use super::{Converter, Requirement, Service, Stack, ports::Published, volumes::Claim};
+use super::{Converter, Requirement, Service, Stack, ports::Published, storage::Claim};
 use crate::{Adopted, Location, Upload};
 
 /// Fields that mean something when they are empty.
@@ -116,20 +115,4 @@ pub(super) fn remove_empty(value: &mut Json) {
         }),
         _ => {}
     }
-}
-
-/// Ten hexadecimal digits that stand for a value.
-pub(super) fn hash(value: &Json) -> String {
-    let digest = Sha256::digest(value.to_string());
-    format!(
-        "{:010x}",
-        digest[..5]
-            .iter()
-            .fold(0_u64, |sum, byte| sum << 8 | u64::from(*byte))
-    )
-}
-
-/// A boolean field that is left out unless it is true.
-pub(super) fn flag(holds: bool) -> Option<bool> {
-    holds.then_some(true)
 }

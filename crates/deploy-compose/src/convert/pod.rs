@@ -11,9 +11,8 @@ use skep_api::{
 use super::{
     Converter, Service,
     discovery::Names,
-    homes,
-    output::flag,
-    placement, security,
+    fields::{annotations, flag},
+    homes, placement, security,
     sharing::{self, Pod},
 };
 use crate::{Report, node::Node};
@@ -121,18 +120,6 @@ impl Converter<'_> {
             "imagePullSecrets": self.pull_secrets(&node.at),
         })
     }
-}
-
-/// Docker's labels hold any text, so they become annotations.
-pub(super) fn annotations(sources: &[&Node], report: &mut Report) -> Json {
-    let mut annotations = json!({});
-    for (key, value) in sources.iter().flat_map(|source| source.entries()) {
-        match names::qualified_name(key) {
-            Some(problem) => report.warn(&value.at, format!("ignored: the name {problem}")),
-            None => annotations[key] = value.str().into(),
-        }
-    }
-    annotations
 }
 
 /// Traefik asks the engine for a container's address, and the engine does not know that of a pod.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::Ipv4Addr};
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, stack::LOCALHOST};
 
-use super::{Converter, Service, output::flag};
+use super::{Converter, Service, fields::flag};
 use crate::{Report, node::Node, units};
 
 /// The most ports in one list, with ranges expanded.

@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 use skep_api::Capabilities;
 
-use super::output::flag;
+use super::fields::flag;
 use crate::{Report, node::Node};
 
 pub(super) fn of_container(service: &Node, report: &mut Report) -> Json {

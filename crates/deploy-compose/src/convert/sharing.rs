@@ -1,6 +1,6 @@
 //! Services that share a network (`network_mode: service:NAME`), as the containers of one pod.
 
-use super::{Converter, Service, mounts::Mounts};
+use super::{Converter, Service, storage::Mounts};
 use crate::{Project, node::Node};
 
 /// The services of one pod.

@@ -8,44 +8,16 @@ use skep_api::{
 };
 
 use super::{
-    Converter, Service, checked_name,
-    homes::{Data, Place},
-    mounts::Mounts,
-    pod,
+    Converter, Service, checked_name, fields,
+    storage::{Claim, Data, Mounts, Place},
 };
-use crate::{Adopted, Location, Site, files, node::Node};
+use crate::{Adopted, Location, files, node::Node};
 
 const DOCKER: &str = StorageDriver::Docker.name();
 /// Claims need a size, Compose has none. The classes here do not enforce it.
 const SIZE: &str = "1Gi";
 /// For a claim of the cluster's default class, which may enforce it.
 const DEFAULT_CLASS_SIZE: &str = "10Gi";
-
-/// The claim for a volume.
-#[derive(Clone)]
-pub(super) struct Claim {
-    pub(super) name: String,
-    /// True if the data is on one node.
-    pub(super) is_local: bool,
-    /// Set unless all nodes reach the same data.
-    pub(super) data: Option<Data>,
-}
-
-impl Claim {
-    /// A claim on one node: that of its volume if it has one, else `node`.
-    pub(super) fn local(site: &Site, name: String, node: Option<&str>) -> Self {
-        let known = site.claims.get(&name).and_then(|claim| claim.node.as_deref());
-        let data = Data {
-            place: Place::Claim(name.clone()),
-            node: known.or(node).map(str::to_owned),
-        };
-        Self {
-            name,
-            is_local: true,
-            data: Some(data),
-        }
-    }
-}
 
 /// A Docker volume that a claim stands for, by name.
 #[derive(Clone, Copy)]
@@ -94,7 +66,7 @@ impl<'a> Converter<'a> {
         for (_, entry) in uses.iter().filter(|_| is_dockers) {
             self.check_docker_mount(entry, volume);
         }
-        let mut annotations = pod::annotations(&[&volume["labels"]], self.report);
+        let mut annotations = fields::annotations(&[&volume["labels"]], self.report);
         // Tells `my_data` from `my-data`, which must not share a claim.
         annotations["skep.io/compose-volume"] = given.into();
         if uses.iter().any(|(_, entry)| !entry["volume"]["nocopy"].is_true()) {

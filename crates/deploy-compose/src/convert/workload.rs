@@ -7,8 +7,9 @@ use super::{
     Converter, RUNS_ONCE, SPEC_HASH, Service,
     container::SLOT,
     discovery::Names,
-    output::{hash, remove_empty},
-    pod, restart,
+    fields::{self, hash},
+    output::remove_empty,
+    restart,
     sharing::Pod,
     update,
 };
@@ -24,7 +25,7 @@ impl Converter<'_> {
         let restart = self.restart(service);
         let writes_local_volume = pod.members.iter().any(|(_, mounts)| mounts.writes_local_volume);
         let kind = self.kind(service, is_job, &template, writes_local_volume);
-        let annotations = pod::annotations(&[&service.node["deploy"]["labels"]], self.report);
+        let annotations = fields::annotations(&[&service.node["deploy"]["labels"]], self.report);
         let mut workload = json!({"metadata": {"annotations": annotations}, "spec": {"template": template}});
         if kind == Kind::Job {
             self.job(service, restart, &mut workload);

@@ -30,8 +30,7 @@ pub use self::{
 pub(crate) use self::{
     drift::mend_chart,
     prune::{Preview, make_way, preview_pruning, prune, stop_predecessors},
-    record::{Record, entry},
-    removal::forget,
+    record::{Record, entry, forget},
     revisions::{absorb, entries, is_absorbed},
     verbs::recover,
 };

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use skep_api::{Application, ApplicationObject, ApplicationRelease, ApplicationSpec, FromValue, Kind, Time};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
-    writes::{create, write_options},
+    writes::{create, delete_if_present, deletion, write_options},
 };
 use skep_image_registry::NamedImages;
 use skep_proto::Validation;
@@ -216,7 +216,7 @@ impl<'a> Record<'a> {
                 self.ctx.warn(format_args!(
                     "{} does not list all of its objects: {}",
                     self.id(),
-                    crate::fleet::one_line(&error)
+                    skep_client::errors::one_line(&error)
                 ));
                 Ok(())
             }
@@ -249,7 +249,7 @@ impl<'a> Record<'a> {
         let number = self.number;
         let cause = failure.map(|failure| {
             self.ctx
-                .redact(&self.redactor.redact(&crate::fleet::one_line(failure)))
+                .redact(&self.redactor.redact(&skep_client::errors::one_line(failure)))
         });
         let mut after = self.app.spec.clone();
         conclude(&mut after, number, cause.as_deref());
@@ -322,7 +322,7 @@ impl<'a> Record<'a> {
                 self.is_kept = false;
                 self.ctx.warn(format_args!(
                     "no application records this release, so `skep app` does not know it: {}",
-                    crate::fleet::one_line(&error)
+                    skep_client::errors::one_line(&error)
                 ));
                 Ok(None)
             }
@@ -351,4 +351,20 @@ pub(super) fn images(objects: &[Value], more: Vec<String>) -> Vec<String> {
     Vec::from_iter(BTreeSet::from_iter(
         references.map(|reference| reference.familiar()),
     ))
+}
+
+/// Deletes the record of a stack, if the user can see one; true if so. A dry run only looks for it.
+pub(crate) async fn forget(ctx: &Context, stack: &str, dry_run: bool) -> anyhow::Result<bool> {
+    let apps: Vec<Application> = live::list_as(ctx, stack, "").await.unwrap_or_default();
+    let Some(app) = apps
+        .iter()
+        .find(|app| app.spec.origin == Origin::stack(stack).series)
+    else {
+        return Ok(false);
+    };
+    if dry_run {
+        return Ok(true);
+    }
+    let id = ResourceId::new(Kind::Application, stack, &app.metadata.name);
+    delete_if_present(ctx, deletion(&id)).await.map(|()| true)
 }

@@ -78,22 +78,6 @@ async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) ->
     }
 }
 
-/// Deletes the record of a stack, if the user can see one; true if so. A dry run only looks for it.
-pub(crate) async fn forget(ctx: &Context, stack: &str, dry_run: bool) -> anyhow::Result<bool> {
-    let apps: Vec<Application> = live::list_as(ctx, stack, "").await.unwrap_or_default();
-    let Some(app) = apps
-        .iter()
-        .find(|app| app.spec.origin == Origin::stack(stack).series)
-    else {
-        return Ok(false);
-    };
-    if dry_run {
-        return Ok(true);
-    }
-    let id = ResourceId::new(Kind::Application, stack, &app.metadata.name);
-    delete_if_present(ctx, deletion(&id)).await.map(|()| true)
-}
-
 /// Deletes the account that `skep app add` has created, which is known by its binding, as far as the user may. It stays if another
 /// application uses it.
 async fn delete_account(ctx: &Context, app: &Application) -> anyhow::Result<()> {

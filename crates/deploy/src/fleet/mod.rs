@@ -7,7 +7,7 @@ mod waves;
 use std::collections::BTreeMap;
 
 use futures::{StreamExt, stream};
-use skep_client::{Context, errors};
+use skep_client::{Context, errors::one_line};
 
 pub use self::{
     release::{Files, Release},
@@ -95,10 +95,4 @@ pub async fn join<T>(parallel: usize, tasks: impl Iterator<Item = impl Future<Ou
     let mut results: Vec<_> = stream::iter(numbered).buffer_unordered(parallel).collect().await;
     results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
-}
-
-/// An error as part of a line about its cluster.
-pub fn one_line(error: &anyhow::Error) -> String {
-    let text = errors::message(error);
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

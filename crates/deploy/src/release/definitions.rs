@@ -7,7 +7,7 @@ use skep_proto::WriteResult;
 use tokio::process::Command;
 
 use super::{
-    objects::typed,
+    documents::typed,
     session::{Session, is_transient},
 };
 use crate::{apply::apply_strictly, chart::helm::capture};

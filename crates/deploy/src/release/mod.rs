@@ -4,6 +4,7 @@ mod charts;
 mod conclusion;
 mod definitions;
 mod delays;
+mod documents;
 mod handover;
 mod helm_record;
 mod namespaces;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 use skep_api::{ApplicationObject, ConditionStatus, Job, Kind};
 use skep_client::{
@@ -18,7 +18,9 @@ use skep_proto::{PlanResponse, Validation};
 use super::{
     Reuse,
     charts::ChartRelease,
-    delays, handover,
+    delays,
+    documents::typed,
+    handover,
     namespaces::mark_for_chart,
     session::{Session, is_transient, lacks_namespace},
 };
@@ -269,13 +271,6 @@ fn partition(manifests: Vec<Value>, charts: &[ChartRelease]) -> (Vec<Value>, Def
         }
     }
     (immediate, deferred)
-}
-
-pub(super) async fn typed(ctx: &Context, objects: Vec<Value>) -> anyhow::Result<Vec<Document>> {
-    let (documents, errors) = documents::resolve(ctx, vec![("the release".to_owned(), objects)]).await;
-    errors.iter().for_each(|error| ctx.note(errors::describe(error)));
-    ensure!(errors.is_empty(), "the release's manifests cannot be applied");
-    Ok(documents)
 }
 
 /// Prepends the namespaces that neither exist nor are among the documents.

@@ -10,7 +10,8 @@ use skep_deploy_compose::CONTAINER_NAME;
 use super::{
     Services,
     inventory::{Item, POLL},
-    running::{self, has_ended, is_finished, is_idle, is_stopped},
+    run_state::{has_ended, is_finished, is_stopped},
+    running::{self, is_idle},
     services::contains,
     status::Service,
     wait,

@@ -1,7 +1,5 @@
 //! Applies a stack's objects, and prunes those that it no longer has.
 
-use std::time::Duration;
-
 use futures::{StreamExt, TryStreamExt, stream};
 use skep_api::{Kind, convert::struct_from_value, stack::SERVICE};
 use skep_client::{
@@ -14,47 +12,16 @@ use skep_deploy_compose::{Stack, Upload};
 use skep_proto::{ApplyRequest, Validation, WriteResponse, WriteResult};
 
 use super::{
-    Building, Survey,
+    Survey,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
+    options::DeployOptions,
     plan::{self, Step},
-    ports, running,
+    ports, run_state, running,
     status::{self, Service},
 };
 
 /// The most requests in flight.
 const CONCURRENCY: usize = 16;
-
-/// How [`super::deploy()`] works.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct DeployOptions {
-    /// Removes the services that the stack no longer has.
-    pub prune: bool,
-    /// Stops what Compose or Swarm runs of the project.
-    pub adopt: bool,
-    /// Lets a service write to a path that its namesake in another stack writes to.
-    pub shares_paths: bool,
-    /// Reports only warnings.
-    pub quiet: bool,
-    /// Reports what would be done, and changes nothing.
-    pub dry_run: bool,
-    /// For [`super::provide_images`].
-    pub building: Building,
-    /// How long to wait until all services are healthy; zero for no limit, `None` for not at all.
-    pub wait: Option<Duration>,
-    /// Goes back to the deployed release if this one fails.
-    pub roll_back: bool,
-}
-
-impl DeployOptions {
-    /// Prints what has been done, or would be.
-    pub(super) fn report(self, ctx: &Context, line: &str) -> anyhow::Result<()> {
-        if self.quiet {
-            return Ok(());
-        }
-        let suffix = if self.dry_run { " (dry run)" } else { "" };
-        ctx.print(&format!("{line}{suffix}\n"))
-    }
-}
 
 pub(super) struct Deploy<'a> {
     pub options: DeployOptions,
@@ -224,9 +191,9 @@ impl Deploy<'_> {
             running::revive(self.ctx, self.stack, &Vec::from_iter(services)).await?;
         }
         for Service { workload, .. } in services.iter().filter(|service| running::is_idle(service)) {
-            if running::is_stopped(workload) && !self.options.dry_run {
+            if run_state::is_stopped(workload) && !self.options.dry_run {
                 let new = wanted.iter().find(|item| item.id == workload.id);
-                running::resume(self.ctx, workload, new.and_then(running::replicas)).await?;
+                running::resume(self.ctx, workload, new.and_then(run_state::replicas)).await?;
             }
             self.report(workload, "started")?;
         }

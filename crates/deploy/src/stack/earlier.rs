@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use skep_api::{
-    ConditionStatus, FromValue, Kind, PodTemplateSpec,
+    FromValue, Kind, PodTemplateSpec,
     admit::{self, Validation},
     stack::{CONTAINER_OPTIONS, STAYS_WITH, anonymous_claim},
     well_known::OF_JOB,
@@ -11,20 +11,11 @@ use skep_api::{
 use skep_client::Context;
 use skep_deploy_compose::Stack;
 
-use super::{Survey, inventory::Item, running::STOPPED};
+use super::{Survey, inventory::Item, run_state::STOPPED};
 use crate::{
     rollout::RESTARTED_AT,
     untyped::{items, text},
 };
-
-/// True for a workload of an earlier version, unless a deployment would replace it anyway.
-pub(super) fn is_earlier(workload: &Item) -> bool {
-    workload
-        .template()
-        .is_none_or(|template| !template.metadata.annotations.contains_key(CONTAINER_OPTIONS))
-        && !workload.is_deleting()
-        && workload.condition("Failed", ConditionStatus::True).is_none()
-}
 
 impl Survey {
     /// Chooses the workloads of an earlier version that keep their pods. `plain` converts the project without regard to the

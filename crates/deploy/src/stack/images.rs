@@ -9,22 +9,10 @@ use skep_deploy_compose::{Build, BuildPolicy};
 use skep_image_registry::{CopyOptions, Engine, Error, Plan, Progress, Reference};
 use skep_image_transfer::Cluster;
 
-use super::{DeployOptions, builder::Builder};
+use super::{DeployOptions, builder::Builder, options::Building};
 
 /// The digits of an ID that make a tag, as `docker images` shows them.
 const TAG_DIGITS: usize = 12;
-
-/// Which images a deployment builds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Building {
-    /// Those that are missing, or have `pull_policy: build`.
-    #[default]
-    Missing,
-    /// All.
-    Always,
-    /// None.
-    Never,
-}
 
 /// Makes the images available to the nodes, and returns them by the names of their services.
 ///

@@ -17,7 +17,7 @@ use skep_client::{
 use skep_deploy_compose::NO_ENTRYPOINT;
 use skep_proto::Validation;
 
-use super::{Services, inventory::Item, running::STOPPED};
+use super::{Services, inventory::Item, run_state::STOPPED};
 use crate::untyped::items;
 
 /// Pod label, instead of [`SERVICE`]: the random end of a one-off pod's name.

@@ -3,9 +3,9 @@
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 use skep_api::{
-    ConditionStatus, ContainerStatus, Kind, Pod,
+    Kind, Pod,
     merge::merge_patch,
-    stack::{COMPLETED, ContainerOptions, SERVICE},
+    stack::{COMPLETED, SERVICE},
     well_known::OF_JOB,
 };
 use skep_client::{
@@ -16,60 +16,13 @@ use skep_proto::Validation;
 
 use super::{
     inventory::{self, Item},
+    run_state::{STOPPED, has_ended, is_finished, is_held, is_stopped, replicas},
     status::Service,
 };
-
-/// Workload annotation: it is stopped, and had this many replicas. Also a label that no node has, for DaemonSets to select.
-pub(super) const STOPPED: &str = "skep.io/stopped";
-
-/// True between [`stop`] and [`resume`], unless the workload has been scaled since.
-pub(super) fn is_stopped(workload: &Item) -> bool {
-    workload.annotation(STOPPED).is_some() && replicas(workload).unwrap_or(0) == 0
-}
-
-/// True if a Job has completed or failed.
-pub(super) fn is_finished(workload: &Item) -> bool {
-    let conditions = ["Complete", "Failed"];
-    workload.id.kind == Kind::Job
-        && conditions
-            .iter()
-            .any(|name| workload.condition(name, ConditionStatus::True).is_some())
-}
-
-/// True if a container of the pod will not run again, though the pod stays; also for the successor of such a pod.
-pub(super) fn has_ended(pod: &Item) -> bool {
-    let Some(pod) = pod.get::<Pod>() else {
-        return false;
-    };
-    let is_over = |status: &ContainerStatus| {
-        let restarts = u32::try_from(status.restart_count).unwrap_or(0);
-        let options = ContainerOptions::of(&pod.metadata, &status.name).unwrap_or_default();
-        status
-            .state
-            .terminated
-            .as_ref()
-            .is_some_and(|ended| !options.restart.allows(ended.exit_code == 0, restarts))
-    };
-    !pod.is_terminal()
-        && !pod.metadata.is_deleting()
-        && (is_held(pod) || pod.status.container_statuses.iter().any(is_over))
-}
-
-fn is_held(pod: &Pod) -> bool {
-    pod.spec
-        .scheduling_gates
-        .iter()
-        .any(|gate| gate.name == COMPLETED)
-}
 
 /// True if the service is stopped, or one of its pods has ended.
 pub(super) fn is_idle(service: &Service) -> bool {
     is_stopped(&service.workload) || service.pods.iter().any(has_ended)
-}
-
-/// The replicas that the document states: the decoded workload would have a default in place of `None`.
-pub(super) fn replicas(workload: &Item) -> Option<u64> {
-    workload.object["spec"]["replicas"].as_u64()
 }
 
 /// Has the pods of a workload end; does not wait for them.

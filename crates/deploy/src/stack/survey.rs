@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 use skep_api::{
-    Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
+    ConditionStatus, Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
     stack::{CONTAINER_OPTIONS, DIRECTORY, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
@@ -16,7 +16,7 @@ use skep_client::{Context, Header, ResourceId, errors::if_permitted, live, reads
 use skep_deploy_compose::{Directory, KnownClaim, KnownService, Project, Site};
 
 use super::{
-    docker, earlier,
+    docker,
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
 };
@@ -104,7 +104,7 @@ impl Survey {
         let mut survey = Self {
             site,
             former: Vec::new(),
-            earlier: workloads?.into_iter().filter(earlier::is_earlier).collect(),
+            earlier: workloads?.into_iter().filter(is_earlier).collect(),
             is_deployed: !pods.is_empty(),
         };
         if survey.site.node.is_some() {
@@ -328,4 +328,13 @@ fn node_of(ctx: &Context, former: &Former, site: &Site, nodes: &[Node]) -> anyho
         ));
     }
     Ok(Some(node.clone()))
+}
+
+/// True for a workload of an earlier version, unless a deployment would replace it anyway.
+fn is_earlier(workload: &Item) -> bool {
+    workload
+        .template()
+        .is_none_or(|template| !template.metadata.annotations.contains_key(CONTAINER_OPTIONS))
+        && !workload.is_deleting()
+        && workload.condition("Failed", ConditionStatus::True).is_none()
 }

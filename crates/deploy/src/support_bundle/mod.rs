@@ -11,13 +11,12 @@ use flate2::{Compression, write::GzEncoder};
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 use skep_api::{Kind, Time, convert::value_from_struct, yaml};
-use skep_client::{Context, discovery, format::Table, reads::Listing};
+use skep_client::{Context, discovery, errors::one_line, format::Table, reads::Listing};
 use skep_proto::{InfoRequest, LogsRequest, SummaryRequest};
 use skep_sys::file::{Draft, Durability, Mode};
 use tokio::process::Command;
 
 use self::redact::Redactor;
-use crate::fleet::one_line;
 
 /// For each request and each program.
 const TIMEOUT: Duration = Duration::from_secs(30);

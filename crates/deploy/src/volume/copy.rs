@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use futures::{Stream, TryStreamExt, stream};
-use skep_api::{PersistentVolumeClaim, Pod, PodPhase, format::VOLUME_CHANGES_SINCE};
+use skep_api::{ClaimPhase, PersistentVolumeClaim, Pod, PodPhase, format::VOLUME_CHANGES_SINCE};
 use skep_client::{
     Context, ResourceId, errors, live,
     stream::{PodStream, input, next},
@@ -13,7 +13,6 @@ use super::{
     abandon::{replace_and_wait, replaceable_pods},
     cluster_format,
     fill::{Uploader, upload},
-    relocate::awaits_copy,
     start,
 };
 
@@ -85,4 +84,9 @@ fn file(source: &mut PodStream) -> impl Stream<Item = anyhow::Result<Vec<u8>>> {
             _ => Ok(None),
         }
     })
+}
+
+/// True from the start of a move until its new volume has the data, or it is undone.
+pub(super) fn awaits_copy(claim: &PersistentVolumeClaim) -> bool {
+    claim.is_moving() && (claim.status.phase != ClaimPhase::Bound || claim.spec.volume_name.is_empty())
 }

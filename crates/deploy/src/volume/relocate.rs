@@ -17,7 +17,7 @@ use super::{
     Target,
     abandon::{give_up, replace, replaceable_pods, update},
     cluster_format,
-    copy::copy,
+    copy::{awaits_copy, copy},
     fill, find, measure, volume_id,
 };
 
@@ -78,11 +78,6 @@ pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow
         return Err(errors::after(waits, &error));
     }
     finish(ctx, id, &old).await
-}
-
-/// True from the start of a move until its new volume has the data, or it is undone.
-pub(super) fn awaits_copy(claim: &PersistentVolumeClaim) -> bool {
-    claim.is_moving() && (claim.status.phase != ClaimPhase::Bound || claim.spec.volume_name.is_empty())
 }
 
 /// False if the user may not read the volume to see its node.

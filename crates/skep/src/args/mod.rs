@@ -1,6 +1,7 @@
 //! The groups of flags that `up`, `server` and `agent` share. Each applies itself to a daemon's configuration.
 
 pub(crate) mod access;
+pub(crate) mod address;
 mod dns01;
 pub(crate) mod history;
 pub(crate) mod network;

@@ -11,8 +11,7 @@ use skep_agent::TlsFiles;
 use skep_client::Context;
 
 use crate::{
-    args::node::NodeArgs,
-    commands::server::server_address,
+    args::{address::server_address, node::NodeArgs},
     daemon::{self, DaemonArgs},
 };
 

@@ -46,7 +46,7 @@ pub(crate) enum Command {
     /// Save, inspect and restore the cluster's state
     Snapshot(Box<snapshot::SnapshotArgs>),
     /// Run a cluster on this machine, or join one
-    Up(Box<up::UpArgs>),
+    Up(Box<crate::up::args::UpArgs>),
 }
 
 impl Command {

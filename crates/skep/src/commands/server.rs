@@ -10,14 +10,13 @@ mod unlock;
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand};
-use run::{PORT, with_port};
 use skep_api::duration;
 use skep_client::Context;
 
 use crate::{
     args::{
-        access::AccessArgs, history::HistoryArgs, network::NetworkArgs, policy::PolicyArgs,
-        recovery::RecoveryArgs,
+        access::AccessArgs, address::server_address, history::HistoryArgs, network::NetworkArgs,
+        policy::PolicyArgs, recovery::RecoveryArgs,
     },
     daemon::{self, DaemonArgs},
 };
@@ -132,31 +131,6 @@ struct RunArgs {
         hide_env_values = true
     )]
     log_level: String,
-}
-
-/// Parses the address of a server, and adds the default port.
-///
-/// # Errors
-/// If it is invalid; the message shows the syntax.
-pub(crate) fn server_address(text: &str) -> Result<String, String> {
-    let address = with_port(text.trim(), PORT);
-    let is_address = address
-        .rsplit_once(':')
-        .is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0));
-    if is_address && skep_pki::endpoint(&address).is_ok() {
-        Ok(address)
-    } else {
-        Err("write HOST or HOST:PORT, such as 10.0.0.1:7443".to_owned())
-    }
-}
-
-/// A host name, or an IP address; IPv6 in brackets.
-fn is_host(text: &str) -> bool {
-    let in_brackets = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    match in_brackets {
-        Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
-        None => !text.is_empty() && !text.contains([':', '/']),
-    }
 }
 
 /// Runs the server, or a subcommand.

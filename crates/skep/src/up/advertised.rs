@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use skep_agent::{NodeIp, Uplink};
 use skep_upgrade::Host;
 
-use crate::commands::server::{run::with_port, server_address};
+use crate::args::address::{server_address, with_port};
 
 /// Interval between checks that the machine still has its address.
 const CHECK_EVERY: Duration = Duration::from_secs(3);

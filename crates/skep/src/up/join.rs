@@ -15,8 +15,11 @@ use skep_proto::IssueNodeRequest;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use super::record::{Record, Role};
-use crate::{commands::up::UpArgs, daemon::read_token};
+use super::{
+    args::UpArgs,
+    record::{Record, Role},
+};
+use crate::daemon::read_token;
 
 /// The directory of the node's key until it has joined: a failed attempt leaves no agent's directory behind.
 const JOINING: &str = "joining";

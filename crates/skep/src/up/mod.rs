@@ -1,6 +1,7 @@
 //! Runs server and agent in one process: as a single machine, or with the role that the machine has in a larger cluster.
 
 mod advertised;
+pub(crate) mod args;
 pub(crate) mod checks;
 mod client_config;
 mod greeting;
@@ -29,11 +30,13 @@ use skep_server::{Ready, ServerConfig};
 use skep_upgrade::Host;
 
 pub(crate) use self::record::{Role, has_record};
-use self::{join::Line, parts::Parts, record::Record};
-use crate::{
-    commands::{server::run::has_left, up::UpArgs},
-    daemon,
+use self::{
+    args::UpArgs,
+    join::Line,
+    parts::{Parts, has_left},
+    record::Record,
 };
+use crate::daemon;
 
 /// How long the start waits for the client's config, which needs a quorum.
 const CONFIG_WAIT: Duration = Duration::from_secs(5);

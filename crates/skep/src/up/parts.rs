@@ -263,6 +263,10 @@ impl Signals {
     }
 }
 
+pub(crate) fn has_left(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref::<ServerError>(), Some(ServerError::Left))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

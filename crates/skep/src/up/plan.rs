@@ -9,11 +9,12 @@ use skep_upgrade::Host;
 
 use super::{
     advertised::Advertised,
+    args::UpArgs,
     join::Line,
     networks,
     record::{Record, Role},
 };
-use crate::commands::{server::run::PORT, up::UpArgs};
+use crate::args::address::PORT;
 
 /// The record for this start.
 ///

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use anyhow::ensure;
 use clap::Args;
-use skep_client::Context;
+use skep_client::{Context, errors::one_line};
 use skep_deploy::{
-    fleet::{self, Member, Tally, one_line},
+    fleet::{self, Member, Tally},
     release::InstallOptions,
 };
 

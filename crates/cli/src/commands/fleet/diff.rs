@@ -3,10 +3,10 @@
 use std::{collections::BTreeMap, process::ExitCode, time::Duration};
 
 use clap::Args;
-use skep_client::Context;
+use skep_client::{Context, errors::one_line};
 use skep_deploy::{
     app::drift,
-    fleet::{Member, Release, one_line},
+    fleet::{Member, Release},
 };
 
 use super::{

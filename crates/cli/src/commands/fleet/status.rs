@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use skep_api::convert::value_from_struct;
-use skep_client::Context;
-use skep_deploy::fleet::{Member, one_line};
+use skep_client::{Context, errors::one_line};
+use skep_deploy::fleet::Member;
 use skep_observe_metrics::summary::{Health, StoreHealth};
 use skep_proto::SummaryRequest;
 

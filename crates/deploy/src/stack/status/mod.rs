@@ -16,7 +16,7 @@ use skep_deploy_compose::RUNS_ONCE;
 
 use super::{
     inventory::{self, Item, WORKLOADS},
-    running,
+    run_state,
 };
 
 /// The services of a stack, by name.
@@ -115,7 +115,7 @@ impl Service {
     fn end(&self) -> Option<(Phase, String)> {
         let current = self.current_pods();
         let pods = || current.iter().copied();
-        if current.is_empty() || !pods().all(running::has_ended) {
+        if current.is_empty() || !pods().all(run_state::has_ended) {
             return None;
         }
         let states = || {
@@ -157,7 +157,7 @@ impl Service {
 
     /// The phase, and a description of it.
     pub fn state(&self) -> (Phase, String) {
-        if running::is_stopped(&self.workload) {
+        if run_state::is_stopped(&self.workload) {
             return (Phase::Up, "stopped".to_owned());
         }
         if let Some(end) = self
@@ -305,7 +305,7 @@ pub fn obstacle(pod: &Item, container: Option<&ContainerStatus>) -> Option<Strin
             .as_ref()
             .is_some_and(|ended| ended.exit_code == 0)
     });
-    if has_succeeded && running::has_ended(pod) {
+    if has_succeeded && run_state::has_ended(pod) {
         return Some("Completed".to_owned());
     }
     let gates = pod

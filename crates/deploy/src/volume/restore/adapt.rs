@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::{
-    Application, ApplicationSpec, NodeSelector, ObjectKey, PersistentVolume, StorageClass, StorageDriver,
+    Application, ApplicationSpec, NodeSelector, PersistentVolume, StorageClass, StorageDriver,
     stack::{DIRECTORY, STACK},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
@@ -18,11 +18,11 @@ use skep_volume_backup::{
 use super::{
     Options, Restore,
     decision::Action,
-    objects::{find, title},
+    objects::{claim, find, title},
     placement::Nodes,
-    plan::{Role, Step},
+    step::{Role, Step},
 };
-use crate::{untyped::text, volume::relocate::check_replicable};
+use crate::volume::relocate::check_replicable;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
@@ -169,14 +169,6 @@ pub(super) async fn to_cluster(
         checked.map_err(|error| errors::after("pass --class, or mend this", &error))?;
     }
     Ok(())
-}
-
-/// The claim that an object's metadata or a reference names.
-pub(super) fn claim(reference: &Value) -> Source {
-    Source::Claim(ObjectKey::new(
-        text(&reference["namespace"]),
-        text(&reference["name"]),
-    ))
 }
 
 /// Empty for the volume of an image, which had no class.

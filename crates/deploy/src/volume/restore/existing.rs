@@ -10,7 +10,7 @@ use skep_api::{
 };
 use skep_client::{
     Context, Header, ResourceId,
-    errors::{self, if_permitted},
+    errors::{self, if_permitted, one_line},
     live::Deletion,
     reads,
     stream::{PodStream, next},
@@ -24,10 +24,7 @@ use super::{
     decision::{Found, Lineage, Saved},
     placement::Nodes,
 };
-use crate::{
-    fleet::one_line,
-    volume::{find, volume_id},
-};
+use crate::volume::{find, volume_id};
 
 /// Several times the usual grace period of a pod.
 const DELETION_TIMEOUT: Duration = Duration::from_mins(2);

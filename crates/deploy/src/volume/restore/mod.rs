@@ -10,6 +10,7 @@ mod objects;
 mod placement;
 mod plan;
 mod site;
+mod step;
 mod transfer;
 
 use std::collections::BTreeMap;

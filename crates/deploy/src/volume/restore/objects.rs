@@ -10,9 +10,13 @@ use skep_client::{
     writes::{self, write_options},
 };
 use skep_proto::{Validation, WriteOptions};
-use skep_volume_backup::objects::{REVISIONS, Restored, Stage, pool_addresses, remove};
+use skep_volume_backup::{
+    Source,
+    objects::{REVISIONS, Restored, Stage, pool_addresses, remove},
+};
 
 use super::{Done, Restore};
+use crate::untyped::text;
 
 /// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
 const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
@@ -191,7 +195,7 @@ impl<'a> Creator<'a> {
         let phase = |volume: &Value| {
             live::typed::<PersistentVolume>(volume.clone()).map(|volume| volume.status.phase)
         };
-        let holder = |volume: &Value| super::adapt::claim(&volume["spec"]["claimRef"]);
+        let holder = |volume: &Value| claim(&volume["spec"]["claimRef"]);
         if object.kind() == "PersistentVolume"
             && phase(live)? == VolumePhase::Released
             && phase(object.saved)? == VolumePhase::Bound
@@ -374,4 +378,12 @@ async fn warn_of_changes(
             ctx.warn(format_args!("{name} had the address {before}, which is taken or outside this cluster's ranges; it now has {}", now.as_deref().unwrap_or("none")));
         }
     }
+}
+
+/// The claim that an object's metadata or a reference names.
+pub(super) fn claim(reference: &Value) -> Source {
+    Source::Claim(ObjectKey::new(
+        text(&reference["namespace"]),
+        text(&reference["name"]),
+    ))
 }

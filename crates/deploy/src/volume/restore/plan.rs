@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{anyhow, ensure};
 use serde_json::Value;
-use skep_api::{ObjectKey, PersistentVolume, well_known::FROM_BACKUP};
+use skep_api::ObjectKey;
 use skep_client::Header;
-use skep_proto::ExistingFiles;
 use skep_volume_backup::{
     NodePath, Source,
-    inventory::{Claim, Inventory, PathUse, is_of_docker_driver, pinned_node},
+    inventory::{Inventory, PathUse},
     objects::{self, REVISIONS, Restored},
 };
 
 use super::{
-    Done, Restore, Selection, adapt,
-    decision::{Action, Found, Lineage, Saved, decide},
+    Done, Restore, adapt,
+    decision::Action,
     existing,
     objects::{find, title},
     placement::Nodes,
+    step::{Role, Step},
 };
 
 pub(super) struct Plan<'a> {
@@ -26,30 +26,6 @@ pub(super) struct Plan<'a> {
     pub objects: Vec<Restored<'a>>,
     /// Paths come before their homes.
     pub steps: Vec<Step<'a>>,
-}
-
-/// The restore of one claim or path.
-pub(super) struct Step<'a> {
-    /// In the backup.
-    pub source: Source,
-    /// In the cluster.
-    pub target: Source,
-    /// Empty for a volume that several nodes reach.
-    pub node: String,
-    pub role: Role<'a>,
-    pub found: Found,
-    pub action: Action,
-}
-
-pub(super) enum Role<'a> {
-    /// A claim that gets a new volume in the place of this one.
-    Provisioned(&'a PersistentVolume),
-    /// A stack's home, with its volume in the backup. It waits, and its services with it, until its paths have their data.
-    Home(&'a PersistentVolume),
-    /// A claim whose volume people manage; true if it leads to the same place as in the backup.
-    HandMade(bool),
-    /// With the homes of its services.
-    Path(BTreeSet<ObjectKey>),
 }
 
 impl<'a> Plan<'a> {
@@ -219,146 +195,4 @@ async fn survey_claims(
         step.node = node;
     }
     Ok(())
-}
-
-impl<'a> Step<'a> {
-    /// For a claim that gets a new volume: its volume in the backup.
-    pub(super) fn volume(&self) -> Option<&'a PersistentVolume> {
-        match self.role {
-            Role::Provisioned(volume) | Role::Home(volume) => Some(volume),
-            Role::HandMade(_) | Role::Path(_) => None,
-        }
-    }
-
-    /// True for a path of the services of this home.
-    pub(super) fn has_home(&self, home: &Self) -> bool {
-        matches!((&self.role, &home.source), (Role::Path(homes), Source::Claim(key)) if homes.contains(key))
-    }
-
-    /// With the node in the backup; `None` for a claim that had no data, or that finds it outside the cluster again.
-    fn of_claim(restore: Restore<'_>, key: &ObjectKey, claim: &Claim<'a>) -> Option<Self> {
-        let Restore {
-            ctx, backup, options, ..
-        } = restore;
-        let source = Source::Claim(key.clone());
-        let volume = claim
-            .volume
-            .filter(|volume| volume.is_usable() || volume.metadata.annotations.contains_key(FROM_BACKUP))?;
-        let role = match (volume.manager(), volume.external()) {
-            _ if is_of_docker_driver(volume) => return None,
-            (Some(_), _) if claim.is_home => Role::Home(volume),
-            (Some(_), _) => Role::Provisioned(volume),
-            _ if !backup.has(&source) => return None,
-            (_, driver) if options.is_renamed() || driver.is_some() && options.class.is_some() => {
-                Role::Provisioned(volume)
-            }
-            (_, Some(_)) => {
-                ctx.warn(format_args!("{source} has a volume that skep did not provision: its data is left as it is; with --class, a deleted claim gets a new one with the backup's"));
-                return None;
-            }
-            (_, None) => Role::HandMade(true),
-        };
-        let target = match &options.only {
-            Some(Selection::Claim(_, to)) => Source::Claim(to.clone()),
-            _ => source.clone(),
-        };
-        let node = volume
-            .manager()
-            .or(pinned_node(volume))
-            .unwrap_or_default()
-            .to_owned();
-        Some(Self {
-            source,
-            target,
-            node,
-            role,
-            found: Found::Absent,
-            action: Action::Keep,
-        })
-    }
-
-    async fn of_path(
-        restore: Restore<'_>,
-        nodes: &Nodes,
-        path: &NodePath,
-        used: &PathUse,
-        claims: &[Self],
-    ) -> anyhow::Result<Self> {
-        let options = restore.options;
-        let source = Source::Path(path.clone());
-        let home = claims
-            .iter()
-            .find(|claim| matches!(&claim.source, Source::Claim(key) if used.homes.contains(key)));
-        let node = home
-            .map_or(nodes.successor(&path.node), |home| &home.node)
-            .to_owned();
-        let mut target = NodePath {
-            node: node.clone(),
-            ..path.clone()
-        };
-        if let Some(Selection::Path(_, to)) = &options.only {
-            target.path.clone_from(to);
-        }
-        let target = Source::Path(target);
-        let is_same_place = nodes.is_same(&path.node, &node) && !options.is_renamed();
-        let found = match home.map(|home| &home.found) {
-            Some(Found::Empty(lineage) | Found::Files(lineage)) => {
-                existing::data(restore, &target, *lineage).await
-            }
-            Some(away @ Found::Unreachable(_)) if options.existing != ExistingFiles::SetAside => away.clone(),
-            idle => match existing::data(restore, &target, Lineage::New).await {
-                Found::Files(_) if is_same_place && matches!(idle, None | Some(Found::Absent)) => {
-                    Found::Files(Lineage::Continued)
-                }
-                Found::Files(_) => Found::Unattended,
-                other => other,
-            },
-        };
-        let saved = existing::saved(restore, &source, &found).await?;
-        let action = match decide(&found, saved, options.existing, true) {
-            Action::Refill if home.is_none_or(|home| home.found == Found::Absent) => Action::Fill,
-            action => insist(restore, action),
-        };
-        Ok(Self {
-            source,
-            target,
-            node,
-            role: Role::Path(used.homes.clone()),
-            found,
-            action,
-        })
-    }
-
-    async fn decide_claim(&self, restore: Restore<'_>, paths: &[Self]) -> anyhow::Result<Action> {
-        let existing = restore.options.existing;
-        if !matches!(self.role, Role::Home(_)) {
-            let saved = existing::saved(restore, &self.source, &self.found).await?;
-            return Ok(insist(restore, decide(&self.found, saved, existing, false)));
-        }
-        let own = || paths.iter().filter(|path| path.has_home(self));
-        Ok(match &self.found {
-            Found::Empty(_) | Found::Files(_) => {
-                // Services that run are stopped only if they can start again.
-                let can_start = own().all(|path| !matches!(path.action, Action::Fail(_)));
-                if can_start && own().any(|path| path.action.stops_pods()) {
-                    Action::Refill
-                } else {
-                    Action::Keep
-                }
-            }
-            found => decide(found, Saved::Empty, existing, false),
-        })
-    }
-}
-
-/// Whoever names one claim or path wants its data, so leaving it as it is would be no success.
-fn insist(restore: Restore<'_>, action: Action) -> Action {
-    match action {
-        Action::Keep
-            if restore.options.only.is_some() && restore.options.existing == ExistingFiles::Refuse =>
-        {
-            Action::Fail("it exists: pass --replace, or --to with another name".to_owned())
-        }
-        action => action,
-    }
 }

@@ -18,10 +18,12 @@ use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart};
 use skep_volume_backup::Source;
 
 use super::{
-    Done, Restore, adapt,
+    Done, Restore,
     decision::{Action, Found, Lineage, Saved},
     existing::{self, claim_id},
-    plan::{Plan, Role, Step},
+    objects,
+    plan::Plan,
+    step::{Role, Step},
 };
 use crate::volume::{
     abandon::{give_up, replace_and_wait},
@@ -64,7 +66,7 @@ pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, done: &mut Done) 
         .iter()
         .filter(|object| object.kind() == "PersistentVolumeClaim");
     let claims = BTreeMap::from_iter(
-        claims.map(|object| (adapt::claim(&object.document["metadata"]), &object.document)),
+        claims.map(|object| (objects::claim(&object.document["metadata"]), &object.document)),
     );
     let about = |step: &Step<'_>, error: anyhow::Error| errors::after(&step.target, &error);
     let mut failed = BTreeSet::new();

@@ -5,14 +5,18 @@ use std::{
     process::ExitCode,
 };
 
-use skep_server::{StartMode, ClusterConfig, Ready, ServerConfig, ServerError};
+use skep_server::{StartMode, ClusterConfig, Ready, ServerConfig};
 
 use super::RunArgs;
-use crate::up::{data_dir, logging, networks, notify, parts::Parts};
+use crate::{
+    args::address::with_port,
+    up::{
+        data_dir, logging, networks, notify,
+        parts::{Parts, has_left},
+    },
+};
 
 mod admin_config;
-
-pub(crate) const PORT: u16 = 7443;
 
 /// Runs the server until a signal, or until it is removed from its cluster.
 ///
@@ -51,10 +55,6 @@ pub(super) async fn run(args: &RunArgs, config_path: &Path) -> anyhow::Result<Ex
         }
         ended => ended.map(|()| ExitCode::SUCCESS),
     }
-}
-
-pub(crate) fn has_left(error: &anyhow::Error) -> bool {
-    matches!(error.downcast_ref::<ServerError>(), Some(ServerError::Left))
 }
 
 fn config(args: &RunArgs, directory: &Path) -> ServerConfig {
@@ -105,45 +105,4 @@ fn cluster(args: &RunArgs, home: PathBuf) -> ClusterConfig {
 
 fn server_name(args: &RunArgs) -> String {
     args.name.clone().unwrap_or_else(skep_agent::host_name)
-}
-
-/// Adds the default port if only the host is given; an IPv6 address gets brackets.
-pub(crate) fn with_port(address: &str, port: u16) -> String {
-    if address.parse::<std::net::Ipv6Addr>().is_ok() {
-        return format!("[{address}]:{port}");
-    }
-    let after_host = address.rsplit(']').next().unwrap_or(address);
-    if after_host.contains(':') {
-        address.to_owned()
-    } else {
-        format!("{address}:{port}")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_that_is_none_is_refused_before_anybody_is_asked() {
-        use super::super::server_address;
-        assert_eq!(server_address("10.0.0.1").as_deref(), Ok("10.0.0.1:7443"));
-        for wrong in ["bad addr", "", "a:x", "a:0", ":7443", "https://a:7443"] {
-            assert!(server_address(wrong).is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn a_port_is_added_where_there_is_none() {
-        for (given, whole) in [
-            ("a.example", "a.example:7443"),
-            ("10.0.0.1", "10.0.0.1:7443"),
-            ("10.0.0.1:9", "10.0.0.1:9"),
-            ("fd00::1", "[fd00::1]:7443"),
-            ("[fd00::1]", "[fd00::1]:7443"),
-            ("[fd00::1]:9", "[fd00::1]:9"),
-        ] {
-            assert_eq!(with_port(given, PORT), whole);
-        }
-    }
 }

@@ -1,0 +1,49 @@
+//! The options of a stack's deployment.
+
+use std::time::Duration;
+
+use skep_client::Context;
+
+/// Which images a deployment builds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Building {
+    /// Those that are missing, or have `pull_policy: build`.
+    #[default]
+    Missing,
+    /// All.
+    Always,
+    /// None.
+    Never,
+}
+
+/// How [`super::deploy()`] works.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DeployOptions {
+    /// Removes the services that the stack no longer has.
+    pub prune: bool,
+    /// Stops what Compose or Swarm runs of the project.
+    pub adopt: bool,
+    /// Lets a service write to a path that its namesake in another stack writes to.
+    pub shares_paths: bool,
+    /// Reports only warnings.
+    pub quiet: bool,
+    /// Reports what would be done, and changes nothing.
+    pub dry_run: bool,
+    /// For [`super::provide_images`].
+    pub building: Building,
+    /// How long to wait until all services are healthy; zero for no limit, `None` for not at all.
+    pub wait: Option<Duration>,
+    /// Goes back to the deployed release if this one fails.
+    pub roll_back: bool,
+}
+
+impl DeployOptions {
+    /// Prints what has been done, or would be.
+    pub(super) fn report(self, ctx: &Context, line: &str) -> anyhow::Result<()> {
+        if self.quiet {
+            return Ok(());
+        }
+        let suffix = if self.dry_run { " (dry run)" } else { "" };
+        ctx.print(&format!("{line}{suffix}\n"))
+    }
+}

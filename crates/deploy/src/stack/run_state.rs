@@ -1,0 +1,56 @@
+//! Predicates on a service's workload and pods: stopped, finished or ended.
+
+use skep_api::{
+    ConditionStatus, ContainerStatus, Kind, Pod,
+    stack::{COMPLETED, ContainerOptions},
+};
+
+use super::inventory::Item;
+
+/// Workload annotation: it is stopped, and had this many replicas. Also a label that no node has, for DaemonSets to select.
+pub(super) const STOPPED: &str = "skep.io/stopped";
+
+/// True between [`super::running::stop`] and [`super::running::resume`], unless the workload has been scaled since.
+pub(super) fn is_stopped(workload: &Item) -> bool {
+    workload.annotation(STOPPED).is_some() && replicas(workload).unwrap_or(0) == 0
+}
+
+/// True if a Job has completed or failed.
+pub(super) fn is_finished(workload: &Item) -> bool {
+    let conditions = ["Complete", "Failed"];
+    workload.id.kind == Kind::Job
+        && conditions
+            .iter()
+            .any(|name| workload.condition(name, ConditionStatus::True).is_some())
+}
+
+/// The replicas that the document states: the decoded workload would have a default in place of `None`.
+pub(super) fn replicas(workload: &Item) -> Option<u64> {
+    workload.object["spec"]["replicas"].as_u64()
+}
+
+/// True if a container of the pod will not run again, though the pod stays; also for the successor of such a pod.
+pub(super) fn has_ended(pod: &Item) -> bool {
+    let Some(pod) = pod.get::<Pod>() else {
+        return false;
+    };
+    let is_over = |status: &ContainerStatus| {
+        let restarts = u32::try_from(status.restart_count).unwrap_or(0);
+        let options = ContainerOptions::of(&pod.metadata, &status.name).unwrap_or_default();
+        status
+            .state
+            .terminated
+            .as_ref()
+            .is_some_and(|ended| !options.restart.allows(ended.exit_code == 0, restarts))
+    };
+    !pod.is_terminal()
+        && !pod.metadata.is_deleting()
+        && (is_held(pod) || pod.status.container_statuses.iter().any(is_over))
+}
+
+pub(super) fn is_held(pod: &Pod) -> bool {
+    pod.spec
+        .scheduling_gates
+        .iter()
+        .any(|gate| gate.name == COMPLETED)
+}
