@@ -236,13 +236,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_without_a_message_still_says_something() {
+    fn an_error_without_a_message_gets_a_fallback() {
         assert!(describe_status(&Status::unimplemented("")).ends_with("and upgrade the server"));
         assert!(describe_status(&Status::internal("")).ends_with("): Internal error"));
     }
 
     #[test]
-    fn a_list_of_causes_that_is_too_long_for_its_message_is_told_once_and_in_whole_lines() {
+    fn a_long_list_of_causes_is_reported_once_and_in_whole_lines() {
         let cause = |index: usize| FieldError {
             field: format!("spec.containers[{index}].resources.requests[cpu]"),
             reason: "Invalid".to_owned(),

@@ -111,18 +111,18 @@ fn is_changed(ctx: &Context, answer: WriteResponse) -> bool {
     Written::from_response(ctx, answer).result != WriteResult::Unchanged
 }
 
-/// Calls `look` with the object now and after each change (`None` if it does not exist), until it returns a value.
+/// Calls `check` with the object now and after each change (`None` if it does not exist), until it returns a value.
 ///
 /// # Errors
-/// The errors of `look`, or if the server cannot be reached any more.
+/// The errors of `check`, or if the server cannot be reached any more.
 pub async fn follow<T>(
     ctx: &Context,
     id: &ResourceId,
-    mut look: impl AsyncFnMut(Option<&Value>) -> anyhow::Result<Option<T>>,
+    mut check: impl AsyncFnMut(Option<&Value>) -> anyhow::Result<Option<T>>,
 ) -> anyhow::Result<T> {
     loop {
         let found = reads::find(ctx, id).await?;
-        if let Some(answer) = look(found.as_ref()).await? {
+        if let Some(answer) = check(found.as_ref()).await? {
             return Ok(answer);
         }
         let revision = found
@@ -134,7 +134,7 @@ pub async fn follow<T>(
             let gone = event.r#type() == Type::Deleted;
             let Some(object) = event.object else { continue };
             let document = value_from_struct(object);
-            if let Some(answer) = look(Some(&document).filter(|_| !gone)).await? {
+            if let Some(answer) = check(Some(&document).filter(|_| !gone)).await? {
                 return Ok(answer);
             }
         }

@@ -38,7 +38,7 @@ pub struct Target {
     pub token: String,
     servers: Servers,
     /// Set for a daemon on this machine, for which the command prints its own advice.
-    on_the_spot: bool,
+    is_local_daemon: bool,
     /// The socket that the config names for a cluster of `skep up`.
     up_socket: Option<PathBuf>,
 }
@@ -82,7 +82,7 @@ impl Target {
         Ok(Self {
             token: user.token.clone(),
             servers,
-            on_the_spot: false,
+            is_local_daemon: false,
             up_socket: cluster.socket().map(PathBuf::from),
         })
     }
@@ -92,7 +92,7 @@ impl Target {
         Self {
             token: String::new(),
             servers: Servers::Unix(path.into()),
-            on_the_spot: true,
+            is_local_daemon: true,
             up_socket: None,
         }
     }
@@ -166,7 +166,7 @@ impl Target {
             let cause = innermost(&error).to_string();
             let name = self.name();
             let hint = self.hint();
-            if self.on_the_spot {
+            if self.is_local_daemon {
                 return anyhow!("nobody answers on {name} ({cause})");
             }
             anyhow!("cannot reach the server at {name}: {hint} ({cause})")
@@ -274,17 +274,17 @@ mod tests {
     }
 
     #[test]
-    fn an_address_of_no_kind_says_how_to_write_one() {
+    fn an_invalid_address_shows_the_syntax() {
         assert!(refused("somewhere:1").contains("https://HOST:PORT"));
     }
 
     #[test]
-    fn without_a_certificate_no_server_is_asked() {
+    fn without_a_certificate_no_server_is_contacted() {
         assert!(refused("https://a:7443").contains("client-certificate-data"));
     }
 
     #[tokio::test]
-    async fn a_server_that_is_not_there_says_what_to_look_at() {
+    async fn an_unreachable_server_gets_a_hint() {
         let nowhere = "unix:///nowhere/skep.sock".to_owned();
         let target = Target::new(&[nowhere], &ClusterEntry::default(), &UserEntry::default()).unwrap();
         let error = target.channel(Duration::ZERO).await.unwrap_err().to_string();

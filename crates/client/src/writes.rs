@@ -50,10 +50,10 @@ impl Written {
     }
 
     /// The object's id; a generated name is only known from the response.
-    pub fn id_or(&self, asked: &ResourceId) -> ResourceId {
+    pub fn id_or(&self, requested: &ResourceId) -> ResourceId {
         ResourceId::of_document(&self.object)
             .filter(|id| !id.name.is_empty())
-            .unwrap_or_else(|| asked.clone())
+            .unwrap_or_else(|| requested.clone())
     }
 }
 

@@ -24,7 +24,7 @@ pub(crate) struct Parts {
     /// With the position of each in the whole, and its length.
     files: Vec<(u64, u64, Arc<File>)>,
     /// The likely cause of damage, if the bundle is in parts.
-    pub(crate) suspicion: Option<String>,
+    pub(crate) damage_hint: Option<String>,
 }
 
 /// `Read` and `Seek` over all parts.
@@ -35,7 +35,7 @@ pub(crate) struct Output {
     scratch: PathBuf,
     part_bytes: u64,
     drafts: Vec<Draft>,
-    room: u64,
+    bytes_left: u64,
 }
 
 impl Parts {
@@ -52,7 +52,7 @@ impl Parts {
                 let short = lengths[..lengths.len() - 1]
                     .iter()
                     .position(|length| Some(length) < lengths.iter().max());
-                parts.suspicion = Some(match short {
+                parts.damage_hint = Some(match short {
                     Some(index) => format!("{} is incomplete", part(&name, index + 1).display()),
                     None => format!("the last one is incomplete, or {} is missing", next.display()),
                 });
@@ -132,7 +132,7 @@ impl Output {
             scratch,
             part_bytes: part_bytes.unwrap_or(u64::MAX),
             drafts: Vec::new(),
-            room: 0,
+            bytes_left: 0,
         }
     }
 
@@ -167,7 +167,7 @@ impl Output {
 
 impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.room == 0 {
+        if self.bytes_left == 0 {
             if self.drafts.len() == PARTS_MAX {
                 return Err(io::Error::other(format!(
                     "it would have more than {PARTS_MAX} parts: choose larger ones"
@@ -177,11 +177,11 @@ impl Write for Output {
                 part(&self.scratch, self.drafts.len() + 1),
                 Mode::Umask,
             )?);
-            self.room = self.part_bytes;
+            self.bytes_left = self.part_bytes;
         }
         let draft = self.drafts.last_mut().expect("there is a part by now");
-        let count = draft.write(&bytes[..self.room.min(bytes.len() as u64) as usize])?;
-        self.room -= count as u64;
+        let count = draft.write(&bytes[..self.bytes_left.min(bytes.len() as u64) as usize])?;
+        self.bytes_left -= count as u64;
         Ok(count)
     }
 

@@ -20,7 +20,7 @@ const ALL: CopyOptions = CopyOptions {
 };
 const PROGRAM: &str = "#!/bin/sh\necho skep 9\n";
 
-struct Workshop {
+struct Fixture {
     directory: TempDir,
     key: SigningKey,
     origin: Store,
@@ -28,7 +28,7 @@ struct Workshop {
     cluster: Store,
 }
 
-impl Workshop {
+impl Fixture {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let workshop = Self {
@@ -176,7 +176,7 @@ fn noise(seed: u64, length: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn layers_are_compressed_unless_a_pin_or_signature_needs_the_digest() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     workshop.image("plain:1", &[&vec![0; 1 << 20]]).await;
     let pinned = workshop.image("pinned:1", &[b"pinned"]).await;
     let signed = workshop.image("signed:1", &[b"signed"]).await;
@@ -198,7 +198,7 @@ async fn layers_are_compressed_unless_a_pin_or_signature_needs_the_digest() {
 
 #[tokio::test]
 async fn delta_holds_the_changed_part_of_a_layer_and_resumes_anywhere() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     let system = noise(1, 1 << 20);
     let mut application = noise(2, 8 << 20);
     workshop.image("shop:1", &[&system, &application]).await;
@@ -233,7 +233,7 @@ async fn delta_holds_the_changed_part_of_a_layer_and_resumes_anywhere() {
 
 #[tokio::test]
 async fn gzip_layer_of_a_registry_is_patched_and_keeps_its_digest_over_a_failing_link() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     let mut content = noise(1, 1 << 20);
     workshop.image("shop:1", &[&gzipped(&content)]).await;
     content.splice(1000..2000, noise(2, 3000));
@@ -259,7 +259,7 @@ async fn gzip_layer_of_a_registry_is_patched_and_keeps_its_digest_over_a_failing
 #[tokio::test]
 async fn deltas_of_every_released_format_install_unless_their_base_is_damaged() {
     for format in [1, 2] {
-        let workshop = Workshop::new();
+        let workshop = Fixture::new();
         workshop.shell(&format!(
             "tar xf '{}/tests/formats/{format}.tar.gz'",
             env!("CARGO_MANIFEST_DIR")
@@ -284,7 +284,7 @@ async fn deltas_of_every_released_format_install_unless_their_base_is_damaged() 
 
 #[tokio::test]
 async fn damage_to_any_member_is_found() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     workshop.image("shop:1", &[b"layer"]).await;
     workshop.bundle("a", &["shop:1"], None).await;
     let intact = fs::read(workshop.path("a")).unwrap();
@@ -303,7 +303,7 @@ async fn damage_to_any_member_is_found() {
 
 #[tokio::test]
 async fn added_members_and_other_signers_are_refused() {
-    let mut workshop = Workshop::new();
+    let mut workshop = Fixture::new();
     workshop.bundle("a", &[], None).await;
     for (member, reason) in [("install.sh", "twice"), ("extra", "was added")] {
         workshop.shell(&format!("cp a b; echo >{member}; tar rf b {member}"));
@@ -316,7 +316,7 @@ async fn added_members_and_other_signers_are_refused() {
 
 #[tokio::test]
 async fn machine_without_skep_checks_and_installs_the_program() {
-    let mut workshop = Workshop::new();
+    let mut workshop = Fixture::new();
     workshop.key = workshop
         .shell("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256")
         .parse()
@@ -335,7 +335,7 @@ async fn machine_without_skep_checks_and_installs_the_program() {
 
 #[tokio::test]
 async fn program_is_an_artifact_and_a_file() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     let bundle = workshop.bundle("a", &[], None).await;
     let name = bundle.program_artifact().unwrap();
     let plan = copy(&bundle, &workshop.cluster, &name, &ALL, &Progress::default()).await;
@@ -350,7 +350,7 @@ async fn program_is_an_artifact_and_a_file() {
 
 #[tokio::test]
 async fn unsynced_blobs_of_an_interrupted_run_are_not_trusted() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     let layer = gzipped(&noise(1, 1000));
     workshop.image("shop:1", &[&layer]).await;
     let digest = skep_image_registry::digest_of(&layer).hex();
@@ -364,7 +364,7 @@ async fn unsynced_blobs_of_an_interrupted_run_are_not_trusted() {
 
 #[tokio::test]
 async fn staging_directory_is_neither_shared_nor_taken_over() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     let begin = async |file| Builder::new(&workshop.path(file), String::new(), Release::own(), None).await;
     let _first = begin("a").await.unwrap();
     assert!(begin("a").await.is_err());
@@ -374,7 +374,7 @@ async fn staging_directory_is_neither_shared_nor_taken_over() {
 
 #[tokio::test]
 async fn progress_counts_the_layers_that_are_compressed() {
-    let workshop = Workshop::new();
+    let workshop = Fixture::new();
     let progress = Progress::default();
     let shared = vec![1; 300_000];
     let own = vec![2; 500_000];

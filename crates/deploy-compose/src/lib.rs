@@ -20,4 +20,4 @@ pub use convert::{
 pub use files::{Entry, FILE_BYTES_MAX, Files};
 pub use load::{Input, Project, Source, Variables, load, split_command, variables};
 pub use report::{Diagnostic, Location, Report, Severity};
-pub use site::{Adopted, Directory, KnownClaim, KnownService, Site, Upload};
+pub use site::{Adopted, Directory, ExistingClaim, ExistingService, Site, Upload};

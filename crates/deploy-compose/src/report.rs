@@ -142,7 +142,7 @@ impl fmt::Display for Diagnostic {
             column,
             field,
         } = &self.at;
-        let place = if *line == 0 {
+        let location = if *line == 0 {
             String::new()
         } else {
             format!(":{line}:{column}")
@@ -152,7 +152,7 @@ impl fmt::Display for Diagnostic {
             Severity::Warning => "warning",
         };
         let colon = if field.is_empty() { "" } else { ": " };
-        let text = format!("{file}{place}: {severity}: {field}{colon}{}", self.message);
+        let text = format!("{file}{location}: {severity}: {field}{colon}{}", self.message);
         f.write_str(&text.replace(char::is_control, " "))
     }
 }

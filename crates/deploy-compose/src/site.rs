@@ -12,9 +12,9 @@ pub struct Site {
     /// The Docker volumes of that node.
     pub volumes: BTreeSet<String>,
     /// The claims in the stack's namespace, by name.
-    pub claims: BTreeMap<String, KnownClaim>,
+    pub claims: BTreeMap<String, ExistingClaim>,
     /// The services that run under skep, or have containers of Compose or Swarm, by the names of their objects.
-    pub services: BTreeMap<String, KnownService>,
+    pub services: BTreeMap<String, ExistingService>,
     /// The node that is to get a copy of the project's files which the nodes do not have.
     pub copy_to: Option<String>,
     /// True if the user may create nothing outside the namespace.
@@ -42,7 +42,7 @@ pub enum Directory {
 
 /// A claim that exists.
 #[derive(Clone, Debug, Default)]
-pub struct KnownClaim {
+pub struct ExistingClaim {
     /// The node of its data, if that is on one node.
     pub node: Option<String>,
     /// The name of its volume in the engine, if it was created for a given one.
@@ -57,7 +57,7 @@ pub struct KnownClaim {
 
 /// A service that has run before.
 #[derive(Clone, Debug, Default)]
-pub struct KnownService {
+pub struct ExistingService {
     /// The node of its only pod or container.
     pub node: Option<String>,
     /// The Docker volumes of its container under Compose or Swarm, by path.

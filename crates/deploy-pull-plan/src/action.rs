@@ -9,7 +9,7 @@ use skep_api::{SourceStatus, Time};
 
 use crate::{
     protocol::{Outcome, PullSpec, Work},
-    verdict::Verdict,
+    sync_condition::SyncCondition,
 };
 
 /// The clocks at a step.
@@ -81,7 +81,7 @@ pub enum Action {
         start_at: Option<Instant>,
     },
     /// Write the status of the source and the condition `Synced`.
-    WriteStatus(Box<SourceStatus>, Verdict),
+    WriteStatus(Box<SourceStatus>, SyncCondition),
     /// End the reconcile.
     Requeue(Requeue),
 }
@@ -101,7 +101,7 @@ pub enum Requeue {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// The condition `Synced` changes.
-    Verdict(Verdict),
+    SyncCondition(SyncCondition),
     /// An installation had warnings; with the message.
     InstalledWithWarnings(String),
     /// Drift was undone; with the message.
@@ -112,7 +112,7 @@ impl Event {
     /// The event's field `reason`.
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::Verdict(verdict) => verdict.reason.as_str(),
+            Self::SyncCondition(sync_condition) => sync_condition.reason.as_str(),
             Self::InstalledWithWarnings(_) => "InstalledWithWarnings",
             Self::SelfHealed(_) => "Mended",
         }
@@ -121,7 +121,7 @@ impl Event {
     /// The event's field `message`.
     pub fn message(&self) -> &str {
         match self {
-            Self::Verdict(verdict) => &verdict.message,
+            Self::SyncCondition(sync_condition) => &sync_condition.message,
             Self::InstalledWithWarnings(message) | Self::SelfHealed(message) => message,
         }
     }
@@ -129,7 +129,7 @@ impl Event {
     /// True for the type `Warning`, false for `Normal`.
     pub fn is_warning(&self) -> bool {
         match self {
-            Self::Verdict(verdict) => verdict.reason.is_warning(),
+            Self::SyncCondition(sync_condition) => sync_condition.reason.is_warning(),
             Self::InstalledWithWarnings(_) => true,
             Self::SelfHealed(_) => false,
         }

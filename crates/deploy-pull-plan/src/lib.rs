@@ -8,7 +8,7 @@ mod protocol;
 mod reconcile;
 mod revision;
 mod site_report;
-mod verdict;
+mod sync_condition;
 
 pub use action::{Action, Event, Now, Observation, Requeue, Step};
 pub use memory::Memory;
@@ -16,4 +16,4 @@ pub use protocol::{Access, Outcome, PullResponse, PullSpec, Work};
 pub use reconcile::Reconcile;
 pub use revision::{choose_revision, short_revision};
 pub use site_report::SiteReport;
-pub use verdict::{Reason, Verdict};
+pub use sync_condition::{Reason, SyncCondition};

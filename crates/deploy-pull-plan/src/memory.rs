@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::{site_report::SiteReport, verdict::Reason};
+use crate::{site_report::SiteReport, sync_condition::Reason};
 
 /// The first pause after a failure; it doubles up to the source's interval.
 const RETRY_MIN: Duration = Duration::from_secs(5);

@@ -6,14 +6,14 @@ use skep_api::ApplicationSource;
 
 use crate::{
     revision::choose_revision,
-    verdict::{Reason, Verdict},
+    sync_condition::{Reason, SyncCondition},
 };
 
 pub(crate) enum Offer {
     Revision(String),
     /// The directory or channel has no release; with the message.
     Absent(String),
-    Failed(Verdict),
+    Failed(SyncCondition),
 }
 
 impl Offer {

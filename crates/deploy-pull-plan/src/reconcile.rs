@@ -10,7 +10,7 @@ use crate::{
     offer::Offer,
     protocol::{Outcome, PullSpec, Work},
     revision::short_revision,
-    verdict::{Reason, Verdict},
+    sync_condition::{Reason, SyncCondition},
 };
 
 /// The least time between two comparisons, so that a fight with another controller stays cheap.
@@ -46,7 +46,7 @@ enum State {
     Comparing {
         offer: Offer,
         /// Why a new revision is not installed yet.
-        pending: Option<Verdict>,
+        pending: Option<SyncCondition>,
     },
     WritingStatus {
         pause: Duration,
@@ -125,8 +125,8 @@ impl<'a> Reconcile<'a> {
             (State::Comparing { offer, pending }, Observation::Ran(result)) => {
                 memory.compared_at = Some(now.monotonic);
                 let failure = self.record_comparison(memory, result.map(|(outcome, _)| outcome));
-                let verdict = pending.or(failure).unwrap_or_else(|| self.verdict(offer));
-                self.write_status(memory, verdict, now)
+                let sync_condition = pending.or(failure).unwrap_or_else(|| self.sync_condition(offer));
+                self.write_status(memory, sync_condition, now)
             }
             (State::WritingStatus { pause }, Observation::StatusWritten) => {
                 (State::Done, Action::Requeue(self.requeue(pause, now)))
@@ -218,7 +218,7 @@ impl<'a> Reconcile<'a> {
         revision: &str,
         settings: String,
         result: Result<(Outcome, Option<String>), String>,
-    ) -> Option<Verdict> {
+    ) -> Option<SyncCondition> {
         let short = short_revision(revision);
         let (outcome, warnings) = match result {
             Ok(answer) => answer,
@@ -239,13 +239,13 @@ impl<'a> Reconcile<'a> {
             Outcome::Rejected(why) => self.status.failure = why,
             Outcome::Upgrading(progress) => return Some(Reason::Upgrading.with(progress)),
             Outcome::Unapplied(cause) => {
-                let verdict = Reason::Failed.with(format!("{short}: {cause}"));
+                let sync_condition = Reason::Failed.with(format!("{short}: {cause}"));
                 memory.unapplied = Some(Unapplied {
                     revision,
                     cause,
                     attempts: earlier.map_or(0, |earlier| earlier.attempts) + 1,
                 });
-                return Some(verdict);
+                return Some(sync_condition);
             }
             Outcome::Fetched | Outcome::Offered(_) | Outcome::Compared { .. } => {
                 memory.fetched = Some(Fetched { revision, settings });
@@ -262,7 +262,7 @@ impl<'a> Reconcile<'a> {
     }
 
     /// Returns a verdict if the revision waits for the window.
-    fn waiting(&self, memory: &Memory, revision: &str) -> Option<Verdict> {
+    fn waiting(&self, memory: &Memory, revision: &str) -> Option<SyncCondition> {
         let (_, opening) = self.closed_until.as_ref().filter(|_| memory.fetched.is_some())?;
         let revision = short_revision(revision);
         Some(Reason::Waiting.with(format!(
@@ -276,15 +276,15 @@ impl<'a> Reconcile<'a> {
         memory: &mut Memory,
         spec: Arc<PullSpec>,
         offer: Offer,
-        pending: Option<Verdict>,
+        pending: Option<SyncCondition>,
         now: Now,
     ) -> Transition {
         let self_heal = self.is_forced || self.source.mend_drift && self.closed_until.is_none();
         let is_due =
             !memory.is_compared || self_heal && !self.status.drift.is_empty() || self.app.is_pruning_due();
         if !is_due || self.status.revision.is_empty() {
-            let verdict = pending.unwrap_or_else(|| self.verdict(offer));
-            return self.write_status(memory, verdict, now);
+            let sync_condition = pending.unwrap_or_else(|| self.sync_condition(offer));
+            return self.write_status(memory, sync_condition, now);
         }
         let action = Action::Run {
             spec,
@@ -295,7 +295,11 @@ impl<'a> Reconcile<'a> {
     }
 
     /// Returns a verdict if the comparison has failed.
-    fn record_comparison(&mut self, memory: &mut Memory, result: Result<Outcome, String>) -> Option<Verdict> {
+    fn record_comparison(
+        &mut self,
+        memory: &mut Memory,
+        result: Result<Outcome, String>,
+    ) -> Option<SyncCondition> {
         match result {
             Ok(Outcome::Compared { drift, healed }) => {
                 self.status.drift = drift;
@@ -312,25 +316,27 @@ impl<'a> Reconcile<'a> {
     }
 
     /// The verdict of a run in which no revision is pending and no comparison has failed.
-    fn verdict(&self, offer: Offer) -> Verdict {
-        let installed = Verdict::of_status(&self.status);
+    fn sync_condition(&self, offer: Offer) -> SyncCondition {
+        let installed = SyncCondition::of_status(&self.status);
         match offer {
             Offer::Revision(_) => installed.unwrap_or_else(|| Reason::Unknown.with("")),
             // A stick is absent most of the time, which must not hide drift or a rejection.
             Offer::Absent(why) => installed
-                .filter(|verdict| verdict.reason != Reason::Synced)
+                .filter(|sync_condition| sync_condition.reason != Reason::Synced)
                 .unwrap_or_else(|| Reason::Absent.with(why)),
-            Offer::Failed(verdict) => verdict,
+            Offer::Failed(sync_condition) => sync_condition,
         }
     }
 
-    fn write_status(&mut self, memory: &mut Memory, verdict: Verdict, now: Now) -> Transition {
-        let pause = memory.next_pause(verdict.reason, self.source.every(), now.monotonic);
+    fn write_status(&mut self, memory: &mut Memory, sync_condition: SyncCondition, now: Now) -> Transition {
+        let pause = memory.next_pause(sync_condition.reason, self.source.every(), now.monotonic);
         let last = Condition::find(&self.app.status.conditions, Application::SYNCED);
-        if last.is_none_or(|last| !verdict.reason.is_in(last) || last.message != verdict.message) {
-            self.events.push(Event::Verdict(verdict.clone()));
+        if last
+            .is_none_or(|last| !sync_condition.reason.is_in(last) || last.message != sync_condition.message)
+        {
+            self.events.push(Event::SyncCondition(sync_condition.clone()));
         }
-        let action = Action::WriteStatus(Box::new(self.status.clone()), verdict);
+        let action = Action::WriteStatus(Box::new(self.status.clone()), sync_condition);
         (State::WritingStatus { pause }, action)
     }
 

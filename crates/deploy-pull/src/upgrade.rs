@@ -31,13 +31,13 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
     let mut upgrade = new_upgrade(&programs, version, UpgradeSpec::default());
     let latest = find(ctx).await?;
     let waits = |why: &str| Some(Outcome::Upgrading(format!("{why}: see `skep upgrade status`")));
-    let is_under_way = waits(&format!("skep is being upgraded to {version} first"));
+    let is_in_progress = waits(&format!("skep is being upgraded to {version} first"));
     if let Some(latest) = latest
         .as_ref()
         .filter(|latest| latest.spec.image == upgrade.spec.image)
     {
         return Ok(match latest.status.phase {
-            UpgradePhase::Running | UpgradePhase::RollingBack => is_under_way,
+            UpgradePhase::Running | UpgradePhase::RollingBack => is_in_progress,
             UpgradePhase::Waiting | UpgradePhase::Complete => None,
             phase @ (UpgradePhase::RolledBack | UpgradePhase::Abandoned) => Some(Outcome::Rejected(format!(
                 "the upgrade of skep to {version} is {phase:?} ({}); `skep delete upgrade skep` and `skep app sync` try it again",
@@ -64,7 +64,7 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
         .annotations
         .insert(PULLED.to_owned(), "true".to_owned());
     replace(ctx, latest, upgrade).await?;
-    Ok(is_under_way)
+    Ok(is_in_progress)
 }
 
 /// True if an administrator has installed another build of the bundle's version since the bundle was made.

@@ -142,7 +142,7 @@ impl Cascade {
         let mut causes = HashSet::new();
         let mut visited = BTreeSet::new();
         let mut pending = vec![(uid, false)];
-        while let Some(step @ (uid, is_doomed)) = pending.pop() {
+        while let Some(step @ (uid, is_deleted)) = pending.pop() {
             let Some(Owned { id, owners, .. }) = self.objects.get(uid).filter(|_| visited.insert(step))
             else {
                 continue;
@@ -161,12 +161,12 @@ impl Cascade {
                     .chain([id])
                     .filter_map(|id| deleted.get(id).copied()),
             );
-            let is_doomed = is_doomed || !direct.is_empty();
-            if owners.is_empty() && !is_doomed {
+            let is_deleted = is_deleted || !direct.is_empty();
+            if owners.is_empty() && !is_deleted {
                 return HashSet::new();
             }
             causes.extend(direct);
-            pending.extend(owners.iter().map(|owner| (owner.as_str(), is_doomed)));
+            pending.extend(owners.iter().map(|owner| (owner.as_str(), is_deleted)));
         }
         causes
     }
@@ -228,7 +228,7 @@ mod tests {
     }
 
     /// Each object is followed by its owners. Returns the deleted objects that take data along.
-    fn guilty(objects: &str, deleted: &str) -> String {
+    fn deleting_data(objects: &str, deleted: &str) -> String {
         let mut cascade = Cascade::default();
         for mut words in objects.split(", ").map(str::split_whitespace) {
             let name = words.next().unwrap();
@@ -260,7 +260,11 @@ mod tests {
             ("data pod, pod set, set", "set", ""),
             ("data db1, db1 db2, db2 db1", "db2", "db2"),
         ] {
-            assert_eq!(guilty(objects, deleted), expected, "{objects} without {deleted}");
+            assert_eq!(
+                deleting_data(objects, deleted),
+                expected,
+                "{objects} without {deleted}"
+            );
         }
     }
 }

@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_there_says_so() {
+    fn a_missing_source_is_reported() {
         let error = |file: &str| {
             sources(file, false)
                 .err()

@@ -90,7 +90,7 @@ pub(crate) async fn updatable(ctx: &Context, documents: Vec<Document>) -> anyhow
     } else {
         Vec::new()
     };
-    let judged = stream::iter(documents).map(async |document| {
+    let checked = stream::iter(documents).map(async |document| {
         let id = &document.id;
         if (!id.kind.is_custom() || kinds.contains(&id.kind))
             && !id.name.is_empty()
@@ -102,8 +102,8 @@ pub(crate) async fn updatable(ctx: &Context, documents: Vec<Document>) -> anyhow
         }
         anyhow::Ok(Some(document))
     });
-    let judged: Vec<_> = judged.buffered(CONCURRENCY).try_collect().await?;
-    Ok(judged.into_iter().flatten().collect())
+    let checked: Vec<_> = checked.buffered(CONCURRENCY).try_collect().await?;
+    Ok(checked.into_iter().flatten().collect())
 }
 
 /// Hooks for deletions, failures, rollbacks and tests, and those that are unknown.

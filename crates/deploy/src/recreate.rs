@@ -48,7 +48,11 @@ pub fn is_needed(error: &anyhow::Error) -> bool {
 }
 
 /// Deletes the live object with its dependents, once the server has admitted the new one in a dry run.
-pub async fn make_way(ctx: &Context, document: &Document, options: WriteOptions) -> anyhow::Result<()> {
+pub async fn delete_existing(
+    ctx: &Context,
+    document: &Document,
+    options: WriteOptions,
+) -> anyhow::Result<()> {
     let id = &document.id;
     let dry_run = options.dry_run;
     if !KINDS.contains(&id.kind) {

@@ -20,16 +20,16 @@ One node announces the address, and another takes over when it is lost. Configs 
 pub(crate) struct ApiAddressArgs {
     /// An IP address, or none
     #[arg(value_parser = parse)]
-    address: Option<Wanted>,
+    address: Option<AddressArg>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Wanted(Option<IpAddr>);
+struct AddressArg(Option<IpAddr>);
 
-fn parse(text: &str) -> Result<Wanted, &'static str> {
+fn parse(text: &str) -> Result<AddressArg, &'static str> {
     match text.parse::<IpAddr>() {
-        Ok(address) if !address.is_unspecified() && !address.is_loopback() => Ok(Wanted(Some(address))),
-        _ if text == "none" => Ok(Wanted(None)),
+        Ok(address) if !address.is_unspecified() && !address.is_loopback() => Ok(AddressArg(Some(address))),
+        _ if text == "none" => Ok(AddressArg(None)),
         _ => Err("write an unused IP address of the nodes' network, or none"),
     }
 }
@@ -40,7 +40,7 @@ fn parse(text: &str) -> Result<Wanted, &'static str> {
 /// If the address is in use, or the server cannot be reached or refuses.
 pub(crate) async fn run(args: ApiAddressArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let listed = match args.address {
-        Some(Wanted(wanted)) => api_address::set(ctx, wanted).await?,
+        Some(AddressArg(wanted)) => api_address::set(ctx, wanted).await?,
         None => members::list(ctx).await?,
     };
     match listed.api_address.as_str() {

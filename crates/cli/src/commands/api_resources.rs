@@ -33,7 +33,7 @@ pub(crate) struct ApiResourcesArgs {
 }
 
 impl ApiResourcesArgs {
-    fn asks_for(&self, resource: &ApiResource) -> bool {
+    fn selects(&self, resource: &ApiResource) -> bool {
         let group = resource
             .api_version
             .rsplit_once('/')
@@ -60,7 +60,7 @@ pub(crate) async fn run(args: ApiResourcesArgs, ctx: &Context) -> anyhow::Result
         .api_resources(ApiResourcesRequest {})
         .await?
         .into_inner();
-    let resources = answer.resources.iter().filter(|resource| args.asks_for(resource));
+    let resources = answer.resources.iter().filter(|resource| args.selects(resource));
     if let Some(format) = ListFormat::of(args.output.as_deref()) {
         output::write_list(format, resources.map(entry))?;
         return Ok(ExitCode::SUCCESS);

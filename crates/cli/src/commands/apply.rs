@@ -147,7 +147,7 @@ async fn apply_or_recreate(
         }
         return None;
     }
-    failures.keep(recreate::make_way(ctx, document, args.options()).await)?;
+    failures.keep(recreate::delete_existing(ctx, document, args.options()).await)?;
     let written = match args.dry_run.dry_run {
         DryRun::None => failures.keep(apply(ctx, document, args).await)?,
         _ => Written {

@@ -87,7 +87,7 @@ pub(crate) async fn run(args: CaArgs, ctx: &Context) -> anyhow::Result<ExitCode>
         "Machines renew their certificates by themselves. Join tokens made before are good until the old CA retires.\n",
     )?;
     match renew(ctx).await {
-        Ok(told) => output::write(&told.unwrap_or_default())?,
+        Ok(message) => output::write(&message.unwrap_or_default())?,
         Err(error) => eprintln!(
             "warning: the certificate in this config is of the old CA still, which retires: {error:#}; try `skep config renew`"
         ),
@@ -116,11 +116,11 @@ pub(crate) async fn status(args: CertArgs, ctx: &Context) -> anyhow::Result<Exit
             shown(&status, now())
         }
         CertAction::Revoke(args) => {
-            let (which, told) = args.which();
+            let (which, message) = args.which();
             client
                 .revoke_certificate(RevokeCertificateRequest { which: Some(which) })
                 .await?;
-            told
+            message
         }
     };
     output::write(&text)?;
@@ -132,14 +132,14 @@ impl RevokeArgs {
     fn which(self) -> (Which, String) {
         match (self.serial, self.user.unwrap_or_default()) {
             (Some(serial), _) => {
-                let told = format!("certificate {serial} revoked\n");
-                (Which::Serial(serial), told)
+                let message = format!("certificate {serial} revoked\n");
+                (Which::Serial(serial), message)
             }
             (None, user) => {
-                let told = format!(
+                let message = format!(
                     "certificates of {user} revoked; a new one: `skep --server unix:///var/lib/skep/skep.sock config renew` on a server\n"
                 );
-                (Which::User(user), told)
+                (Which::User(user), message)
             }
         }
     }
@@ -184,13 +184,13 @@ fn row(machine: &MachineCertificate, authorities: &[AuthorityInfo], now: Time) -
         kind.to_owned(),
         until(certificate.not_after_millis, now),
         short(&certificate.issuer_hash),
-        standing(&certificate.issuer_hash, authorities).to_owned(),
+        authority_status(&certificate.issuer_hash, authorities).to_owned(),
         certificate.serial.clone(),
     ]
 }
 
 /// The status of a CA: active, retiring, or unknown.
-fn standing(hash: &str, authorities: &[AuthorityInfo]) -> &'static str {
+fn authority_status(hash: &str, authorities: &[AuthorityInfo]) -> &'static str {
     match authorities.iter().find(|authority| authority.hash == hash) {
         Some(authority) if authority.active => "Active",
         Some(_) => "Retiring",
@@ -202,15 +202,18 @@ fn standing(hash: &str, authorities: &[AuthorityInfo]) -> &'static str {
 fn summary(status: &CertStatusResponse) -> String {
     let issuers = status.machines.iter().map(|machine| {
         let certificate = machine.certificate.as_ref();
-        certificate.map(|certificate| standing(&certificate.issuer_hash, &status.authorities))
+        certificate.map(|certificate| authority_status(&certificate.issuer_hash, &status.authorities))
     });
     let issuers: Vec<_> = issuers.collect();
     let old = issuers
         .iter()
         .flatten()
-        .filter(|standing| **standing != "Active")
+        .filter(|authority_status| **authority_status != "Active")
         .count();
-    let unknown = issuers.iter().filter(|standing| standing.is_none()).count();
+    let unknown = issuers
+        .iter()
+        .filter(|authority_status| authority_status.is_none())
+        .count();
     let retires = status.authorities.iter().any(|authority| !authority.active);
     match (old, unknown) {
         (0, 0) if retires => "\nEvery machine has a certificate of the active CA.\n".to_owned(),

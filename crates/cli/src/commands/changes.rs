@@ -67,7 +67,7 @@ pub(crate) async fn run(args: ChangesArgs, ctx: &Context) -> anyhow::Result<Exit
         Some(Format::Json) => output::json(&found.to_value())?,
         Some(Format::Yaml) => output::yaml(&found.to_value())?,
         None => {
-            printer.print_remarks(&found);
+            printer.print_notes(&found);
             found
                 .changes
                 .iter()
@@ -106,7 +106,7 @@ impl ChangesArgs {
 }
 
 impl Printer {
-    fn print_remarks(&self, found: &ChangesResponse) {
+    fn print_notes(&self, found: &ChangesResponse) {
         for gap in &found.gaps {
             eprintln!(
                 "This server has no history from {} to {}.",
@@ -158,12 +158,12 @@ impl Printer {
             namespace,
             name,
         } = change.r#ref.clone().unwrap_or_default();
-        let place = if self.with_namespace && !namespace.is_empty() {
+        let scope = if self.with_namespace && !namespace.is_empty() {
             format!(" in {namespace}")
         } else {
             String::new()
         };
-        format!("{}/{name}{place} {}", kind.to_lowercase(), change.summary)
+        format!("{}/{name}{scope} {}", kind.to_lowercase(), change.summary)
     }
 
     fn time(&self, millis: i64) -> String {

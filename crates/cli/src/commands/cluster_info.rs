@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cluster_says_where_it_is_and_who_leads() {
+    fn cluster_info_shows_address_and_leader() {
         let info = InfoResponse {
             version: "0.1.0".to_owned(),
             cluster_id: "c0ffee".to_owned(),

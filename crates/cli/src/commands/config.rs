@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use skep_client::{
     Context,
-    config::{Config, Others},
+    config::{Config, UnknownFields},
 };
 
 use crate::output::{self, ListFormat, Table, non_empty};
@@ -139,7 +139,7 @@ fn view(mut config: Config, raw: bool, minify: bool) -> anyhow::Result<String> {
 }
 
 /// Hides secrets in fields of other programs: passwords, the data of `auth-provider`, and variables of `exec`.
-fn hide_others(others: &mut Others) {
+fn hide_others(others: &mut UnknownFields) {
     let hide = |value: &mut Value| *value = "REDACTED".into();
     if let Some(password) = others.get_mut("password") {
         hide(password);
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_view_hides_tokens_unless_asked() {
+    fn a_view_hides_tokens_by_default() {
         assert!(!view(two_clusters(), false, false).unwrap().contains("s3cret"));
         assert!(view(two_clusters(), true, false).unwrap().contains("s3cret"));
     }

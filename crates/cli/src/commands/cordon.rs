@@ -45,10 +45,10 @@ pub(crate) async fn run_uncordon(args: CordonArgs, ctx: &Context) -> anyhow::Res
 
 async fn set(args: &CordonArgs, ctx: &Context, cordoned: bool) -> anyhow::Result<ExitCode> {
     let done = if cordoned { "cordoned" } else { "uncordoned" };
-    let wish = if cordoned { json!(true) } else { json!(null) };
+    let unschedulable = if cordoned { json!(true) } else { json!(null) };
     let mut failures = Failures::default();
     for id in chosen(args.selector.as_deref(), &args.nodes, ctx).await? {
-        let patch = json!({ "spec": { "unschedulable": wish } });
+        let patch = json!({ "spec": { "unschedulable": unschedulable } });
         if let Some(changed) = failures.keep(live::merge(ctx, &id, "", patch).await) {
             output::write(&format!("{id} {}{done}\n", if changed { "" } else { "already " }))?;
         }

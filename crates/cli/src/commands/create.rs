@@ -76,13 +76,13 @@ impl Common {
 #[derive(Debug, Subcommand)]
 enum Action {
     #[command(flatten)]
-    Object(Box<What>),
+    Object(Box<CreateCommand>),
     /// Request a token for a service account
     Token(TokenArgs),
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum CreateCommand {
     /// Create a namespace
     #[command(visible_alias = "ns")]
     Namespace {
@@ -147,7 +147,7 @@ enum What {
     Clusterrolebinding(BindingArgs),
 }
 
-impl What {
+impl CreateCommand {
     /// The document, without a namespace, and the common flags.
     async fn document(self, ctx: &Context) -> anyhow::Result<(Value, Common)> {
         Ok(match self {
@@ -187,7 +187,7 @@ pub(crate) async fn run(args: CreateArgs, ctx: &Context) -> anyhow::Result<ExitC
     }
 }
 
-async fn of_flags(what: What, ctx: &Context) -> anyhow::Result<ExitCode> {
+async fn of_flags(what: CreateCommand, ctx: &Context) -> anyhow::Result<ExitCode> {
     let (mut document, common) = what.document(ctx).await?;
     let namespaced = ResourceId::of_document(&document).is_some_and(|id| id.kind.namespaced());
     // A document that is only printed can be meant for any namespace.

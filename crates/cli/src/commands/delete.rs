@@ -161,11 +161,11 @@ async fn targets(
 async fn delete(args: &DeleteArgs, id: &ResourceId, ctx: &Context) -> anyhow::Result<Option<Deletion>> {
     if args.dry_run.dry_run == DryRun::Client {
         reads::get(ctx, id).await?;
-        tell(args, id)?;
+        print_deleted(args, id)?;
         return Ok(None);
     }
     let answer = ctx.client().await?.delete(args.request(id)).await?.into_inner();
-    tell(args, id)?;
+    print_deleted(args, id)?;
     let object = value_from_struct(answer.object.unwrap_or_default());
     if id.kind == Kind::Node && is_ready(&object) {
         eprintln!(
@@ -177,7 +177,7 @@ async fn delete(args: &DeleteArgs, id: &ResourceId, ctx: &Context) -> anyhow::Re
     Ok((!answer.gone).then(|| Deletion::of(id, &object)))
 }
 
-fn tell(args: &DeleteArgs, id: &ResourceId) -> anyhow::Result<()> {
+fn print_deleted(args: &DeleteArgs, id: &ResourceId) -> anyhow::Result<()> {
     if args.output.is_some() {
         return output::write(&format!("{id}\n"));
     }

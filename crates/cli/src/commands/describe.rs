@@ -86,12 +86,12 @@ async fn ids(
     if query.names.is_empty() {
         let found = list(args, ctx, query, namespace).await?;
         if found.is_empty() {
-            let place = if namespace.is_empty() || !query.kind.namespaced() {
+            let scope = if namespace.is_empty() || !query.kind.namespaced() {
                 String::new()
             } else {
                 format!(" in {namespace} namespace")
             };
-            eprintln!("No resources found{place}.");
+            eprintln!("No resources found{scope}.");
         }
         return Ok(found);
     }

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The exit code for errors; 0 and 1 mean equal and different.
-pub(super) const TROUBLE: u8 = 2;
+pub(super) const EXIT_ERROR: u8 = 2;
 
 /// Arguments of `skep diff`.
 #[derive(Args, Debug)]
@@ -49,7 +49,7 @@ pub(crate) async fn run(args: DiffArgs, ctx: &Context) -> anyhow::Result<ExitCod
         Ok(false) => Ok(ExitCode::SUCCESS),
         Err(error) => {
             report(&error);
-            Ok(ExitCode::from(TROUBLE))
+            Ok(ExitCode::from(EXIT_ERROR))
         }
     }
 }
@@ -94,13 +94,13 @@ async fn difference(document: &Document, args: &DiffArgs, ctx: &Context) -> anyh
 
 /// A line for an object that is missing or cannot be changed; else a unified diff.
 pub(super) fn drift_text(id: &ResourceId, drift: Drift) -> anyhow::Result<String> {
-    let place = if id.namespace.is_empty() {
+    let scope = if id.namespace.is_empty() {
         ""
     } else {
         " in namespace "
     };
     match drift {
-        Drift::Missing => Ok(format!("missing: {id}{place}{}\n", id.namespace)),
+        Drift::Missing => Ok(format!("missing: {id}{scope}{}\n", id.namespace)),
         Drift::Immutable => Ok(format!("differs in an immutable field: {id}\n")),
         Drift::Changed(live, merged) => compare(id, Some(live), merged, output::color()),
     }

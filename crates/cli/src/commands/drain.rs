@@ -136,11 +136,11 @@ async fn drain(ctx: &Context, node: &ResourceId, args: &DrainArgs, deadline: Ins
     let pods = drain::plan(ctx, node, &options).await?;
     match args.dry_run.dry_run {
         DryRun::None => drain::drain(ctx, node, &options, &pods, deadline).await,
-        dry_run => rehearse(ctx, node, &options, dry_run, &pods).await,
+        dry_run => preview(ctx, node, &options, dry_run, &pods).await,
     }
 }
 
-async fn rehearse(
+async fn preview(
     ctx: &Context,
     node: &ResourceId,
     options: &Options,

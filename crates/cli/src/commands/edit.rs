@@ -143,10 +143,10 @@ impl EditFile {
         builder.prefix("skep-edit-").suffix(format.extension());
         let mut file = builder.tempfile().context("cannot make a file to edit")?;
         // JSON has no comments, but lines with a # are removed before it is parsed.
-        let remarks: String = problem.lines().map(|line| format!("# {line}\n")).collect();
+        let comments: String = problem.lines().map(|line| format!("# {line}\n")).collect();
         write!(
             file,
-            "{HEADER}{remarks}{}{body}",
+            "{HEADER}{comments}{}{body}",
             if problem.is_empty() { "" } else { "#\n" }
         )?;
         file.flush()?;
@@ -171,7 +171,7 @@ impl EditFile {
     fn read(&self) -> anyhow::Result<Option<String>> {
         // Many editors replace the file, so it is opened again by its path.
         let text = read_text(self.file.path())?;
-        Ok(without_remarks(&text))
+        Ok(without_comments(&text))
     }
 
     /// Saves the text to a persistent file; returns its path.
@@ -185,7 +185,7 @@ impl EditFile {
 }
 
 /// Removes the leading lines with a #; comments further down are kept.
-fn without_remarks(text: &str) -> Option<String> {
+fn without_comments(text: &str) -> Option<String> {
     let lines = text
         .split_inclusive('\n')
         .skip_while(|line| line.starts_with('#'));
@@ -208,17 +208,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remarks_at_the_top_are_left_out_and_no_others() {
+    fn only_leading_comments_are_removed() {
         assert_eq!(
-            without_remarks("# a\n# b\nx: |\n  # c\n# d\n"),
+            without_comments("# a\n# b\nx: |\n  # c\n# d\n"),
             Some("x: |\n  # c\n# d\n".into())
         );
     }
 
     #[test]
-    fn a_file_with_remarks_only_is_empty() {
-        assert_eq!(without_remarks("# a\n\n"), None);
-        assert_eq!(without_remarks(""), None);
+    fn a_file_with_comments_only_is_empty() {
+        assert_eq!(without_comments("# a\n\n"), None);
+        assert_eq!(without_comments(""), None);
     }
 
     #[test]

@@ -61,7 +61,7 @@ pub(crate) async fn run(args: EventsArgs, ctx: &Context) -> anyhow::Result<ExitC
     {
         documents.extend(placed_with_others(about, ctx).await?);
     }
-    documents.retain(|document| args.asks_for(document));
+    documents.retain(|document| args.selects(document));
     documents.sort_by_key(|document| (last_seen(document), revision(document)));
     let newest = documents.iter().map(revision).max().unwrap_or(0);
     if documents.is_empty() && !args.watch {
@@ -105,7 +105,7 @@ async fn placed_with_others(id: &ResourceId, ctx: &Context) -> anyhow::Result<Op
         "involvedObject.kind={},involvedObject.name={}",
         owner.kind, owner.name
     );
-    let told = listing.objects(ctx).await?.into_iter();
+    let listed = listing.objects(ctx).await?.into_iter();
     // The last event before the pod was scheduled, or in the same second.
     let before = |document: &Value| {
         let first = document["firstTimestamp"]
@@ -113,13 +113,13 @@ async fn placed_with_others(id: &ResourceId, ctx: &Context) -> anyhow::Result<Op
             .and_then(|text| Time::from_str(text).ok());
         document["reason"] == SCHEDULED && first <= placed.last_transition_time
     };
-    Ok(told
+    Ok(listed
         .filter(before)
         .max_by_key(|document| (last_seen(document), revision(document))))
 }
 
 impl EventsArgs {
-    fn asks_for(&self, document: &Value) -> bool {
+    fn selects(&self, document: &Value) -> bool {
         let found = document["type"].as_str().unwrap_or_default();
         self.types.is_empty() || self.types.iter().any(|wanted| format!("{wanted:?}") == found)
     }
@@ -174,7 +174,7 @@ async fn watch(
         let document = event
             .object
             .map(value_from_struct)
-            .filter(|document| args.asks_for(document));
+            .filter(|document| args.selects(document));
         printer.print(document.into_iter().collect())?;
     }
 }
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn events_that_came_again_say_how_often() {
+    fn repeated_events_show_their_count() {
         let events = [
             event("Pulled", "image web:v2 is here", 1),
             event("BackOff", "back-off\nrestarting", 3),

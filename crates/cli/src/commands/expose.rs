@@ -151,7 +151,7 @@ impl ExposeArgs {
     /// The ports asked for, or else those that the containers or the other service have.
     fn ports(&self, id: &ResourceId, object: &Value) -> anyhow::Result<Vec<Value>> {
         let there = ports_of(id.kind, object);
-        let asked: Vec<Port> = self
+        let requested: Vec<Port> = self
             .port
             .iter()
             .map(|number| {
@@ -162,7 +162,7 @@ impl ExposeArgs {
                 })
             })
             .collect();
-        let ports = if asked.is_empty() { there } else { asked };
+        let ports = if requested.is_empty() { there } else { requested };
         if ports.is_empty() {
             bail!("{id} names no port of its containers: say with --port which port the service has");
         }
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_for_comes_first() {
+    fn flags_take_precedence() {
         let args = ExposeArgs {
             port: vec![80],
             target_port: Some("http".into()),
@@ -307,12 +307,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_named_with_its_flag() {
+    fn a_missing_value_is_named_with_its_flag() {
         let args = ExposeArgs::default();
-        let told = |kind, object: &Value| exposed(&args, kind, object).unwrap_err();
-        assert!(told(Kind::Deployment, &deployment(&json!([]))).contains("--port"));
-        assert!(told(Kind::Pod, &json!({ "metadata": {} })).contains("--selector"));
-        assert!(told(Kind::ConfigMap, &json!({})).starts_with("cannot expose configmap/web"));
+        let error_of = |kind, object: &Value| exposed(&args, kind, object).unwrap_err();
+        assert!(error_of(Kind::Deployment, &deployment(&json!([]))).contains("--port"));
+        assert!(error_of(Kind::Pod, &json!({ "metadata": {} })).contains("--selector"));
+        assert!(error_of(Kind::ConfigMap, &json!({})).starts_with("cannot expose configmap/web"));
         assert!(equalities("a in (b,c)").is_err() && equalities("").is_err());
     }
 }

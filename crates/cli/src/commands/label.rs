@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_only_overwritten_when_told() {
+    fn overwriting_a_value_needs_the_flag() {
         let error = refuse_overwriting(&present(), &changes("app=api"))
             .unwrap_err()
             .to_string();
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn the_word_tells_what_was_done() {
+    fn the_verb_names_the_change() {
         let word = |line| word(Field::Labels, &present(), &changes(line));
         assert_eq!(word("tier=front"), "labeled");
         assert_eq!(word("app=web"), "not labeled");

@@ -67,9 +67,9 @@ pub(crate) async fn run(args: MemberArgs, ctx: &Context) -> anyhow::Result<ExitC
             match args.format {
                 Some(format) => {
                     output::write_list(format, listed.members.iter().map(entry))?;
-                    output::write_error(outlook(&listed).trim_start());
+                    output::write_error(pending_summary(&listed).trim_start());
                 }
-                None => output::write(&(table(&listed.members) + &outlook(&listed)))?,
+                None => output::write(&(table(&listed.members) + &pending_summary(&listed)))?,
             }
             warn_of_disagreements(ctx, &listed.members);
             remember(ctx, &listed)?;
@@ -136,7 +136,7 @@ fn known(member: &MemberInfo) -> String {
 }
 
 /// Describes what the cluster, or an upgrade in progress, is waiting for.
-fn outlook(listed: &ListMembersResponse) -> String {
+fn pending_summary(listed: &ListMembersResponse) -> String {
     if listed.members.iter().all(|member| member.lag.is_none()) {
         return "\nNo leader answers. If the servers' addresses have changed, start each with --join and another one's new address.\n".to_owned();
     }
@@ -270,7 +270,7 @@ mod tests {
 
             The cluster is at format 1 until every server knows a newer one: upgrade or start s3, s4
         "]]
-        .assert_eq(&outlook(&listed(1)));
-        assert_eq!(outlook(&listed(2)), "");
+        .assert_eq(&pending_summary(&listed(1)));
+        assert_eq!(pending_summary(&listed(2)), "");
     }
 }

@@ -115,17 +115,17 @@ async fn remove(name: &str, even_if_ready: bool, ctx: &Context) -> anyhow::Resul
         even_if_ready,
     };
     let mut client = NodesClient::new(ctx.connection().await?);
-    let answer = client.remove(request).await?.into_inner();
-    output::write(&format!("{}\n", told(name, &answer)))
+    let response = client.remove(request).await?.into_inner();
+    output::write(&format!("{}\n", removal_summary(name, &response)))
 }
 
-fn told(name: &str, answer: &RemoveNodeResponse) -> String {
-    let pods = match answer.pods {
+fn removal_summary(name: &str, response: &RemoveNodeResponse) -> String {
+    let pods = match response.pods {
         0 => String::new(),
         1 => ", with 1 pod".to_owned(),
         pods => format!(", with {pods} pods"),
     };
-    if answer.known {
+    if response.known {
         format!("node {name} removed{pods}: its machine needs a new join token to come back")
     } else {
         format!(
@@ -155,22 +155,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_said_what_giving_up_means() {
+    fn the_consequences_of_a_forced_removal_are_printed() {
         let summary = lost_summary("a", &["db-0".to_owned(), "db-2".to_owned()]);
         assert!(summary.starts_with("node a is taken for lost: db-0, db-2 start elsewhere at once."));
         assert!(summary.ends_with("switch it off\n"));
     }
 
     #[test]
-    fn what_was_removed_is_told_also_where_the_node_had_gone_before() {
-        let told = |known, pods| told("b", &RemoveNodeResponse { known, pods });
+    fn removals_are_reported_also_if_the_node_was_already_gone() {
+        let removal_summary = |known, pods| removal_summary("b", &RemoveNodeResponse { known, pods });
         let end = "needs a new join token to come back";
         assert_eq!(
-            told(true, 2),
+            removal_summary(true, 2),
             format!("node b removed, with 2 pods: its machine {end}")
         );
         assert_eq!(
-            told(false, 0),
+            removal_summary(false, 0),
             format!("there is no node b: a machine that had this name {end}")
         );
     }

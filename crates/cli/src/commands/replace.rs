@@ -94,7 +94,7 @@ async fn replace(args: &ReplaceArgs, mut document: Document, ctx: &Context) -> a
         metadata.retain(|field, _| field != "uid" && field != "resourceVersion");
     }
     if reads::find(ctx, &document.id).await?.is_some() {
-        recreate::make_way(ctx, &document, options()).await?;
+        recreate::delete_existing(ctx, &document, options()).await?;
         if dry_run == DryRun::Server {
             return Ok(document.value);
         }

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn only_pods_ask() {
+    fn only_pods_can_query() {
         assert_eq!(pod("web-0").unwrap(), "web-0");
         assert_eq!(pod("pod/web-0").unwrap(), "web-0");
         let error = pod("deploy/web").unwrap_err().to_string();

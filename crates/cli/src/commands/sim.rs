@@ -146,7 +146,7 @@ struct Progress {
     end: Duration,
     terminal: bool,
     shown: Option<u128>,
-    told_at: Instant,
+    printed_at: Instant,
 }
 
 impl Progress {
@@ -155,18 +155,18 @@ impl Progress {
             end,
             terminal: io::stderr().is_terminal(),
             shown: None,
-            told_at: Instant::now(),
+            printed_at: Instant::now(),
         }
     }
 
     fn show(&mut self, now: Duration) {
         let percent = now.as_millis() * 100 / self.end.as_millis().max(1);
-        let is_news = self.shown != Some(percent);
-        if !is_news || !self.terminal && self.told_at.elapsed() < LINE_INTERVAL {
+        let has_changed = self.shown != Some(percent);
+        if !has_changed || !self.terminal && self.printed_at.elapsed() < LINE_INTERVAL {
             return;
         }
         self.shown = Some(percent);
-        self.told_at = Instant::now();
+        self.printed_at = Instant::now();
         let now = duration::human(now);
         let end = duration::human(self.end);
         let (before, after) = if self.terminal {

@@ -183,14 +183,14 @@ fn open_part(upgrade: &Upgrade, step: UpgradeStep) -> Option<String> {
 fn table(rows: &[Row], now: Time) -> String {
     let mut table = Table::new(["SITE", "NODE", "STATUS", "HEARD", "VERSION", "WAITING"]);
     for row in rows {
-        let heard = row.silent_since.map_or("now".to_owned(), |since| {
+        let last_seen = row.silent_since.map_or("now".to_owned(), |since| {
             format!("{} ago", duration::human(now.since(since)))
         });
         table.push([
             row.site.clone(),
             row.node.clone(),
             row.status.to_owned(),
-            heard,
+            last_seen,
             row.version.clone(),
             row.waiting(),
         ]);

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn taints_are_told_apart_by_key_and_effect() {
+    fn taints_are_identified_by_key_and_effect() {
         assert_eq!(
             changed("a gpu:NoSchedule", false).unwrap(),
             "tainted dedicated=db:NoSchedule dedicated=db:NoExecute gpu=:NoSchedule"

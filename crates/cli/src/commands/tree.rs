@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_keeps_the_pods_that_are_in_trouble() {
+    fn the_limit_keeps_unhealthy_pods() {
         let mut web = deployment("web", 3).build();
         web.status.rollout = Some(RolloutStatus {
             revision: "web-b".to_owned(),

@@ -18,7 +18,7 @@ use crate::{
 /// The timeout that "for ever" stands for: a week.
 const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Timeout for the last check after the deadline.
-const ONE_LOOK: Duration = Duration::from_secs(10);
+const SINGLE_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Arguments of `skep wait`.
 #[derive(Args, Debug)]
@@ -84,7 +84,11 @@ async fn wait(ctx: &Context, id: &ResourceId, goal: &Goal, deadline: Instant) ->
     });
     // Each object is checked at least once, even after the deadline.
     let now = Instant::now();
-    let limit = if deadline > now { deadline } else { now + ONE_LOOK };
+    let limit = if deadline > now {
+        deadline
+    } else {
+        now + SINGLE_CHECK_TIMEOUT
+    };
     tokio::time::timeout_at(limit, met)
         .await
         .unwrap_or_else(|_| Err(timed_out()))
@@ -250,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_waited_for_says_what_can() {
+    fn an_invalid_condition_lists_the_valid_ones() {
         for wrong in [
             "",
             "ready",

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn formats_that_are_not_there_say_so() {
+    fn unknown_formats_are_refused() {
         assert!(shown("go-template={{.x}}").contains("go-template is not implemented"));
         assert!(shown("xml").contains("allowed formats are"));
         assert!(shown("jsonpath").contains("needs a template"));

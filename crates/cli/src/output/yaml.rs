@@ -35,7 +35,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back_the_same() {
+    fn writing_and_reading_round_trip() {
         let text = yaml(&tricky()).unwrap();
         let back = skep_api::yaml::documents(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
         assert_eq!(back, [tricky()], "{text}");

@@ -10,7 +10,7 @@ pub(super) fn updated(text: &str, wanted: &Value) -> String {
     changed
         .filter(|changed| read(changed).as_ref() == Some(wanted))
         .unwrap_or_else(|| {
-            let begins = text.lines().take_while(|line| is_remark(line));
+            let begins = text.lines().take_while(|line| is_comment(line));
             let begins: String = begins.map(|line| format!("{line}\n")).collect();
             begins + &yaml::to_string(wanted)
         })
@@ -49,10 +49,10 @@ fn mapping(text: &str, wanted: &Map<String, Value>) -> String {
         let Some(value) = left.remove(&key) else {
             continue;
         };
-        let (remarks, entry) = split_remarks(part);
+        let (comments, entry) = split_comments(part);
         let (head, below) = entry.split_once('\n').unwrap_or((entry, ""));
         let is_block = matches!(was, Value::Object(_) | Value::Array(_)) && !below.trim().is_empty();
-        changed.push_str(remarks);
+        changed.push_str(comments);
         if was == value {
             changed.push_str(entry);
         } else if is_block
@@ -96,10 +96,10 @@ fn list(text: &str, wanted: &[Value]) -> String {
             .find(|(_, item)| !item["name"].is_null() && item["name"] == value["name"]);
         match same {
             Some((part, item)) => {
-                let (remarks, entry) = split_remarks(part);
+                let (comments, entry) = split_comments(part);
                 // With a blank in place of the dash, the item is a normal block.
                 let inner = block(&entry.replacen('-', " ", 1), item, value);
-                changed.push_str(remarks);
+                changed.push_str(comments);
                 match inner.split_at_checked(indent) {
                     Some((blanks, rest)) if blanks.trim().is_empty() && rest.starts_with(' ') => {
                         changed.push_str(blanks);
@@ -120,36 +120,36 @@ fn parts(text: &str, begins: impl Fn(&str) -> bool) -> Vec<&str> {
     let indent = indent_of(text);
     let mut parts = Vec::new();
     let mut start = 0;
-    let mut remarks = 0;
+    let mut comments = 0;
     let mut at = 0;
     let mut filled = false;
     for line in text.split_inclusive('\n') {
-        if is_remark(line) {
+        if is_comment(line) {
             at += line.len();
             continue;
         }
         if line.len() - line.trim_start().len() == indent && begins(line.trim_start()) {
             if filled {
-                parts.push(&text[start..remarks]);
-                start = remarks;
+                parts.push(&text[start..comments]);
+                start = comments;
             }
             filled = true;
         }
         at += line.len();
-        remarks = at;
+        comments = at;
     }
     parts.push(&text[start..]);
     parts
 }
 
 /// Separates the comments above an entry from the entry.
-fn split_remarks(part: &str) -> (&str, &str) {
+fn split_comments(part: &str) -> (&str, &str) {
     let lines = part.split_inclusive('\n');
-    let length = lines.take_while(|line| is_remark(line)).map(str::len).sum();
+    let length = lines.take_while(|line| is_comment(line)).map(str::len).sum();
     part.split_at(length)
 }
 
-fn is_remark(line: &str) -> bool {
+fn is_comment(line: &str) -> bool {
     let line = line.trim();
     line.is_empty() || line.starts_with('#')
 }
@@ -166,7 +166,7 @@ fn ends_with_colon(head: &str) -> bool {
 
 /// The indentation of the first line that is not a comment.
 fn indent_of(text: &str) -> usize {
-    let line = text.lines().find(|line| !is_remark(line)).unwrap_or_default();
+    let line = text.lines().find(|line| !is_comment(line)).unwrap_or_default();
     line.len() - line.trim_start().len()
 }
 
@@ -229,7 +229,7 @@ contexts: []
 ";
 
     #[test]
-    fn only_the_lines_that_say_something_else_change() {
+    fn only_lines_with_new_values_change() {
         let mut wanted = read(KUBECONFIG).unwrap();
         wanted["current-context"] = json!("home");
         wanted["clusters"][0]["cluster"]["other"] = json!([1]);
@@ -266,7 +266,7 @@ contexts: []
     }
 
     #[test]
-    fn what_cannot_be_changed_in_place_is_written_anew() {
+    fn text_that_cannot_be_edited_in_place_is_rewritten() {
         for text in [
             "",
             "# Mine.\n{a: 1, b: [{name: x, c: &d 2}]}",

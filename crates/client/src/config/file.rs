@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_saved_is_loaded_and_only_the_owner_may_read_it() {
+    fn a_saved_config_loads_and_only_the_owner_may_read_it() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("new/config");
         assert_eq!(Config::load(&path).unwrap(), None);

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
 /// Fields of other programs, such as `exec` and `extensions`.
-pub type Others = Map<String, Value>;
+pub type UnknownFields = Map<String, Value>;
 
 /// The whole file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ pub struct Config {
     pub current_context: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub others: Others,
+    pub others: UnknownFields,
 }
 
 impl Default for Config {
@@ -46,7 +46,7 @@ impl Default for Config {
             users: Vec::new(),
             contexts: Vec::new(),
             current_context: String::new(),
-            others: Others::new(),
+            others: UnknownFields::new(),
         }
     }
 }
@@ -61,7 +61,7 @@ pub struct NamedCluster {
     pub cluster: ClusterEntry,
     /// Unknown fields.
     #[serde(flatten)]
-    pub others: Others,
+    pub others: UnknownFields,
 }
 
 /// Address and CA of a cluster.
@@ -79,7 +79,7 @@ pub struct ClusterEntry {
     pub certificate_authority_data: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub others: Others,
+    pub others: UnknownFields,
 }
 
 /// A user by name.
@@ -92,7 +92,7 @@ pub struct NamedUser {
     pub user: UserEntry,
     /// Unknown fields.
     #[serde(flatten)]
-    pub others: Others,
+    pub others: UnknownFields,
 }
 
 /// Credentials of a user.
@@ -110,7 +110,7 @@ pub struct UserEntry {
     pub client_key_data: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub others: Others,
+    pub others: UnknownFields,
 }
 
 /// A context by name.
@@ -123,7 +123,7 @@ pub struct NamedContext {
     pub context: ContextEntry,
     /// Unknown fields.
     #[serde(flatten)]
-    pub others: Others,
+    pub others: UnknownFields,
 }
 
 /// A cluster, a user and a namespace.
@@ -140,7 +140,7 @@ pub struct ContextEntry {
     pub namespace: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub others: Others,
+    pub others: UnknownFields,
 }
 
 /// kubectl writes an empty list as `null`.
@@ -278,7 +278,7 @@ impl Config {
             None => self.clusters.push(NamedCluster {
                 name: name.to_owned(),
                 cluster,
-                others: Others::new(),
+                others: UnknownFields::new(),
             }),
         }
         match self.users.iter_mut().find(|named| named.name == name) {
@@ -289,7 +289,7 @@ impl Config {
             None => self.users.push(NamedUser {
                 name: name.to_owned(),
                 user,
-                others: Others::new(),
+                others: UnknownFields::new(),
             }),
         }
         let context = self.context_mut(name);
@@ -309,7 +309,7 @@ impl Config {
                 self.contexts.push(NamedContext {
                     name: name.to_owned(),
                     context: ContextEntry::default(),
-                    others: Others::new(),
+                    others: UnknownFields::new(),
                 });
                 self.contexts.len() - 1
             });

@@ -94,13 +94,13 @@ mod tests {
 
     use super::*;
 
-    fn told(origin: &str, documents: &[Value]) -> String {
+    fn error_text(origin: &str, documents: &[Value]) -> String {
         let errors = errors(origin, documents);
         errors.iter().map(|error| format!("{error}\n")).collect()
     }
 
     #[test]
-    fn objects_of_one_unknown_kind_are_told_together() {
+    fn objects_of_one_unknown_kind_are_reported_together() {
         let scaler = |name: &str| {
             let metadata = json!({ "name": name });
             json!({ "apiVersion": "autoscaling.k8s.io/v1", "kind": "VerticalPodAutoscaler", "metadata": metadata })
@@ -108,7 +108,7 @@ mod tests {
         expect![[r#"
             a.yaml: no matches for kind "VerticalPodAutoscaler" in version "autoscaling.k8s.io/v1" (shop, db); `skep api-resources` lists what there is
             a.yaml: no matches for kind "Gadget" in version "v1"; `skep api-resources` lists what there is
-        "#]].assert_eq(&told(
+        "#]].assert_eq(&error_text(
             "a.yaml",
             &[
                 scaler("shop"),
@@ -116,14 +116,17 @@ mod tests {
                 json!({ "apiVersion": "v1", "kind": "Gadget" }),
             ],
         ));
-        let shouted = json!({ "apiVersion": "v1", "kind": "DEPLOYMENT" });
-        assert!(told("a.yaml", &[shouted]).ends_with("write `kind: Deployment` and `apiVersion: apps/v1`\n"));
+        let uppercase = json!({ "apiVersion": "v1", "kind": "DEPLOYMENT" });
+        assert!(
+            error_text("a.yaml", &[uppercase])
+                .ends_with("write `kind: Deployment` and `apiVersion: apps/v1`\n")
+        );
         let many: Vec<Value> = (0..23).map(|number| scaler(&format!("s{number}"))).collect();
-        assert!(told("a.yaml", &many).contains("(s0, s1, s2, s3, s4, s5, s6, s7 and 15 more)"));
+        assert!(error_text("a.yaml", &many).contains("(s0, s1, s2, s3, s4, s5, s6, s7 and 15 more)"));
     }
 
     #[test]
-    fn files_of_other_programs_are_told_for_what_they_are() {
+    fn files_of_other_programs_are_recognized() {
         expect![[r#"
             compose.yaml: is a Compose file: `skep stack deploy` runs it, `skep convert` makes manifests of it
             app/kustomization.yaml: is a kustomization, from which manifests are made: `skep apply -k app`
@@ -131,17 +134,17 @@ mod tests {
             shop/Chart.yaml: is a Helm chart, from which manifests are made: `helm template shop | skep apply -f -`
             a.yaml: apiVersion: is missing; write for example `apiVersion: apps/v1` and `kind: Deployment`
         "#]].assert_eq(
-            &(told("compose.yaml", &[json!({ "services": { "web": {} } })])
-                + &told("app/kustomization.yaml", &[json!({ "resources": ["a.yaml"] })])
-                + &told(
+            &(error_text("compose.yaml", &[json!({ "services": { "web": {} } })])
+                + &error_text("app/kustomization.yaml", &[json!({ "resources": ["a.yaml"] })])
+                + &error_text(
                     "x.yaml",
                     &[json!({ "apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization" })],
                 )
-                + &told(
+                + &error_text(
                     "shop/Chart.yaml",
                     &[json!({ "apiVersion": "v2", "name": "shop" })],
                 )
-                + &told("a.yaml", &[json!({ "a": 1 })])),
+                + &error_text("a.yaml", &[json!({ "a": 1 })])),
         );
     }
 }

@@ -68,8 +68,8 @@ pub fn check_names(origin: &str, kind: Kind, document: &Value) -> anyhow::Result
 
 impl Document {
     fn new(origin: &str, kind: Kind, value: Value, ctx: &Context) -> anyhow::Result<Self> {
-        let asked = ctx.namespace_is_given().then(|| ctx.namespace());
-        Self::in_namespace(origin, kind, value, ctx.namespace(), asked)
+        let requested = ctx.namespace_is_given().then(|| ctx.namespace());
+        Self::in_namespace(origin, kind, value, ctx.namespace(), requested)
     }
 
     /// Determines the name, and sets the default namespace.
@@ -78,11 +78,11 @@ impl Document {
         kind: Kind,
         mut value: Value,
         default: &str,
-        asked: Option<&str>,
+        requested: Option<&str>,
     ) -> anyhow::Result<Self> {
         check_names(origin, kind, &value)?;
         if kind.namespaced() {
-            fill_namespace(&mut value, default, asked).with_context(|| origin.to_owned())?;
+            fill_namespace(&mut value, default, requested).with_context(|| origin.to_owned())?;
         } else if kind.is_custom()
             && let Some(Value::Object(metadata)) = value.get_mut("metadata")
         {
@@ -102,7 +102,7 @@ impl Document {
     }
 }
 
-fn fill_namespace(value: &mut Value, default: &str, asked: Option<&str>) -> anyhow::Result<()> {
+fn fill_namespace(value: &mut Value, default: &str, requested: Option<&str>) -> anyhow::Result<()> {
     let fields = value.as_object_mut().expect("only a mapping has a kind");
     let metadata = fields
         .entry("metadata")
@@ -115,9 +115,9 @@ fn fill_namespace(value: &mut Value, default: &str, asked: Option<&str>) -> anyh
         .get("namespace")
         .and_then(Value::as_str)
         .unwrap_or_default();
-    match asked {
-        Some(asked) if !given.is_empty() && given != asked => bail!(
-            "the namespace from the provided object \"{given}\" does not match the namespace \"{asked}\": \
+    match requested {
+        Some(requested) if !given.is_empty() && given != requested => bail!(
+            "the namespace from the provided object \"{given}\" does not match the namespace \"{requested}\": \
              pass --namespace={given} to perform this operation"
         ),
         _ if given.is_empty() => {
@@ -138,9 +138,9 @@ mod tests {
         json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "a", "namespace": namespace } })
     }
 
-    fn namespace_of(value: Value, asked: Option<&str>) -> Result<String, String> {
+    fn namespace_of(value: Value, requested: Option<&str>) -> Result<String, String> {
         let kind = skep_api::Object::kind_of(&value).unwrap();
-        let document = Document::in_namespace("a.yaml", kind, value, asked.unwrap_or("shop"), asked);
+        let document = Document::in_namespace("a.yaml", kind, value, requested.unwrap_or("shop"), requested);
         document
             .map(|document| document.id.namespace)
             .map_err(|error| format!("{error:#}"))
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_namespace_that_was_asked_for_must_match() {
+    fn an_explicit_namespace_must_match() {
         let error = namespace_of(pod("other"), Some("asked")).unwrap_err();
         assert!(
             error.contains("\"other\" does not match the namespace \"asked\""),

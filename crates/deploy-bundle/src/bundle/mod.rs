@@ -230,7 +230,7 @@ impl Bundle {
     fn damaged(&self, reason: impl Display) -> Error {
         let parts = self
             .parts
-            .suspicion
+            .damage_hint
             .as_ref()
             .map(|cause| format!(", with all of its parts: perhaps {cause}"));
         let parts = parts.unwrap_or_default();

@@ -14,7 +14,7 @@ use super::{
     Converter, Service,
     content::ProjectFile,
     mounts::{Entry, Mount},
-    storage::{Claim, Data, Place},
+    storage::{Claim, Data, DataLocation},
 };
 use crate::{Directory, Files, Project, Upload, files, node::Node};
 
@@ -59,7 +59,7 @@ impl Converter<'_> {
             self.report.warn(&entry.node.at, message);
         }
         let data = (is_data && !is_replicated).then(|| Data {
-            place: Place::Path(path.to_owned()),
+            location: DataLocation::Path(path.to_owned()),
             node: None,
         });
         host_path(path, entry.node, data)
@@ -93,8 +93,8 @@ impl Converter<'_> {
             self.report.warn(&entry.node.at, message);
         }
         self.output.mounts_directory = true;
-        let place = Place::Path(path.clone());
-        Some(host_path(&path, entry.node, Some(Data { place, node })))
+        let location = DataLocation::Path(path.clone());
+        Some(host_path(&path, entry.node, Some(Data { location, node })))
     }
 
     /// True if the service can run on the node of the project's directory without leaving anything behind.

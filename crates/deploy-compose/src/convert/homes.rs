@@ -11,15 +11,15 @@ use skep_api::well_known::SELECTED_NODE;
 use super::{
     Converter, Service, ports,
     sharing::Pod,
-    storage::{Data, Place},
+    storage::{Data, DataLocation},
 };
 use crate::files;
 
 /// What keeps a pod on its node, for people.
 pub(super) fn reason(pod: &Pod<'_>) -> Option<String> {
-    let places: BTreeSet<&Place> = data(pod).map(|data| &data.place).collect();
-    let places: Vec<String> = places.into_iter().map(Place::describe).collect();
-    (!places.is_empty()).then(|| places.join(", "))
+    let locations: BTreeSet<&DataLocation> = data(pod).map(|data| &data.location).collect();
+    let locations: Vec<String> = locations.into_iter().map(DataLocation::describe).collect();
+    (!locations.is_empty()).then(|| locations.join(", "))
 }
 
 /// A global service runs on every node, whatever it finds there.
@@ -38,12 +38,12 @@ fn home_of(service: &Service<'_>) -> String {
 
 impl Converter<'_> {
     /// Gives a home to the pods that need one, and adds these claims.
-    pub(super) fn give_homes(&mut self, pods: &mut [Pod<'_>]) {
+    pub(super) fn assign_homes(&mut self, pods: &mut [Pod<'_>]) {
         let nodes: Vec<Option<String>> = pods.iter().map(|pod| self.node_of(pod)).collect();
         for group in groups(pods) {
             let known: BTreeSet<&String> = group.iter().filter_map(|index| nodes[*index].as_ref()).collect();
             if known.len() <= 1 {
-                self.give_home(pods, &group, known.first().map(|node| node.as_str()));
+                self.assign_home(pods, &group, known.first().map(|node| node.as_str()));
                 continue;
             }
             let known: Vec<&str> = known.into_iter().map(String::as_str).collect();
@@ -53,7 +53,7 @@ impl Converter<'_> {
                     known.join(" and ")
                 );
                 self.report.warn(&pods[index].host().node["volumes"].at, message);
-                self.give_home(pods, &[index], nodes[index].as_deref());
+                self.assign_home(pods, &[index], nodes[index].as_deref());
             }
         }
     }
@@ -66,21 +66,21 @@ impl Converter<'_> {
         let text =
             ports.find_map(|port| Some(format!("{}:{}", ports::host_ip(port)?, port["published"].str())))?;
         (has_machine && service.is_single() && !service.is_swarms()).then_some(Data {
-            place: Place::Address(text),
+            location: DataLocation::Address(text),
             node: None,
         })
     }
 
     /// The node that a pod's data is known to be on.
     fn node_of(&mut self, pod: &Pod<'_>) -> Option<String> {
-        let mut placed = data(pod).filter_map(|data| Some((data.node.as_deref()?, &data.place)));
+        let mut placed = data(pod).filter_map(|data| Some((data.node.as_deref()?, &data.location)));
         let first = placed.next();
-        if let Some(((node, place), (other_node, other))) =
+        if let Some(((node, location), (other_node, other))) =
             first.zip(placed.find(|(other, _)| first.is_some_and(|(node, _)| node != *other)))
         {
             let message = format!(
                 "{} is on node {node}, and {} on node {other_node}: move one of them",
-                place.describe(),
+                location.describe(),
                 other.describe()
             );
             self.report.error(&pod.host().node["volumes"].at, message);
@@ -91,17 +91,20 @@ impl Converter<'_> {
             .claims
             .get(&home_name(pod))
             .and_then(|home| home.node.as_deref());
-        let has_unclaimed = data(pod).any(|data| !matches!(data.place, Place::Claim(_)));
+        let has_unclaimed = data(pod).any(|data| !matches!(data.location, DataLocation::Claim(_)));
         let former = self.former_node(pod.host()).filter(|_| has_unclaimed);
         first.map(|(node, _)| node).or(home).or(former).map(str::to_owned)
     }
 
-    fn give_home(&mut self, pods: &mut [Pod<'_>], group: &[usize], known: Option<&str>) {
+    fn assign_home(&mut self, pods: &mut [Pod<'_>], group: &[usize], known: Option<&str>) {
         let site = &self.options.site;
         let members = || group.iter().map(|index| &pods[*index]);
-        let places: BTreeSet<&Place> = members().flat_map(data).map(|data| &data.place).collect();
-        let has_unclaimed = places.iter().any(|place| !matches!(place, Place::Claim(_)));
-        if !has_unclaimed && (group.len() == 1 || places.len() == 1) {
+        let locations: BTreeSet<&DataLocation> =
+            members().flat_map(data).map(|data| &data.location).collect();
+        let has_unclaimed = locations
+            .iter()
+            .any(|location| !matches!(location, DataLocation::Claim(_)));
+        if !has_unclaimed && (group.len() == 1 || locations.len() == 1) {
             return;
         }
         let settled = members().find(|pod| site.claims.contains_key(&home_name(pod)));
@@ -112,9 +115,9 @@ impl Converter<'_> {
         let at = &first.host().node.at;
         // As under Compose, a path means that of the machine where the command is run.
         let is_placed = members().any(|pod| pod.host().node["deploy"]["placement"]["constraints"].is_set());
-        let has_path = places
+        let has_path = locations
             .iter()
-            .any(|place| matches!(place, Place::Path(_) | Place::Address(_)));
+            .any(|location| matches!(location, DataLocation::Path(_) | DataLocation::Address(_)));
         let node = known.or(site.node.as_deref().filter(|_| has_path && !is_placed));
         match site.claims.get(&name).map(|home| home.node.as_deref()) {
             None => self.local_claim(at, &name, json!({SELECTED_NODE: node})),
@@ -137,18 +140,18 @@ fn groups(pods: &[Pod<'_>]) -> Vec<Vec<usize>> {
     let all = || {
         pods.iter()
             .enumerate()
-            .flat_map(|(index, pod)| data(pod).map(move |data| (index, &data.place)))
+            .flat_map(|(index, pod)| data(pod).map(move |data| (index, &data.location)))
     };
-    let holders: BTreeMap<&Place, usize> = all().map(|(index, place)| (place, index)).collect();
+    let holders: BTreeMap<&DataLocation, usize> = all().map(|(index, location)| (location, index)).collect();
     let mut group_of: Vec<usize> = (0..pods.len()).collect();
-    for (index, place) in all() {
-        let linked = match place {
-            Place::Path(path) => files::ancestors(path)
-                .map(|above| Place::Path(above.to_owned()))
+    for (index, location) in all() {
+        let linked = match location {
+            DataLocation::Path(path) => files::ancestors(path)
+                .map(|above| DataLocation::Path(above.to_owned()))
                 .collect(),
             other => vec![other.clone()],
         };
-        for other in linked.iter().filter_map(|place| holders.get(place)) {
+        for other in linked.iter().filter_map(|location| holders.get(location)) {
             let from = group_of[index];
             let to = group_of[*other];
             if from != to {

@@ -129,7 +129,7 @@ pub fn convert(
         unsupported::service(service.node, converter.report);
     }
     let mut pods = converter.pods();
-    converter.give_homes(&mut pods);
+    converter.assign_homes(&mut pods);
     for pod in &pods {
         converter.workload(pod, &names);
     }

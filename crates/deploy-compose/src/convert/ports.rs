@@ -181,11 +181,11 @@ pub(super) fn expand_all<'a>(list: &'a Node, report: &mut Report) -> Vec<Port<'a
 }
 
 /// Of a published range for a single target, the first port is taken.
-fn expand(node: &Node, room: usize) -> Result<Vec<Port<'_>>, String> {
+fn expand(node: &Node, ports_left: usize) -> Result<Vec<Port<'_>>, String> {
     let targets = units::ports(node["target"].str())?;
     let published = node["published"].filled().filter(|text| *text != "0");
     let mut published = published.map(units::ports).transpose()?;
-    if targets.len() > room {
+    if targets.len() > ports_left {
         return Err(format!(
             "more than the limit of {PORTS_MAX} ports: write `network_mode: host` instead"
         ));

@@ -9,13 +9,13 @@ use crate::Site;
 /// Data that only one node has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Data {
-    pub(super) place: Place,
+    pub(super) location: DataLocation,
     /// That node, if it is known.
     pub(super) node: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Place {
+pub(super) enum DataLocation {
     /// A claim whose volume is on one node.
     Claim(String),
     /// A claim that is another volume on each node.
@@ -26,7 +26,7 @@ pub(super) enum Place {
     Address(String),
 }
 
-impl Place {
+impl DataLocation {
     pub(super) fn describe(&self) -> String {
         match self {
             Self::Claim(name) | Self::PerNode(name) => format!("volume {name}"),
@@ -50,7 +50,7 @@ impl Claim {
     pub(super) fn local(site: &Site, name: String, node: Option<&str>) -> Self {
         let known = site.claims.get(&name).and_then(|claim| claim.node.as_deref());
         let data = Data {
-            place: Place::Claim(name.clone()),
+            location: DataLocation::Claim(name.clone()),
             node: known.or(node).map(str::to_owned),
         };
         Self {

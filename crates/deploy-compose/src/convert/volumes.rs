@@ -9,7 +9,7 @@ use skep_api::{
 
 use super::{
     Converter, Service, checked_name, fields,
-    storage::{Claim, Data, Mounts, Place},
+    storage::{Claim, Data, DataLocation, Mounts},
 };
 use crate::{Adopted, Location, files, node::Node};
 
@@ -122,7 +122,7 @@ impl<'a> Converter<'a> {
             return Claim::local(&self.options.site, name, node);
         }
         let data = (!is_remote(volume)).then(|| Data {
-            place: Place::PerNode(name.clone()),
+            location: DataLocation::PerNode(name.clone()),
             node: None,
         });
         Claim { name, is_local, data }

@@ -51,12 +51,12 @@ fn is_replaced(parent: &str, key: &str, base: &Node, over: &Node) -> bool {
 
 /// Of items with one identity, the last takes the place of the first.
 fn make_unique(key: &str, items: &mut Vec<Node>) {
-    let mut places = BTreeMap::new();
+    let mut indices = BTreeMap::new();
     for item in std::mem::take(items) {
-        match places.entry(identity(key, &item)) {
-            Entry::Occupied(place) => items[*place.get()] = item,
-            Entry::Vacant(place) => {
-                place.insert(items.len());
+        match indices.entry(identity(key, &item)) {
+            Entry::Occupied(slot) => items[*slot.get()] = item,
+            Entry::Vacant(slot) => {
+                slot.insert(items.len());
                 items.push(item);
             }
         }

@@ -113,14 +113,14 @@ fn bombs_exhaust_the_budget() {
     let aliases = lines(20, |n, next| {
         format!("x-{next}: &a{next} [*a{n}, *a{n}, *a{n}, *a{n}]")
     });
-    let heirs = lines(400, |n, _| format!("  s{n}: {{extends: base}}"));
+    let extending = lines(400, |n, _| format!("  s{n}: {{extends: base}}"));
     let includes = (0..14).fold(compose("include: [f0]").file("f14", ""), |project, n| {
         project.file(&format!("f{n}"), format!("include: [f{0}, f{0}, f{0}]", n + 1))
     });
     for bomb in [
         compose(format!("x-0: &a0 a\n{aliases}")),
         compose(format!(
-            "services:\n  base: {{image: {}}}\n{heirs}",
+            "services:\n  base: {{image: {}}}\n{extending}",
             "a".repeat(300_000)
         )),
         web("").file(".env", format!("A=a\n{}", "A=$A$A\n".repeat(60))),

@@ -5,7 +5,7 @@ use skep_api::{
     stack::{DOCKER_VOLUME, MOUNT_PATH, anonymous_claim},
     well_known::SELECTED_NODE,
 };
-use skep_deploy_compose::{Directory, KnownClaim, KnownService, Report, Stack};
+use skep_deploy_compose::{Directory, ExistingClaim, ExistingService, Report, Stack};
 
 use crate::{Fixture, compose, web};
 
@@ -27,16 +27,16 @@ impl Fixture {
     }
 
     fn with_claim(mut self, name: &str, node: &str) -> Self {
-        let claim = KnownClaim {
+        let claim = ExistingClaim {
             node: Some(node.to_owned()),
-            ..KnownClaim::default()
+            ..ExistingClaim::default()
         };
         self.site.claims.insert(name.to_owned(), claim);
         self
     }
 
     fn ran(mut self, service: &str, node: &str, volumes: &[(&str, &str)]) -> Self {
-        let known = KnownService {
+        let known = ExistingService {
             node: Some(node.to_owned()),
             volumes: volumes
                 .iter()
@@ -313,9 +313,9 @@ fn a_volume_that_gets_its_name_of_compose_keeps_its_claim() {
 fn an_images_volume_stays_with_a_service_that_gets_more_replicas() {
     let holding = |keys: &str| {
         let mut project = web(keys);
-        let claim = KnownClaim {
+        let claim = ExistingClaim {
             image_volume_of: Some("web".to_owned()),
-            ..KnownClaim::default()
+            ..ExistingClaim::default()
         };
         project.site.claims.insert("web-state".to_owned(), claim);
         project

@@ -139,7 +139,7 @@ fn a_service_with_a_profile_is_left_out_until_it_is_enabled() {
 
 #[test]
 fn files_of_windows_read_like_clean_ones() {
-    let savers: [fn(&str) -> Vec<u8>; 4] = [
+    let encoders: [fn(&str) -> Vec<u8>; 4] = [
         |text| text.into(),
         |text| format!("\u{feff}{}", text.replace('\n', "\r\n")).into(),
         |text| text.replace('\n', "\r").into(),
@@ -150,7 +150,7 @@ fn files_of_windows_read_like_clean_ones() {
                 .collect()
         },
     ];
-    for save in savers {
+    for save in encoders {
         let project = compose(save(
             "services:\n  web:\n    image: web\n    command:\n    - |\n      $A\n      b\n",
         ));

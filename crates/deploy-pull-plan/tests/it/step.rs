@@ -93,13 +93,13 @@ impl Site {
                     lines.push(describe(&work));
                     Observation::Ran(outcomes.next().ok_or_else(|| "killed".to_owned()))
                 }
-                Action::WriteStatus(status, verdict) => {
+                Action::WriteStatus(status, sync_condition) => {
                     self.app.status.source = Some(*status);
                     let synced = Condition::new(
                         Application::SYNCED,
                         ConditionStatus::False,
-                        verdict.reason.as_str(),
-                        verdict.message,
+                        sync_condition.reason.as_str(),
+                        sync_condition.message,
                     );
                     Condition::set(&mut self.app.status.conditions, synced);
                     Observation::StatusWritten

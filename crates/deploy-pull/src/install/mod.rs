@@ -8,7 +8,7 @@ use skep_api::{Application, ReleaseMethod, yaml};
 use skep_client::Context;
 use skep_deploy::{
     app::{self, Content, Origin},
-    bundle::{self, Site},
+    bundle::{self, SiteOptions},
     release::{InstallOptions, Request},
 };
 use skep_deploy_bundle::Bundle;
@@ -35,7 +35,7 @@ impl Pull<'_> {
                 .map(|chart| format!("{}.yaml", chart.release))
                 .chain(["patches.yaml".to_owned()]),
         );
-        let mut content = bundle::request(last, &Site::default())?.content;
+        let mut content = bundle::request(last, &SiteOptions::default())?.content;
         let is_empty = content.manifests.is_empty() && charts.is_empty();
         ensure!(
             !is_empty || self.spec.source.upgrade_skep,

@@ -176,7 +176,7 @@ impl Pull<'_> {
             "a service has `build`, and a server builds no images: push the image, and name it"
         );
         self.check_stack_is_own().await?;
-        let survey = Survey::from_afar(self.ctx, name, &loaded.project).await?;
+        let survey = Survey::of_cluster(self.ctx, name, &loaded.project).await?;
         let converted = loaded.convert(&Options {
             name: name.clone(),
             site: survey.site.clone(),

@@ -87,8 +87,9 @@ impl Content {
 
     /// Packages and rendered charts differ from one bundle to the next, also for the same chart: `charts` stand for them.
     pub(crate) fn digest(&self, charts: &[String]) -> String {
-        let essence = serde_json::json!([self.manifests, self.images, self.patches, self.variables, charts]);
-        digest_of(essence.to_string().as_bytes()).to_string()
+        let digest_input =
+            serde_json::json!([self.manifests, self.images, self.patches, self.variables, charts]);
+        digest_of(digest_input.to_string().as_bytes()).to_string()
     }
 
     /// A bundle's images by their names, and by their digests: a later bundle may move a tag.

@@ -90,7 +90,7 @@ pub fn drop_bookkeeping(object: &mut Value) {
 
 /// Applies the objects of the Helm release `NAMESPACE/NAME` that differ, as Helm 4 would; returns a line for each. An upgrade would run
 /// the chart's hooks, and draw its random passwords anew.
-pub(crate) async fn mend_chart(
+pub(crate) async fn heal_chart(
     ctx: &Context,
     chart: &str,
     documents: Vec<Document>,

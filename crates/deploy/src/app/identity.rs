@@ -26,7 +26,7 @@ pub struct Origin {
 
 /// What a release has, as far as it tells applications apart.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Traits<'a> {
+pub(crate) struct ReleaseIdentity<'a> {
     /// Those without a namespace get that of the application.
     pub manifests: &'a [Value],
     /// As `NAMESPACE/NAME`.
@@ -87,7 +87,7 @@ impl Origin {
     }
 
     /// The name of the release's application among those of its namespace: one of these, or a free one.
-    pub(crate) fn choose(&self, apps: &[&Application], traits: Traits<'_>) -> String {
+    pub(crate) fn choose(&self, apps: &[&Application], traits: ReleaseIdentity<'_>) -> String {
         if let Some(name) = &self.app {
             return name.clone();
         }
@@ -118,7 +118,7 @@ pub fn check_name(name: &str) -> anyhow::Result<String> {
 }
 
 /// Applications for two namespaces often share a ClusterRole or a definition: these count only if there is nothing else.
-fn overlaps(app: &Application, traits: Traits<'_>) -> bool {
+fn overlaps(app: &Application, traits: ReleaseIdentity<'_>) -> bool {
     let spec = &app.spec;
     let objects = &app.spec.objects;
     let is_cluster_wide = spec.charts.is_empty() && objects.iter().all(|object| object.namespace.is_empty());
@@ -202,7 +202,7 @@ mod tests {
             ];
             Origin::bundle(bundle, "").choose(
                 &[&app],
-                Traits {
+                ReleaseIdentity {
                     manifests: &manifests,
                     charts: &[],
                 },

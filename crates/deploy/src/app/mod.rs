@@ -28,8 +28,8 @@ pub use self::{
     verbs::{Recovery, documents, get, roll_back, site_variables, sync},
 };
 pub(crate) use self::{
-    drift::mend_chart,
-    prune::{Preview, make_way, preview_pruning, prune, stop_predecessors},
+    drift::heal_chart,
+    prune::{Preview, preview_pruning, prune, prune_conflicting, stop_predecessors},
     record::{Record, entry, forget},
     revisions::{absorb, entries, is_absorbed},
     verbs::recover,

@@ -78,7 +78,7 @@ async fn await_upgrade(
     let (Some(message), session) = (progress(&app), Session { ctx, options }) else {
         return Ok(app);
     };
-    session.say(&format!("Upgrading: {message}"))?;
+    session.print_line(&format!("Upgrading: {message}"))?;
     session
         .retry(async || until(ctx, &app, options, |app| progress(app).is_none()).await)
         .await
@@ -170,7 +170,7 @@ async fn conclude(
         synced.reason,
         synced.message
     );
-    session.say(&format!("{}: {}", synced.reason, synced.message))?;
+    session.print_line(&format!("{}: {}", synced.reason, synced.message))?;
     if synced.reason != "Synced" {
         return Ok(());
     }
@@ -178,7 +178,7 @@ async fn conclude(
     let is_settled = |app: &Application| match app.health() {
         Some(health) if health.reason == "Progressing" => {
             if shown.replace(health.message.clone()) != health.message {
-                session.say(&format!("waiting: {}", health.message)).ok();
+                session.print_line(&format!("waiting: {}", health.message)).ok();
             }
             false
         }
@@ -191,7 +191,7 @@ async fn conclude(
         .filter(|health| !matches!(&*health.reason, "Healthy" | "Empty"))
     {
         Some(health) => bail!("{name} is not healthy: {}", health.message),
-        None => session.say(&format!("application {name} is healthy")),
+        None => session.print_line(&format!("application {name} is healthy")),
     }
 }
 

@@ -15,7 +15,7 @@ use skep_proto::Validation;
 use super::{
     Content, Origin,
     history::{conclude, push, surplus},
-    identity::Traits,
+    identity::ReleaseIdentity,
     store::{self, Packed},
 };
 use crate::{redact::Redactor, release::is_transient};
@@ -67,7 +67,7 @@ impl<'a> Record<'a> {
         record.others = record.unless_refused(listed)?.unwrap_or_default();
         let is_near = |app: &Application| app.metadata.namespace == namespace;
         let near = Vec::from_iter(record.others.iter().filter(|app| is_near(app)));
-        let name = origin.choose(&near, Traits { manifests, charts });
+        let name = origin.choose(&near, ReleaseIdentity { manifests, charts });
         match record
             .others
             .iter()

@@ -4,7 +4,7 @@ use anyhow::Context as _;
 use skep_api::{Application, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase, duration};
 use skep_client::{Context, ResourceId, documents::Document, live, reads};
 
-use super::{Content, Origin, Pruning, Record, mend_chart, preview_pruning, record_revisions, store};
+use super::{Content, Origin, Pruning, Record, heal_chart, preview_pruning, record_revisions, store};
 use crate::{
     bundle,
     chart::{
@@ -228,9 +228,9 @@ async fn apply(
             && app.spec.releases.last() == Some(release)
             && !options.dry_run
         {
-            let mended = mend_chart(ctx, &app.spec.charts[0], documents(ctx, app, None).await?.0).await?;
-            return Session { ctx, options }.say(&format!(
-                "{mended}release {name} is as revision {}",
+            let healed = heal_chart(ctx, &app.spec.charts[0], documents(ctx, app, None).await?.0).await?;
+            return Session { ctx, options }.print_line(&format!(
+                "{healed}release {name} is as revision {}",
                 release.number
             ));
         }
@@ -308,5 +308,5 @@ async fn helm_rollback(
     let rolled = capture(&mut command).await;
     record_revisions(ctx, namespace, name).await?;
     rolled.with_context(|| format!("cannot roll the release {name} back"))?;
-    Session { ctx, options }.say(&format!("release {name} is as revision {revision}"))
+    Session { ctx, options }.print_line(&format!("release {name} is as revision {revision}"))
 }

@@ -123,7 +123,9 @@ impl Images {
                     "node {node} will fetch images when its pods need them: {unavailable}"
                 ));
             } else if images.iter().all(|image| image.complete) {
-                transfer.session.say(&format!("node {node} has all images"))?;
+                transfer
+                    .session
+                    .print_line(&format!("node {node} has all images"))?;
             }
         }
         Ok(())

@@ -1,8 +1,8 @@
 //! Installs a bundle: its images, and then its manifests and charts as a release of an application.
 
 pub mod create;
+mod disk_space;
 mod images;
-mod room;
 mod upload;
 
 use skep_client::{Context, documents::Document};
@@ -10,7 +10,7 @@ use skep_deploy_bundle::Bundle;
 use skep_image_transfer::Cluster;
 
 pub(crate) use self::images::restore_images;
-use self::{images::Images, room::Room};
+use self::{disk_space::DiskSpace, images::Images};
 use crate::{
     app::{Content, Origin, read_patches},
     chart::{by_release, read_values},
@@ -20,7 +20,7 @@ use crate::{
 
 /// What a site says about a bundle.
 #[derive(Clone, Debug, Default)]
-pub struct Site {
+pub struct SiteOptions {
     /// The name of the application.
     pub app: Option<String>,
     /// Values files that override those in the bundle, as `[RELEASE:]FILE`. The cluster remembers them for later bundles.
@@ -42,7 +42,7 @@ struct Transfer<'a> {
 ///
 /// # Errors
 /// If a file cannot be read.
-pub fn request<'a>(bundle: &'a Bundle, site: &Site) -> anyhow::Result<Request<'a>> {
+pub fn request<'a>(bundle: &'a Bundle, site: &SiteOptions) -> anyhow::Result<Request<'a>> {
     let mut content = Content::of_bundle(bundle)?;
     let names = Vec::from_iter(
         bundle
@@ -82,16 +82,16 @@ pub async fn install(
     let session = &Session { ctx, options };
     let transfer = &Transfer::open(session, bundle).await?;
     let images = session.retry(async || Images::plan(transfer).await).await?;
-    let room = session
-        .retry(async || Room::survey(transfer, &images, nodes).await)
+    let disk_space = session
+        .retry(async || DiskSpace::survey(transfer, &images, nodes).await)
         .await?;
     let mut installation = Installation::prepare(session, request).await?;
-    session.say(&(images.text() + &installation.plan().await? + &room.text()))?;
+    session.print_line(&(images.text() + &installation.plan().await? + &disk_space.text()))?;
     let absent = session
         .retry(async || images::absent(transfer, installation.all_objects()).await)
         .await?;
     absent.lines().for_each(|line| ctx.warn(line));
-    room.check()?;
+    disk_space.check()?;
     installation.check_claims().await?;
     // An image policy can only admit an image once the cluster has its signature.
     if options.dry_run || images.are_all_present() {
@@ -99,7 +99,7 @@ pub async fn install(
     }
     confirmation.await?;
     if options.dry_run {
-        return session.say("Nothing was changed (dry run)");
+        return session.print_line("Nothing was changed (dry run)");
     }
     images.upload(transfer).await?;
     if installation.check_objects().is_err() {
@@ -109,7 +109,7 @@ pub async fn install(
     images.distribute(transfer, nodes).await?;
     installation.execute().await?;
     warn_of_outdated(ctx, &transfer.cluster, &images::names(transfer)).await;
-    session.say(&format!("bundle {} is installed", bundle.contents().name))
+    session.print_line(&format!("bundle {} is installed", bundle.contents().name))
 }
 
 /// Uploads a bundle's images. Nodes fetch them at once if `distribute`, and else when pods need them.
@@ -160,7 +160,7 @@ pub async fn upload_chain(ctx: &Context, chain: &[Bundle]) -> anyhow::Result<()>
 pub(crate) async fn compare(
     ctx: &Context,
     bundle: &Bundle,
-    site: &Site,
+    site: &SiteOptions,
 ) -> anyhow::Result<(Vec<Document>, String)> {
     let options = InstallOptions::default();
     let session = Session {

@@ -53,7 +53,8 @@ pub(super) async fn together(transfer: &Transfer<'_>, plans: &[&Plan]) -> anyhow
     let total = plans.iter().map(|plan| plan.size()).sum();
     let bytes = || (uploads.iter().map(Upload::position).sum(), total);
     metered(session.ctx.meter(&label), bytes, all).await?;
-    let report = |plan: &&Plan| session.say(&format!("image {} is in the cluster", plan.image.familiar()));
+    let report =
+        |plan: &&Plan| session.print_line(&format!("image {} is in the cluster", plan.image.familiar()));
     plans.iter().try_for_each(report)
 }
 

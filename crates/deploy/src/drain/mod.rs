@@ -68,7 +68,7 @@ pub async fn drain(
 ) -> anyhow::Result<()> {
     let mut work = Work::new(ctx, options, pods);
     while !work.waiting.is_empty() {
-        work.ask().await?;
+        work.request_evictions().await?;
         let left = Listing {
             field_selector: format!("spec.nodeName={}", node.name),
             ..Listing::new(Kind::Pod, "")
@@ -140,7 +140,7 @@ impl<'a> Work<'a> {
     }
 
     /// Tries to evict each pod that was refused so far.
-    async fn ask(&mut self) -> anyhow::Result<()> {
+    async fn request_evictions(&mut self) -> anyhow::Result<()> {
         for waiting in self.waiting.values_mut().filter(|waiting| !waiting.granted) {
             let pod = &waiting.pod;
             let name = format!("{}/{}", pod.metadata.namespace, pod.metadata.name);
@@ -242,6 +242,6 @@ fn why(status: &tonic::Status) -> String {
     if causes.is_empty() {
         return status.message().to_owned();
     }
-    let told: Vec<String> = causes.into_iter().map(|cause| cause.message).collect();
-    told.join("; ")
+    let messages: Vec<String> = causes.into_iter().map(|cause| cause.message).collect();
+    messages.join("; ")
 }

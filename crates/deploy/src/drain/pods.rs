@@ -99,7 +99,7 @@ mod tests {
         pod
     }
 
-    fn told(options: &Options) -> String {
+    fn summary(options: &Options) -> String {
         let pods = vec![
             pod("web", Some("ReplicaSet"), false),
             pod("cache", Some("ReplicaSet"), true),
@@ -117,21 +117,21 @@ mod tests {
     }
 
     #[test]
-    fn what_would_be_lost_needs_a_word() {
+    fn a_loss_needs_an_explicit_flag() {
         expect![[r#"
             web cache own
             there are pods of daemon sets, which would come back (use --ignore-daemonsets to go on): default/log
             there are pods that nobody makes again (use --force to go on): default/own
             there are pods whose emptyDir data would be lost (use --delete-emptydir-data to go on): default/cache
         "#]]
-        .assert_eq(&told(&Options::default()));
+        .assert_eq(&summary(&Options::default()));
         expect![[r#"
             web cache own
 
             ignoring pods of daemon sets, which would come back: default/log
             evicting pods that nobody makes again: default/own
             evicting pods whose emptyDir data would be lost: default/cache"#]]
-        .assert_eq(&told(&Options {
+        .assert_eq(&summary(&Options {
             force: true,
             ignore_daemonsets: true,
             delete_emptydir_data: true,

@@ -49,12 +49,12 @@ pub struct Tally {
     pub failed: usize,
 }
 
-/// Brings the clusters to a release. A wave starts once the one before it has ended; `say` gets the lines of progress.
+/// Brings the clusters to a release. A wave starts once the one before it has ended; `print_line` gets the lines of progress.
 pub async fn roll_out(
     options: &Options,
     release: &Release,
     members: &[&Member],
-    say: impl Fn(&str),
+    print_line: impl Fn(&str),
 ) -> Tally {
     let waves = waves::split(members, &options.waves);
     let mut tally = Tally::default();
@@ -62,11 +62,13 @@ pub async fn roll_out(
         let names: Vec<_> = wave.iter().map(|member| member.name.as_str()).collect();
         let title = format!("Wave {} of {}: {}", index + 1, waves.len(), names.join(", "));
         if options.dry_run || tally.failed > options.max_failures {
-            say(&format!("{title} (not started)"));
+            print_line(&format!("{title} (not started)"));
             continue;
         }
-        say(&title);
-        let tasks = wave.iter().map(|member| deploy(release, member, options, &say));
+        print_line(&title);
+        let tasks = wave
+            .iter()
+            .map(|member| deploy(release, member, options, &print_line));
         let ready = join(options.parallel, tasks)
             .await
             .into_iter()
@@ -78,9 +80,9 @@ pub async fn roll_out(
     tally
 }
 
-async fn deploy(release: &Release, member: &Member, options: &Options, say: &impl Fn(&str)) -> bool {
+async fn deploy(release: &Release, member: &Member, options: &Options, print_line: &impl Fn(&str)) -> bool {
     let result = Box::pin(release.deploy(&member.ctx, &options.install)).await;
-    say(&match &result {
+    print_line(&match &result {
         Ok(changes) => format!("  {}: ready, {changes}", member.name),
         Err(error) => format!("  {}: failed: {}", member.name, one_line(error)),
     });

@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     app::{self, Content, Origin, Record, entry},
     apply::apply_strictly,
-    bundle::{self, Site},
+    bundle::{self, SiteOptions},
     marks, plan,
     release::{self, InstallOptions, Session, is_transient},
     rollout,
@@ -155,7 +155,7 @@ impl<'a> Manifests<'a> {
         let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
         let (namespaces, others) = documents
             .split_at(documents.partition_point(|document| document.id.kind <= skep_api::Kind::Namespace));
-        let say = |line: &str| {
+        let print_line = |line: &str| {
             ctx.note(line);
             Ok(())
         };
@@ -170,12 +170,18 @@ impl<'a> Manifests<'a> {
                 &content.manifests,
                 check_all(ctx, others),
                 options.pruning,
-                say,
+                print_line,
             )
             .await?;
             changed += apply_all(ctx, others).await?;
-            let pruned =
-                app::make_way(record, (&wanted, &[]), &content.manifests, options.pruning, say).await?;
+            let pruned = app::prune_conflicting(
+                record,
+                (&wanted, &[]),
+                &content.manifests,
+                options.pruning,
+                print_line,
+            )
+            .await?;
             anyhow::Ok((changed, stopped + pruned.deleted, pruned.is_pending))
         };
         let (changed, mut deleted, is_pending) = timeout_at(deadline, applying)
@@ -191,8 +197,12 @@ impl<'a> Manifests<'a> {
                 .map_err(|_| anyhow!("{id} in namespace {} is not ready after {limit}", id.namespace))??;
         }
         let session = Session { ctx, options };
-        let ending =
-            session.prune_when_steady(record, (&wanted, &[]), is_pending.then_some(options.pruning), say);
+        let ending = session.prune_when_steady(
+            record,
+            (&wanted, &[]),
+            is_pending.then_some(options.pruning),
+            print_line,
+        );
         deleted += tokio::time::timeout(
             options.timeout.saturating_mul(2).saturating_add(STEADY_MARGIN),
             ending,
@@ -254,9 +264,9 @@ fn silent(options: &InstallOptions) -> anyhow::Error {
     anyhow!("no answer within {}", duration::human(options.timeout))
 }
 
-fn site(app: Option<&String>) -> Site {
-    Site {
+fn site(app: Option<&String>) -> SiteOptions {
+    SiteOptions {
         app: app.cloned(),
-        ..Site::default()
+        ..SiteOptions::default()
     }
 }

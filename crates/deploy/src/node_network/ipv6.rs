@@ -75,11 +75,11 @@ pub async fn status(ctx: &Context) -> anyhow::Result<(Families, Vec<String>)> {
     Ok((families, obstacles(&nodes)))
 }
 
-async fn switch_on(ctx: &Context, asked: Option<Ipv6Prefix>) -> anyhow::Result<()> {
+async fn switch_on(ctx: &Context, requested: Option<Ipv6Prefix>) -> anyhow::Result<()> {
     let (families, nodes) = read(ctx).await?;
     if let Some(present) = families.prefix {
         ensure!(
-            asked.is_none_or(|asked| asked == present),
+            requested.is_none_or(|requested| requested == present),
             "the cluster has the prefix {present}: run `skep ipv6 off` first"
         );
         return wait(ctx).await.map(drop);
@@ -92,7 +92,7 @@ async fn switch_on(ctx: &Context, asked: Option<Ipv6Prefix>) -> anyhow::Result<(
     check_releases(ctx, &nodes, "IPv6").await?;
     let mut found = obstacles(&nodes);
     if found.is_empty() {
-        let prefix = asked.unwrap_or_else(|| Ipv6Prefix::unique_local(rand::random()));
+        let prefix = requested.unwrap_or_else(|| Ipv6Prefix::unique_local(rand::random()));
         setting::set(ctx, Ipv6Prefix::ANNOTATION, Some(prefix.to_string())).await?;
         // Some obstacles show only with the prefix.
         found = wait(ctx).await?;
@@ -161,7 +161,7 @@ async fn check_no_pods(ctx: &Context) -> anyhow::Result<()> {
 
 async fn check_no_services(ctx: &Context, family: IpFamily, remedy: &str) -> anyhow::Result<()> {
     let services: Vec<Service> = reads::list(ctx).await?;
-    let is_in_the_way = |service: &&Service| {
+    let is_blocking = |service: &&Service| {
         let is_standard =
             service.is_api() || service.metadata.key() == ObjectKey::new("kube-system", "kube-dns");
         // Servers replace their own, and those without addresses and pods have both families in any cluster.
@@ -171,13 +171,13 @@ async fn check_no_services(ctx: &Context, family: IpFamily, remedy: &str) -> any
             && service.families().contains(&family)
             && !(follows && service.spec.selector.is_empty())
     };
-    if services.iter().filter(is_in_the_way).any(Service::is_api) {
+    if services.iter().filter(is_blocking).any(Service::is_api) {
         bail!("the API has an address of {family:?}: run `skep api-address none` first");
     }
     let names = named(
         services
             .iter()
-            .filter(is_in_the_way)
+            .filter(is_blocking)
             .map(|service| service.metadata.key()),
     );
     ensure!(

@@ -29,14 +29,14 @@ impl Installation<'_> {
             ..
         } = self;
         let options = session.options;
-        let say = |line: &str| session.say(line);
+        let print_line = |line: &str| session.print_line(line);
         let pruned = if is_moving || !(options.wait || options.postpones_pruning) {
             session
-                .retry(async || app::prune(record, wanted, *pruning, say).await)
+                .retry(async || app::prune(record, wanted, *pruning, print_line).await)
                 .await?
         } else {
             session
-                .retry(async || app::make_way(record, wanted, all, *pruning, say).await)
+                .retry(async || app::prune_conflicting(record, wanted, all, *pruning, print_line).await)
                 .await?
         };
         if is_moving {
@@ -50,7 +50,7 @@ impl Installation<'_> {
                 session.ctx.note("Pruning is not finished; if the release needs the room, --wait=false prunes at once.");
             })?;
             session
-                .prune_when_steady(record, wanted, pruned.is_pending.then_some(*pruning), say)
+                .prune_when_steady(record, wanted, pruned.is_pending.then_some(*pruning), print_line)
                 .await?;
         } else if pruned.is_pending {
             session.retry(async || record.postpone_pruning().await).await?;
@@ -75,7 +75,7 @@ impl Installation<'_> {
         }
         self.record.resume(number);
         app::prune(&mut self.record, (&wanted, &names), self.pruning, |line| {
-            session.say(line)
+            session.print_line(line)
         })
         .await
         .map(|_| true)
@@ -90,14 +90,14 @@ impl Session<'_> {
         record: &mut Record<'_>,
         wanted: (&[ApplicationObject], &[String]),
         pending: Option<Pruning>,
-        say: impl Fn(&str) -> anyhow::Result<()> + Copy,
+        print_line: impl Fn(&str) -> anyhow::Result<()> + Copy,
     ) -> anyhow::Result<usize> {
         if self.options.roll_back || pending.is_some() {
             let steady = async || rollout::until_steady(self.ctx, wanted.0, self.options.timeout).await;
             self.retry(steady).await?;
         }
         let Some(pruning) = pending else { return Ok(0) };
-        let prune = async || app::prune(record, wanted, pruning, say).await;
+        let prune = async || app::prune(record, wanted, pruning, print_line).await;
         Ok(self.retry(prune).await?.deleted)
     }
 }

@@ -124,11 +124,11 @@ impl Request<'_> {
 pub async fn install(ctx: &Context, request: Request<'_>, options: &InstallOptions) -> anyhow::Result<()> {
     let session = Session { ctx, options };
     let mut installation = Installation::prepare(&session, request).await?;
-    session.say(&installation.plan().await?)?;
+    session.print_line(&installation.plan().await?)?;
     installation.check_claims().await?;
     installation.objects.check()?;
     if options.dry_run {
-        return session.say("Nothing was changed (dry run)");
+        return session.print_line("Nothing was changed (dry run)");
     }
     installation.execute().await
 }
@@ -319,7 +319,7 @@ impl<'a> Installation<'a> {
             Err(failure) => Err(failure),
             Ok(()) => {
                 if let Some(number) = record.number() {
-                    session.say(&format!(
+                    session.print_line(&format!(
                         "application {} is at release {number}",
                         record.app().metadata.name
                     ))?;
@@ -351,7 +351,7 @@ impl<'a> Installation<'a> {
                 &self.all,
                 acceptance,
                 self.pruning,
-                |line| session.say(line),
+                |line| session.print_line(line),
             )
             .await
         };
@@ -360,10 +360,10 @@ impl<'a> Installation<'a> {
         for (index, chart) in self.charts.iter().enumerate() {
             session.retry(async || chart.deploy(session).await).await?;
             if self.is_stored {
-                let mend = async || {
-                    app::mend_chart(session.ctx, &chart.name(), chart.documents(session).await?).await
+                let heal = async || {
+                    app::heal_chart(session.ctx, &chart.name(), chart.documents(session).await?).await
                 };
-                session.say(session.retry(mend).await?.trim_end())?;
+                session.print_line(session.retry(heal).await?.trim_end())?;
             }
             let deferred = objects.deferred_after(session, index).await?;
             let mut listed = session.retry(async || chart.entries(session).await).await?;

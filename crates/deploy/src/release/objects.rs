@@ -215,7 +215,7 @@ impl Objects {
             .map(|document| &document.id)
             .filter(is_workload)
         {
-            session.say(&format!("waiting for {id}"))?;
+            session.print_line(&format!("waiting for {id}"))?;
             let ready = session.retry(async || match id.kind {
                 Kind::Job => {
                     live::follow(session.ctx, id, async |job: Option<&Value>| job_outcome(job)).await
@@ -312,12 +312,13 @@ async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Res
     for document in documents {
         let attempt = async || {
             if needs_replacement(session.ctx, document).await? {
-                recreate::make_way(session.ctx, document, write_options(Validation::Strict, false)).await?;
+                recreate::delete_existing(session.ctx, document, write_options(Validation::Strict, false))
+                    .await?;
             }
             apply_strictly(session.ctx, document, false).await
         };
         let (_, word) = with_word(session.repeat(may_pass, || 0, attempt).await?);
-        session.say(&format!("{} {word}", document.id))?;
+        session.print_line(&format!("{} {word}", document.id))?;
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ pub(crate) struct Session<'a> {
 }
 
 impl Session<'_> {
-    pub(crate) fn say(&self, text: &str) -> anyhow::Result<()> {
+    pub(crate) fn print_line(&self, text: &str) -> anyhow::Result<()> {
         if self.options.quiet || text.is_empty() {
             return Ok(());
         }

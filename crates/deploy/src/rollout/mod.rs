@@ -50,7 +50,7 @@ async fn until_complete_is(ctx: &Context, id: &ResourceId, wanted: bool) -> anyh
             .object
             .progress()
             .is_some_and(|progress| progress.is_on_delete)
-            || matches!(look(&workload)?, Stage::Finished(_));
+            || matches!(stage_of(&workload)?, Stage::Finished(_));
         Ok((is_complete == wanted).then_some(()))
     })
     .await
@@ -80,7 +80,7 @@ pub enum Stage {
 ///
 /// # Errors
 /// If the rollout has failed or was rolled back.
-pub fn look(workload: &Workload) -> anyhow::Result<Stage> {
+pub fn stage_of(workload: &Workload) -> anyhow::Result<Stage> {
     if let Some(seen) = supervised(workload) {
         return seen;
     }
@@ -264,7 +264,7 @@ mod tests {
                 message: "a pod crashed".to_owned(),
                 ..RolloutStatus::default()
             });
-            look(&Workload::of(web.into_object().to_value()).unwrap())
+            stage_of(&Workload::of(web.into_object().to_value()).unwrap())
         };
         assert_eq!(
             stage(1).unwrap_err().to_string(),

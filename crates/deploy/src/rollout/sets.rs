@@ -85,7 +85,7 @@ mod tests {
 
     use super::*;
 
-    fn told(seen: anyhow::Result<Stage>) -> String {
+    fn stage_text(seen: anyhow::Result<Stage>) -> String {
         match seen {
             Ok(Stage::Waiting(text)) => format!("… {text}"),
             Ok(Stage::Finished(text)) => format!("✓ {text}"),
@@ -101,7 +101,7 @@ mod tests {
             (status.observed_generation, status.available_replicas) = (generation, available);
             status.updated_replicas = updated;
             (status.current_revision, status.update_revision) = (current.to_owned(), "web-2".to_owned());
-            told(stateful_set(&web)) + "\n"
+            stage_text(stateful_set(&web)) + "\n"
         };
         let stages = [
             seen(0, 0, 3, 3, "web-1"),
@@ -110,7 +110,7 @@ mod tests {
             seen(0, 1, 3, 3, "web-2"),
             seen(1, 1, 3, 1, "web-1"),
             seen(1, 1, 3, 2, "web-1"),
-            told(stateful_set(&stateful("web", 1).on_delete().build())),
+            stage_text(stateful_set(&stateful("web", 1).on_delete().build())),
         ];
         expect![[r"
             … Waiting for statefulset spec update to be observed...
@@ -130,7 +130,7 @@ mod tests {
             let status = &mut log.status;
             (status.observed_generation, status.desired_number_scheduled) = (generation, 3);
             (status.updated_number_scheduled, status.number_available) = (updated, available);
-            told(daemon_set(&log)) + "\n"
+            stage_text(daemon_set(&log)) + "\n"
         };
         expect![[r#"
             … Waiting for daemon set spec update to be observed...

@@ -79,7 +79,7 @@ impl Services<'_> {
         }
         let named = self.select(&Vec::from_iter(counts.iter().map(|(name, _)| name.clone())))?;
         self.start_dependencies(&growing).await?;
-        running::revive(self.ctx, self.stack, &growing).await?;
+        running::replace_ended_pods(self.ctx, self.stack, &growing).await?;
         for (name, count) in counts {
             let service = self.get(name)?;
             running::resume(self.ctx, &service.workload, Some((*count).into())).await?;
@@ -102,7 +102,7 @@ impl Services<'_> {
     }
 
     async fn start_all(&self, services: &[&Service]) -> anyhow::Result<()> {
-        running::revive(self.ctx, self.stack, services).await?;
+        running::replace_ended_pods(self.ctx, self.stack, services).await?;
         for service in services {
             let workload = &service.workload;
             if is_finished(workload) {

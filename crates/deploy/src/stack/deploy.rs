@@ -188,7 +188,7 @@ impl Deploy<'_> {
     /// Starts the services that are stopped or have ended, as `docker compose up` does.
     pub(super) async fn start(&self, wanted: &[Item], services: &[Service]) -> anyhow::Result<()> {
         if !self.options.dry_run {
-            running::revive(self.ctx, self.stack, &Vec::from_iter(services)).await?;
+            running::replace_ended_pods(self.ctx, self.stack, &Vec::from_iter(services)).await?;
         }
         for Service { workload, .. } in services.iter().filter(|service| running::is_idle(service)) {
             if run_state::is_stopped(workload) && !self.options.dry_run {

@@ -66,11 +66,11 @@ fn is_unchanged(old: &Item, new: &Item) -> bool {
     let new_spec = &json!(decoded.object)["spec"];
     let counts = ["completions", "parallelism", "backoffLimit"];
     (old.id.kind != Kind::Job || counts.iter().all(|key| old_spec[key] == new_spec[key]))
-        && essence(&old_spec["template"]).is_some_and(|old| Some(old) == essence(&new_spec["template"]))
+        && normalized(&old_spec["template"]).is_some_and(|old| Some(old) == normalized(&new_spec["template"]))
 }
 
 /// A template without the parts in which the versions differ for one file.
-fn essence(template: &Value) -> Option<Value> {
+fn normalized(template: &Value) -> Option<Value> {
     let mut template = PodTemplateSpec::from_value(template.clone()).ok()?;
     let meta = &mut template.metadata;
     let spec = &mut template.spec;

@@ -76,7 +76,7 @@ impl Provider<'_> {
         }
         if is_forced || local.is_none() && building != Building::Never {
             if self.options.dry_run {
-                self.say(&format!("image {name} built: its services restart if it differs"))?;
+                self.print_line(&format!("image {name} built: its services restart if it differs"))?;
                 return Ok(local
                     .map_or_else(|| Ok(image.clone()), |local| tagged(&image, &local.id))?
                     .familiar());
@@ -91,7 +91,7 @@ impl Provider<'_> {
         };
         let stored = tagged(&image, &local.id)?;
         match self.store(&builder.engine, &image, &stored).await {
-            Ok(true) => self.say(&format!("image {} stored", stored.familiar()))?,
+            Ok(true) => self.print_line(&format!("image {} stored", stored.familiar()))?,
             Ok(false) => {}
             Err(Error::Denied(why)) if build.is_named && !is_forced => {
                 return self.unbuilt(build, &image, &why).await;
@@ -160,7 +160,7 @@ impl Provider<'_> {
         Ok(is_new)
     }
 
-    fn say(&self, line: &str) -> anyhow::Result<()> {
+    fn print_line(&self, line: &str) -> anyhow::Result<()> {
         self.options.report(self.ctx, line)
     }
 }

@@ -61,7 +61,11 @@ async fn mark(ctx: &Context, workload: &Item, stopped: Option<String>, spec: Val
 }
 
 /// Has the pods that have ended replaced by pods that run.
-pub(super) async fn revive(ctx: &Context, stack: &str, services: &[&Service]) -> anyhow::Result<()> {
+pub(super) async fn replace_ended_pods(
+    ctx: &Context,
+    stack: &str,
+    services: &[&Service],
+) -> anyhow::Result<()> {
     if services.is_empty() {
         return Ok(());
     }

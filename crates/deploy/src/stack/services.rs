@@ -67,7 +67,7 @@ impl<'a> Services<'a> {
         };
         let mut chosen = (1..)
             .zip(pods)
-            .filter(|(place, _)| index.is_none_or(|index| index == *place));
+            .filter(|(position, _)| index.is_none_or(|index| index == *position));
         match (chosen.find(|(_, pod)| runs(pod)), index) {
             (Some((_, pod)), _) => Ok(pod),
             (None, Some(index)) => {

@@ -13,7 +13,7 @@ use skep_api::{
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
 use skep_client::{Context, Header, ResourceId, errors::if_permitted, live, reads};
-use skep_deploy_compose::{Directory, KnownClaim, KnownService, Project, Site};
+use skep_deploy_compose::{Directory, ExistingClaim, ExistingService, Project, Site};
 
 use super::{
     docker,
@@ -52,7 +52,7 @@ impl Survey {
     ///
     /// # Errors
     /// If the server fails.
-    pub async fn from_afar(ctx: &Context, stack: &str, project: &Project) -> anyhow::Result<Self> {
+    pub async fn of_cluster(ctx: &Context, stack: &str, project: &Project) -> anyhow::Result<Self> {
         let mut survey = Self::take(ctx, stack, project, None, |_| false).await?;
         survey.earlier.clear();
         Ok(survey)
@@ -108,12 +108,12 @@ impl Survey {
             is_deployed: !pods.is_empty(),
         };
         if survey.site.node.is_some() {
-            survey.ask_engine(ctx, project, &nodes).await?;
+            survey.query_engine(ctx, project, &nodes).await?;
         }
         Ok(survey)
     }
 
-    async fn ask_engine(&mut self, ctx: &Context, project: &Project, nodes: &[Node]) -> anyhow::Result<()> {
+    async fn query_engine(&mut self, ctx: &Context, project: &Project, nodes: &[Node]) -> anyhow::Result<()> {
         let (host, volumes, former) = tokio::join!(
             docker::run(&["context", "inspect", "--format={{.Endpoints.docker.Host}}"]),
             docker::run(&["volume", "ls", "--quiet"]),
@@ -153,7 +153,7 @@ impl Survey {
             self.site
                 .services
                 .entry(former.service.clone())
-                .or_insert_with(|| KnownService {
+                .or_insert_with(|| ExistingService {
                     node,
                     volumes: former.volumes.clone(),
                     always_restarts: false,
@@ -216,7 +216,7 @@ fn known_claims(
     stack: &str,
     claims: &[PersistentVolumeClaim],
     volumes: &[PersistentVolume],
-) -> BTreeMap<String, KnownClaim> {
+) -> BTreeMap<String, ExistingClaim> {
     let volumes: BTreeMap<&str, &PersistentVolume> = volumes
         .iter()
         .map(|volume| (volume.metadata.name.as_str(), volume))
@@ -230,7 +230,7 @@ fn known_claims(
         let is_usable = volume.map_or(!claim.spec.volume_name.is_empty(), |volume| volume.is_usable());
         let is_empty = meta.annotations.contains_key(FROM_BACKUP) && !is_usable && !claim.is_moving();
         let selected = meta.annotations.get(SELECTED_NODE).filter(|_| volume.is_none());
-        let known = KnownClaim {
+        let known = ExistingClaim {
             node: volume
                 .and_then(|volume| volume.home())
                 .map(str::to_owned)
@@ -250,8 +250,8 @@ fn known_claims(
     claims.iter().filter_map(known).collect()
 }
 
-fn known_services(pods: &[Pod]) -> BTreeMap<String, KnownService> {
-    let mut services: BTreeMap<String, KnownService> = BTreeMap::new();
+fn known_services(pods: &[Pod]) -> BTreeMap<String, ExistingService> {
+    let mut services: BTreeMap<String, ExistingService> = BTreeMap::new();
     let placed = pods
         .iter()
         .filter(|pod| !pod.spec.node_name.is_empty() && !pod.metadata.is_deleting());
@@ -260,11 +260,11 @@ fn known_services(pods: &[Pod]) -> BTreeMap<String, KnownService> {
     {
         let service = services
             .entry(container.name.clone())
-            .or_insert_with(|| KnownService {
+            .or_insert_with(|| ExistingService {
                 node: Some(pod.spec.node_name.clone()),
                 always_restarts: pod.spec.restart_policy == RestartPolicy::Always
                     && !pod.metadata.annotations.contains_key(CONTAINER_OPTIONS),
-                ..KnownService::default()
+                ..ExistingService::default()
             });
         service.node.take_if(|node| *node != pod.spec.node_name);
     }

@@ -22,7 +22,7 @@ use super::find;
 /// If a pod would not come back, or a write is refused.
 pub async fn abandon(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Result<()> {
     let volume = claim.spec.volume_name.clone();
-    let pods = give_up(ctx, claim).await?;
+    let pods = unbind(ctx, claim).await?;
     if !volume.is_empty() {
         ctx.print(&format!("volume {volume} is released; its data is kept\n"))?;
     }
@@ -30,7 +30,7 @@ pub async fn abandon(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Res
 }
 
 /// Writes the claim without its volume; returns the pods that still have that volume.
-pub(super) async fn give_up(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
+pub(super) async fn unbind(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
     let pods = replaceable_pods(ctx, &claim).await?;
     let volume = std::mem::take(&mut claim.spec.volume_name);
     let abandoned = claim

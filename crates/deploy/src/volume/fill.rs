@@ -130,7 +130,7 @@ pub(super) async fn wait(
     id: &ResourceId,
     is_done: fn(&PersistentVolumeClaim) -> bool,
 ) -> anyhow::Result<PersistentVolumeClaim> {
-    let mut told = None;
+    let mut reported = None;
     live::follow(ctx, id, async |document| {
         let Some(document) = document else {
             bail!("claim {} was deleted meanwhile", id.name)
@@ -140,9 +140,9 @@ pub(super) async fn wait(
             .waits_for()
             .filter(|_| claim.spec.volume_name.is_empty())
             .map(str::to_owned);
-        if let Some(why) = why.filter(|why| told.as_ref() != Some(why)) {
+        if let Some(why) = why.filter(|why| reported.as_ref() != Some(why)) {
             ctx.note(format_args!("Waiting for claim {}: {why}", id.name));
-            told = Some(why);
+            reported = Some(why);
         }
         Ok(Some(claim).filter(is_done))
     })

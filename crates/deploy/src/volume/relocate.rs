@@ -15,7 +15,7 @@ use skep_client::{
 
 use super::{
     Target,
-    abandon::{give_up, replace, replaceable_pods, update},
+    abandon::{replace, replaceable_pods, unbind, update},
     cluster_format,
     copy::{awaits_copy, copy},
     fill, find, measure, volume_id,
@@ -49,7 +49,7 @@ pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow
             return ctx.print(&format!("claim {} is there already\n", id.name));
         }
         (false, ClaimPhase::Bound) => {
-            let pods = give_up(ctx, moved(target, id, claim, ctx).await?).await?;
+            let pods = unbind(ctx, moved(target, id, claim, ctx).await?).await?;
             // Older servers leave it `Bound` for a moment after it has got its new volume.
             fill::wait(ctx, id, |claim| {
                 !claim.is_moving() || claim.status.phase != ClaimPhase::Bound

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_that_is_none_is_refused_before_anybody_is_asked() {
+    fn an_invalid_address_is_refused_before_connecting() {
         assert_eq!(server_address("10.0.0.1").as_deref(), Ok("10.0.0.1:7443"));
         for wrong in ["bad addr", "", "a:x", "a:0", ":7443", "https://a:7443"] {
             assert!(server_address(wrong).is_err(), "{wrong}");

@@ -128,7 +128,7 @@ mod tests {
         args: NetworkArgs,
     }
 
-    fn said(words: &[&str]) -> NetworkConfig {
+    fn parsed(words: &[&str]) -> NetworkConfig {
         let mut config = ServerConfig::new("");
         let line = ["skep"].iter().chain(words);
         Line::parse_from(line).args.apply(&mut config);
@@ -156,9 +156,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_reaches_the_server_and_the_rest_is_as_it_has_it() {
-        assert_eq!(said(&[]), NetworkConfig::default());
-        let config = said(&[
+    fn flags_reach_the_server_and_the_rest_keeps_its_defaults() {
+        assert_eq!(parsed(&[]), NetworkConfig::default());
+        let config = parsed(&[
             "--service-cidr",
             "10.32.0.0/16",
             "--node-port-range=80-90",

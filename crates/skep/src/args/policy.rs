@@ -62,7 +62,7 @@ mod tests {
         args: PolicyArgs,
     }
 
-    fn said(words: &[&str]) -> (Scoring, Rebalancing) {
+    fn parsed(words: &[&str]) -> (Scoring, Rebalancing) {
         let mut config = ServerConfig::new("");
         let line = ["skep"].iter().chain(words);
         Line::parse_from(line).args.apply(&mut config);
@@ -70,14 +70,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_is_as_the_server_has_it() {
+    fn omitted_flags_keep_the_defaults_of_the_server() {
         let config = ServerConfig::new("");
-        assert_eq!(said(&[]), (config.scoring, config.rebalancing));
+        assert_eq!(parsed(&[]), (config.scoring, config.rebalancing));
         assert!(!config.rebalancing.everywhere);
     }
 
     #[test]
-    fn what_is_said_reaches_the_server() {
+    fn flags_reach_the_server() {
         let words = [
             "--scoring",
             "bin-pack",
@@ -91,6 +91,6 @@ mod tests {
             per_minute: 30,
             at_once: 5,
         };
-        assert_eq!(said(&words), (Scoring::Pack, wanted));
+        assert_eq!(parsed(&words), (Scoring::Pack, wanted));
     }
 }

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_may_say_true_or_false() {
+    fn flags_accept_true_or_false() {
         check(
             "skep delete pods --all=true --force=false -n shop",
             "skep delete pods --all -n shop",

@@ -41,17 +41,17 @@ mod tests {
 
     #[test]
     fn commands_of_kubectl_are_answered_with_what_there_is() {
-        let told = |line: &str| {
+        let hint_for = |line: &str| {
             let error = Cli::grouped().try_get_matches_from(line.split(' ')).unwrap_err();
             explain(&error, line.split(' ').nth(1))
         };
-        assert!(told("skep proxy").unwrap().contains("kubectl proxy"));
-        assert_eq!(told("skep gte pods"), None);
-        assert_eq!(told("skep rollout proxy"), None);
+        assert!(hint_for("skep proxy").unwrap().contains("kubectl proxy"));
+        assert_eq!(hint_for("skep gte pods"), None);
+        assert_eq!(hint_for("skep rollout proxy"), None);
     }
 
     #[test]
-    fn what_skep_has_is_not_said_to_be_missing() {
+    fn existing_commands_are_not_reported_as_missing() {
         let command = Cli::grouped();
         for (name, _) in COMMANDS {
             assert!(command.find_subcommand(name).is_none(), "{name}");

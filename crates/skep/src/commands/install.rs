@@ -79,13 +79,17 @@ fn check_machine(role: Role, force: bool) -> anyhow::Result<()> {
             path.display()
         );
     }
-    for rival in role.rivals().iter().map(|rival| rival.service()) {
+    for conflicting in role
+        .conflicting_roles()
+        .iter()
+        .map(|conflicting| conflicting.service())
+    {
         ensure!(
             !Path::new(UNITS)
                 .join("multi-user.target.wants")
-                .join(rival)
+                .join(conflicting)
                 .exists(),
-            "{rival} is enabled, and `skep up` is a server and an agent in one: `systemctl disable --now {rival}` first"
+            "{conflicting} is enabled, and `skep up` is a server and an agent in one: `systemctl disable --now {conflicting}` first"
         );
     }
     Ok(())

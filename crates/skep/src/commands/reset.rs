@@ -71,24 +71,24 @@ pub(crate) async fn run(args: ResetArgs, ctx: &Context) -> anyhow::Result<ExitCo
         return Ok(ExitCode::FAILURE);
     }
     // A closed output must not stop the removal halfway.
-    let told = |step: String| drop(output::write(&format!("{step}\n")));
+    let print_step = |step: String| drop(output::write(&format!("{step}\n")));
     let has_joined = ["identity", "agent/identity"]
         .iter()
         .any(|directory| args.data_dir.join(directory).exists());
-    reset.remove(&found, told).await?;
+    reset.remove(&found, print_step).await?;
     if let Some((names, config)) = contexts {
         let path = ctx.config_path();
         config.save(path)?;
-        told(format!(
+        print_step(format!(
             "removed from {}: context {}",
             path.display(),
             names.join(", ")
         ));
     }
     if has_joined {
-        told("its cluster still lists this machine: `skep delete node NAME` from anywhere".to_owned());
+        print_step("its cluster still lists this machine: `skep delete node NAME` from anywhere".to_owned());
     }
-    told("skep is off this machine".to_owned());
+    print_step("skep is off this machine".to_owned());
     Ok(ExitCode::SUCCESS)
 }
 
@@ -173,21 +173,21 @@ fn listed(found: &Footprint, data_dir: &Path, contexts: &[String]) -> String {
 }
 
 fn elsewhere(other: &Elsewhere) -> String {
-    let mut things = Vec::new();
+    let mut items = Vec::new();
     if !other.containers.is_empty() {
-        things.push(format!("{} containers", other.containers.len()));
+        items.push(format!("{} containers", other.containers.len()));
     }
     if !other.networks.is_empty() {
-        things.push(format!("the networks {}", other.networks.join(", ")));
+        items.push(format!("the networks {}", other.networks.join(", ")));
     }
-    let things = things.join(" and ");
+    let items = items.join(" and ");
     match &other.data_dir {
         Some(directory) => {
             let deleted = if other.exists { "" } else { ", which was deleted" };
             let directory = directory.display();
-            format!("{things} of the skep in {directory}{deleted}: `skep reset --data-dir {directory}`")
+            format!("{items} of the skep in {directory}{deleted}: `skep reset --data-dir {directory}`")
         }
-        None => format!("{things} of skep, of which nothing says where it is kept"),
+        None => format!("{items} of skep, of which nothing says where it is kept"),
     }
 }
 
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_goes_and_what_stays_is_told_apart() {
+    fn removed_and_kept_items_are_listed_separately() {
         let found = Footprint {
             containers: vec![Container::default(); 3],
             networks: vec!["skep-a-12345678".into()],

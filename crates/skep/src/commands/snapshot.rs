@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_in_a_snapshot_is_told() {
+    fn the_contents_of_a_snapshot_are_listed() {
         let kept = SnapshotSummary {
             revision: 42,
             objects: vec![("namespaces", 4), ("pods", 12)],

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_that_is_not_there_says_what_to_do() {
+    fn a_missing_engine_gets_a_hint() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("docker.sock");
         let host = format!("unix://{}", path.display());

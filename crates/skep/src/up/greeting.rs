@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_greeting_says_what_to_try_next() {
+    fn the_greeting_suggests_next_steps() {
         let ready = Ready {
             socket: "/data/skep.sock".into(),
             address: Some("127.0.0.1:7443".parse().unwrap()),

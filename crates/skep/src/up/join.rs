@@ -30,12 +30,12 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// A join line that has not been followed yet.
-pub(super) struct Line {
+pub(super) struct JoinLine {
     pub(super) role: Role,
     pub(super) token: Token,
 }
 
-impl Line {
+impl JoinLine {
     /// `None` without `--join`, and if the machine has done what the line says: its addresses are only hints then.
     ///
     /// # Errors

@@ -32,7 +32,7 @@ use skep_upgrade::Host;
 pub(crate) use self::record::{Role, has_record};
 use self::{
     args::UpArgs,
-    join::Line,
+    join::JoinLine,
     parts::{Parts, has_left},
     record::Record,
 };
@@ -51,7 +51,7 @@ pub(crate) async fn run(args: &UpArgs, config_path: &Path) -> anyhow::Result<()>
     let data_dir = data_dir(&args.data_dir)?;
     let host = daemon::launch(&data_dir).await?;
     let before = Record::load(&data_dir)?;
-    let line = Line::pending(args, &before, &data_dir)?;
+    let line = JoinLine::pending(args, &before, &data_dir)?;
     let mut agent = agent_config(args, &data_dir, host.clone())?;
     let record = plan::record(args, before.clone(), line.as_ref(), &agent.node_ip, &data_dir)?;
     let joined = Record {
@@ -133,7 +133,10 @@ async fn run_server(
             tracing::warn!("{error:#}");
         }
         if !is_witness {
-            tokio::spawn(readiness::tell(ready.socket.clone(), agent.node_name.clone()));
+            tokio::spawn(readiness::log_changes(
+                ready.socket.clone(),
+                agent.node_name.clone(),
+            ));
         }
         let ready = ready.clone();
         let greeted = tokio::spawn(async move {
@@ -212,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_data_directory_that_cannot_be_says_what_to_do() {
+    fn an_unusable_data_directory_gets_a_hint() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let error = data_dir(&file.path().join("below")).unwrap_err().to_string();
         assert!(error.contains("--data-dir"), "{error}");

@@ -14,20 +14,20 @@ use std::{
 
 /// The service is ready.
 pub(crate) fn ready() {
-    tell("READY=1\nSTATUS=");
+    sd_notify("READY=1\nSTATUS=");
 }
 
 /// The service waits for its passphrase, for an unlimited time: that counts as started.
 pub(crate) fn locked() {
-    tell("READY=1\nSTATUS=waits for `skep server unlock`");
+    sd_notify("READY=1\nSTATUS=waits for `skep server unlock`");
 }
 
 /// The service is stopping.
 pub(crate) fn stopping() {
-    tell("STOPPING=1");
+    sd_notify("STOPPING=1");
 }
 
-fn tell(message: &str) {
+fn sd_notify(message: &str) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else {
         return;
     };
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn systemd_is_told_on_its_socket() {
+    fn systemd_is_notified_on_its_socket() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();

@@ -30,11 +30,11 @@ const RESTART_MIN: Duration = Duration::from_secs(2);
 const RESTART_MAX: Duration = Duration::from_secs(30);
 
 /// The name of a part, and its result.
-type Ended = (&'static str, anyhow::Result<()>);
+type PartExit = (&'static str, anyhow::Result<()>);
 
 /// The running parts.
 pub(crate) struct Parts {
-    tasks: JoinSet<Ended>,
+    tasks: JoinSet<PartExit>,
     /// `None` without a server.
     ready: Option<oneshot::Receiver<Ready>>,
     /// Started once the server answers.
@@ -121,10 +121,10 @@ impl Parts {
         let host = self.host.take();
         let outcome = loop {
             tokio::select! {
-                Ok(told) = told(&mut ready), if up.is_some() => {
-                    self.start_agent(Some(told.socket.clone()));
+                Ok(server) = server_ready(&mut ready), if up.is_some() => {
+                    self.start_agent(Some(server.socket.clone()));
                     if let Some(up) = up.take() {
-                        up(&told).await;
+                        up(&server).await;
                     }
                 }
                 name = signals.next() => {
@@ -145,7 +145,7 @@ impl Parts {
         outcome.and(drained)
     }
 
-    /// systemd is not told: the service stays active, with the same main process.
+    /// systemd is not notified: the service stays active, with the same main process.
     async fn restart(&mut self, host: &Host, signals: &mut Signals) -> anyhow::Result<()> {
         tracing::info!("skep restarts, its containers go on running");
         self.shutdown.cancel();
@@ -210,7 +210,9 @@ async fn restart_requested(host: Option<&Host>) -> &Host {
 }
 
 /// Waits for the server to be ready; for ever if there is none.
-async fn told(ready: &mut Option<oneshot::Receiver<Ready>>) -> Result<Ready, oneshot::error::RecvError> {
+async fn server_ready(
+    ready: &mut Option<oneshot::Receiver<Ready>>,
+) -> Result<Ready, oneshot::error::RecvError> {
     match ready {
         Some(ready) => ready.await,
         None => std::future::pending().await,
@@ -232,7 +234,7 @@ fn too_slow() -> anyhow::Error {
 }
 
 /// The error for a part that ended unexpectedly.
-fn unexpected(ended: Result<Ended, JoinError>) -> anyhow::Error {
+fn unexpected(ended: Result<PartExit, JoinError>) -> anyhow::Error {
     match ended {
         Ok((name, Ok(()))) => anyhow!("the {name} ended by itself"),
         Ok((name, Err(error))) => error.context(format!("the {name} failed")),
@@ -277,7 +279,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_part_that_fails_ends_the_others_and_its_error_is_told() {
+    async fn a_failing_part_ends_the_others_and_its_error_is_returned() {
         let (mut parts, _ready) = parts();
         let shutdown = parts.shutdown.clone();
         parts.add("agent", async move {
@@ -298,9 +300,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_to_be_done_once_ready_is_done_once() {
+    async fn the_ready_callback_runs_once() {
         let (mut parts, ready) = parts();
-        let (told, hears) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         parts.add("server", async move {
             let address = Ready {
                 socket: "/s".into(),
@@ -308,7 +310,7 @@ mod tests {
                 cluster_id: "c".into(),
             };
             let _ = ready.send(address);
-            let _ = hears.await;
+            let _ = receiver.await;
             Err(anyhow!("done"))
         });
         let mut calls = 0;
@@ -316,7 +318,7 @@ mod tests {
             .watch(async |ready: &Ready| {
                 calls += 1;
                 assert_eq!(ready.cluster_id, "c");
-                let _ = told.send(());
+                let _ = sender.send(());
             })
             .await
             .unwrap_err();

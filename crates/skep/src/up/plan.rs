@@ -10,7 +10,7 @@ use skep_upgrade::Host;
 use super::{
     advertised::Advertised,
     args::UpArgs,
-    join::Line,
+    join::JoinLine,
     networks,
     record::{Record, Role},
 };
@@ -23,7 +23,7 @@ use crate::args::address::PORT;
 pub(super) fn record(
     args: &UpArgs,
     mut record: Record,
-    line: Option<&Line>,
+    line: Option<&JoinLine>,
     node_ip: &NodeIp,
     data_dir: &Path,
 ) -> anyhow::Result<Record> {
@@ -87,7 +87,7 @@ fn check_cluster(data_dir: &Path) -> anyhow::Result<()> {
 pub(super) fn server(
     args: &UpArgs,
     record: &Record,
-    line: Option<&Line>,
+    line: Option<&JoinLine>,
     agent: &AgentConfig,
     data_dir: &Path,
 ) -> ServerConfig {

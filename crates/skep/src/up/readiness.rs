@@ -28,11 +28,11 @@ enum State {
 }
 
 /// Logs changes between ready and not ready, for ever.
-pub(super) async fn tell(socket: PathBuf, node: String) {
-    let mut teller = ReadinessLog::new(node);
+pub(super) async fn log_changes(socket: PathBuf, node: String) {
+    let mut log = ReadinessLog::new(node);
     loop {
-        if let Ok(stream) = watch(&socket, &teller.node).await {
-            teller.follow(stream).await;
+        if let Ok(stream) = watch(&socket, &log.node).await {
+            log.follow(stream).await;
         }
         // The server is stopping or overloaded; it logs that itself.
         sleep(PAUSE).await;
@@ -53,7 +53,7 @@ async fn watch(socket: &Path, node: &str) -> anyhow::Result<Streaming<WatchEvent
 struct ReadinessLog {
     node: String,
     now: State,
-    told: Option<State>,
+    logged: Option<State>,
     /// When the current state is to be logged.
     due: Instant,
 }
@@ -63,7 +63,7 @@ impl ReadinessLog {
         Self {
             now: State::NotReady("it has not registered with the server: its agent says why".to_owned()),
             node,
-            told: None,
+            logged: None,
             due: Instant::now() + WARNING_DELAY,
         }
     }
@@ -71,23 +71,23 @@ impl ReadinessLog {
     /// Processes changes until the stream ends.
     async fn follow(&mut self, mut stream: Streaming<WatchEvent>) {
         loop {
-            let event = if self.told.as_ref() == Some(&self.now) {
+            let event = if self.logged.as_ref() == Some(&self.now) {
                 stream.message().await
             } else {
                 match timeout_at(self.due, stream.message()).await {
                     Ok(event) => event,
                     Err(_) => {
-                        self.say();
+                        self.log_state();
                         continue;
                     }
                 }
             };
             let Ok(Some(event)) = event else { return };
-            self.hear(event);
+            self.handle_event(event);
         }
     }
 
-    fn hear(&mut self, event: WatchEvent) {
+    fn handle_event(&mut self, event: WatchEvent) {
         let state = match event.r#type() {
             Type::Deleted => State::NotReady("the Node was deleted".to_owned()),
             Type::Added | Type::Modified => state(&value_from_struct(event.object.unwrap_or_default())),
@@ -101,14 +101,14 @@ impl ReadinessLog {
         self.now = state;
     }
 
-    fn say(&mut self) {
+    fn log_state(&mut self) {
         match &self.now {
             State::Ready => tracing::info!("node {} is ready", self.node),
             State::NotReady(why) => {
                 tracing::warn!("node {} is not ready, so no pod starts on it: {why}", self.node);
             }
         }
-        self.told = Some(self.now.clone());
+        self.logged = Some(self.now.clone());
     }
 }
 
@@ -125,8 +125,8 @@ fn state(node: &Value) -> State {
     for condition in conditions {
         let is_bad = (condition["type"] == "Ready") != (condition["status"] == "True");
         let message = text(condition, "message");
-        if is_bad && !message.is_empty() && !reasons.iter().any(|said| said.contains(&message)) {
-            reasons.retain(|said| !message.contains(said.as_str()));
+        if is_bad && !message.is_empty() && !reasons.iter().any(|listed| listed.contains(&message)) {
+            reasons.retain(|listed| !message.contains(listed.as_str()));
             reasons.push(message);
         }
     }
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn the_conditions_say_why_a_node_is_not_ready() {
+    fn the_conditions_explain_why_a_node_is_not_ready() {
         let not_ready = |conditions: &[(&str, &str, &str)]| match state(&node(conditions)) {
             State::NotReady(why) => why,
             State::Ready => "ready".to_owned(),
@@ -171,27 +171,27 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_node_that_starts_has_a_while_and_one_that_is_ready_is_said_at_once() {
+    async fn a_starting_node_has_a_grace_period_and_a_ready_one_is_logged_at_once() {
         let event = |node: Value| WatchEvent {
             r#type: Type::Modified.into(),
             object: struct_from_value(node),
             ..WatchEvent::default()
         };
-        let mut teller = ReadinessLog::new("a".to_owned());
-        let wait = |teller: &ReadinessLog| teller.due.saturating_duration_since(Instant::now());
-        assert_eq!(wait(&teller), WARNING_DELAY);
+        let mut log = ReadinessLog::new("a".to_owned());
+        let wait = |log: &ReadinessLog| log.due.saturating_duration_since(Instant::now());
+        assert_eq!(wait(&log), WARNING_DELAY);
         sleep(Duration::from_secs(3)).await;
-        teller.hear(event(node(&[("Ready", "False", "starting")])));
+        log.handle_event(event(node(&[("Ready", "False", "starting")])));
         assert_eq!(
-            wait(&teller),
+            wait(&log),
             WARNING_DELAY - Duration::from_secs(3),
             "the time goes on"
         );
-        teller.hear(event(node(&[("Ready", "True", "")])));
-        assert_eq!(wait(&teller), Duration::ZERO);
-        teller.say();
-        teller.hear(event(node(&[("Ready", "False", "the engine is away")])));
-        assert_eq!(wait(&teller), WARNING_DELAY);
-        assert_ne!(teller.told.as_ref(), Some(&teller.now));
+        log.handle_event(event(node(&[("Ready", "True", "")])));
+        assert_eq!(wait(&log), Duration::ZERO);
+        log.log_state();
+        log.handle_event(event(node(&[("Ready", "False", "the engine is away")])));
+        assert_eq!(wait(&log), WARNING_DELAY);
+        assert_ne!(log.logged.as_ref(), Some(&log.now));
     }
 }

@@ -3,7 +3,7 @@
 use super::harness::Cluster;
 
 #[test]
-fn without_a_config_the_way_on_is_told() {
+fn a_missing_config_gets_a_hint() {
     let cluster = Cluster::start();
     let config = cluster.directory().join("none").display().to_string();
     assert_eq!(

@@ -8,7 +8,7 @@ use super::{config_map, deployment, harness::Cluster};
 const OWN: &str = "--field-selector metadata.name!=kube-root-ca.crt";
 
 #[test]
-fn what_is_not_there_reads_as_with_kubectl() {
+fn missing_objects_are_reported_as_by_kubectl() {
     let cluster = Cluster::start();
     assert_eq!(
         cluster.fails("get pod ghost"),

@@ -163,10 +163,10 @@ impl Server {
     }
 
     /// The files of the store that contain the secret word.
-    fn telling(&self) -> Vec<PathBuf> {
-        let mut telling = Vec::new();
-        collect(&self.data(), &mut telling);
-        telling
+    fn files_with_secret(&self) -> Vec<PathBuf> {
+        let mut files_with_secret = Vec::new();
+        collect(&self.data(), &mut files_with_secret);
+        files_with_secret
     }
 }
 
@@ -185,19 +185,19 @@ fn whole(backups: &Path) -> Option<PathBuf> {
     paths.find(|path| path.extension().is_some_and(|extension| extension == "snapshot"))
 }
 
-fn collect(dir: &Path, telling: &mut Vec<PathBuf>) {
+fn collect(dir: &Path, files_with_secret: &mut Vec<PathBuf>) {
     let coded = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, WORD);
     for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            collect(&path, telling);
+            collect(&path, files_with_secret);
             continue;
         }
         // Sockets cannot be read.
         let bytes = fs::read(&path).unwrap_or_default();
         let holds = |word: &[u8]| bytes.windows(word.len()).any(|window| window == word);
         if holds(WORD.as_bytes()) || holds(coded.as_bytes()) || holds(b"PRIVATE KEY") {
-            telling.push(path);
+            files_with_secret.push(path);
         }
     }
 }
@@ -207,7 +207,7 @@ fn collect(dir: &Path, telling: &mut Vec<PathBuf>) {
     clippy::too_many_lines,
     reason = "each step needs the server that the one before has left"
 )]
-fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
+fn a_locked_server_waits_for_its_passphrase_and_its_disk_reveals_nothing() {
     let mut server = Server::new();
     server.start();
     server.wait_for("guarded by nothing");
@@ -317,7 +317,7 @@ fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
     {
         assert!(begun.elapsed() < TIMEOUT, "{}", server.log());
     }
-    assert_eq!(server.telling(), Vec::<PathBuf>::new());
+    assert_eq!(server.files_with_secret(), Vec::<PathBuf>::new());
     server.stop();
 
     // Commands on a directory that is locked, or not a server's.

@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::{config_map, deployment, harness::Cluster};
 
 #[test]
-fn apply_tells_what_became_of_each_document() {
+fn apply_reports_the_result_of_each_document() {
     let cluster = Cluster::start();
     let all = format!(
         "{}---\n{}---\napiVersion: v1\nkind: Namespace\nmetadata: {{name: shop}}\n",
@@ -378,8 +378,8 @@ fn edit_opens_again_with_the_reason_where_a_change_is_refused() {
         String::from_utf8(output.stdout).unwrap(),
         "deployment.apps/web edited\n"
     );
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert!(said.starts_with("# Error from server (Invalid)"), "{said}");
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(stderr.starts_with("# Error from server (Invalid)"), "{stderr}");
     assert_eq!(cluster.ok("get deploy web -o jsonpath={.spec.replicas}"), "4");
 }
 
@@ -389,8 +389,8 @@ fn taints_of_nodes_are_set_and_taken_away() {
     cluster.write("node.yaml", "apiVersion: v1\nkind: Node\nmetadata: {name: n1}\n");
     cluster.ok("apply -f node.yaml");
     let taints = || {
-        let told = cluster.ok("get node n1 -o jsonpath={.spec.taints[?(@.key==\"dedicated\")].value}");
-        told.trim().to_owned()
+        let printed = cluster.ok("get node n1 -o jsonpath={.spec.taints[?(@.key==\"dedicated\")].value}");
+        printed.trim().to_owned()
     };
     assert_eq!(
         cluster.ok("taint node n1 dedicated=db:NoSchedule dedicated=db:NoExecute"),
@@ -441,7 +441,7 @@ fn a_large_manifest_leaves_what_others_have_added() {
 }
 
 #[test]
-fn what_goes_by_itself_is_no_failure_of_deleting_all() {
+fn deleting_all_ignores_objects_that_are_already_gone() {
     let cluster = Cluster::start();
     for _ in 0..3 {
         cluster.ok("create deployment going --image=web:1 --replicas=20");

@@ -14,14 +14,14 @@ use skep_deploy::app;
 use crate::{
     commands::{
         ca::now,
-        diff::{TROUBLE, drift_text},
+        diff::{EXIT_ERROR, drift_text},
     },
     failures,
     output::{self, ListOutput, Table, non_empty},
 };
 
 /// How long the leader has to judge a release that has just been recorded.
-const JUDGING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+const HEALTH_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
 #[derive(Args, Debug)]
 pub(super) struct ListArgs {
@@ -92,12 +92,12 @@ pub(super) async fn status(args: &NameArgs, ctx: &Context) -> anyhow::Result<Exi
     let ctx = own.as_ref().unwrap_or(ctx);
     let mut app = app::get(ctx, &args.name).await?;
     let id = ResourceId::new(Kind::Application, ctx.namespace(), &args.name);
-    let judged = live::follow(ctx, &id, async |document: Option<&Value>| {
+    let assessed = live::follow(ctx, &id, async |document: Option<&Value>| {
         let found = document.cloned().map(live::typed::<Application>).transpose()?;
         Ok(found.filter(|found| found.health().is_some()))
     });
-    if let Ok(judged) = tokio::time::timeout(JUDGING_TIMEOUT, judged).await {
-        app = judged?;
+    if let Ok(assessed) = tokio::time::timeout(HEALTH_TIMEOUT, assessed).await {
+        app = assessed?;
     }
     output::write(&reads::describe(ctx, &id).await?)?;
     let is_healthy = app.health().is_some() && Condition::is_true(&app.status.conditions, Application::READY);
@@ -143,7 +143,7 @@ pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
     differs
         .await
         .inspect_err(failures::report)
-        .unwrap_or(TROUBLE)
+        .unwrap_or(EXIT_ERROR)
         .into()
 }
 

@@ -10,7 +10,7 @@ use clap::Args;
 use skep_client::Context;
 use skep_deploy::{
     app::check_name,
-    bundle::{self, Site},
+    bundle::{self, SiteOptions},
 };
 
 use super::TrustArgs;
@@ -59,7 +59,7 @@ pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> 
     let bundle = args.trust.open(ctx, &args.bundle)?;
     let mut options = args.wait.options(&args.prune, args.dry_run.is_on());
     options.roll_back = args.rollback_on_failure;
-    let site = Site {
+    let site = SiteOptions {
         app: args.app,
         values: args.values,
         patches: args.patches,

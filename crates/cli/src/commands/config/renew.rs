@@ -18,10 +18,10 @@ use crate::{duration, output};
 /// # Errors
 /// If the context has no certificate, the server cannot be reached or refuses, or the config cannot be written.
 pub(super) async fn run(ctx: &Context) -> anyhow::Result<()> {
-    let told = renew(ctx).await?.context(
+    let message = renew(ctx).await?.context(
         "the context shows no certificate that could be renewed: `skep server --init` on the first server writes one",
     )?;
-    output::write(&told)
+    output::write(&message)
 }
 
 /// As [`run`]; returns a message, or `None` if the context has no certificate.

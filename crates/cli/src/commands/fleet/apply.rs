@@ -67,19 +67,19 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
         },
         dry_run: args.dry_run.is_on(),
     };
-    let Tally { ready, failed } = fleet::roll_out(&options, &release, &reachable, say).await;
+    let Tally { ready, failed } = fleet::roll_out(&options, &release, &reachable, print_line).await;
     if args.dry_run.is_on() {
         return Ok(ExitCode::SUCCESS);
     }
     let unreachable = members.len() - reachable.len();
     let untouched = reachable.len() - ready - failed;
-    say(&format!(
+    print_line(&format!(
         "{ready} ready, {failed} failed, {unreachable} unreachable, {untouched} not started"
     ));
     if ready == members.len() {
         return Ok(ExitCode::SUCCESS);
     }
-    say(if args.rollback_on_failure {
+    print_line(if args.rollback_on_failure {
         "Clusters that are ready keep this release. Run the command again to continue."
     } else {
         "Nothing is rolled back. Run the command again to continue."
@@ -94,13 +94,13 @@ async fn reachable<'a>(args: &MemberArgs, members: &'a [Member]) -> Vec<&'a Memb
     for (member, answer) in members.iter().zip(answers) {
         match answer {
             Ok(_) => reachable.push(member),
-            Err(error) => say(&format!("{}: unreachable: {}", member.name, one_line(&error))),
+            Err(error) => print_line(&format!("{}: unreachable: {}", member.name, one_line(&error))),
         }
     }
     reachable
 }
 
 /// A closed output must not end a rollout halfway.
-fn say(line: &str) {
+fn print_line(line: &str) {
     output::write(&format!("{line}\n")).ok();
 }

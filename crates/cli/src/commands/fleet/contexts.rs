@@ -23,11 +23,11 @@ pub(super) fn add(ctx: &Context, name: &str, file: &Path, labels: Vec<String>) -
     if let Some(problem) = names::dns_subdomain(name) {
         bail!("the name {name:?} {problem}");
     }
-    let (strays, changes) = split(labels, Field::Labels)?;
+    let (unexpected, changes) = split(labels, Field::Labels)?;
     ensure!(
-        strays.is_empty(),
+        unexpected.is_empty(),
         "`{}` is not a label: write KEY=VALUE",
-        strays.join(" ")
+        unexpected.join(" ")
     );
     let mut config = ctx.config();
     ensure!(

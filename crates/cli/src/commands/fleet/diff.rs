@@ -14,7 +14,7 @@ use super::{
     release::ReleaseArgs,
 };
 use crate::{
-    commands::diff::{TROUBLE, drift_text},
+    commands::diff::{EXIT_ERROR, drift_text},
     failures, output,
 };
 
@@ -43,7 +43,7 @@ pub(super) async fn run(args: &DiffArgs, ctx: &Context) -> ExitCode {
     report(args, ctx)
         .await
         .inspect_err(failures::report)
-        .unwrap_or(TROUBLE)
+        .unwrap_or(EXIT_ERROR)
         .into()
 }
 
@@ -64,7 +64,7 @@ async fn report(args: &DiffArgs, ctx: &Context) -> anyhow::Result<u8> {
         let (code, text) = match finding {
             Finding::Same => (0, "up to date\n".to_owned()),
             Finding::Different(diff) => (1, format!("different\n{diff}")),
-            Finding::Unknown(why) => (TROUBLE, format!("not compared: {why}\n")),
+            Finding::Unknown(why) => (EXIT_ERROR, format!("not compared: {why}\n")),
         };
         output::write(&format!("=== {}: {text}", names.join(", ")))?;
         worst = code;

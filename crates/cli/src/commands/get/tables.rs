@@ -51,7 +51,7 @@ pub(super) async fn run(args: &GetArgs, parts: &[Part], ctx: &Context) -> anyhow
 }
 
 /// The server's answer for a part.
-pub(super) struct Answer {
+pub(super) struct PartTable {
     /// The rows in the order of output.
     pub(super) table: TableResponse,
     /// Named objects that do not exist.
@@ -64,7 +64,7 @@ pub(super) async fn fetch(
     part: &Part,
     ctx: &Context,
     objects: &mut Vec<Value>,
-) -> anyhow::Result<Answer> {
+) -> anyhow::Result<PartTable> {
     let (mut table, missing) = if part.names.is_empty() {
         (part.listing.table(ctx).await?, Vec::new())
     } else {
@@ -84,7 +84,7 @@ pub(super) async fn fetch(
             .rows
             .sort_by_cached_key(|row| position(row).unwrap_or(usize::MAX));
     }
-    Ok(Answer { table, missing })
+    Ok(PartTable { table, missing })
 }
 
 async fn named(args: &GetArgs, part: &Part, ctx: &Context) -> anyhow::Result<(TableResponse, Vec<NotFound>)> {

@@ -27,7 +27,7 @@ pub(super) struct Push {
     images: Vec<Reference>,
     /// Where to read the images; default: the engine if it has them. Only a registry has signatures
     #[arg(long, value_enum)]
-    from: Option<Place>,
+    from: Option<ImageOrigin>,
     /// Allow a registry without HTTPS
     #[arg(long)]
     plain_http: bool,
@@ -45,7 +45,7 @@ pub(super) struct Load {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Place {
+enum ImageOrigin {
     Engine,
     Registry,
 }
@@ -90,11 +90,11 @@ impl Push {
     /// An engine that does not answer is an error: a registry may have a stranger's image of the same name.
     async fn is_in_engine(&self, engine: &Engine, image: &Reference) -> anyhow::Result<bool> {
         match self.from {
-            Some(Place::Registry) => Ok(false),
-            Some(Place::Engine) if image.digest().is_some() => {
+            Some(ImageOrigin::Registry) => Ok(false),
+            Some(ImageOrigin::Engine) if image.digest().is_some() => {
                 bail!("--from engine takes tags: an export does not preserve digests")
             }
-            Some(Place::Engine) => Ok(true),
+            Some(ImageOrigin::Engine) => Ok(true),
             None => engine
                 .inspect(image)
                 .await

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn the_plan_says_what_goes_where_and_what_stays() {
+    fn the_plan_lists_moving_and_staying_pods() {
         let one = |pod, since: &str, held_by: &str| PlannedMove {
             pod,
             from: "n1".to_owned(),
@@ -128,12 +128,15 @@ mod tests {
     }
 
     #[test]
-    fn where_it_is_off_it_says_how_to_turn_it_on() {
-        let told = text(&PlanRebalanceResponse::default());
+    fn disabled_rebalancing_shows_how_to_enable_it() {
+        let printed = text(&PlanRebalanceResponse::default());
         assert!(
-            told.contains("skep.io/rebalance=true") && told.contains("--rebalance"),
-            "{told}"
+            printed.contains("skep.io/rebalance=true") && printed.contains("--rebalance"),
+            "{printed}"
         );
-        assert!(told.contains("No pod would be better off elsewhere"), "{told}");
+        assert!(
+            printed.contains("No pod would be better off elsewhere"),
+            "{printed}"
+        );
     }
 }

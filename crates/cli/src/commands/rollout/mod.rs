@@ -3,9 +3,9 @@
 mod history;
 mod pause;
 mod progress;
+mod promote;
 mod restart;
 mod status;
-mod steer;
 mod undo;
 
 use std::process::ExitCode;
@@ -44,7 +44,7 @@ enum Action {
     /// Return to an earlier revision
     Undo(undo::UndoArgs),
     /// End the current pause or check of a canary or blue/green rollout
-    Promote(steer::PromoteArgs),
+    Promote(promote::PromoteArgs),
     /// Stop the rollout in progress and return to the last healthy revision
     Abort(Selection),
     /// Replace all pods, within the limits of the strategy
@@ -75,7 +75,7 @@ pub(crate) async fn run(args: RolloutArgs, ctx: &Context) -> anyhow::Result<Exit
 
 async fn send(selection: &Selection, ctx: &Context, request: Request) -> anyhow::Result<ExitCode> {
     let ids = workloads(selection, ctx).await?;
-    each(ids, ctx, async |ctx, id| steer::send(ctx, id, request).await).await
+    each(ids, ctx, async |ctx, id| promote::send(ctx, id, request).await).await
 }
 
 /// Calls a function for each workload, continuing after failures.

@@ -6,7 +6,7 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::Value;
 use skep_client::{Context, ResourceId, live};
-use skep_deploy::rollout::{Stage, Workload, explain, look, revisions, within};
+use skep_deploy::rollout::{Stage, Workload, explain, revisions, stage_of, within};
 
 use super::{progress::Progress, workloads};
 use crate::{
@@ -64,7 +64,7 @@ async fn follow(
             let revisions = revisions::list(ctx, &workload).await?;
             check_revision(revisions::current(workload.meta(), &revisions), args.revision)?;
         }
-        match look(&workload)? {
+        match stage_of(&workload)? {
             Stage::Finished(text) => progress.finished(&text).map(Some),
             Stage::Waiting(text) if !args.watch => progress.finished(&text).map(Some),
             Stage::Waiting(text) => {

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_keep_their_place_and_the_last_removal_takes_the_field_away() {
+    fn variables_keep_their_order_and_the_last_removal_drops_the_field() {
         let mut container = json!({ "env": [{ "name": "A", "value": "1" }, { "name": "B", "value": "2" }] });
         set(&mut container, &changes(&["d/web", "A=3", "C=4", "B-"]).1);
         assert_eq!(

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_amount_says_how_one_is_written() {
+    fn an_invalid_quantity_shows_the_syntax() {
         assert!(amounts(Some("cpu")).unwrap_err().to_string().contains("cpu=500m"));
         assert!(
             amounts(Some("cpu=lots"))

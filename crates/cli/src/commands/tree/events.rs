@@ -58,10 +58,10 @@ mod tests {
             event
         });
         let merged = merged(events.into(), &["a", "b"].into(), 2);
-        let told =
+        let summarize =
             |event: &Event| format!("{} {} x{}", event.involved_object.name, event.reason, event.count);
         assert_eq!(
-            merged.iter().map(told).collect::<Vec<_>>(),
+            merged.iter().map(summarize).collect::<Vec<_>>(),
             ["b Killing x2", "b +1 BackOff x4"]
         );
     }

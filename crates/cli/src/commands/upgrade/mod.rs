@@ -87,15 +87,15 @@ pub(crate) async fn run(args: UpgradeArgs, ctx: &Context) -> anyhow::Result<Exit
             output::write(&progress::report(&get(ctx).await?, &list(ctx).await?))?;
             Ok(ExitCode::SUCCESS)
         }
-        Some(Action::Pause) => steer(ctx, json!({ "paused": true }), "paused").await,
-        Some(Action::Resume) => steer(ctx, json!({ "paused": false }), "resumed").await,
+        Some(Action::Pause) => patch_spec(ctx, json!({ "paused": true }), "paused").await,
+        Some(Action::Resume) => patch_spec(ctx, json!({ "paused": false }), "resumed").await,
         Some(Action::Rollback(RollbackArgs { detach, wait })) => {
             if let Some(obstacle) =
                 skep_upgrade::rollback_obstacle(&get(ctx).await?.status, info(ctx).await?.format)
             {
                 bail!(obstacle);
             }
-            let begun = steer(ctx, json!({ "rollback": true }), "is being rolled back").await?;
+            let begun = patch_spec(ctx, json!({ "rollback": true }), "is being rolled back").await?;
             if wait.is_on_or(!detach) {
                 progress::wait(ctx, wait.timeout).await
             } else {
@@ -105,7 +105,7 @@ pub(crate) async fn run(args: UpgradeArgs, ctx: &Context) -> anyhow::Result<Exit
     }
 }
 
-async fn steer(ctx: &Context, spec: Value, done: &str) -> anyhow::Result<ExitCode> {
+async fn patch_spec(ctx: &Context, spec: Value, done: &str) -> anyhow::Result<ExitCode> {
     let version = get(ctx).await?.spec.version;
     writes::patch(
         ctx,

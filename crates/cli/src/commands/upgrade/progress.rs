@@ -44,13 +44,13 @@ async fn wait_for_end(ctx: &Context) -> anyhow::Result<ExitCode> {
     }
     let nodes = list(ctx).await?;
     output::write(&report(&upgrade, &nodes))?;
-    let is_as_asked = match upgrade.status.phase {
+    let is_as_requested = match upgrade.status.phase {
         UpgradePhase::RolledBack => upgrade.spec.rollback,
         UpgradePhase::Complete | UpgradePhase::Waiting => !upgrade.spec.rollback,
         _ => false,
     };
     let has_failure = machines(&upgrade, &nodes).any(|machine| machine.step == UpgradeStep::Failed);
-    Ok(if is_as_asked && !has_failure {
+    Ok(if is_as_requested && !has_failure {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use self::{
     obstacles::Needs,
-    survey::{Dropped, Target, Verdict, Wanted, survey},
+    survey::{Dropped, PruneAction, Target, Wanted, survey},
 };
 use super::Record;
 use crate::{
@@ -70,12 +70,12 @@ fn preview(surveyed: &[Dropped]) -> Preview {
     let mut deletions = String::new();
     for dropped in surveyed {
         let title = dropped.title();
-        match (&dropped.verdict, &dropped.target) {
-            (Verdict::Forget, _) => {}
+        match (&dropped.action, &dropped.target) {
+            (PruneAction::Forget, _) => {}
             // The plan of a chart has these lines.
             (_, Target::Object(object)) if !object.chart.is_empty() => {}
-            (Verdict::Keep(why), _) => text += &format!("= {title} is dropped, and kept: {why}\n"),
-            (Verdict::Delete | Verdict::Postpone, target) => {
+            (PruneAction::Keep(why), _) => text += &format!("= {title} is dropped, and kept: {why}\n"),
+            (PruneAction::Delete | PruneAction::Postpone, target) => {
                 let line = format!("- {title} is deleted{}\n", dropped.with_data());
                 text += &line;
                 deletions += &line;
@@ -91,30 +91,30 @@ fn preview(surveyed: &[Dropped]) -> Preview {
 /// The first of an application's Helm releases that pruning would keep, with the reason.
 pub(super) async fn kept_chart(record: &Record<'_>, pruning: Pruning) -> anyhow::Result<Option<String>> {
     for dropped in survey(record, (&[], &[]), pruning).await? {
-        if let (Target::Chart(chart), Verdict::Keep(why)) = (dropped.target, dropped.verdict) {
+        if let (Target::Chart(chart), PruneAction::Keep(why)) = (dropped.target, dropped.action) {
             return Ok(Some(format!("the Helm release {chart} stays: {why}")));
         }
     }
     Ok(None)
 }
 
-/// Custom objects go first, while their operator still runs. `say` gets a line for each deletion and each object that is kept.
+/// Custom objects go first, while their operator still runs. `print_line` gets a line for each deletion and each object that is kept.
 pub(crate) async fn prune(
     record: &mut Record<'_>,
     wanted: Wanted<'_>,
     pruning: Pruning,
-    say: impl Fn(&str) -> anyhow::Result<()>,
+    print_line: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<Pruned> {
-    prune_if(record, wanted, pruning, |_| true, say).await
+    prune_if(record, wanted, pruning, |_| true, print_line).await
 }
 
 /// As [`prune`], before the release with these `manifests` is healthy: deletes only what could stand in its way.
-pub(crate) async fn make_way(
+pub(crate) async fn prune_conflicting(
     record: &mut Record<'_>,
     wanted: Wanted<'_>,
     manifests: &[Value],
     pruning: Pruning,
-    say: impl Fn(&str) -> anyhow::Result<()>,
+    print_line: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<Pruned> {
     let needs = Needs::of(manifests, wanted.0);
     let is_due = |dropped: &Dropped| {
@@ -124,7 +124,7 @@ pub(crate) async fn make_way(
                 Target::Chart(_) => needs.is_contested_by(id, live) && !pruning.delete_claims,
             })
     };
-    prune_if(record, wanted, pruning, is_due, say).await
+    prune_if(record, wanted, pruning, is_due, print_line).await
 }
 
 /// Before the release with these `manifests` is applied: deletes the dropped workloads whose claims, paths or ports it takes over, and waits
@@ -135,7 +135,7 @@ pub(crate) async fn stop_predecessors(
     manifests: &[Value],
     acceptance: impl Future<Output = anyhow::Result<()>>,
     pruning: Pruning,
-    say: impl Fn(&str) -> anyhow::Result<()>,
+    print_line: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<usize> {
     let needs = Needs::of(manifests, wanted.0);
     let mut deleted = 0;
@@ -144,8 +144,8 @@ pub(crate) async fn stop_predecessors(
     }
     let mut acceptance = Some(acceptance);
     for one in survey(record, wanted, pruning).await? {
-        let (Target::Object(object), [(id, live)], Verdict::Delete) =
-            (&one.target, &one.objects[..], &one.verdict)
+        let (Target::Object(object), [(id, live)], PruneAction::Delete) =
+            (&one.target, &one.objects[..], &one.action)
         else {
             continue;
         };
@@ -163,7 +163,7 @@ pub(crate) async fn stop_predecessors(
             ..deletion(id)
         };
         if errors::if_permitted(delete_if_present(record.ctx, request).await)?.is_some() {
-            say(&format!(
+            print_line(&format!(
                 "{object} deleted; the release needs its claims, paths or ports, and waits for its pods to end"
             ))?;
             let gone = old.wait(record.ctx, Instant::now() + FINALIZER_TIMEOUT).await;
@@ -181,7 +181,7 @@ async fn prune_if(
     wanted: Wanted<'_>,
     pruning: Pruning,
     is_due: impl Fn(&Dropped) -> bool,
-    say: impl Fn(&str) -> anyhow::Result<()>,
+    print_line: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<Pruned> {
     let mut pruned = Pruned::default();
     if !record.exists() {
@@ -189,20 +189,20 @@ async fn prune_if(
     }
     record.check_is_last().await?;
     let mut dropped = survey(record, wanted, pruning).await?;
-    for one in dropped.iter_mut().filter(|one| one.verdict == Verdict::Delete) {
+    for one in dropped.iter_mut().filter(|one| one.action == PruneAction::Delete) {
         if !is_due(one) {
-            one.verdict = Verdict::Postpone;
+            one.action = PruneAction::Postpone;
             pruned.is_pending = true;
         } else if errors::if_permitted(one.delete(record.ctx).await)?.is_none() {
-            one.verdict = Verdict::Keep("you may not delete it".to_owned());
+            one.action = PruneAction::Keep("you may not delete it".to_owned());
         } else {
             pruned.deleted += 1;
-            say(&format!("{} deleted{}", one.title(), one.with_data()))?;
+            print_line(&format!("{} deleted{}", one.title(), one.with_data()))?;
         }
     }
     for one in dropped.iter().filter(|_| !pruned.is_pending) {
-        if let Verdict::Keep(why) = &one.verdict {
-            say(&format!("{} kept: {why}", one.title()))?;
+        if let PruneAction::Keep(why) = &one.action {
+            print_line(&format!("{} kept: {why}", one.title()))?;
         }
     }
     if !dropped.is_empty() {
@@ -213,8 +213,8 @@ async fn prune_if(
 
 async fn update_list(record: &mut Record<'_>, dropped: &[Dropped]) -> anyhow::Result<()> {
     let change = |spec: &mut skep_api::ApplicationSpec| {
-        for Dropped { target, verdict, .. } in dropped {
-            let stays = matches!(verdict, Verdict::Keep(_) | Verdict::Postpone);
+        for Dropped { target, action, .. } in dropped {
+            let stays = matches!(action, PruneAction::Keep(_) | PruneAction::Postpone);
             match target {
                 Target::Object(object) => match spec.position(object.identity()) {
                     Ok(index) if stays => spec.objects[index].dropped = true,
@@ -303,16 +303,16 @@ mod tests {
 
     #[test]
     fn the_deletions_of_a_preview_omit_kept_releases_and_the_objects_of_charts() {
-        let chart = |name: &str, verdict| Dropped {
+        let chart = |name: &str, action| Dropped {
             target: Target::Chart(format!("shop/{name}")),
             objects: vec![(ResourceId::new(Kind::Service, "shop", name), Value::Null)],
             data: Vec::new(),
-            verdict,
+            action,
         };
         let preview = preview(&[
-            chart("web", Verdict::Delete),
-            chart("db", Verdict::Keep("it has data".to_owned())),
-            chart("gone", Verdict::Forget),
+            chart("web", PruneAction::Delete),
+            chart("db", PruneAction::Keep("it has data".to_owned())),
+            chart("gone", PruneAction::Forget),
         ]);
         assert_eq!(preview.deletions, "- release web in shop is deleted\n");
         assert_eq!(

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_workload_with_the_same_claim_or_port_makes_way() {
+    fn only_a_workload_with_the_same_claim_or_port_conflicts() {
         let workload = |claim: &str, port: u16| {
             let pod = json!({"volumes": [{"persistentVolumeClaim": {"claimName": claim}}], "containers": [{"ports": [{"hostPort": port}]}]});
             json!({"kind": "Deployment", "metadata": {"name": "new"}, "spec": {"template": {"spec": pod}}})

@@ -24,7 +24,7 @@ pub(super) struct Dropped {
     pub objects: Vec<(ResourceId, Value)>,
     /// Names the data that their deletion takes along.
     pub data: Vec<String>,
-    pub verdict: Verdict,
+    pub action: PruneAction,
 }
 
 pub(super) enum Target {
@@ -34,7 +34,7 @@ pub(super) enum Target {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum PruneAction {
     Delete,
     /// It stays listed until the release is healthy.
     Postpone,
@@ -83,7 +83,7 @@ pub(super) async fn survey(
         Cascade::read(record.ctx, &ids).await?
     };
     let losses = cascade.losses(&ids);
-    dropped.iter_mut().for_each(|one| one.judge(&losses, pruning));
+    dropped.iter_mut().for_each(|one| one.decide(&losses, pruning));
     spare_containers(&mut dropped);
     dropped.sort_by_key(|dropped| match (&dropped.target, &dropped.objects[..]) {
         (Target::Object(_), [(id, _)]) if id.kind.is_custom() => (0, None),
@@ -98,22 +98,22 @@ fn spare_containers(dropped: &mut [Dropped]) {
     let objects = dropped.iter().flat_map(|one| &one.objects);
     let protected = objects.filter(|(_, live)| marks::against_deletion(live).is_some());
     let protected = Vec::from_iter(protected.map(|(id, _)| crate::app::entry(id)));
-    for one in dropped.iter_mut().filter(|one| one.verdict == Verdict::Delete) {
+    for one in dropped.iter_mut().filter(|one| one.action == PruneAction::Delete) {
         let is_inside =
             |object: &&ApplicationObject| one.objects.iter().any(|(id, live)| contains(id, live, object));
         if let Some(object) = protected.iter().find(is_inside) {
-            one.verdict = Verdict::Keep(format!("it would take {object} along, which is kept"));
+            one.action = PruneAction::Keep(format!("it would take {object} along, which is kept"));
         }
     }
 }
 
 impl Dropped {
-    fn new(target: Target, verdict: Verdict) -> Self {
+    fn new(target: Target, action: PruneAction) -> Self {
         Self {
             target,
             objects: Vec::new(),
             data: Vec::new(),
-            verdict,
+            action,
         }
     }
 
@@ -123,7 +123,7 @@ impl Dropped {
         object: &ApplicationObject,
         wanted: &[ApplicationObject],
     ) -> anyhow::Result<Self> {
-        let mut dropped = Self::new(Target::Object(object.clone()), Verdict::Forget);
+        let mut dropped = Self::new(Target::Object(object.clone()), PruneAction::Forget);
         let Some(kind) = kinds.iter().find(|kind| object.is_of(**kind)) else {
             return Ok(dropped);
         };
@@ -132,9 +132,9 @@ impl Dropped {
             .iter()
             .chain(record.others.iter().flat_map(|app| &app.spec.objects));
         match if_permitted(reads::find(record.ctx, &id).await)? {
-            None => dropped.verdict = Verdict::Keep("you may not read it".to_owned()),
+            None => dropped.action = PruneAction::Keep("you may not read it".to_owned()),
             Some(Some(live)) if record.sharer(object).is_none() && is_prunable(&id, &live, listed) => {
-                dropped.verdict = Verdict::Delete;
+                dropped.action = PruneAction::Delete;
                 dropped.objects.push((id, live));
             }
             Some(_) => {}
@@ -155,12 +155,12 @@ impl Dropped {
             .await?
             .filter(|_| !is_shared)
         else {
-            return Ok(Self::new(target, Verdict::Forget));
+            return Ok(Self::new(target, PruneAction::Forget));
         };
         if pruning.is_off {
-            return Ok(Self::new(target, Verdict::Keep("pruning is off".to_owned())));
+            return Ok(Self::new(target, PruneAction::Keep("pruning is off".to_owned())));
         }
-        let mut dropped = Self::new(target, Verdict::Delete);
+        let mut dropped = Self::new(target, PruneAction::Delete);
         for object in last.objects.into_iter().filter(|object| !is_kept(object)) {
             let Some(id) = chart_object(kinds, &object, namespace) else {
                 continue;
@@ -171,14 +171,14 @@ impl Dropped {
         Ok(dropped)
     }
 
-    fn judge(&mut self, losses: &Losses<'_>, pruning: Pruning) {
+    fn decide(&mut self, losses: &Losses<'_>, pruning: Pruning) {
         for (id, live) in &self.objects {
             let data = losses.of(id);
             let kept = losses
                 .kept(id)
                 .map(|kept| format!("it would take {kept} along, which is kept"));
-            if let Some(why) = objection(id.kind, live, data.as_deref(), pruning).or(kept) {
-                self.verdict = Verdict::Keep(match self.target {
+            if let Some(why) = reason_to_keep(id.kind, live, data.as_deref(), pruning).or(kept) {
+                self.action = PruneAction::Keep(match self.target {
                     Target::Object(_) => why,
                     Target::Chart(_) => format!("it has {id}, and {why}"),
                 });
@@ -210,7 +210,7 @@ fn contains(id: &ResourceId, live: &Value, object: &ApplicationObject) -> bool {
 }
 
 /// Why an object stays, which would take this `data` along.
-fn objection(kind: Kind, live: &Value, data: Option<&str>, pruning: Pruning) -> Option<String> {
+fn reason_to_keep(kind: Kind, live: &Value, data: Option<&str>, pruning: Pruning) -> Option<String> {
     if let Some(mark) = marks::against_deletion(live) {
         return Some(format!("it has {mark}"));
     }
@@ -250,7 +250,7 @@ mod tests {
                 delete_definitions,
             };
             let goes =
-                |kind: &Kind| objection(*kind, &json!({"kind": kind.as_str()}), None, pruning).is_none();
+                |kind: &Kind| reason_to_keep(*kind, &json!({"kind": kind.as_str()}), None, pruning).is_none();
             Vec::from_iter(kinds.into_iter().filter(goes).map(Kind::as_str)).join(" ")
         };
         assert_eq!(deleted(false, false), "Deployment");
@@ -272,7 +272,7 @@ mod tests {
     }
 
     /// With `--delete-claims`.
-    fn judged(objects: &[Object]) -> Vec<Dropped> {
+    fn decided(objects: &[Object]) -> Vec<Dropped> {
         let pruning = Pruning {
             delete_claims: true,
             ..Pruning::default()
@@ -280,9 +280,9 @@ mod tests {
         let mut all = Vec::new();
         for live in objects.iter().map(Object::to_value) {
             let id = ResourceId::of_document(&live).unwrap();
-            let mut one = Dropped::new(Target::Object(crate::app::entry(&id)), Verdict::Delete);
+            let mut one = Dropped::new(Target::Object(crate::app::entry(&id)), PruneAction::Delete);
             one.objects.push((id, live));
-            one.judge(&Cascade::default().losses(&[]), pruning);
+            one.decide(&Cascade::default().losses(&[]), pruning);
             all.push(one);
         }
         spare_containers(&mut all);
@@ -291,7 +291,7 @@ mod tests {
 
     #[test]
     fn a_marked_object_keeps_its_namespace_but_not_its_neighbours() {
-        let all = judged(&[
+        let all = decided(&[
             config_map("prices")
                 .namespace("shop")
                 .annotation("helm.sh/resource-policy", "keep")
@@ -300,7 +300,7 @@ mod tests {
             config_map("banner").namespace("shop").object(),
             namespace("old").object(),
         ]);
-        let deleted = Vec::from_iter(all.iter().map(|one| one.verdict == Verdict::Delete));
+        let deleted = Vec::from_iter(all.iter().map(|one| one.action == PruneAction::Delete));
         assert_eq!(deleted, [false, false, true, true]);
     }
 }

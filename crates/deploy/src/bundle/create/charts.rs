@@ -77,14 +77,14 @@ impl ChartOptions {
 }
 
 /// True for a chart that Helm fetches.
-pub fn is_remote_chart(place: &str) -> bool {
+pub fn is_remote_chart(location: &str) -> bool {
     ["oci://", "https://", "http://"]
         .iter()
-        .any(|scheme| place.starts_with(scheme))
+        .any(|scheme| location.starts_with(scheme))
 }
 
 async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> anyhow::Result<Packaged> {
-    let (name, place) = argument
+    let (name, location) = argument
         .split_once('=')
         .filter(|_| !Path::new(argument).exists() && !is_remote_chart(argument))
         .unzip();
@@ -92,12 +92,12 @@ async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> any
     let namespace = namespace
         .map(str::to_owned)
         .or_else(|| ctx.options().namespace.clone());
-    let place = place.unwrap_or(argument);
+    let location = location.unwrap_or(argument);
     let directory = tempfile::tempdir()?;
     // An absolute path, which Helm cannot mistake for a flag or a repository.
-    let path = match is_remote_chart(place) {
-        true => pull(place, helm, insecure, directory.path(), ctx).await?,
-        false => fs::canonicalize(place).ok().context(
+    let path = match is_remote_chart(location) {
+        true => pull(location, helm, insecure, directory.path(), ctx).await?,
+        false => fs::canonicalize(location).ok().context(
             "there is no such directory or file: a repository's chart is written https://HOST/PATH/NAME:VERSION",
         )?,
     };

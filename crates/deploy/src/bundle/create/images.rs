@@ -12,7 +12,7 @@ use skep_image_registry::{
     Archive, Auth, CopyOptions, Error, NamedImages, Platform, Progress, Reference, Remote,
 };
 
-use super::origins::{Found, Origin, REGISTRY, find, of_engine};
+use super::origins::{Origin, REGISTRY, ResolvedImage, find, of_engine};
 
 const PARALLEL_LOOKUPS: usize = 8;
 
@@ -50,7 +50,7 @@ impl ImageOptions {
         programs: &[ToolFile],
         base: Option<&Bundle>,
         ctx: &Context,
-    ) -> anyhow::Result<Vec<Found>> {
+    ) -> anyhow::Result<Vec<ResolvedImage>> {
         let wanted = self.names(documents, ctx).await?;
         let origins = self.origins(wanted.keys(), base, ctx).await?;
         let options = CopyOptions {
@@ -150,11 +150,15 @@ impl ImageOptions {
     }
 }
 
-pub(super) async fn add(images: Vec<Found>, builder: &mut Builder, ctx: &Context) -> anyhow::Result<()> {
+pub(super) async fn add(
+    images: Vec<ResolvedImage>,
+    builder: &mut Builder,
+    ctx: &Context,
+) -> anyhow::Result<()> {
     let count = images.len();
     for (
         number,
-        Found {
+        ResolvedImage {
             origin,
             plan,
             missing_platforms,

@@ -12,7 +12,7 @@ const ENGINE: &str = "engine";
 pub(super) const REGISTRY: &str = "registry";
 
 /// An image whose manifests have been read.
-pub(super) struct Found {
+pub(super) struct ResolvedImage {
     pub(super) origin: Origin,
     pub(super) plan: Plan,
     pub(super) missing_platforms: Vec<String>,
@@ -51,7 +51,7 @@ impl Origin {
         self.only.as_ref().is_none_or(|names| names.contains(name))
     }
 
-    async fn read(&self, name: &Reference, options: &CopyOptions) -> Result<Found, Error> {
+    async fn read(&self, name: &Reference, options: &CopyOptions) -> Result<ResolvedImage, Error> {
         let plan = Plan::read(&*self.source, name, options).await?;
         let offered = platforms_of(&*self.source, &plan).await?;
         let is_missing = |wanted: &&Platform| {
@@ -63,7 +63,7 @@ impl Origin {
             .filter(is_missing)
             .map(ToString::to_string)
             .collect();
-        Ok(Found {
+        Ok(ResolvedImage {
             origin: self.clone(),
             plan,
             missing_platforms,
@@ -76,7 +76,7 @@ pub(super) async fn find(
     name: &Reference,
     origins: &[Origin],
     options: &CopyOptions,
-) -> Result<Found, Error> {
+) -> Result<ResolvedImage, Error> {
     let (registry, local) = origins.split_last().expect("the registry is always an origin");
     for origin in local.iter().filter(|origin| origin.may_have(name)) {
         if let Some(found) = Error::optional(origin.read(name, options).await)? {

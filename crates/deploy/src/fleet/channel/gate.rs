@@ -155,13 +155,13 @@ impl Plan {
         let waves = waves::split(&steps, &sizes);
         let is_halted = failed > self.rollout.max_failures;
         let mut wave = 0;
-        let mut places = 0;
+        let mut slots = 0;
         // A halted rollout stays in the wave that has failed.
-        while wave < waves.len() && places + usize::from(is_halted) <= healthy + failed {
-            places += waves[wave].len();
+        while wave < waves.len() && slots + usize::from(is_halted) <= healthy + failed {
+            slots += waves[wave].len();
             wave += 1;
         }
-        let free = places.saturating_sub(steps.len() - count(Step::Waiting));
+        let free = slots.saturating_sub(steps.len() - count(Step::Waiting));
         Progress {
             wave,
             waves: waves.len(),
@@ -177,9 +177,8 @@ impl Plan {
         let site = &sites[name];
         let progress = self.progress(sites);
         let first = self.first(sites);
-        let is_its_turn =
-            progress.free > 0 && (progress.wave > 1 || first.is_empty() || first.contains(&name));
-        if !progress.is_halted && (is_its_turn || self.step(site) != Step::Waiting) {
+        let is_due = progress.free > 0 && (progress.wave > 1 || first.is_empty() || first.contains(&name));
+        if !progress.is_halted && (is_due || self.step(site) != Step::Waiting) {
             return self.latest();
         }
         if self.rank(&site.report.revision).is_some() {
@@ -324,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_site_keeps_its_place_and_a_latecomer_gets_the_stable_release() {
+    fn a_silent_site_keeps_its_slot_and_a_new_one_gets_the_stable_release() {
         let mut fleet = Fleet::of(8);
         fleet.publish("one", &[], 0);
         (0..4).for_each(|_| fleet.round(0..7));

@@ -29,7 +29,7 @@ static DOWNLOADS: Semaphore = Semaphore::const_new(300);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(30);
 
 type Body = UnsyncBoxBody<Bytes, skep_image_registry::Error>;
-type Refusal = (StatusCode, String);
+type HttpError = (StatusCode, String);
 
 /// Answers the sites of these channels until the future is dropped. `log` gets a line for each refused request.
 pub async fn serve(
@@ -52,7 +52,7 @@ pub async fn serve(
     .await
 }
 
-async fn answer(channels: &[Channel], request: Request<Incoming>) -> Result<Response<Body>, Refusal> {
+async fn answer(channels: &[Channel], request: Request<Incoming>) -> Result<Response<Body>, HttpError> {
     let path = request.uri().path().to_owned();
     let (name, rest) = path.trim_start_matches('/').split_once('/').unwrap_or_default();
     let channel = channels.iter().find(|channel| channel.name() == name);
@@ -89,7 +89,7 @@ fn login(request: &Request<Incoming>) -> Option<(String, String)> {
         .map(|(site, token)| (site.to_owned(), token.to_owned()))
 }
 
-async fn report(channel: Channel, site: String, body: Incoming) -> Result<Response<Body>, Refusal> {
+async fn report(channel: Channel, site: String, body: Incoming) -> Result<Response<Body>, HttpError> {
     let unreadable = |why: String| (StatusCode::BAD_REQUEST, format!("cannot read the report: {why}"));
     let body = timeout(REPORT_TIMEOUT, Limited::new(body, REPORT_BYTES_MAX).collect()).await;
     let body = body
@@ -104,7 +104,7 @@ async fn report(channel: Channel, site: String, body: Incoming) -> Result<Respon
 }
 
 /// Only ranges of the form `bytes=START-` count; any other gets the whole file, as HTTP allows.
-fn release(channel: &Channel, id: Digest, request: &Request<Incoming>) -> Result<Response<Body>, Refusal> {
+fn release(channel: &Channel, id: Digest, request: &Request<Incoming>) -> Result<Response<Body>, HttpError> {
     let busy = |_| {
         (
             StatusCode::SERVICE_UNAVAILABLE,

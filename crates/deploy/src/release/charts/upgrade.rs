@@ -93,7 +93,7 @@ impl ChartRelease {
                 .check_revision(ctx, &self.helm, u32::try_from(target.revision).ok())
                 .await?;
         }
-        session.say(&format!(
+        session.print_line(&format!(
             "taking back the unfinished revision {} of release {name}",
             last.revision
         ))?;
@@ -113,7 +113,7 @@ impl ChartRelease {
                 // The user who deployed it may not have been allowed to create them.
                 let missing = self.definitions(session).await?.missing(session).await?;
                 let created = missing.apply(session, false).await?;
-                return session.say(format!("release {name} unchanged\n{created}").trim_end());
+                return session.print_line(format!("release {name} unchanged\n{created}").trim_end());
             }
             Some(record) if self.is_abandoned(&record) => {
                 self.delete(session, &record).await?;
@@ -121,7 +121,7 @@ impl ChartRelease {
             }
             Some(record) => record.revision + 1,
         };
-        session.say(&format!("deploying revision {revision} of release {name}"))?;
+        session.print_line(&format!("deploying revision {revision} of release {name}"))?;
         if revision > 1 {
             self.definitions(session).await?.apply(session, false).await?;
         }

@@ -77,7 +77,7 @@ fn a_job_is_up_with_its_last_completion() {
 }
 
 #[test]
-fn a_global_service_without_nodes_says_so() {
+fn a_global_service_without_nodes_is_reported() {
     let mut set = daemon_set("log").build();
     set.status.observed_generation = 1;
     assert_eq!(state(set, None), "Up: no node matches");

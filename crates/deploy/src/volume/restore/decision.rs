@@ -4,7 +4,7 @@ use skep_proto::ExistingFiles;
 
 /// What the cluster has at the place of saved data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Found {
+pub(super) enum TargetState {
     /// There is no such claim.
     Absent,
     /// The claim waits for its data since an earlier attempt.
@@ -31,7 +31,7 @@ pub(super) enum Lineage {
 
 /// The backup's content for one claim or path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Saved {
+pub(super) enum BackupContent {
     Nothing,
     Empty,
     Files,
@@ -54,30 +54,35 @@ pub(super) enum Action {
 
 const CHOOSE: &str = "pass --replace for the backup's data (with --claim or --path for this alone), or --keep-existing to go on as it is";
 
-pub(super) fn decide(found: &Found, saved: Saved, existing: ExistingFiles, is_path: bool) -> Action {
-    use Found::{Absent, Empty, Files, Gone, Moving, Unattended, Unreachable, Waiting};
+pub(super) fn decide(
+    found: &TargetState,
+    saved: BackupContent,
+    existing: ExistingFiles,
+    is_path: bool,
+) -> Action {
+    use TargetState::{Absent, Empty, Files, Gone, Moving, Unattended, Unreachable, Waiting};
     let fail = |why: &str| Action::Fail(why.to_owned());
     match (found, saved, existing) {
-        (Gone | Empty(_), Saved::Nothing, ExistingFiles::Keep) if is_path => Action::Keep,
-        (Gone | Empty(Lineage::New), Saved::Nothing, _) if is_path => fail(
+        (Gone | Empty(_), BackupContent::Nothing, ExistingFiles::Keep) if is_path => Action::Keep,
+        (Gone | Empty(Lineage::New), BackupContent::Nothing, _) if is_path => fail(
             "the backup lacks its data: copy the files there and repeat the command, or pass --keep-existing to start without them",
         ),
-        (Absent | Waiting | Gone, Saved::Nothing, _) => fail(
+        (Absent | Waiting | Gone, BackupContent::Nothing, _) => fail(
             "the backup lacks its data, and its pods wait: restore another backup, or start it empty with `skep volume lost --empty`",
         ),
-        (_, Saved::Nothing, _) => Action::Keep,
+        (_, BackupContent::Nothing, _) => Action::Keep,
         (Absent | Waiting, ..) => Action::Fill,
         (Moving, _, ExistingFiles::SetAside) => {
             fail("it is being moved: repeat `skep volume move`, or end it with its --undo")
         }
-        (Gone, ..) | (Empty(Lineage::New), Saved::Files, _) => Action::Refill,
+        (Gone, ..) | (Empty(Lineage::New), BackupContent::Files, _) => Action::Refill,
         (_, _, ExistingFiles::SetAside) => Action::Replace,
         (Unreachable(why), ..) => Action::Fail(format!(
             "its data cannot be reached ({why}); if that is lost, pass --replace"
         )),
-        (_, _, ExistingFiles::Keep) | (_, Saved::Empty, _) | (Moving | Files(Lineage::Continued), ..) => {
-            Action::Keep
-        }
+        (_, _, ExistingFiles::Keep)
+        | (_, BackupContent::Empty, _)
+        | (Moving | Files(Lineage::Continued), ..) => Action::Keep,
         (Unattended, ..) => Action::Compare,
         (Empty(_), ..) => Action::Fail(format!("it is empty now, unlike in the backup: {CHOOSE}")),
         (Files(_), ..) => Action::Fail(format!(
@@ -99,16 +104,16 @@ mod tests {
 
     #[test]
     fn without_a_flag_no_data_is_given_up_and_none_is_missing_in_silence() {
-        let action = |found: Found| decide(&found, Saved::Files, ExistingFiles::Refuse, false);
-        assert_eq!(action(Found::Files(Continued)), Action::Keep);
+        let action = |found: TargetState| decide(&found, BackupContent::Files, ExistingFiles::Refuse, false);
+        assert_eq!(action(TargetState::Files(Continued)), Action::Keep);
         assert_eq!(
-            [Found::Gone, Found::Empty(New)].map(action),
+            [TargetState::Gone, TargetState::Empty(New)].map(action),
             [Action::Refill, Action::Refill]
         );
         for found in [
-            Found::Files(New),
-            Found::Empty(Continued),
-            Found::Unreachable(String::new()),
+            TargetState::Files(New),
+            TargetState::Empty(Continued),
+            TargetState::Unreachable(String::new()),
         ] {
             assert!(matches!(action(found), Action::Fail(_)));
         }
@@ -117,13 +122,15 @@ mod tests {
     #[test]
     fn nothing_is_replaced_by_a_backup_that_lacks_it() {
         for found in [
-            Found::Files(New),
-            Found::Files(Continued),
-            Found::Unattended,
-            Found::Gone,
+            TargetState::Files(New),
+            TargetState::Files(Continued),
+            TargetState::Unattended,
+            TargetState::Gone,
         ] {
             for is_path in [false, true] {
-                assert!(!decide(&found, Saved::Nothing, ExistingFiles::SetAside, is_path).stops_pods());
+                assert!(
+                    !decide(&found, BackupContent::Nothing, ExistingFiles::SetAside, is_path).stops_pods()
+                );
             }
         }
     }

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use super::{
     Restore,
-    decision::{Found, Lineage, Saved},
+    decision::{BackupContent, Lineage, TargetState},
     placement::Nodes,
 };
 use crate::volume::{find, volume_id};
@@ -59,10 +59,10 @@ pub(super) async fn claim(
     nodes: &Nodes,
     key: &ObjectKey,
     saved: &PersistentVolume,
-) -> anyhow::Result<(Found, Option<String>)> {
+) -> anyhow::Result<(TargetState, Option<String>)> {
     let claim = find::<PersistentVolumeClaim>(restore.ctx, &claim_id(key)).await?;
     let Some(claim) = claim.filter(|claim| !claim.metadata.is_deleting()) else {
-        return Ok((Found::Absent, None));
+        return Ok((TargetState::Absent, None));
     };
     let volume = match claim.spec.volume_name.as_str() {
         "" => None,
@@ -70,16 +70,16 @@ pub(super) async fn claim(
     };
     let waits = claim.metadata.annotations.contains_key(FROM_BACKUP);
     let volume = match volume {
-        _ if claim.is_moving() => return Ok((Found::Moving, None)),
+        _ if claim.is_moving() => return Ok((TargetState::Moving, None)),
         Some(volume) if volume.belongs_to(&claim.metadata) => volume,
-        _ => return Ok((Found::Gone, None)),
+        _ => return Ok((TargetState::Gone, None)),
     };
     let home = volume.home();
     let found = match home {
-        Some(_) if volume.nodes().all(|node| nodes.get(node).is_none()) => Found::Gone,
-        Some(node) if !nodes.is_ready(node) => Found::Unreachable(format!("node {node} is not ready")),
-        _ if waits => Found::Waiting,
-        _ if !volume.is_usable() => Found::Empty(Lineage::New),
+        Some(_) if volume.nodes().all(|node| nodes.get(node).is_none()) => TargetState::Gone,
+        Some(node) if !nodes.is_ready(node) => TargetState::Unreachable(format!("node {node} is not ready")),
+        _ if waits => TargetState::Waiting,
+        _ if !volume.is_usable() => TargetState::Empty(Lineage::New),
         _ => {
             let is_continued = volume.metadata.uid == saved.metadata.uid
                 || volume.manager().is_none()
@@ -91,8 +91,8 @@ pub(super) async fn claim(
             };
             match data(restore, &Source::Claim(key.clone()), lineage).await {
                 // The other copy may be whole.
-                Found::Gone if volume.replication().is_some() => {
-                    Found::Unreachable("its primary's copy is missing".to_owned())
+                TargetState::Gone if volume.replication().is_some() => {
+                    TargetState::Unreachable("its primary's copy is missing".to_owned())
                 }
                 found => found,
             }
@@ -102,23 +102,27 @@ pub(super) async fn claim(
 }
 
 /// Asks the node of a claim or path.
-pub(super) async fn data(restore: Restore<'_>, source: &Source, lineage: Lineage) -> Found {
+pub(super) async fn data(restore: Restore<'_>, source: &Source, lineage: Lineage) -> TargetState {
     match inspect(restore, source).await {
-        Ok(VolumeContent::Missing) => Found::Gone,
-        Ok(VolumeContent::Empty) => Found::Empty(lineage),
-        Ok(VolumeContent::Files | VolumeContent::Special) => Found::Files(lineage),
-        Err(error) => Found::Unreachable(one_line(&error)),
+        Ok(VolumeContent::Missing) => TargetState::Gone,
+        Ok(VolumeContent::Empty) => TargetState::Empty(lineage),
+        Ok(VolumeContent::Files | VolumeContent::Special) => TargetState::Files(lineage),
+        Err(error) => TargetState::Unreachable(one_line(&error)),
     }
 }
 
 /// What the backup has of a source. It is read only if the place is empty, as the difference matters only then.
-pub(super) async fn saved(restore: Restore<'_>, source: &Source, found: &Found) -> anyhow::Result<Saved> {
+pub(super) async fn saved(
+    restore: Restore<'_>,
+    source: &Source,
+    found: &TargetState,
+) -> anyhow::Result<BackupContent> {
     /// An archive without files is one record of tar.
     const EMPTY_BYTES_MAX: usize = 32 << 10;
     let part = match restore.backup.parts(source).pop() {
-        _ if !restore.backup.has(source) => return Ok(Saved::Nothing),
-        Some(part) if matches!(found, Found::Empty(_)) => part,
-        _ => return Ok(Saved::Files),
+        _ if !restore.backup.has(source) => return Ok(BackupContent::Nothing),
+        Some(part) if matches!(found, TargetState::Empty(_)) => part,
+        _ => return Ok(BackupContent::Files),
     };
     let mut file = pin!(restore.read(&part)?);
     let mut head = Vec::new();
@@ -142,7 +146,7 @@ pub(super) async fn saved(restore: Restore<'_>, source: &Source, found: &Found) 
         None => Some(&head[..]),
     };
     let Some(archive) = archive else {
-        return Ok(Saved::Files);
+        return Ok(BackupContent::Files);
     };
     let mut archive = tar::Archive::new(archive);
     let is_empty = archive.entries()?.all(|entry| {
@@ -154,7 +158,11 @@ pub(super) async fn saved(restore: Restore<'_>, source: &Source, found: &Found) 
                 )
         })
     });
-    Ok(if is_empty { Saved::Empty } else { Saved::Files })
+    Ok(if is_empty {
+        BackupContent::Empty
+    } else {
+        BackupContent::Files
+    })
 }
 
 /// Older servers and agents can only measure, which shows that the volume is there.

@@ -67,7 +67,7 @@ pub enum Selection {
 
 /// The counts of a restore, or of its dry run.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Done {
+pub struct RestoreCounts {
     /// New objects.
     pub created: usize,
     /// Objects that existed.
@@ -100,7 +100,7 @@ pub async fn run(
     repository: &Repository,
     backup: &Backup,
     options: &Options,
-) -> anyhow::Result<Done> {
+) -> anyhow::Result<RestoreCounts> {
     let restore = Restore {
         ctx,
         repository,
@@ -130,18 +130,20 @@ pub async fn run(
         return plan.print(restore).await;
     }
     transfer::check_readable(restore, &plan.steps).await?;
-    let mut done = Done::default();
-    Box::pin(site::restore(restore, &saved, &mut done)).await;
+    let mut counts = RestoreCounts::default();
+    Box::pin(site::restore(restore, &saved, &mut counts)).await;
     let mut creator = Creator::new(restore);
-    creator.run(&plan.objects, Stage::Prerequisites, &mut done).await;
-    Box::pin(transfer::run(restore, &plan, &mut done)).await;
+    creator
+        .run(&plan.objects, Stage::Prerequisites, &mut counts)
+        .await;
+    Box::pin(transfer::run(restore, &plan, &mut counts)).await;
     // A pull may have installed a release during the transfer.
-    done.keep(ctx, adapt::drop_pruned(ctx, &mut plan.objects).await);
+    counts.keep(ctx, adapt::drop_pruned(ctx, &mut plan.objects).await);
     for stage in [Stage::Workloads, Stage::Applications, Stage::Guards] {
-        creator.run(&plan.objects, stage, &mut done).await;
+        creator.run(&plan.objects, stage, &mut counts).await;
     }
     creator.warn_of_differences();
-    Ok(done)
+    Ok(counts)
 }
 
 impl Options {
@@ -170,7 +172,7 @@ impl Options {
     }
 }
 
-impl Done {
+impl RestoreCounts {
     /// Reports and counts an error.
     fn keep<T>(&mut self, ctx: &Context, result: anyhow::Result<T>) -> Option<T> {
         result.inspect_err(|error| self.fail(ctx, error)).ok()

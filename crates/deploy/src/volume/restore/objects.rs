@@ -15,7 +15,7 @@ use skep_volume_backup::{
     objects::{REVISIONS, Restored, Stage, pool_addresses, remove},
 };
 
-use super::{Done, Restore};
+use super::{Restore, RestoreCounts};
 use crate::untyped::text;
 
 /// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
@@ -66,14 +66,14 @@ impl<'a> Creator<'a> {
     }
 
     /// Creates and completes the objects of one stage, and gives those of earlier stages their owners among them.
-    pub(super) async fn run(&mut self, all: &[Restored<'_>], stage: Stage, done: &mut Done) {
+    pub(super) async fn run(&mut self, all: &[Restored<'_>], stage: Stage, done: &mut RestoreCounts) {
         let own = Vec::from_iter(all.iter().filter(|object| object.stage() == stage));
         self.create_all(&own, done).await;
         self.complete_all(all, stage, done).await;
     }
 
     /// An object that is refused is tried again after the others, which it may need.
-    async fn create_all(&mut self, objects: &[&Restored<'_>], done: &mut Done) {
+    async fn create_all(&mut self, objects: &[&Restored<'_>], done: &mut RestoreCounts) {
         let ctx = self.restore.ctx;
         let by_uid = BTreeMap::from_iter(objects.iter().map(|object| (object.uid(), object)));
         let mut refused = Vec::new();
@@ -112,7 +112,7 @@ impl<'a> Creator<'a> {
     }
 
     /// Reads each object back, completes it, and says what is not as in the backup.
-    async fn complete_all(&self, objects: &[Restored<'_>], stage: Stage, done: &mut Done) {
+    async fn complete_all(&self, objects: &[Restored<'_>], stage: Stage, done: &mut RestoreCounts) {
         let ctx = self.restore.ctx;
         let planned = BTreeMap::from_iter(objects.iter().map(|object| (object.uid(), object.stage())));
         let is_due = |object: &Restored<'_>| {
@@ -154,7 +154,7 @@ impl<'a> Creator<'a> {
         &mut self,
         object: &Restored<'_>,
         mut document: Value,
-        done: &mut Done,
+        done: &mut RestoreCounts,
     ) -> anyhow::Result<()> {
         let ctx = self.restore.ctx;
         let options = WriteOptions {

@@ -13,7 +13,7 @@ use skep_volume_backup::{
 };
 
 use super::{
-    Done, Restore, adapt,
+    Restore, RestoreCounts, adapt,
     decision::Action,
     existing,
     objects::{find, title},
@@ -105,9 +105,9 @@ impl<'a> Plan<'a> {
     }
 
     /// The dry run.
-    pub(super) async fn print(&self, restore: Restore<'_>) -> anyhow::Result<Done> {
+    pub(super) async fn print(&self, restore: Restore<'_>) -> anyhow::Result<RestoreCounts> {
         let ctx = restore.ctx;
-        let mut done = Done::default();
+        let mut counts = RestoreCounts::default();
         for object in self
             .objects
             .iter()
@@ -117,16 +117,16 @@ impl<'a> Plan<'a> {
                 .await
                 .is_some_and(|live| !Header::of(&live).is_deleting())
             {
-                done.present += 1;
+                counts.present += 1;
             } else {
-                done.created += 1;
+                counts.created += 1;
                 ctx.print(&format!("create   {}\n", title(object)))?;
             }
         }
         for step in &self.steps {
             let verb = match &step.action {
                 Action::Fail(why) => {
-                    done.fail(ctx, &anyhow!("{}: {why}", step.target));
+                    counts.fail(ctx, &anyhow!("{}: {why}", step.target));
                     continue;
                 }
                 _ if matches!(step.role, Role::Home(_)) => continue,
@@ -136,9 +136,9 @@ impl<'a> Plan<'a> {
                 Action::Keep => "keep",
             };
             if step.action != Action::Keep {
-                done.count_filled(&step.target);
+                counts.count_filled(&step.target);
             }
-            let place = step
+            let location = step
                 .volume()
                 .map(|_| format!(" on node {}", step.node))
                 .unwrap_or_default();
@@ -147,9 +147,9 @@ impl<'a> Plan<'a> {
             } else {
                 ""
             };
-            ctx.print(&format!("{verb:<8} {}{place}{pods}\n", step.target))?;
+            ctx.print(&format!("{verb:<8} {}{location}{pods}\n", step.target))?;
         }
-        Ok(done)
+        Ok(counts)
     }
 }
 

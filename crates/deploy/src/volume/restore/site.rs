@@ -18,13 +18,13 @@ use skep_image_transfer::Cluster;
 use skep_proto::PrivateSealingKeys;
 use skep_volume_backup::{Backup, Part, Repository, objects::own_kind};
 
-use super::{Done, Restore};
+use super::{Restore, RestoreCounts};
 
 /// Before the objects, which need all of these.
-pub(super) async fn restore(restore: Restore<'_>, saved: &[Value], done: &mut Done) {
+pub(super) async fn restore(restore: Restore<'_>, saved: &[Value], counts: &mut RestoreCounts) {
     let Restore { ctx, options, .. } = restore;
     let mut keep = |what: &str, result: anyhow::Result<()>| {
-        done.keep(
+        counts.keep(
             ctx,
             result.map_err(|error| errors::after(format!("cannot restore {what}"), &error)),
         );

@@ -11,7 +11,7 @@ use skep_volume_backup::{
 
 use super::{
     Restore, Selection,
-    decision::{Action, Found, Lineage, Saved, decide},
+    decision::{Action, BackupContent, Lineage, TargetState, decide},
     existing,
     placement::Nodes,
 };
@@ -25,7 +25,7 @@ pub(super) struct Step<'a> {
     /// Empty for a volume that several nodes reach.
     pub node: String,
     pub role: Role<'a>,
-    pub found: Found,
+    pub found: TargetState,
     pub action: Action,
 }
 
@@ -80,7 +80,7 @@ impl<'a> Step<'a> {
             target,
             node,
             role,
-            found: Found::Absent,
+            found: TargetState::Absent,
             action: Action::Keep,
         })
     }
@@ -108,24 +108,28 @@ impl<'a> Step<'a> {
             target.path.clone_from(to);
         }
         let target = Source::Path(target);
-        let is_same_place = nodes.is_same(&path.node, &node) && !options.is_renamed();
+        let is_same_location = nodes.is_same(&path.node, &node) && !options.is_renamed();
         let found = match home.map(|home| &home.found) {
-            Some(Found::Empty(lineage) | Found::Files(lineage)) => {
+            Some(TargetState::Empty(lineage) | TargetState::Files(lineage)) => {
                 existing::data(restore, &target, *lineage).await
             }
-            Some(away @ Found::Unreachable(_)) if options.existing != ExistingFiles::SetAside => away.clone(),
+            Some(away @ TargetState::Unreachable(_)) if options.existing != ExistingFiles::SetAside => {
+                away.clone()
+            }
             idle => match existing::data(restore, &target, Lineage::New).await {
-                Found::Files(_) if is_same_place && matches!(idle, None | Some(Found::Absent)) => {
-                    Found::Files(Lineage::Continued)
+                TargetState::Files(_)
+                    if is_same_location && matches!(idle, None | Some(TargetState::Absent)) =>
+                {
+                    TargetState::Files(Lineage::Continued)
                 }
-                Found::Files(_) => Found::Unattended,
+                TargetState::Files(_) => TargetState::Unattended,
                 other => other,
             },
         };
         let saved = existing::saved(restore, &source, &found).await?;
         let action = match decide(&found, saved, options.existing, true) {
-            Action::Refill if home.is_none_or(|home| home.found == Found::Absent) => Action::Fill,
-            action => insist(restore, action),
+            Action::Refill if home.is_none_or(|home| home.found == TargetState::Absent) => Action::Fill,
+            action => require_data(restore, action),
         };
         Ok(Self {
             source,
@@ -141,11 +145,11 @@ impl<'a> Step<'a> {
         let existing = restore.options.existing;
         if !matches!(self.role, Role::Home(_)) {
             let saved = existing::saved(restore, &self.source, &self.found).await?;
-            return Ok(insist(restore, decide(&self.found, saved, existing, false)));
+            return Ok(require_data(restore, decide(&self.found, saved, existing, false)));
         }
         let own = || paths.iter().filter(|path| path.has_home(self));
         Ok(match &self.found {
-            Found::Empty(_) | Found::Files(_) => {
+            TargetState::Empty(_) | TargetState::Files(_) => {
                 // Services that run are stopped only if they can start again.
                 let can_start = own().all(|path| !matches!(path.action, Action::Fail(_)));
                 if can_start && own().any(|path| path.action.stops_pods()) {
@@ -154,7 +158,7 @@ impl<'a> Step<'a> {
                     Action::Keep
                 }
             }
-            found => decide(found, Saved::Empty, existing, false),
+            found => decide(found, BackupContent::Empty, existing, false),
         })
     }
 }
@@ -171,7 +175,7 @@ pub(super) enum Role<'a> {
 }
 
 /// Whoever names one claim or path wants its data, so leaving it as it is would be no success.
-fn insist(restore: Restore<'_>, action: Action) -> Action {
+fn require_data(restore: Restore<'_>, action: Action) -> Action {
     match action {
         Action::Keep
             if restore.options.only.is_some() && restore.options.existing == ExistingFiles::Refuse =>

@@ -18,15 +18,15 @@ use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart};
 use skep_volume_backup::Source;
 
 use super::{
-    Done, Restore,
-    decision::{Action, Found, Lineage, Saved},
+    Restore, RestoreCounts,
+    decision::{Action, BackupContent, Lineage, TargetState},
     existing::{self, claim_id},
     objects,
     plan::Plan,
     step::{Role, Step},
 };
 use crate::volume::{
-    abandon::{give_up, replace_and_wait},
+    abandon::{replace_and_wait, unbind},
     fill::{self, Uploader},
     replaceable_pods, volume_id,
 };
@@ -59,7 +59,7 @@ pub(super) async fn check_readable(restore: Restore<'_>, steps: &[Step<'_>]) -> 
     Ok(())
 }
 
-pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, done: &mut Done) {
+pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, counts: &mut RestoreCounts) {
     let ctx = restore.ctx;
     let claims = plan
         .objects
@@ -74,12 +74,12 @@ pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, done: &mut Done) 
     // All claims of a pod first: its successor must not start with an old one.
     for step in &plan.steps {
         let released = release(restore, step, claims.get(&step.target).copied()).await;
-        match done.keep(ctx, released.map_err(|error| about(step, error))) {
+        match counts.keep(ctx, released.map_err(|error| about(step, error))) {
             Some(own) => pods.extend(own.into_iter().map(|pod| (pod.metadata.uid.clone(), pod))),
             None => drop(failed.insert(&step.target)),
         }
     }
-    if done
+    if counts
         .keep(
             ctx,
             replace_and_wait(ctx, &Vec::from_iter(pods.into_values())).await,
@@ -98,10 +98,10 @@ pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, done: &mut Done) 
         if failed.contains(&step.target) || lacks_path {
             continue;
         }
-        match done.keep(ctx, carry_out(restore, step).await) {
+        match counts.keep(ctx, carry_out(restore, step).await) {
             None => drop(failed.insert(&step.target)),
             Some(_) if is_home => {}
-            Some(true) => done.count_filled(&step.target),
+            Some(true) => counts.count_filled(&step.target),
             Some(false) if restore.backup.has(&step.source) => ctx.warn(format_args!(
                 "{} exists already: its data is left as it is; --replace goes back to the backup's",
                 step.target
@@ -117,11 +117,11 @@ async fn release(restore: Restore<'_>, step: &Step<'_>, planned: Option<&Value>)
     let (Source::Claim(key), Some(volume), Some(planned)) = (&step.target, step.volume(), planned) else {
         return Ok(Vec::new());
     };
-    if !step.action.stops_pods() && step.found != Found::Waiting {
+    if !step.action.stops_pods() && step.found != TargetState::Waiting {
         return Ok(Vec::new());
     }
     let mut claim = live::get_as::<PersistentVolumeClaim>(ctx, &claim_id(key)).await?;
-    if step.found == Found::Waiting {
+    if step.found == TargetState::Waiting {
         // An interrupted restore may have left pods on the old volume.
         if claim.abandoned().is_none() || claim.status.phase == ClaimPhase::Bound {
             return Ok(Vec::new());
@@ -141,7 +141,7 @@ async fn release(restore: Restore<'_>, step: &Step<'_>, planned: Option<&Value>)
     annotations.insert(FROM_BACKUP.to_owned(), "true".to_owned());
     annotations.insert(SELECTED_NODE.to_owned(), step.node.clone());
     let old = claim.spec.volume_name.clone();
-    let pods = give_up(ctx, claim).await?;
+    let pods = unbind(ctx, claim).await?;
     if step.action == Action::Replace {
         ctx.print(&format!(
             "volume {old} of claim {key} is released; its data is kept\n"
@@ -169,9 +169,13 @@ async fn carry_out(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool
     })?;
     let found = existing::data(restore, target, Lineage::Continued).await;
     let is_there = match &found {
-        Found::Files(_) => true,
-        Found::Empty(_) => existing::saved(restore, &step.source, &found).await? != Saved::Files,
-        Found::Unreachable(why) => bail!("{target} was restored, but its node cannot confirm that: {why}"),
+        TargetState::Files(_) => true,
+        TargetState::Empty(_) => {
+            existing::saved(restore, &step.source, &found).await? != BackupContent::Files
+        }
+        TargetState::Unreachable(why) => {
+            bail!("{target} was restored, but its node cannot confirm that: {why}")
+        }
         _ => false,
     };
     ensure!(
@@ -218,7 +222,7 @@ async fn fill_in_place(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<
             && restore.options.existing != skep_proto::ExistingFiles::SetAside
             && matches!(
                 existing::data(restore, &step.target, Lineage::Continued).await,
-                Found::Files(_)
+                TargetState::Files(_)
             )
         {
             return Ok(false);

@@ -11,7 +11,7 @@ use super::{
     Puller,
     polls::{Polls, Subscription},
     process, spec,
-    status::write_verdict,
+    status::write_condition,
 };
 use crate::{clock::now, failure::Failure, stamp::stamp_new, tasks::queue};
 
@@ -68,8 +68,8 @@ impl Executor<'_> {
                     }
                     Observation::Ran(process::work(self.puller, &spec, work).await)
                 }
-                Action::WriteStatus(status, verdict) => {
-                    write_verdict(&self.puller.replica, self.app, &status, verdict).await?;
+                Action::WriteStatus(status, sync_condition) => {
+                    write_condition(&self.puller.replica, self.app, &status, sync_condition).await?;
                     Observation::StatusWritten
                 }
                 Action::Requeue(Requeue::OnChange) => return Ok(queue::Requeue::OnChange),

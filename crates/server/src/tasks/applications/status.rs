@@ -4,7 +4,7 @@ use skep_api::{
     Application, ApplicationSource, ApplicationStatus, Condition, ConditionStatus, Object, Resource,
     SourceStatus,
 };
-use skep_deploy_pull_plan::{Reason, Verdict};
+use skep_deploy_pull_plan::{Reason, SyncCondition};
 use skep_state::{Change, Precondition};
 
 use crate::{clock::now, failure::Failure, replica::Replica};
@@ -37,15 +37,15 @@ pub(super) async fn report_unknown_server(
         "spec.source.server: there is no server {}, see `skep member list`",
         source.server
     );
-    write_verdict(replica, app, &status, Reason::Misconfigured.with(message)).await
+    write_condition(replica, app, &status, Reason::Misconfigured.with(message)).await
 }
 
 /// Sets the status of the source and the condition `Synced`.
-pub(super) async fn write_verdict(
+pub(super) async fn write_condition(
     replica: &Replica,
     app: &Application,
     status: &SourceStatus,
-    Verdict { reason, message }: Verdict,
+    SyncCondition { reason, message }: SyncCondition,
 ) -> Result<(), Failure> {
     let holds = if reason == Reason::Synced {
         ConditionStatus::True

@@ -23,7 +23,7 @@ fn config(line: &str) -> Result<AgentConfig, String> {
 }
 
 #[test]
-fn a_line_says_what_the_machine_is() {
+fn flags_describe_the_machine() {
     let config = config(
         "--pool gpu --zone a --label disk=fast,rack=1 --taint gpu=yes:NoSchedule --system-reserved cpu=500m,memory=1Gi \
          --device example.com/serial=/dev/ttyS0,/dev/ttyS1 --device example.com/licence=3 --gpus 2 --gpu-shares 4 \
@@ -44,7 +44,7 @@ fn a_line_says_what_the_machine_is() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_before_anything_starts() {
+fn invalid_flags_are_refused_before_anything_starts() {
     for (line, part) in [
         ("--label disk", "KEY=VALUE"),
         ("--label node-role.kubernetes.io/master=x", "protected"),
@@ -82,7 +82,7 @@ fn what_makes_no_sense_is_refused_before_anything_starts() {
 }
 
 #[test]
-fn a_node_serves_ingresses_where_skep_connects_pods_unless_it_is_told_not_to() {
+fn a_node_serves_ingresses_by_default_where_skep_connects_pods() {
     let ingress = |line: &str| config(line).unwrap().ingress;
     assert_eq!(ingress("--pod-network engine"), None);
     assert_eq!(ingress("--pod-network skep"), Some(IngressConfig::default()));
@@ -94,7 +94,7 @@ fn a_node_serves_ingresses_where_skep_connects_pods_unless_it_is_told_not_to() {
 }
 
 #[test]
-fn thresholds_take_the_place_of_the_usual_ones() {
+fn thresholds_replace_the_defaults() {
     let line = "--eviction-hard memory.available<5% --eviction-soft memory.available<1Gi \
                 --eviction-soft-grace-period memory.available=90s --eviction-max-pod-grace-period 10 \
                 --image-gc-high-threshold 70 --image-gc-low-threshold 60";

@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_is_cut_off_says_so_and_shows_its_pods() {
+    fn a_disconnected_node_shows_its_state_and_its_pods() {
         let pod = json!({
             "metadata": { "namespace": "default", "name": "web-0" },
             "spec": { "containers": [{ "name": "main" }] },

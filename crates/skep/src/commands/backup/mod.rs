@@ -112,8 +112,8 @@ impl Source {
                 );
                 Repository::new(&spec.repository, |key| secret.text(key))?
             }
-            (None, place) => repository_at(
-                place.as_deref().unwrap_or_default(),
+            (None, location) => repository_at(
+                location.as_deref().unwrap_or_default(),
                 self.cacert.as_deref(),
                 &self.passphrase,
             )?,
@@ -130,7 +130,7 @@ impl Source {
 
 /// A repository with the credentials of the environment, for which no cluster is needed.
 pub(super) fn repository_at(
-    place: &str,
+    location: &str,
     cacert: Option<&Path>,
     passphrase: &PassphraseArgs,
 ) -> anyhow::Result<Repository> {
@@ -147,7 +147,7 @@ pub(super) fn repository_at(
         CA => ca.clone(),
         _ => env::var(key).ok(),
     };
-    Ok(Repository::new(place, credential)?)
+    Ok(Repository::new(location, credential)?)
 }
 
 /// The backup's snapshot of the state, in a temporary file that only its owner can read.

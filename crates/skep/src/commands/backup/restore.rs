@@ -10,7 +10,7 @@ use clap::Args;
 use skep_api::ObjectKey;
 use skep_cli::{DryRunArgs, output};
 use skep_client::Context;
-use skep_deploy::volume::restore::{self, Done, Options, Selection};
+use skep_deploy::volume::restore::{self, Options, RestoreCounts, Selection};
 use skep_proto::ExistingFiles;
 
 use super::{Source, state_of};
@@ -70,7 +70,7 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
             }
         }
     }
-    let Done {
+    let RestoreCounts {
         created,
         present,
         claims,

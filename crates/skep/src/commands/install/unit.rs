@@ -46,7 +46,7 @@ impl Role {
     }
 
     /// The roles that use the same data directory.
-    pub(super) fn rivals(self) -> &'static [Self] {
+    pub(super) fn conflicting_roles(self) -> &'static [Self] {
         match self {
             Self::Up => &[Self::Server, Self::Agent],
             Self::Server | Self::Agent => &[Self::Up],

@@ -24,8 +24,8 @@ pub(super) async fn run(here: &HereArgs) -> anyhow::Result<ExitCode> {
         .context("a server leaves while it runs: start it first, or use `skep member remove` elsewhere")?;
     let left = MembersClient::new(channel).leave(LeaveRequest {}).await?;
     // Older servers do not report the path of their data.
-    let said = Some(&left.get_ref().data).filter(|data| !data.is_empty());
-    let data = said.map_or_else(|| here.data_dir.join("server.left"), PathBuf::from);
+    let message = Some(&left.get_ref().data).filter(|data| !data.is_empty());
+    let data = message.map_or_else(|| here.data_dir.join("server.left"), PathBuf::from);
     output::write(&format!(
         "This machine's server has left the cluster; its data is in {}.\n",
         data.display()

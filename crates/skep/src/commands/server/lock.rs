@@ -94,8 +94,8 @@ pub(super) async fn run(args: LockArgs) -> anyhow::Result<ExitCode> {
         "No passphrase guards"
     };
     output::write(&format!("{guarded} the key in {} now.\n", path.display()))?;
-    let told = tell(&socket, passphrase.unwrap_or_default()).await;
-    output::write(&said(&told, rotates))?;
+    let reloaded = request_reload(&socket, passphrase.unwrap_or_default()).await;
+    output::write(&reload_summary(&reloaded, rotates))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -122,7 +122,7 @@ async fn present(path: &Path, passphrase_file: Option<&Path>) -> anyhow::Result<
 }
 
 /// Makes a running server read the file again; `None` if none is running, or it waits for its passphrase.
-async fn tell(socket: &Path, passphrase: String) -> Option<Result<ReloadResponse, tonic::Status>> {
+async fn request_reload(socket: &Path, passphrase: String) -> Option<Result<ReloadResponse, tonic::Status>> {
     let channel = Target::socket(socket).channel(WITHIN).await.ok()?;
     let mut server = SealClient::new(channel);
     let status = server.status(SealStatusRequest {}).await.ok()?.into_inner();
@@ -133,8 +133,8 @@ async fn tell(socket: &Path, passphrase: String) -> Option<Result<ReloadResponse
     Some(reloaded.map(tonic::Response::into_inner))
 }
 
-fn said(told: &Option<Result<ReloadResponse, tonic::Status>>, rotates: bool) -> String {
-    match told {
+fn reload_summary(reloaded: &Option<Result<ReloadResponse, tonic::Status>>, rotates: bool) -> String {
+    match reloaded {
         None if rotates => "The server seals all there is with the new key when it starts next.\n".to_owned(),
         None => "The server notices when it starts next.\n".to_owned(),
         Some(Ok(done)) if done.still_there.is_empty() && rotates => format!(
@@ -163,17 +163,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_told_whether_the_old_key_is_still_needed() {
+    fn the_summary_shows_whether_the_old_key_is_still_needed() {
         let done = |still_there: &str| {
             Some(Ok(ReloadResponse {
                 key_id: "0123abcd".to_owned(),
                 still_there: still_there.to_owned(),
             }))
         };
-        assert!(said(&None, true).contains("when it starts next"));
-        let all = said(&done(""), true);
+        assert!(reload_summary(&None, true).contains("when it starts next"));
+        let all = reload_summary(&done(""), true);
         assert!(all.contains("0123abcd, and forgotten the old one"), "{all}");
-        let kept = said(&done("the log still holds entries"), true);
+        let kept = reload_summary(&done("the log still holds entries"), true);
         assert!(kept.contains("until its next start: the log"), "{kept}");
     }
 }

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_that_waits_says_what_to_do() {
+    fn a_waiting_server_gets_a_hint() {
         let waits = SealStatus {
             waits: true,
             guarded: true,

@@ -42,7 +42,7 @@ pub(super) struct RestoreArgs {
 
 /// Why a restored state becomes a new cluster instead of replacing its own.
 #[derive(Debug, PartialEq, Eq)]
-enum Beside {
+enum ForkReason {
     /// It was requested.
     Wanted,
     /// These servers of the old cluster are still running, as name and address.
@@ -56,10 +56,10 @@ enum Beside {
 /// # Errors
 /// If the file cannot be decrypted or is damaged, or the directory is in use.
 pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
-    let Some(place) = &args.repository else {
+    let Some(location) = &args.repository else {
         return from_file(args.file.clone().unwrap_or_default(), &args).await;
     };
-    let repository = repository_at(place, args.cacert.as_deref(), &args.opens.passphrase)?;
+    let repository = repository_at(location, args.cacert.as_deref(), &args.opens.passphrase)?;
     let backups = repository.open().await?;
     let backup = latest(&backups, args.backup.as_deref(), "")?;
     let file = state_of(&repository, backup).await?;
@@ -87,7 +87,7 @@ async fn from_file(file: PathBuf, args: &RestoreArgs) -> anyhow::Result<()> {
         None => Successor::SameCluster,
         Some(_) => Successor::NewCluster,
     };
-    let text = told(&saved, beside.as_ref(), &home);
+    let text = restore_summary(&saved, beside.as_ref(), &home);
     let restore = move || skep_server::restore(&file, &opener, (&home, &directory), &keys, successor);
     tokio::task::spawn_blocking(restore).await??;
     output::write(&text)
@@ -99,20 +99,20 @@ fn beside(
     living: Vec<(String, String)>,
     saved: &SnapshotSummary,
     has_agent: bool,
-) -> Option<Beside> {
+) -> Option<ForkReason> {
     let has_addresses = saved.servers.iter().any(|(_, address)| !address.is_empty());
     if wanted {
-        Some(Beside::Wanted)
+        Some(ForkReason::Wanted)
     } else if !living.is_empty() {
-        Some(Beside::Lives(living))
+        Some(ForkReason::Lives(living))
     } else if !has_addresses && !has_agent {
-        Some(Beside::Elsewhere)
+        Some(ForkReason::Elsewhere)
     } else {
         None
     }
 }
 
-fn told(kept: &SnapshotSummary, beside: Option<&Beside>, data_dir: &Path) -> String {
+fn restore_summary(kept: &SnapshotSummary, beside: Option<&ForkReason>, data_dir: &Path) -> String {
     let data_dir = data_dir.display();
     let what_it_is = match beside {
         None => {
@@ -127,15 +127,15 @@ fn told(kept: &SnapshotSummary, beside: Option<&Beside>, data_dir: &Path) -> Str
                  over and keep their pods, except those made since.{old}"
             )
         }
-        Some(Beside::Wanted) => {
+        Some(ForkReason::Wanted) => {
             "It is another cluster: the agents of the old one do not come over.".to_owned()
         }
-        Some(Beside::Lives(living)) => format!(
+        Some(ForkReason::Lives(living)) => format!(
             "It is another cluster, as the old one still runs ({}) and keeps its agents. To replace that one, stop its \
              servers and restore into an empty directory.",
             list(living)
         ),
-        Some(Beside::Elsewhere) => format!(
+        Some(ForkReason::Elsewhere) => format!(
             "It is another cluster, as there is no agent's data in {data_dir}: what the old one runs is left alone."
         ),
     };
@@ -177,12 +177,15 @@ mod tests {
     fn a_cluster_that_lives_keeps_its_agents() {
         let three = saved(&[("a", "10.0.0.1:7443"), ("b", "10.0.0.2:7443")]);
         assert_eq!(beside(false, Vec::new(), &three, false), None);
-        assert_eq!(beside(true, Vec::new(), &three, true), Some(Beside::Wanted));
+        assert_eq!(beside(true, Vec::new(), &three, true), Some(ForkReason::Wanted));
         let living = pairs(&[("b", "10.0.0.2:7443")]);
         let lives = beside(false, living, &three, true);
-        assert!(told(&three, lives.as_ref(), Path::new("/d")).contains("still runs (b at 10.0.0.2:7443)"));
         assert!(
-            told(&three, None, Path::new("/d"))
+            restore_summary(&three, lives.as_ref(), Path::new("/d"))
+                .contains("still runs (b at 10.0.0.2:7443)")
+        );
+        assert!(
+            restore_summary(&three, None, Path::new("/d"))
                 .contains("(a at 10.0.0.1:7443, b at 10.0.0.2:7443) must not run")
         );
     }
@@ -191,7 +194,7 @@ mod tests {
     fn one_machines_own_cluster_goes_on_where_its_agent_is() {
         let up = saved(&[("", "")]);
         assert_eq!(beside(false, Vec::new(), &up, true), None);
-        assert_eq!(beside(false, Vec::new(), &up, false), Some(Beside::Elsewhere));
-        assert!(!told(&up, None, Path::new("/d")).contains("of before"));
+        assert_eq!(beside(false, Vec::new(), &up, false), Some(ForkReason::Elsewhere));
+        assert!(!restore_summary(&up, None, Path::new("/d")).contains("of before"));
     }
 }

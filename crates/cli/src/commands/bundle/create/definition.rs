@@ -93,11 +93,11 @@ impl Definition {
     fn add_chart(&self, chart: &Chart, args: &mut ChartsArgs) {
         let release = &chart.release;
         let namespace = String::from_iter(chart.namespace.iter().map(|name| format!("{name}/")));
-        let place = match is_remote_chart(&chart.chart) {
+        let location = match is_remote_chart(&chart.chart) {
             true => chart.chart.clone(),
             false => self.directory.join(&chart.chart).display().to_string(),
         };
-        args.chart.insert(0, format!("{namespace}{release}={place}"));
+        args.chart.insert(0, format!("{namespace}{release}={location}"));
         let values = chart
             .values
             .iter()

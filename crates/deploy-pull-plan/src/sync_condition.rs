@@ -1,4 +1,4 @@
-//! [`Verdict`]: the result of a reconcile, which becomes the application's condition `Synced`.
+//! [`SyncCondition`]: the result of a reconcile, which becomes the application's condition `Synced`.
 
 use skep_api::{Condition, SourceStatus};
 
@@ -6,7 +6,7 @@ use crate::revision::short_revision;
 
 /// The reason and the message of the condition `Synced`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct SyncCondition {
     /// For programs.
     pub reason: Reason,
     /// For people.
@@ -40,7 +40,7 @@ pub enum Reason {
     Unknown,
 }
 
-impl Verdict {
+impl SyncCondition {
     /// The verdict on the last revision; `None` before the first.
     pub(crate) fn of_status(status: &SourceStatus) -> Option<Self> {
         let revision = short_revision(&status.revision);
@@ -57,8 +57,8 @@ impl Verdict {
 
 impl Reason {
     /// The verdict with this reason.
-    pub fn with(self, message: impl Into<String>) -> Verdict {
-        Verdict {
+    pub fn with(self, message: impl Into<String>) -> SyncCondition {
+        SyncCondition {
             reason: self,
             message: message.into(),
         }

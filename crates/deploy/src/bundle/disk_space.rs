@@ -10,7 +10,7 @@ use super::{Transfer, images::Images};
 /// A node keeps the compressed layers, and its engine unpacks them to about three times their size.
 const UNPACKED_FACTOR: u64 = 4;
 
-pub(super) struct Room(Vec<Disk>);
+pub(super) struct DiskSpace(Vec<Disk>);
 
 struct Disk {
     node: String,
@@ -20,7 +20,7 @@ struct Disk {
     needed_bytes: u64,
 }
 
-impl Room {
+impl DiskSpace {
     /// No names mean all nodes.
     pub(super) async fn survey(
         transfer: &Transfer<'_>,
