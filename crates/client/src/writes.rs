@@ -32,7 +32,7 @@ pub fn request_id() -> String {
 pub struct Written {
     /// The object after the write.
     pub object: Value,
-    /// What the write did.
+    /// The effect of the write.
     pub result: WriteResult,
 }
 

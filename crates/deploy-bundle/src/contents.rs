@@ -56,7 +56,7 @@ pub struct Image {
     pub digest: Digest,
     /// Compressed bytes of all platforms.
     pub size: u64,
-    /// Those in the bundle; the index may list more.
+    /// The platforms in the bundle; the index may list more.
     pub platforms: BTreeSet<Platform>,
     /// The number of signatures, attestations and indexes of referrers.
     pub attachments: usize,

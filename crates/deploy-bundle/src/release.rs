@@ -1,4 +1,4 @@
-//! The release of a skep program, read from a stamp in its file: a program for another architecture cannot be asked.
+//! The release of a skep program, read from a stamp in its file: a program for another architecture cannot be run.
 
 use std::{fmt, fs, hint::black_box, path::Path};
 

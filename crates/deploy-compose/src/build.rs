@@ -46,7 +46,7 @@ pub struct Build {
     pub variables: BTreeMap<String, String>,
 }
 
-/// What `pull_policy` says about building.
+/// The effect of `pull_policy` on building.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuildPolicy {
     /// If the image is missing, and cannot be pulled.

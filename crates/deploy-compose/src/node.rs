@@ -12,7 +12,7 @@ pub(crate) struct Node {
     pub(crate) at: Location,
     pub(crate) value: Value,
     pub(crate) tag: Option<Tag>,
-    /// What Compose makes of a text, if that differs: the number of an unquoted `1.10`, or a path that is not in normal form.
+    /// Compose's interpretation of a text, if that differs: the number of an unquoted `1.10`, or a path that is not in normal form.
     pub(crate) reading: Option<Box<Json>>,
 }
 

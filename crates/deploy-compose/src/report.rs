@@ -38,7 +38,7 @@ pub struct Diagnostic {
     pub severity: Severity,
     /// Where its cause is written.
     pub at: Location,
-    /// What is wrong, and what to write instead.
+    /// The problem, and its remedy.
     pub message: String,
 }
 

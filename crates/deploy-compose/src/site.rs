@@ -1,4 +1,4 @@
-//! What the cluster and the client's machine have already. It decides where a stack's data is.
+//! The existing state of the cluster and the client's machine, which decides where a stack's data is.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +62,7 @@ pub struct ExistingService {
     pub node: Option<String>,
     /// The Docker volumes of its container under Compose or Swarm, by path.
     pub volumes: BTreeMap<String, String>,
-    /// True if it is restarted whenever it ends, whatever its `restart` says.
+    /// True if the service is restarted whenever it ends, regardless of its `restart`.
     pub always_restarts: bool,
 }
 

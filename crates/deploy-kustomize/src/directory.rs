@@ -79,7 +79,7 @@ impl Directory {
         yaml::manifests(&self.text(name)?).map_err(|error| format!("{name}: {error}"))
     }
 
-    /// Those of a file with resources or patches.
+    /// The documents of a file with resources or patches.
     pub(crate) fn objects(&self, name: &str) -> Step<Vec<Value>> {
         objects(&self.text(name)?).map_err(|error| format!("{name}: {error}"))
     }

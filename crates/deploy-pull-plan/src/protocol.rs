@@ -21,7 +21,7 @@ pub struct PullSpec {
     pub source: ApplicationSource,
     /// The texts in the source's Secret, by key.
     pub credentials: BTreeMap<String, String>,
-    /// Those in the Secret with the site's values, if there is one.
+    /// The texts in the Secret with the site's values, if there is one.
     pub values: Option<BTreeMap<String, String>>,
     /// For the channel, if the source names a site.
     pub report: Option<SiteReport>,
@@ -81,9 +81,9 @@ pub enum Outcome {
     Upgrading(String),
     /// With the time at which it was made, if it is signed.
     Installed(Option<Time>),
-    /// It did not become ready or can never be accepted, for this reason, and is not tried again.
+    /// The revision did not become ready or can never be accepted, for this reason, and is not tried again.
     Rejected(String),
-    /// It is fetched, but cannot be rendered or applied, for this reason. It is tried again, as the cause may be in the cluster.
+    /// The revision is fetched, but cannot be rendered or applied, for this reason. It is tried again, as the cause may be in the cluster.
     Unapplied(String),
     /// The objects were compared with the last release.
     Compared {

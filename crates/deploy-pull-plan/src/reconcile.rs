@@ -349,7 +349,7 @@ impl<'a> Reconcile<'a> {
     }
 }
 
-/// The part of the settings that says where revisions come from.
+/// The part of the settings that determines where revisions come from.
 fn origin(settings: &str) -> &str {
     settings.split('-').next().unwrap_or_default()
 }

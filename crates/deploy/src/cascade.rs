@@ -1,4 +1,4 @@
-//! What goes if this is deleted: the data that a deletion takes along through owner references, a namespace or a definition.
+//! Cascading deletion: the data that a deletion takes along through owner references, a namespace or a definition.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 

@@ -82,7 +82,7 @@ impl Cli {
     /// # Errors
     /// The errors of clap, which include help and version.
     pub(crate) fn from_args() -> Result<Self, clap::Error> {
-        // A server starts this for every look at a source, and building the parser would be a third of its work.
+        // A server starts this for every poll of a source, and building the parser would be a third of its work.
         if std::env::args_os().skip(1).eq(["app", "pull"]) {
             return Ok(Self {
                 globals: Globals::default(),

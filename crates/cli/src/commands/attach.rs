@@ -14,7 +14,7 @@ use super::{
 };
 use crate::args;
 
-/// Reasons of a waiting container that waiting a little longer does not mend.
+/// Reasons of a waiting container that waiting a little longer does not resolve.
 const STUCK: [&str; 6] = [
     "ErrImagePull",
     "ImagePullBackOff",

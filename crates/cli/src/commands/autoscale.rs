@@ -50,7 +50,7 @@ pub(crate) struct AutoscaleArgs {
 /// Creates an autoscaler for each workload.
 ///
 /// # Errors
-/// If the bounds contradict each other or the server cannot be asked; failures with single objects are printed.
+/// If the bounds contradict each other or the server cannot be reached; failures with single objects are printed.
 pub(crate) async fn run(args: AutoscaleArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     ensure!(
         args.min <= args.max,

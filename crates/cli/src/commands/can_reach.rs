@@ -8,7 +8,7 @@ use skep_proto::{CanReachRequest, CanReachResponse};
 
 use crate::output;
 
-/// What `skep can-reach` takes.
+/// Arguments of `skep can-reach`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -31,7 +31,7 @@ pub(crate) struct CanReachArgs {
 /// Says yes or no, and why; ends with 1 for no.
 ///
 /// # Errors
-/// Where the ends cannot be read or the server cannot be asked.
+/// Where the ends cannot be read or the server cannot be reached.
 pub(crate) async fn run(args: CanReachArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let request = CanReachRequest {
         from: args.from,

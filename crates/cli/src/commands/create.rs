@@ -219,7 +219,7 @@ async fn of_files(files: &FileArgs, common: &Common, ctx: &Context) -> anyhow::R
     Ok(failures.exit_code())
 }
 
-/// Creates one object and says that it is `done`, or gives it where it is to be shown.
+/// Creates one object and reports it as `done`, or returns it if it is to be printed.
 pub(super) async fn create(
     id: &ResourceId,
     document: Value,
@@ -241,7 +241,7 @@ pub(super) async fn create(
     Ok(None)
 }
 
-/// Shows what was created, where a format is asked for.
+/// Prints the created objects, if an output format is requested.
 pub(super) fn show(common: &Common, objects: Vec<Value>) -> anyhow::Result<()> {
     super::show_written(common.output.output.as_ref(), objects)
 }

@@ -69,7 +69,7 @@ enum Profile {
     Sysadmin,
 }
 
-/// Adds the container, and attaches to it if asked.
+/// Adds the container, and attaches to it on request.
 ///
 /// # Errors
 /// If the server refuses the container, or it does not start.

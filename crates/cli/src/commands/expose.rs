@@ -11,7 +11,7 @@ use skep_client::{Context, ResourceId, reads};
 use super::create::{self, Common};
 use crate::{args::Selection, failures::Failures, manifests::FileArgs};
 
-/// What `skep expose` takes.
+/// Arguments of `skep expose`.
 #[derive(Args, Debug, Default)]
 #[command(after_help = "\
 Examples:
@@ -64,7 +64,7 @@ pub(crate) struct ExposeArgs {
 /// Creates a service for each object named.
 ///
 /// # Errors
-/// Where no object is named or the server cannot be asked; failures with single objects are printed.
+/// Where no object is named or the server cannot be reached; failures with single objects are printed.
 pub(crate) async fn run(args: ExposeArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let selection = Selection {
         words: args.words.clone(),
@@ -148,7 +148,7 @@ impl ExposeArgs {
         })
     }
 
-    /// The ports asked for, or else those that the containers or the other service have.
+    /// The requested ports, or else those that the containers or the other service have.
     fn ports(&self, id: &ResourceId, object: &Value) -> anyhow::Result<Vec<Value>> {
         let there = ports_of(id.kind, object);
         let requested: Vec<Port> = self

@@ -81,7 +81,7 @@ fn parse_path(text: &str) -> Result<JsonPath, String> {
 }
 
 impl GetArgs {
-    /// Those of `skep get nodes`.
+    /// The arguments of `skep get nodes`.
     pub(super) fn nodes() -> Self {
         Self {
             words: vec!["nodes".to_owned()],

@@ -39,7 +39,7 @@ enum Action {
     Off,
 }
 
-/// Changes the setting if asked to, and prints the state.
+/// Changes the setting on request, and prints the state.
 ///
 /// # Errors
 /// If a machine cannot follow, or the server cannot be reached or refuses.

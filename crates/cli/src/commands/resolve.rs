@@ -16,7 +16,7 @@ use crate::{
 /// Records of one name that are shown.
 const RECORDS_MAX: usize = 3;
 
-/// What `skep resolve` takes.
+/// Arguments of `skep resolve`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -35,7 +35,7 @@ pub(crate) struct ResolveArgs {
 /// Shows the names that are tried, up to the one that is found.
 ///
 /// # Errors
-/// Where the pod is unknown or the server cannot be asked.
+/// Where the pod is unknown or the server cannot be reached.
 pub(crate) async fn run(args: ResolveArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let request = ResolveRequest {
         name: args.name,

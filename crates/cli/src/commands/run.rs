@@ -64,7 +64,7 @@ pub(crate) struct RunArgs {
     common: Common,
 }
 
-/// Creates the pod, and attaches to it if asked.
+/// Creates the pod, and attaches to it on request.
 ///
 /// # Errors
 /// If the server refuses the pod, or its container does not start.

@@ -1,4 +1,4 @@
-//! `skep site status`: the nodes of each zone, when they were heard of, and what waits for them.
+//! `skep site status`: the nodes of each zone, their last heartbeats, and their pending work.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -166,7 +166,7 @@ impl Row {
     }
 }
 
-/// What is left of the upgrade for a node at this step.
+/// The remainder of the upgrade for a node at this step.
 fn open_part(upgrade: &Upgrade, step: UpgradeStep) -> Option<String> {
     let version = &upgrade.spec.version;
     match (upgrade.status.phase, step == UpgradeStep::Upgraded) {

@@ -23,7 +23,7 @@ pub(super) async fn pods(ctx: &Context, id: &ResourceId) -> anyhow::Result<Vec<P
     }
     pods.sort_by_key(rank);
     if id.kind == Kind::Job {
-        // The last attempt says most.
+        // The last attempt has the most useful error.
         pods.sort_by_key(|pod| (pod.is_terminal(), Reverse(pod.metadata.creation_timestamp)));
     }
     Ok(pods)

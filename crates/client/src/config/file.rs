@@ -38,7 +38,7 @@ impl Config {
         }
         let document = parse_one(&path.display().to_string(), &text)?;
         let config: Self = serde_json::from_value(document)
-            .with_context(|| format!("{} is not a config file; move it away or mend it", path.display()))?;
+            .with_context(|| format!("{} is not a config file; move it away or fix it", path.display()))?;
         Ok(Some(config))
     }
 

@@ -45,7 +45,7 @@ impl<'a> Overlay<'a> {
         }
     }
 
-    /// The base is asked when the stream is first polled.
+    /// The base is read when the stream is first polled.
     fn read(&self, image: &Reference, input: &Descriptor, offset: u64) -> ByteStream {
         if let Some(member) = self.bundle.stored_blob(input.digest) {
             return member.stream(offset);

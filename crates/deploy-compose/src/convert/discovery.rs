@@ -60,7 +60,7 @@ impl<'a> Converter<'a> {
         names
     }
 
-    /// What the cluster's DNS makes Docker's names of: spellings, the beginnings of container names, and networks after a dot.
+    /// The inputs from which the cluster's DNS derives Docker's names: spellings, the beginnings of container names, and networks after a dot.
     fn forms(&self, object: &str, name: &Name<'_>) -> Vec<String> {
         let project = self.project.name();
         let mut more = BTreeSet::new();

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::files;
 
-/// What keeps a pod on its node, for people.
+/// The reason why a pod stays on its node, for people.
 pub(super) fn reason(pod: &Pod<'_>) -> Option<String> {
     let locations: BTreeSet<&DataLocation> = data(pod).map(|data| &data.location).collect();
     let locations: Vec<String> = locations.into_iter().map(DataLocation::describe).collect();

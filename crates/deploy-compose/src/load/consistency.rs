@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::Project;
 use crate::{Location, Report, node::Node};
 
-/// Services that another one needs, each with the place that says so.
+/// Services that another one needs, each with the location of the reference.
 type Needs<'a> = Vec<(&'a str, &'a Location)>;
 
 impl Project {

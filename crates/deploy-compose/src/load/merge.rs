@@ -63,7 +63,7 @@ fn make_unique(key: &str, items: &mut Vec<Node>) {
     }
 }
 
-/// What makes an item of a list unique.
+/// The key that makes an item of a list unique.
 fn identity(key: &str, item: &Node) -> String {
     let target = item["target"].or(&item["source"]);
     match key {

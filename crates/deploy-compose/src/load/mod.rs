@@ -23,7 +23,7 @@ pub use self::environment::variables;
 use crate::{Files, Location, Report, files, node::Node};
 
 const SERVICES_MAX: usize = 500;
-/// What opening a file is charged, however small the file is.
+/// The cost of opening a file, however small the file is.
 const OPEN_BYTES: usize = 16 << 10;
 
 /// Variables by name.
@@ -38,7 +38,7 @@ pub struct Source {
     pub content: Vec<u8>,
 }
 
-/// What a project is loaded from.
+/// The inputs that a project is loaded from.
 #[derive(Clone, Debug, Default)]
 pub struct Input {
     /// The project's name, if the user has given one.
@@ -141,7 +141,7 @@ pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Pro
     })
 }
 
-/// What the paths and variables of a file refer to.
+/// The scope in which the paths and variables of a file are resolved.
 #[derive(Clone, Copy)]
 struct Scope<'a> {
     directory: &'a str,

@@ -15,7 +15,7 @@ use crate::{
     units,
 };
 
-/// What each port of a range is charged: documents list them one by one.
+/// The cost of each port of a range: documents list them one by one.
 const PORT_BYTES: usize = 256;
 
 pub(super) fn document(node: &mut Node, scope: Scope<'_>, report: &mut Report) {
@@ -296,7 +296,7 @@ fn rewrite_alternatives(record: &mut Node) {
     }
 }
 
-/// What to do with an unknown key that is not a misspelling.
+/// The advice for an unknown key that is not a misspelling.
 fn advice(key: &str, value: &Node, fields: Fields) -> String {
     let has_key = |shape: &Shape| matches!(shape, Shape::Record(inner) if schema::keys(inner).any(|(known, _)| known == key));
     match schema::keys(fields).find(|(_, shape)| has_key(shape)) {

@@ -8,7 +8,7 @@ use self::Shape::{
 };
 use super::short;
 
-/// What a value may be.
+/// The allowed shape of a value.
 #[derive(Clone, Copy)]
 pub(super) enum Shape {
     /// Not checked: skep reports or ignores it as a whole.

@@ -19,7 +19,7 @@ const OPTIONS: MatchOptions = MatchOptions {
 
 pub(super) struct Ignored<'a> {
     root: &'a Path,
-    /// Those that have been read, by their directory.
+    /// The ignore files that have been read, by their directory.
     rules: BTreeMap<PathBuf, Vec<Rule>>,
 }
 

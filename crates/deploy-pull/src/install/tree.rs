@@ -84,7 +84,7 @@ impl Pull<'_> {
     }
 
     fn manifests(&self, mut manifests: Vec<Value>) -> anyhow::Result<Content> {
-        // It exists, and the role `edit` may not write it.
+        // The namespace exists, and the role `edit` may not write it.
         let own = serde_json::json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": self.spec.namespace } });
         manifests.retain(|manifest| *manifest != own);
         ensure!(

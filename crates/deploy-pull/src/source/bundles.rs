@@ -89,7 +89,7 @@ fn all(spec: &PullSpec) -> anyhow::Result<Vec<Bundle>> {
             Err(_) => {}
         }
     }
-    // It may be the newest one, and the site would stay behind without a word.
+    // This bundle may be the newest one, and the site would stay behind without a word.
     if let Some(refusal) = refusals.first() {
         bail!("{refusal}; nothing is installed while that file is in the directory");
     }

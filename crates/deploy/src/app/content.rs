@@ -11,7 +11,7 @@ use skep_client::{Context, format::object_name, text::read_text};
 use skep_deploy_bundle::{Bundle, Chart, MANIFESTS};
 use skep_image_registry::{Reference, digest_of};
 
-/// What is needed to apply a release again. Its JSON is stored in the cluster, so later programs have to read it.
+/// The content that is needed to apply a release again. Its JSON is stored in the cluster, so later programs have to read it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Content {

@@ -10,14 +10,14 @@ use crate::{
     marks, recreate,
 };
 
-/// What applying a document would do.
+/// The effect that applying a document would have.
 #[derive(Debug)]
 pub enum Drift {
-    /// It would create the object.
+    /// Applying would create the object.
     Missing,
-    /// It would be refused, because of a field that cannot be changed.
+    /// Applying would be refused, because of a field that cannot be changed.
     Immutable,
-    /// It would change the live object, the first, into the second.
+    /// Applying would change the live object, the first, into the second.
     Changed(Value, Value),
 }
 

@@ -15,7 +15,7 @@ const STEM_CHARS_MAX: usize = 56;
 pub struct Origin {
     /// The application that the user has named.
     pub app: Option<String>,
-    /// What the releases of one application have in common.
+    /// The identifier that the releases of one application have in common.
     pub(crate) series: String,
     /// This release, for people.
     pub(crate) source: String,
@@ -24,10 +24,10 @@ pub struct Origin {
     stem: String,
 }
 
-/// What a release has, as far as it tells applications apart.
+/// The parts of a release that distinguish applications.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ReleaseIdentity<'a> {
-    /// Those without a namespace get that of the application.
+    /// Manifests without a namespace get that of the application.
     pub manifests: &'a [Value],
     /// As `NAMESPACE/NAME`.
     pub charts: &'a [String],

@@ -183,7 +183,7 @@ impl<'a> Record<'a> {
         Ok(())
     }
 
-    /// Installing the deployed release again mends its stored content.
+    /// Installing the deployed release again repairs its stored content.
     async fn lacks_content(&mut self, packed: &Packed) -> anyhow::Result<bool> {
         let release = self.app.spec.releases.last().context("the release is gone")?;
         match store::read(self.ctx, &self.app, release).await {

@@ -1,4 +1,4 @@
-//! What can be done with an installed application: apply a release again, go back, compare.
+//! Operations on an installed application: sync, rollback and comparison.
 
 use anyhow::Context as _;
 use skep_api::{Application, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase, duration};
@@ -16,7 +16,7 @@ use crate::{
     stack::{self, DeployOptions},
 };
 
-/// The context of a release's failure, where going back was asked for: what became of that.
+/// The context of a release's failure, if a rollback was requested: the rollback's result.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Recovery(String);
@@ -96,7 +96,7 @@ pub(crate) async fn recover(
         "going back to release {number} of {}",
         app.metadata.name
     ));
-    // What the failed release has added holds no data that anybody has agreed to delete.
+    // The objects that the failed release has added hold no data that anybody has agreed to delete.
     let options = InstallOptions {
         wait: true,
         timeout: options.timeout,

@@ -18,7 +18,7 @@ use crate::{
     running::warn_of_outdated,
 };
 
-/// What a site says about a bundle.
+/// A site's options for installing a bundle.
 #[derive(Clone, Debug, Default)]
 pub struct SiteOptions {
     /// The name of the application.

@@ -38,7 +38,7 @@ pub enum Operation {
 }
 
 impl DataHolders {
-    /// Those of the revision that the operation starts from, without the ones that Helm keeps.
+    /// The data holders of the revision that the operation starts from, without the ones that Helm keeps.
     pub async fn of(
         ctx: &Context,
         helm: &Helm,

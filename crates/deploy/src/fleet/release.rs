@@ -30,7 +30,7 @@ const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 /// For workloads to stay ready, besides one timeout for their relapses and one for the pruning.
 const STEADY_MARGIN: std::time::Duration = std::time::Duration::from_secs(30);
 
-/// What a fleet is brought to.
+/// The release that a fleet is brought to.
 pub enum Release {
     /// Plain manifests.
     Manifests(Origin, Files),

@@ -17,7 +17,7 @@ use crate::{apply::apply_strictly, chart::helm::capture};
 pub(super) struct Definitions(Vec<Document>);
 
 impl Definitions {
-    /// Those that `helm show crds` lists, and that are `rendered`: a disabled subchart's are not.
+    /// The definitions that `helm show crds` lists, and that are `rendered`: a disabled subchart's are not.
     pub(super) async fn of(
         session: &Session<'_>,
         show: &mut Command,

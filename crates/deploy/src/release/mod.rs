@@ -36,7 +36,7 @@ pub struct InstallOptions {
     pub wait: bool,
     /// For each workload, and for a lost connection; zero for no limit.
     pub timeout: Duration,
-    /// What becomes of the objects that the release drops.
+    /// The pruning of the objects that the release drops.
     pub pruning: Pruning,
     /// Without `wait`: leaves the pruning to [`app::finish_pruning`], instead of pruning at once.
     pub postpones_pruning: bool,
@@ -199,7 +199,7 @@ impl<'a> Installation<'a> {
         })
     }
 
-    /// What would change, for people.
+    /// The planned changes, for people.
     pub(crate) async fn plan(&mut self) -> anyhow::Result<String> {
         let session = self.session;
         self.plan_objects().await?;

@@ -114,7 +114,7 @@ impl Objects {
         .await
     }
 
-    /// Those of the immediate manifests, once they are planned.
+    /// The entries of the immediate manifests, once they are planned.
     pub(super) fn entries(&self) -> Vec<ApplicationObject> {
         self.declared.iter().map(entry).collect()
     }

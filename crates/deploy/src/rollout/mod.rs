@@ -70,9 +70,9 @@ pub async fn within(limit: Duration, future: impl Future<Output = anyhow::Result
 /// The progress of a rollout.
 #[derive(Debug, PartialEq)]
 pub enum Stage {
-    /// Complete, with a line that says so.
+    /// Complete, with a closing message.
     Finished(String),
-    /// In progress, with a line that says how far.
+    /// In progress, with a progress message.
     Waiting(String),
 }
 

@@ -25,7 +25,7 @@ pub(super) struct Builder {
 pub(super) struct LocalImage {
     /// Hexadecimal digits that change with its content.
     pub(super) id: String,
-    /// It was built from a Compose file, not pulled or made by hand.
+    /// The image was built from a Compose file, not pulled or made by hand.
     pub(super) is_built: bool,
 }
 

@@ -46,7 +46,7 @@ impl Services<'_> {
         self.wait_for(&named, wait).await
     }
 
-    /// Replaces the pods of services, as their `update_config` says; starts those that do not run.
+    /// Replaces the pods of services, according to their `update_config`; starts those that do not run.
     ///
     /// # Errors
     /// As [`Self::start`].

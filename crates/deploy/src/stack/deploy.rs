@@ -270,7 +270,7 @@ impl Deploy<'_> {
     }
 }
 
-/// What a write did; with the `old` object, also whether pods are replaced.
+/// The effect of a write; with the `old` object, also whether pods are replaced.
 fn outcome(written: &Written, old: Option<&Item>) -> &'static str {
     let rolls = old.is_some_and(|old| old.object["spec"]["template"] != written.object["spec"]["template"]);
     match written.result {

@@ -1,4 +1,4 @@
-//! What Compose or Swarm runs of a project: finds it, stops it so that it stays stopped, and starts it again.
+//! A project's containers under Compose or Swarm: finds them, stops them so that they stay stopped, and restarts them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

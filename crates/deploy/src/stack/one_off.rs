@@ -121,7 +121,7 @@ impl OneOff {
                 "containers": [self.container(container, workload.annotation(NO_ENTRYPOINT).is_some())?],
                 "restartPolicy": "Never",
                 "nodeSelector": {STOPPED: null},
-                // It is no replica, so the limits on replicas do not hold for it.
+                // The pod is no replica, so the limits on replicas do not hold for it.
                 "affinity": {"podAntiAffinity": null},
                 "topologySpreadConstraints": null,
             },

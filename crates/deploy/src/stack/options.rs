@@ -7,7 +7,7 @@ use skep_client::Context;
 /// Which images a deployment builds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Building {
-    /// Those that are missing, or have `pull_policy: build`.
+    /// Images that are missing, or have `pull_policy: build`.
     #[default]
     Missing,
     /// All.

@@ -6,7 +6,7 @@ use skep_deploy_compose::SPEC_HASH;
 
 use super::inventory::{Item, NETWORK, STORAGE, WORKLOADS};
 
-/// What a deployment does about a wanted object.
+/// A deployment's action for a wanted object.
 #[derive(Debug)]
 pub(super) enum Step<'a> {
     Apply,

@@ -1,4 +1,4 @@
-//! Removes the objects of a stack. Volumes stay unless asked, and so do objects that others have added.
+//! Removes the objects of a stack. Volumes stay by default, and so do objects that others have added.
 
 use futures::future::try_join_all;
 use skep_api::{

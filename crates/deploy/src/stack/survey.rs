@@ -21,12 +21,12 @@ use super::{
     inventory::{self, Item, WORKLOADS},
 };
 
-/// What a deployment meets.
+/// The state of the cluster and the engine before a deployment.
 #[derive(Clone, Debug, Default)]
 pub struct Survey {
     /// For the conversion.
     pub site: Site,
-    /// What Compose or Swarm has of the project's services.
+    /// The project's services under Compose or Swarm.
     pub(super) former: Vec<Former>,
     /// The workloads that keep the pods of an earlier version.
     pub(super) earlier: Vec<Item>,

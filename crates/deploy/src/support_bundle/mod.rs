@@ -1,6 +1,6 @@
 //! A support bundle: one file with the cluster's state and without its secrets, for somebody who helps from afar.
 //!
-//! It is wanted most when things are broken, so a part that cannot be had is named in `missing.txt`, and the rest is written.
+//! The bundle is needed most when things are broken, so a part that cannot be had is named in `missing.txt`, and the rest is written.
 
 mod redact;
 

@@ -188,7 +188,7 @@ impl Redactor {
                                 .for_each(|(_, text)| mask(text));
                         }
                         ("path", Value::String(path)) => path.truncate(path.find('?').unwrap_or(path.len())),
-                        // It may be the end of the container's log.
+                        // The message may be the end of the container's log.
                         ("terminated", state) => state.get_mut("message").into_iter().for_each(mask),
                         (name, _) if NAMES.contains(&name) => continue,
                         (name, field) if OPAQUE.contains(&name) => mask(field),

@@ -53,7 +53,7 @@ async fn send_base_and_changes(ctx: &Context, id: &ResourceId, node: &Uploader<'
         .map(Input::Stdin)
         .chain([Input::StdinClosed(true)])
     {
-        // If the stream has ended, the answer says why.
+        // If the stream has ended, the response has the cause.
         drop(changes.sender.send(input(message)).await);
     }
     node.send(file(&mut changes), 0).await

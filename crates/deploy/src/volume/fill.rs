@@ -197,7 +197,7 @@ impl Uploader<'_> {
         while let Some(chunk) = file.try_next().await? {
             done += chunk.len() as u64;
             meter(done, total);
-            // If the stream has ended, the answer says why.
+            // If the stream has ended, the response has the cause.
             drop(self.sender.send(input(Input::Stdin(chunk))).await);
         }
         drop(self.sender.send(input(Input::StdinClosed(true))).await);

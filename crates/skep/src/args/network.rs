@@ -41,7 +41,7 @@ enum Eviction {
 }
 
 impl NetworkArgs {
-    /// Puts what was said into a server's configuration.
+    /// Applies the flags to a server's configuration.
     pub(crate) fn apply(&self, config: &mut ServerConfig) {
         if let Some(block) = &self.pod_cidr {
             config.pod_cidr.clone_from(block);

@@ -40,7 +40,7 @@ pub(crate) async fn run(args: IngressArgs) -> anyhow::Result<ExitCode> {
     // With -v, there is a log already.
     drop(logging::start("warn"));
     daemon::raise_files();
-    // It holds private keys.
+    // This process holds private keys.
     prctl::set_dumpable(false)?;
     let mut terminated = signal(SignalKind::terminate())?;
     let mut interrupted = signal(SignalKind::interrupt())?;

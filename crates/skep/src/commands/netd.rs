@@ -29,7 +29,7 @@ pub(crate) async fn run(args: NetdArgs) -> anyhow::Result<ExitCode> {
     // With -v, there is a log already.
     drop(logging::start("warn"));
     daemon::raise_files();
-    // It holds private keys.
+    // This process holds private keys.
     prctl::set_dumpable(false)?;
     let agent = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
     agent

@@ -99,7 +99,7 @@ fn refuse_server(data_dir: &Path) -> anyhow::Result<()> {
         return Ok(());
     };
     let record: Value = serde_json::from_slice(&text).unwrap_or_default();
-    // A joining server votes before its record says so; its store knows the cluster before the first entry.
+    // A joining server votes before its record shows that; its store knows the cluster before the first entry.
     let is_store_unused = matches!(skep_server::holds_cluster(&data_dir.join("server")), Ok(false));
     if record["entered"] == false && is_store_unused {
         return Ok(());

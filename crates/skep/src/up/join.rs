@@ -36,7 +36,7 @@ pub(super) struct JoinLine {
 }
 
 impl JoinLine {
-    /// `None` without `--join`, and if the machine has done what the line says: its addresses are only hints then.
+    /// `None` without `--join`, and if the machine has already joined in this role: the line's addresses are only hints then.
     ///
     /// # Errors
     /// If the line is incomplete, or the machine belongs to another cluster.

@@ -21,7 +21,7 @@ pub(crate) fn check(config: &ServerConfig, directory: &Path) -> Result<(), Serve
 /// Ranges for a new cluster in place of default ones that this machine has a network in; none if the defaults are free.
 ///
 /// # Errors
-/// If a range that was asked for is not free.
+/// If a requested range is not free.
 pub(super) fn choose(given: &NetworkArgs) -> Result<NetworkArgs, ServerError> {
     let machine = of_machine();
     let mut chosen = NetworkArgs::default();

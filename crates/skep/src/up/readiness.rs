@@ -131,7 +131,7 @@ fn state(node: &Value) -> State {
         }
     }
     if reasons.is_empty() {
-        reasons.push("its agent has not said how it is".to_owned());
+        reasons.push("its agent has not reported its status".to_owned());
     }
     State::NotReady(reasons.join("; "))
 }
@@ -158,7 +158,7 @@ mod tests {
             State::Ready => "ready".to_owned(),
         };
         assert_eq!(not_ready(&[("Ready", "True", "fine")]), "ready");
-        assert_eq!(not_ready(&[]), "its agent has not said how it is");
+        assert_eq!(not_ready(&[]), "its agent has not reported its status");
         assert_eq!(
             not_ready(&[
                 ("MemoryPressure", "False", "enough"),

@@ -1,4 +1,4 @@
-//! What `skep up` remembers of its machine's part in a cluster, so that later starts need no flags.
+//! The record that `skep up` keeps of its machine's part in a cluster, so that later starts need no flags.
 
 use std::{fs, io, path::Path};
 
@@ -12,7 +12,7 @@ use crate::args::network::NetworkArgs;
 
 const FILE: &str = "machine.json";
 
-/// What a machine runs in a cluster of several.
+/// A machine's role in a cluster of several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Role {
@@ -69,7 +69,7 @@ impl Record {
         }
     }
 
-    /// Writes the file, unless it says so already.
+    /// Writes the file, unless it is unchanged.
     pub(super) fn save(&self, data_dir: &Path) -> anyhow::Result<()> {
         if Self::load(data_dir)? == *self {
             return Ok(());

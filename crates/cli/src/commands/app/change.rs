@@ -10,7 +10,7 @@ use skep_deploy::{
 
 use crate::args::{wait::WaitArgs, write::DryRunArgs};
 
-/// What becomes of the objects that a release drops; to be flattened into a command's arguments.
+/// The flags for pruning the objects that a release drops; to be flattened into a command's arguments.
 #[derive(Args, Debug)]
 pub(crate) struct PruneArgs {
     /// Delete the objects that the release no longer has; --prune=false keeps them

@@ -53,7 +53,7 @@ enum Action {
 }
 
 impl AppArgs {
-    /// Those of `skep app pull`.
+    /// The arguments of `skep app pull`.
     pub(crate) fn pull() -> Self {
         Self { action: Action::Pull }
     }

@@ -26,7 +26,7 @@ pub(super) async fn upload(ctx: &Context, source: PathBuf, start: CopyStart) -> 
                 Packed::Skipped(warning) => warn(&bar, &warning),
                 Packed::Data(data) => {
                     bar.inc(data.len() as u64);
-                    // If the stream has ended, the answer says why.
+                    // If the stream has ended, the response has the cause.
                     drop(sender.send(input(Input::Stdin(data))).await);
                 }
             }
@@ -57,7 +57,7 @@ pub(super) async fn download(
             match next(answers).await? {
                 Output::Stdout(data) => {
                     bar.inc(data.len() as u64);
-                    // If unpacking has ended, its result says why.
+                    // If unpacking has ended, its result has the cause.
                     drop(sender.send(data).await);
                 }
                 Output::Stderr(warning) => warn(&bar, &String::from_utf8_lossy(&warning)),

@@ -56,7 +56,7 @@ impl ReleaseArgs {
         ))
     }
 
-    /// The same arguments mean the same application. A pipe says nothing of where its manifests are from, so its objects stand for it.
+    /// The same arguments mean the same application. A pipe does not reveal where its manifests are from, so its objects stand for it.
     fn arguments(&self, read: &[(String, Vec<serde_json::Value>)]) -> Vec<String> {
         let FileArgs {
             files,

@@ -87,7 +87,7 @@ impl Push {
         Ok(())
     }
 
-    /// An engine that does not answer is an error: a registry may have a stranger's image of the same name.
+    /// An engine that does not answer is an error: a registry may have an unrelated image of the same name.
     async fn is_in_engine(&self, engine: &Engine, image: &Reference) -> anyhow::Result<bool> {
         match self.from {
             Some(ImageOrigin::Registry) => Ok(false),

@@ -1,4 +1,4 @@
-//! `skep stack rm`: removes the objects of stacks. Volumes stay unless asked, and so does whatever others have added.
+//! `skep stack rm`: removes the objects of stacks. Volumes stay by default, and so does whatever others have added.
 
 use std::process::ExitCode;
 

@@ -20,7 +20,7 @@ pub(super) async fn run(ctx: &Context, stack: &str, directory: &str, upload: &Up
     let archive = tempfile::NamedTempFile::new()?;
     let file = archive.reopen()?;
     let packed = tokio::task::spawn_blocking(move || pack(path, file)).await?;
-    packed.with_context(|| format!("cannot copy {source}: mend that, and deploy again with --copy-files"))?;
+    packed.with_context(|| format!("cannot copy {source}: fix that, and deploy again with --copy-files"))?;
     let id = ResourceId::new(Kind::PersistentVolumeClaim, stack, claim);
     volume::fill(ctx, &id, archive.path())
         .await

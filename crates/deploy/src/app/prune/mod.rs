@@ -28,7 +28,7 @@ use crate::{
 /// How long an operator has for the finalizers of its objects, and a workload for its pods.
 const FINALIZER_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// What may be deleted.
+/// The limits on pruning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pruning {
     /// Nothing.
@@ -47,7 +47,7 @@ pub(crate) struct Pruned {
     pub is_pending: bool,
 }
 
-/// What pruning would do, as lines for people.
+/// A preview of pruning, as lines for people.
 #[derive(Debug)]
 pub(crate) struct Preview {
     /// A line for each deletion, and for each object that stays.

@@ -19,7 +19,7 @@ const RULES: [Kind; 7] = [
     Kind::ValidatingWebhookConfiguration,
 ];
 
-/// What the workloads of a release cannot share with their predecessors.
+/// The resources that the workloads of a release cannot share with their predecessors.
 pub(super) struct Needs(BTreeSet<String>);
 
 impl Needs {

@@ -36,11 +36,11 @@ pub(super) enum Target {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum PruneAction {
     Delete,
-    /// It stays listed until the release is healthy.
+    /// The object stays listed until the release is healthy.
     Postpone,
-    /// It stays listed, for this reason.
+    /// The object stays listed, for this reason.
     Keep(String),
-    /// It is gone, or somebody else needs it.
+    /// The object is gone, or somebody else needs it.
     Forget,
 }
 

@@ -83,7 +83,7 @@ pub enum Step {
     Proving,
     /// The site has passed the health gate.
     Healthy,
-    /// It has rejected the release, or the release has failed there.
+    /// The site has rejected the release, or the release has failed there.
     Failed,
 }
 

@@ -154,7 +154,7 @@ impl ChartRelease {
         )))
     }
 
-    /// Refuses an upgrade that would delete a claim, unless the user has asked for that.
+    /// Refuses an upgrade that would delete a claim, unless the user has allowed that.
     pub(super) async fn check_claims(&self, session: &Session<'_>) -> anyhow::Result<()> {
         let record = self.last_record(session).await?;
         if session.options.pruning.delete_claims || record.is_none_or(|record| self.is_deployed(&record)) {

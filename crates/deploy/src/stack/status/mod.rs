@@ -75,11 +75,11 @@ pub struct Service {
 /// Whether a service has converged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// It runs or has completed.
+    /// The service runs or has completed.
     Up,
-    /// It may still come up.
+    /// The service may still come up.
     Waiting,
-    /// It will not come up by itself.
+    /// The service will not come up by itself.
     Failed,
 }
 

@@ -158,7 +158,7 @@ pub(super) async fn to_cluster(
                 wanted.insert(class.clone());
             }
             document["spec"]["storageClassName"] = class.into();
-            // Also if the backup lacks its data: nothing starts on an empty volume unless a person says so.
+            // Also if the backup lacks its data: nothing starts on an empty volume unless the user allows it.
             document["metadata"]["annotations"][FROM_BACKUP] = "true".into();
             document["metadata"]["annotations"][SELECTED_NODE] = step.node.as_str().into();
         }
@@ -166,7 +166,7 @@ pub(super) async fn to_cluster(
     objects.splice(0..0, added);
     for class in wanted {
         let checked = check_replicable(restore.ctx, &class, None).await;
-        checked.map_err(|error| errors::after("pass --class, or mend this", &error))?;
+        checked.map_err(|error| errors::after("pass --class, or fix this", &error))?;
     }
     Ok(())
 }

@@ -1,8 +1,8 @@
-//! What a restore does with one claim or path, given what the cluster has there. Pure.
+//! Chooses a restore's action for one claim or path from its state in the cluster. Pure.
 
 use skep_proto::ExistingFiles;
 
-/// What the cluster has at the place of saved data.
+/// The state of the claim or path that saved data is restored to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TargetState {
     /// There is no such claim.
@@ -23,7 +23,7 @@ pub(super) enum TargetState {
 /// How data relates to the backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lineage {
-    /// It is the saved data, with the writes since; or it was restored or moved.
+    /// The target has the saved data, with the writes since; or it was restored or moved.
     Continued,
     /// The volume or stack was created after the backup, without its data.
     New,
@@ -41,7 +41,7 @@ pub(super) enum BackupContent {
 pub(super) enum Action {
     /// Nothing uses the place.
     Fill,
-    /// It has no data, but pods may have it: they are replaced.
+    /// The target has no data, but pods may have it: they are replaced.
     Refill,
     /// Its data is set aside, and its pods are replaced.
     Replace,

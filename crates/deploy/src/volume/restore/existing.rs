@@ -1,4 +1,4 @@
-//! What a restore finds in the cluster. That a claim exists does not mean that its data does.
+//! Inspects the targets of a restore. That a claim exists does not mean that its data does.
 
 use std::{pin::pin, time::Duration};
 
@@ -111,7 +111,7 @@ pub(super) async fn data(restore: Restore<'_>, source: &Source, lineage: Lineage
     }
 }
 
-/// What the backup has of a source. It is read only if the place is empty, as the difference matters only then.
+/// The backup's content for a source. It is read only if the target is empty, as the difference matters only then.
 pub(super) async fn saved(
     restore: Restore<'_>,
     source: &Source,

@@ -48,7 +48,7 @@ pub struct Options {
     pub class: Option<String>,
     /// The node that takes the place of each of these nodes of the backup.
     pub nodes: BTreeMap<String, String>,
-    /// What becomes of data that is there, and is not the backup's.
+    /// The policy for existing data that is not the backup's.
     pub existing: ExistingFiles,
     /// Prints the plan, and changes nothing.
     pub dry_run: bool,

@@ -111,7 +111,7 @@ impl<'a> Creator<'a> {
         }
     }
 
-    /// Reads each object back, completes it, and says what is not as in the backup.
+    /// Reads each object back, completes it, and reports its differences from the backup.
     async fn complete_all(&self, objects: &[Restored<'_>], stage: Stage, done: &mut RestoreCounts) {
         let ctx = self.restore.ctx;
         let planned = BTreeMap::from_iter(objects.iter().map(|object| (object.uid(), object.stage())));
@@ -201,7 +201,7 @@ impl<'a> Creator<'a> {
             && phase(object.saved)? == VolumePhase::Bound
             && holder(live) == holder(wanted)
         {
-            // It has outlived its claim, and is bound to the restored one.
+            // The volume has outlived its claim, and is bound to the restored one.
             live::merge(
                 ctx,
                 &id,

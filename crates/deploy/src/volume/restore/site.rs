@@ -1,4 +1,4 @@
-//! What a backup has beside objects and data: the keys of SealedSecrets, the CA for Services, the labels of nodes, and images.
+//! The parts of a backup beside objects and data: the keys of SealedSecrets, the CA for Services, the labels of nodes, and images.
 
 use std::{
     collections::BTreeSet,

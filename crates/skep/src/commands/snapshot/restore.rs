@@ -43,7 +43,7 @@ pub(super) struct RestoreArgs {
 /// Why a restored state becomes a new cluster instead of replacing its own.
 #[derive(Debug, PartialEq, Eq)]
 enum ForkReason {
-    /// It was requested.
+    /// A new cluster was requested.
     Wanted,
     /// These servers of the old cluster are still running, as name and address.
     Lives(Vec<(String, String)>),
