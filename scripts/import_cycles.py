@@ -14,7 +14,10 @@ from common import ROOT
 
 # Modules that may be imported from below, each with the reason.
 RECURSIVE = {
+    "api::wire::compound": "the serializers of values and of their containers call each other",
     "cel::eval": "macros and operators evaluate their own arguments",
+    "deploy::app::verbs": "a failed installation rolls back by installing",
+    "skep::cli": "the commands `completion` and `install` read the tree of all commands",
 }
 
 RustPath = tuple[str, ...]

@@ -2,7 +2,7 @@
 
 use skep_api::{Cidr, Ipv6Prefix, Node, well_known::POD_NETWORK};
 
-use super::{NAME, taints, free_blocks::FreeBlocks};
+use super::{NAME, free_blocks::FreeBlocks, taints};
 use crate::{Context, EventNote, Reconciled};
 
 /// Assigns a free block to a node without one.

@@ -22,7 +22,9 @@ impl FreeBlocks {
             .collect();
         let blocks = nodes().flat_map(|node| node.spec.pod_cidrs.iter().chain([&node.spec.pod_cidr]));
         let blocks = blocks.filter_map(|block| Cidr::parse_ipv4(block).ok());
-        let mut taken: BTreeSet<u64> = blocks.flat_map(|block| cluster.overlapping_subnets(prefix, block)).collect();
+        let mut taken: BTreeSet<u64> = blocks
+            .flat_map(|block| cluster.overlapping_subnets(prefix, block))
+            .collect();
         let mut given = BTreeMap::new();
         for node in &waiting {
             // A node that was deleted and has returned still runs pods with addresses of its former block.

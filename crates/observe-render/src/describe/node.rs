@@ -2,12 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{Node, NodeCondition, NodeIngress, Pod, Quantity, Resource as _, ResourceList, Taint, Time, tunnels::{Encryption, Tunnels}, well_known};
+use skep_api::{
+    Node, NodeCondition, NodeIngress, Pod, Quantity, Resource as _, ResourceList, Taint, Time,
+    tunnels::{Encryption, Tunnels},
+    well_known,
+};
 use skep_controllers::Evictions;
 use skep_state::State;
 
 use super::{labels, lookup, names, page::Page};
-use crate::{age::{age, date}, cells::or_none, table::roles};
+use crate::{
+    age::{age, date},
+    cells::or_none,
+    table::roles,
+};
 
 /// The most pods whose eviction is described.
 const EVICTIONS_MAX: usize = 10;
