@@ -2,6 +2,7 @@
 
 mod apps;
 mod life;
+mod lists;
 mod recovery;
 mod repositories;
 mod restores;

@@ -237,6 +237,26 @@ fn grown_loop_volumes_fit_again_and_a_copy_leaves_the_node_its_room() {
 }
 
 #[test]
+fn a_path_that_is_empty_on_a_new_machine_displaces_no_backup() {
+    let site = founded();
+    site.ok(1, &Flavour::StackPath.install("path", Release::default()));
+    site.until(1, &exec("path", "echo saved >/data/rows"));
+    site.ok(1, &(schedule("keep: {last: 1}") + "skep backup now nightly"));
+    // The agent registers a new Node, as after a reinstallation.
+    site.ok(1, "rm path/data/rows; skep delete node m1");
+    site.until(
+        1,
+        &format!("skep get node m1 | grep -w Ready; {}", exec("path", "true")),
+    );
+    assert_fails(
+        &site.run(1, "skep backup now nightly"),
+        "it is empty on a new machine",
+    );
+    site.ok(1, "skep backup restore nightly -n path --replace");
+    assert_eq!(site.until(1, &exec("path", "cat /data/rows")), "saved\n");
+}
+
+#[test]
 fn a_backup_of_format_16_is_restored() {
     let site = founded();
     std::fs::copy(released::file(16, "backups.tar.gz"), site.shared("old.tar.gz")).unwrap();
