@@ -6,11 +6,7 @@ use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 use skep_api::{ApplicationObject, ConditionStatus, Job, Kind};
 use skep_client::{
-    Context, Header, ResourceId,
-    documents::{self, Document},
-    errors,
-    format::object_name,
-    live, reads,
+    Context, Header, ResourceId, documents::Document, errors, format::object_name, live, reads,
     writes::write_options,
 };
 use skep_proto::{PlanResponse, Validation};
