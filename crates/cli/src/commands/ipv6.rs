@@ -17,7 +17,7 @@ Examples:
   skep ipv6 on fd00:1::/64
   skep ipv6 only                           no IPv4 for pods and Services; before there are any
   skep ipv6                                print the state
-Running pods gain their second address without a restart. Services ask for one with ipFamilyPolicy or ipFamilies.")]
+Running pods gain their second address without a restart. Services request one with ipFamilyPolicy or ipFamilies.")]
 pub(crate) struct Ipv6Args {
     #[command(subcommand)]
     action: Option<Action>,

@@ -99,7 +99,7 @@ pub(crate) enum Command {
     Bundle(bundle::BundleArgs),
     /// Install, upgrade and roll back Helm charts
     Chart(chart::ChartArgs),
-    /// Tell whether a connection is allowed, and why
+    /// Check whether a connection is allowed, and why
     CanReach(can_reach::CanReachArgs),
     /// Rotate the cluster's CA
     Ca(ca::CaArgs),
@@ -156,7 +156,7 @@ pub(crate) enum Command {
     Logs(Box<logs::LogsArgs>),
     /// List, add and remove the cluster's servers
     Member(member::MemberArgs),
-    /// List and remove nodes, and give up lost ones
+    /// List and remove nodes, and force-delete the pods of lost ones
     Node(node::NodeArgs),
     /// Patch fields of objects
     Patch(patch::PatchArgs),
@@ -184,7 +184,7 @@ pub(crate) enum Command {
     Sim(sim::SimArgs),
     /// Upgrade skep on all servers and nodes from a bundle
     Upgrade(upgrade::UpgradeArgs),
-    /// Show when the nodes of each zone were heard of, and what waits for them
+    /// Show the nodes of each zone: when they were last seen, and their pending work
     Site(site::SiteArgs),
     /// Deploy, list and remove stacks from Compose files
     Stack(stack::StackArgs),

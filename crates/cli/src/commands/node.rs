@@ -39,9 +39,9 @@ can only join again with a new token. Their pods are replaced elsewhere at once.
 until they are stopped there.")]
     #[command(visible_alias = "rm")]
     Remove(RemoveArgs),
-    /// Say that a silent node's machine is off: its pods are given up and start elsewhere
+    /// Declare that a silent node's machine is off: its pods are force-deleted and start elsewhere
     #[command(long_about = "\
-Say that the machine of a node that has stopped reporting is off. Its pods are given up, and their owners create them again on \
+Declare that the machine of a node that has stopped reporting is off. Its pods are force-deleted, and their owners create them again on \
 other nodes. That is how a pod of a stateful set gets past a lost node: nobody but you can know that the old pod has ended, and two \
 pods of one name may destroy each other's data. So switch the machine off first, or cut it off from its storage. The node itself stays in \
 the cluster, and takes new pods once it reports again.")]

@@ -27,7 +27,7 @@ Examples:
 pub(crate) struct ResolveArgs {
     /// The name as a program writes it, or an IP address whose name is looked up
     name: String,
-    /// The pod that asks; any pod of the namespace where not stated
+    /// The pod that sends the query; any pod of the namespace where not stated
     #[arg(long, value_name = "POD")]
     from: Option<String>,
 }

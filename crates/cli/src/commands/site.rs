@@ -37,7 +37,7 @@ pub(crate) struct SiteArgs {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Show when each node was heard of, and what waits for it
+    /// Show when each node was last seen, and its pending work
     Status {
         /// Only this site
         site: Option<String>,

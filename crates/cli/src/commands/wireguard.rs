@@ -14,7 +14,7 @@ use crate::output;
 Examples:
   skep wireguard on                        needs UDP 7446 and 7447 between the nodes
   skep wireguard                           print the state
-Connections go on through each change. The command waits for all nodes; the change goes on if it is interrupted.")]
+Connections stay open through each change. The command waits for all nodes; the change continues if it is interrupted.")]
 pub(crate) struct WireguardArgs {
     /// What to change
     action: Option<Action>,

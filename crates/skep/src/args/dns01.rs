@@ -20,7 +20,7 @@ pub(crate) struct Dns01Args {
     /// Resolvers for dns-01 challenges, IP or IP:PORT, with commas [default: the machine's]
     #[arg(long, value_name = "ADDRESS", value_parser = resolver, value_delimiter = ',', help_heading = HEADING)]
     dns01_recursive_nameservers: Vec<SocketAddr>,
-    /// Look for a challenge's record at the resolvers, not at the zone's name servers
+    /// Check a challenge's record at the resolvers, not at the zone's name servers
     #[arg(long, help_heading = HEADING)]
     dns01_recursive_nameservers_only: bool,
 }

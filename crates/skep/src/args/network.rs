@@ -23,7 +23,7 @@ pub(crate) struct NetworkArgs {
     /// The ports of every node that Services may get [default: 30000-32767]
     #[arg(long, value_name = "FIRST-LAST", value_parser = ports)]
     node_port_range: Option<RangeInclusive<u16>>,
-    /// Send packets between nodes as they are, without VXLAN: all nodes must be on one link; =false goes back
+    /// Send packets between nodes as they are, without VXLAN: all nodes must be on one link; =false returns to VXLAN
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     #[serde(skip_serializing_if = "Option::is_none")]
     direct_routes: Option<bool>,

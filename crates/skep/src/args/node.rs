@@ -90,7 +90,7 @@ pub(crate) struct NodeArgs {
     /// Who connects pods
     #[arg(long, value_name = "WHO", value_enum, default_value_t = Connector::Skep, help_heading = NODE)]
     pod_network: Connector,
-    /// Name servers that pods ask for a domain and all names below it, such as corp.example=10.0.0.1,10.0.0.2; may be given several times
+    /// Name servers that pods query for a domain and all names below it, such as corp.example=10.0.0.1,10.0.0.2; may be given several times
     /// [default: those of the machine]
     #[arg(long, value_name = "DOMAIN=ADDRESSES", help_heading = NODE)]
     domain_servers: Vec<DomainServers>,

@@ -6,7 +6,7 @@ use skep_server::{AutoscalingConfig, Rebalancing, Scoring, ServerConfig};
 /// Scheduling and rebalancing flags; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct PolicyArgs {
-    /// Scoring of nodes whose pool states none: spread prefers the emptiest, bin-pack the fullest with room
+    /// Scoring of nodes whose pool states none: spread prefers the emptiest, bin-pack the fullest with enough capacity
     #[arg(long, value_name = "HOW", value_enum, default_value_t = Filling::Spread)]
     scoring: Filling,
     /// Rebalance pods in all namespaces except those annotated skep.io/rebalance: "false"

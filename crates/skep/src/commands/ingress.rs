@@ -24,7 +24,7 @@ pub(crate) struct IngressArgs {
     /// Take over from the proxy that has this Unix socket, and pass on to the next one by it
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
-    /// The file for lines about requests, where annotations ask for them; without it, they go to standard output
+    /// The file for lines about requests, where annotations enable them; without it, they go to standard output
     #[arg(long, value_name = "FILE")]
     access_log: Option<PathBuf>,
     /// Threads that serve connections [default: one for each processor]

@@ -29,7 +29,7 @@ Examples:
   skep invite --role server --uses 1       a second machine, and then
   skep invite --role witness               a third vote on a small one
 
-Run the printed line on each new machine. The first invitation restarts a running `skep up`; its pods go on.")]
+Run the printed line on each new machine. The first invitation restarts a running `skep up`; its pods keep running.")]
 pub(crate) struct InviteArgs {
     /// What the new machines run
     #[arg(long, value_enum, default_value = "node")]

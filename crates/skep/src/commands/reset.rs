@@ -45,7 +45,7 @@ pub(crate) struct ResetArgs {
     /// The Docker engine, such as unix:///run/docker.sock [default: DOCKER_HOST, else the usual socket]
     #[arg(long, value_name = "ADDRESS")]
     docker_host: Option<String>,
-    /// Remove only files and mounts: the engine is gone for good
+    /// Remove only files and mounts: the engine is permanently gone
     #[arg(long, conflicts_with = "docker_host")]
     without_engine: bool,
 }

@@ -55,7 +55,7 @@ pub(crate) struct ServerArgs {
 enum Action {
     /// Remove this machine's server from its cluster, and stop it
     Leave(HereArgs),
-    /// Make this machine's server the only one of its cluster, if the majority is lost for good
+    /// Make this machine's server the only one of its cluster, if the majority is permanently lost
     Recover(recover::RecoverArgs),
     /// Set, change or remove the passphrase of this server's encryption key, or rotate the key
     Lock(lock::LockArgs),
@@ -78,7 +78,7 @@ struct RunArgs {
     /// Create a new cluster
     #[arg(long, conflicts_with = "join")]
     init: bool,
-    /// Join the cluster of these servers, HOST:PORT; a member looks for the others there if they have moved
+    /// Join the cluster of these servers, HOST:PORT; a member searches for the others there if they have moved
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = server_address)]
     join: Vec<String>,
     /// Join token; other users of this machine can read it in the process list

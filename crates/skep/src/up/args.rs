@@ -34,7 +34,7 @@ pub(crate) struct UpArgs {
     /// Loopback address to listen on in addition to the Unix socket, port 0 for any; none for the socket alone
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:7443", value_parser = listen::parse)]
     pub(crate) listen: listen::Listen,
-    /// Join the cluster of these servers, HOST:PORT, as `skep invite` says; a member looks for them there if they have moved
+    /// Join the cluster of these servers, HOST:PORT, as `skep invite` says; a member searches for them there if they have moved
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = server_address)]
     pub(crate) join: Vec<String>,
     /// What this machine runs in the cluster that it joins [default: node]

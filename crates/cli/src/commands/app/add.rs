@@ -40,7 +40,7 @@ pub(super) struct AddArgs {
     /// A channel of `skep fleet serve`
     #[arg(long, value_name = "URL", group = "source", requires_all = ["site", "secret"])]
     channel: Option<String>,
-    /// This cluster's name in the channel; with --folder, on a stick of `skep fleet stick`
+    /// This cluster's name in the channel; with --directory, on a stick of `skep fleet stick`
     #[arg(long, value_name = "NAME", conflicts_with_all = ["git", "oci", "bundle"])]
     site: Option<String>,
     /// A directory of the server with bundles, such as a mounted stick
@@ -79,7 +79,7 @@ pub(super) struct AddArgs {
     /// The server that fetches [default: the leader]
     #[arg(long, value_name = "NAME")]
     on_server: Option<String>,
-    /// How often the source is looked at [default: 3m; 10s for a directory]
+    /// How often the source is polled [default: 3m; 10s for a directory]
     #[arg(long, value_name = "DURATION")]
     interval: Option<String>,
     /// Switch releases only from the times of this schedule on, such as "0 2 * * *"
@@ -97,7 +97,7 @@ pub(super) struct AddArgs {
     /// Undo changes to the objects, instead of only reporting them
     #[arg(long)]
     mend_drift: bool,
-    /// Go back to the deployed release if a new one does not become ready
+    /// Roll back to the deployed release if a new one does not become ready
     #[arg(long)]
     rollback_on_failure: bool,
     #[command(flatten)]

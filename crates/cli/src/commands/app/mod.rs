@@ -42,7 +42,7 @@ enum Action {
     Add(Box<add::AddArgs>),
     /// Pull the source now; without a source, apply the last release again
     Sync(change::SyncArgs),
-    /// Go back to an earlier release, with the site's values of its time
+    /// Roll back to an earlier release, with the site's values of its time
     Rollback(change::RollbackArgs),
     /// Delete an application with its objects; claims, namespaces and definitions stay
     #[command(visible_alias = "remove")]

@@ -20,7 +20,7 @@ use crate::{
 };
 
 #[derive(Args, Debug)]
-#[command(mut_arg("dry_run", |arg| arg.help("Only show what would change, and whether the disks have room")))]
+#[command(mut_arg("dry_run", |arg| arg.help("Only show what would change, and whether the disks have enough space")))]
 pub(super) struct InstallArgs {
     /// The bundle's file
     bundle: PathBuf,
@@ -35,7 +35,7 @@ pub(super) struct InstallArgs {
     /// The application that this is a release of [default: the one whose bundles have this name but for a version, and an object in common]
     #[arg(long, value_name = "NAME", value_parser = check_name)]
     app: Option<String>,
-    /// Go back to the deployed release if this one fails
+    /// Roll back to the deployed release if this one fails
     #[arg(long)]
     rollback_on_failure: bool,
     /// Bring the images only to this node now; others fetch them when a pod needs them. Can be repeated
@@ -50,7 +50,7 @@ pub(super) struct InstallArgs {
     /// Forget the remembered values and patches, where none are given now
     #[arg(long)]
     reset_values: bool,
-    /// Do not ask before the installation; only a terminal is asked
+    /// Do not prompt for confirmation; the prompt appears only on a terminal
     #[arg(short, long)]
     yes: bool,
 }

@@ -37,7 +37,7 @@ pub(super) struct ApplyArgs {
     timeout: TimeoutArgs,
     #[command(flatten)]
     prune: PruneArgs,
-    /// Have a cluster that fails go back to its deployed release
+    /// Roll a cluster that fails back to its deployed release
     #[arg(long)]
     rollback_on_failure: bool,
     #[command(flatten)]

@@ -77,7 +77,7 @@ pub(super) struct StickArgs {
     channel: PathBuf,
     /// A directory on the stick
     directory: PathBuf,
-    /// The sites that the stick travels to; without any, only the reports are taken
+    /// The sites that the stick is for; without any, only the reports are taken
     #[arg(value_name = "SITE")]
     sites: Vec<String>,
 }

@@ -20,7 +20,7 @@ use crate::output::{self, Table};
 pub(super) struct StatusArgs {
     #[command(flatten)]
     members: MemberArgs,
-    /// Show the sites of this channel by their last reports, instead of asking the clusters
+    /// Show the sites of this channel by their last reports, instead of querying the clusters
     #[arg(long, value_name = "DIR", conflicts_with = "selector")]
     channel: Option<std::path::PathBuf>,
     /// Output format

@@ -20,7 +20,7 @@ Examples:
   skep image push shop/web:1.4             from this machine's engine, or else from the image's registry
   skep image load images.tar.gz            from `docker save`, or an OCI layout
   skep image ls
-  skep image pin nginx:1.27                keep a cached image for good
+  skep image pin nginx:1.27                keep a cached image permanently
   skep image prune --dry-run")]
 pub(crate) struct ImageArgs {
     #[command(subcommand)]

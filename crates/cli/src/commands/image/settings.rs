@@ -20,7 +20,7 @@ Examples:
   skep image settings --limit 20Mbit --limit harbour=512kbit
   skep image settings --offline=false --limit harbour=none")]
 pub(super) struct Settings {
-    /// Never ask a registry outside the cluster
+    /// Never contact a registry outside the cluster
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     offline: Option<bool>,
     /// How many connected nodes hold each pushed or pinned image, 1 to 16

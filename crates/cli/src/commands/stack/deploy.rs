@@ -38,10 +38,10 @@ pub(super) struct DeployArgs {
     /// Forget the site's variables
     #[arg(long, conflicts_with = "values")]
     reset_values: bool,
-    /// Wait until all services are healthy, and else go back to the deployed release
+    /// Wait until all services are healthy, and otherwise roll back to the deployed release
     #[arg(long)]
     rollback_on_failure: bool,
-    /// Stop the project's containers of Compose, or the services of the Swarm stack, and go on with their data
+    /// Stop the project's containers of Compose, or the services of the Swarm stack, and adopt their data
     #[arg(long)]
     adopt: bool,
     /// Deploy although the same service of another stack writes to the same path

@@ -34,7 +34,7 @@ Examples:
   skep upgrade rollback
 
 Containers keep running. If a machine does not get ready, all return to their previous program.
-The upgrade goes on without this command."
+The upgrade continues without this command."
 )]
 pub(crate) struct UpgradeArgs {
     #[command(subcommand)]
@@ -47,7 +47,7 @@ pub(crate) struct UpgradeArgs {
 enum Action {
     /// Show how far each server and node is
     Status(StatusArgs),
-    /// Restart no further machine; downloads go on
+    /// Restart no further machine; downloads continue
     Pause,
     /// Continue a paused upgrade
     Resume,

@@ -19,13 +19,13 @@ use super::claim_id;
 pub(super) struct LostArgs {
     /// Name of the claim
     claim: String,
-    /// Start over with an empty volume. Pods on a silent node are given up, so switch its machine off first
+    /// Start over with an empty volume. Pods on a silent node are force-deleted, so switch its machine off first
     #[arg(long, conflicts_with = "now_on")]
     empty: bool,
     /// The data is on this node now: the machine was renamed, or its disk was moved
     #[arg(long, value_name = "NODE")]
     now_on: Option<String>,
-    /// Go on with this node's copy of a replicated volume. The writes that it lacks are lost for good; switch the other machine off first
+    /// Continue with this node's copy of a replicated volume. The writes that it lacks are permanently lost; switch the other machine off first
     #[arg(long, value_name = "NODE", conflicts_with_all = ["empty", "now_on"])]
     use_copy: Option<String>,
 }

@@ -41,7 +41,7 @@ enum Action {
     Restore(restore::RestoreArgs),
     /// Copy a claim's data to another node or class; its pods stop only at the end, and the old volume is kept
     Move(relocate::MoveArgs),
-    /// Decide about a claim whose node or data is gone for good
+    /// Decide about a claim whose node or data is permanently gone
     Lost(lost::LostArgs),
 }
 

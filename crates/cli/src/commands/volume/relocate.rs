@@ -21,7 +21,7 @@ pub(super) struct MoveArgs {
     /// Its size, such as 10Gi [default: the claim's]
     #[arg(long)]
     size: Option<Quantity>,
-    /// Give up a move that has not ended, and go on with the old volume
+    /// Abort a move that has not ended, and keep the old volume
     #[arg(long, conflicts_with_all = ["node", "class", "size"])]
     undo: bool,
 }

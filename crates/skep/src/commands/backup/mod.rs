@@ -27,7 +27,7 @@ Examples:
   skep backup now nightly
   skep backup ls nightly
   skep backup restore nightly -n shop                         what the namespace lacks, from the last good backup
-  skep backup restore nightly -n shop --replace --dry-run     what going back to its data would do
+  skep backup restore nightly -n shop --replace --dry-run     what reverting to its data would do
   skep backup restore nightly -n shop --claim db --to db-old  one claim, under another name
   skep backup restore --repository /mnt/backup -A             a whole site, into a new cluster")]
 pub(crate) struct BackupArgs {

@@ -38,10 +38,10 @@ pub(super) struct RestoreArgs {
     /// Put it into this claim, NAME or NAMESPACE/NAME, or at this path
     #[arg(long, value_name = "PLACE", requires = "only")]
     to: Option<String>,
-    /// Go back to the backup's data where there is other data. That is kept beside it, and its pods are replaced
+    /// Revert to the backup's data where there is other data. That is kept beside it, and its pods are replaced
     #[arg(long)]
     replace: bool,
-    /// Go on with the data that is there, although it is not the backup's
+    /// Continue with the data that is there, although it is not the backup's
     #[arg(long, conflicts_with = "replace")]
     keep_existing: bool,
     /// The node that takes the place of one of the backup; may be repeated

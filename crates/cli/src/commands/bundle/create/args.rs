@@ -76,7 +76,7 @@ pub(super) struct ImagesArgs {
     /// Leave out an image that the manifests name; can be repeated
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub(super) exclude_image: Vec<Reference>,
-    /// Look for images in this OCI layout or file of `docker save` first; can be repeated
+    /// Search for images in this OCI layout or file of `docker save` first; can be repeated
     #[arg(long, value_name = "PATH")]
     pub(super) archive: Vec<PathBuf>,
     /// Take images from their registries, with their signatures, even if the local engine has them
