@@ -185,6 +185,7 @@ pub(crate) enum Command {
     /// Upgrade skep on all servers and nodes from a bundle
     Upgrade(upgrade::UpgradeArgs),
     /// Show the nodes of each zone: when they were last seen, and their pending work
+    #[command(visible_alias = "zone")]
     Site(site::SiteArgs),
     /// Deploy, list and remove stacks from Compose files
     Stack(stack::StackArgs),

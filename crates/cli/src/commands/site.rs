@@ -19,17 +19,17 @@ use tonic::{Code, Status};
 use super::{ca::now, upgrade};
 use crate::output::{self, Table};
 
-/// The site of nodes without a zone.
-const NO_SITE: &str = "<none>";
+/// Shown for nodes without a zone.
+const NO_ZONE: &str = "<none>";
 
 /// Arguments of `skep site`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  skep site status                         all sites
-  skep site status harbour -o yaml         one site, with the names of the waiting pods
+  skep zone status                         all zones
+  skep zone status harbour -o yaml         one zone, with the names of the waiting pods
 
-A site is the nodes of one zone (`skep agent --zone`).")]
+`skep agent --zone` sets a node's zone. `skep zone` and `skep site` are the same command.")]
 pub(crate) struct SiteArgs {
     #[command(subcommand)]
     action: Action,
@@ -39,8 +39,8 @@ pub(crate) struct SiteArgs {
 enum Action {
     /// Show when each node was last seen, and its pending work
     Status {
-        /// Only this site
-        site: Option<String>,
+        /// Only this zone
+        zone: Option<String>,
         /// Output format: json or yaml
         #[arg(short, long, value_parser = ["json", "yaml"], hide_possible_values = true, value_name = "FORMAT")]
         output: Option<String>,
@@ -50,6 +50,7 @@ enum Action {
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Row {
+    /// The zone, under its released name in JSON and YAML.
     site: String,
     node: String,
     status: &'static str,
@@ -61,12 +62,12 @@ struct Row {
     upgrade: Option<String>,
 }
 
-/// Prints the sites.
+/// Prints the nodes by zone.
 ///
 /// # Errors
-/// If nodes or pods cannot be listed, or the site has no nodes.
+/// If nodes or pods cannot be listed, or the zone has no nodes.
 pub(crate) async fn run(args: SiteArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let Action::Status { site, output: format } = args.action;
+    let Action::Status { zone, output: format } = args.action;
     let upgrade = match upgrade::find(ctx).await {
         Err(error)
             if error
@@ -79,14 +80,14 @@ pub(crate) async fn run(args: SiteArgs, ctx: &Context) -> anyhow::Result<ExitCod
         found => found?,
     };
     let mut rows = rows(&list(ctx).await?, &list(ctx).await?, upgrade.as_ref(), now());
-    if let Some(site) = site {
-        let sites: BTreeSet<&str> = rows.iter().map(|row| row.site.as_str()).collect();
+    if let Some(zone) = zone {
+        let zones: BTreeSet<&str> = rows.iter().map(|row| row.site.as_str()).collect();
         ensure!(
-            sites.contains(&*site),
-            "no node is in the zone `{site}`; the sites are: {}",
-            Vec::from_iter(sites).join(", ")
+            zones.contains(&*zone),
+            "no node is in the zone `{zone}`; the zones are: {}",
+            Vec::from_iter(zones).join(", ")
         );
-        rows.retain(|row| row.site == site);
+        rows.retain(|row| row.site == zone);
     }
     output::write(&match format.as_deref() {
         Some("json") => output::json(&serde_json::to_value(rows)?)?,
@@ -135,7 +136,7 @@ impl Row {
                 .metadata
                 .labels
                 .get(well_known::ZONE)
-                .map_or(NO_SITE, String::as_str)
+                .map_or(NO_ZONE, String::as_str)
                 .to_owned(),
             node: node.metadata.name.clone(),
             status,

@@ -134,8 +134,8 @@ fn a_site_that_is_off_shows_what_waits_and_follows_when_it_is_back() {
         serde_json::from_str(&cluster.ok(&["site", "status", "harbour", "-o", "json"])).unwrap();
     assert_eq!(harbour[0]["podsToStart"][0], "default/meter");
     assert_contains(
-        &cluster.skep(&["site", "status", "pier"]).stderr,
-        "the sites are: harbour, office",
+        &cluster.skep(&["zone", "status", "pier"]).stderr,
+        "the zones are: harbour, office",
     );
 
     cluster.start_agent(far, &Loopback);

@@ -95,7 +95,7 @@ pub(super) struct AddArgs {
     #[arg(long, conflicts_with_all = ["git", "oci"])]
     upgrade_skep: bool,
     /// Undo changes to the objects, instead of only reporting them
-    #[arg(long)]
+    #[arg(long, visible_alias = "self-heal")]
     mend_drift: bool,
     /// Roll back to the deployed release if a new one does not become ready
     #[arg(long)]

@@ -8,7 +8,7 @@ use skep_proto::ImageSettings;
 
 use crate::output::{self, Table};
 
-const ALL_SITES: &str = "*";
+const ALL_ZONES: &str = "*";
 
 /// In bytes per second, largest first.
 const UNITS: [(&str, f64); 3] = [("Gbit", 125e6), ("Mbit", 125e3), ("kbit", 125.0)];
@@ -26,7 +26,7 @@ pub(super) struct Settings {
     /// How many connected nodes hold each pushed or pinned image, 1 to 16
     #[arg(long, value_name = "N")]
     copies: Option<u32>,
-    /// Bandwidth for images into each site, or into that of one zone; `none` removes the limit
+    /// Bandwidth for images into each zone, or into the named one; `none` removes the limit
     #[arg(long, value_name = "[ZONE=]RATE", value_parser = parse_limit)]
     limit: Vec<(String, u64)>,
 }
@@ -45,16 +45,16 @@ impl Settings {
         table.push(["offline".to_owned(), settings.offline().to_string()]);
         table.push(["copies".to_owned(), settings.copies().to_string()]);
         let mut limits = BTreeMap::from_iter(settings.site_bytes_per_second);
-        table.push(["limit".to_owned(), rate(limits.remove(ALL_SITES).unwrap_or(0))]);
-        for (site, limit) in limits {
-            table.push([format!("limit {site}"), rate(limit)]);
+        table.push(["limit".to_owned(), rate(limits.remove(ALL_ZONES).unwrap_or(0))]);
+        for (zone, limit) in limits {
+            table.push([format!("limit {zone}"), rate(limit)]);
         }
         output::write(&table.render())
     }
 }
 
 fn parse_limit(text: &str) -> Result<(String, u64), &'static str> {
-    let (site, rate) = text.split_once('=').unwrap_or((ALL_SITES, text));
+    let (zone, rate) = text.split_once('=').unwrap_or((ALL_ZONES, text));
     let rate = rate.trim_end_matches("/s").to_lowercase();
     let in_unit = |(unit, bytes): &(&str, f64)| {
         let number: f64 = rate.strip_suffix(&unit.to_lowercase())?.trim().parse().ok()?;
@@ -66,7 +66,7 @@ fn parse_limit(text: &str) -> Result<(String, u64), &'static str> {
         UNITS.iter().find_map(in_unit)
     };
     Ok((
-        site.to_owned(),
+        zone.to_owned(),
         bytes.ok_or("write a rate such as 512kbit or 20Mbit, or none")?,
     ))
 }
