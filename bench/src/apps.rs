@@ -10,7 +10,7 @@ use crate::{
     rounds::{median, timed, wait},
 };
 
-/// The default interval: every application has one turn in it.
+/// The default interval: every application is reconciled once in it.
 const WATCHED: Duration = Duration::from_secs(180);
 const WITHIN: Duration = Duration::from_secs(1200);
 

@@ -59,16 +59,16 @@ pub(crate) fn run(report: &mut Report, rounds: Option<usize>) {
             lost[index].push(lose(cluster, &runtime));
         }
     }
-    tell(
+    add_rows(
         report,
         "leader killed -9",
         &mut lost,
         [LOST_MEDIAN_MS, LOST_WORST_MS],
     );
-    tell(report, "leader hands over", &mut handed, [HANDED_OVER_MS; 2]);
+    add_rows(report, "leader hands over", &mut handed, [HANDED_OVER_MS; 2]);
 }
 
-fn tell(report: &mut Report, what: &str, times: &mut [Vec<f64>; 2], bounds: [f64; 2]) {
+fn add_rows(report: &mut Report, what: &str, times: &mut [Vec<f64>; 2], bounds: [f64; 2]) {
     let middle = [median(&mut times[0]), median(&mut times[1])];
     let worst = [0, 1].map(|index| times[index].last().copied().unwrap_or(0.0));
     for (which, [ours, peer], bound) in [("median", middle, bounds[0]), ("worst", worst, bounds[1])] {
@@ -157,15 +157,18 @@ impl Writes {
     /// Waits until writes have been acknowledged for a while; returns the longest gap in milliseconds.
     fn longest_gap(&mut self, runtime: &Runtime) -> f64 {
         let times = runtime.block_on(async {
-            let asked = Instant::now();
+            let requested_at = Instant::now();
             loop {
                 sleep(PACE).await;
                 let times = self.acknowledged.lock().expect("no holder panics").clone();
-                let fresh = times.iter().filter(|time| **time > asked).min();
+                let fresh = times.iter().filter(|time| **time > requested_at).min();
                 if fresh.is_some_and(|first| first.elapsed() > AFTER) {
                     return times;
                 }
-                assert!(asked.elapsed() < WRITE_LIMIT * 3, "writes are acknowledged again");
+                assert!(
+                    requested_at.elapsed() < WRITE_LIMIT * 3,
+                    "writes are acknowledged again"
+                );
             }
         });
         runtime.block_on(self.running.shutdown());

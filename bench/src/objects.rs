@@ -10,7 +10,7 @@ use crate::scale::Cluster;
 
 /// Concurrent writes.
 const AT_ONCE: usize = 128;
-const TELL_EVERY: usize = 10_000;
+const PROGRESS_EVERY: usize = 10_000;
 
 /// Returns the uids, in the order of the documents.
 pub(crate) fn create(
@@ -25,7 +25,7 @@ pub(crate) fn create(
         };
         let created = client.clone().create(request).await.expect("the object is valid");
         let object = convert::value_from_struct(created.into_inner().object.unwrap_or_default());
-        if count.is_multiple_of(TELL_EVERY) {
+        if count.is_multiple_of(PROGRESS_EVERY) {
             eprintln!("created {count} objects of the kind {}", object["kind"]);
         }
         object["metadata"]["uid"].as_str().expect("a uid").to_owned()

@@ -148,7 +148,7 @@ fn kubernetes(rounds: usize, pods: usize) -> Figures {
     })
 }
 
-/// It is timed until its containers run: its deployment then watches them for ten seconds.
+/// Nomad is timed until its containers run: its deployment then watches them for ten seconds.
 fn nomad(rounds: usize, pods: usize) -> Figures {
     let engine = Engine::own("peers", 31);
     let work = tempfile::tempdir().expect("a directory");
@@ -202,11 +202,11 @@ impl Peer {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped());
         let mut peer = Self(command.spawn().expect("the script starts"));
-        let said = BufReader::new(peer.0.stdout.as_mut().expect("a pipe"))
+        let first_line = BufReader::new(peer.0.stdout.as_mut().expect("a pipe"))
             .lines()
             .next();
         assert_eq!(
-            said.and_then(Result::ok).as_deref(),
+            first_line.and_then(Result::ok).as_deref(),
             Some("ready"),
             "{name} has not started"
         );

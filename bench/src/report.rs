@@ -21,7 +21,7 @@ enum Aim {
 pub(crate) struct Row {
     /// The benchmark.
     pub(crate) bench: &'static str,
-    /// What was measured, and compared with what.
+    /// The measured quantity and its baseline.
     pub(crate) row: String,
     /// skep's figure.
     pub(crate) ours: f64,

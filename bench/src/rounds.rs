@@ -12,7 +12,7 @@ pub(crate) fn interleaved<C, const N: usize, const F: usize>(
     mut measure: impl FnMut(&C) -> [f64; F],
 ) -> [[f64; F]; N] {
     let mut samples: [[Vec<f64>; F]; N] = array::from_fn(|_| array::from_fn(|_| Vec::new()));
-    for index in (0..rounds).flat_map(|round| (round..round + N).map(|turn| turn % N)) {
+    for index in (0..rounds).flat_map(|round| (round..round + N).map(|position| position % N)) {
         for (samples, figure) in samples[index].iter_mut().zip(measure(&contenders[index])) {
             samples.push(figure);
         }

@@ -5,14 +5,14 @@ use std::process::Command;
 use serde_json::Value;
 
 #[test]
-fn every_pod_of_the_benchmark_runs_and_is_told_of() {
+fn every_pod_of_the_benchmark_runs_and_is_reported() {
     let output = Command::new(env!("CARGO_BIN_EXE_bench"))
         .args(["endtoend", "--nodes", "5", "--pods", "60", "--json"])
         .output()
         .expect("the benchmark is built");
     let rows = String::from_utf8_lossy(&output.stdout);
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
     let figures: Vec<Value> = rows
         .lines()
         .map(|row| serde_json::from_str(row).expect("a row is an object"))

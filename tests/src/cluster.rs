@@ -364,7 +364,7 @@ pub(crate) fn end_proxies(dir: &Path) {
         .into_iter()
         .flat_map(|command| companions(dir, command))
     {
-        // It may have ended by now.
+        // The process may have ended by now.
         let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
     }
 }

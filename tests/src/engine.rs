@@ -19,10 +19,10 @@ use crate::{as_soon_as, eventually, image, kubernetes::in_repository, log_file};
 /// A Docker engine for tests. Dropping a private engine stops it and removes all of its data.
 pub struct Engine {
     socket: PathBuf,
-    own: Option<Own>,
+    own: Option<PrivateDaemon>,
 }
 
-struct Own {
+struct PrivateDaemon {
     dir: TempDir,
     namespace: String,
     bridge: String,
@@ -94,7 +94,7 @@ impl Engine {
         run(Command::new("ip").args(["netns", "add", &namespace]));
         run(Command::new("ip").args(["-n", &namespace, "link", "set", "lo", "up"]));
         let socket = dir.path().join("docker.sock");
-        let own = Own {
+        let own = PrivateDaemon {
             dir,
             namespace,
             bridge: format!("172.{net}.0.1/16"),

@@ -27,10 +27,14 @@ pub(crate) fn check() {
 
 #[expect(unsafe_code, reason = "installs a signal handler")]
 fn install() {
-    extern "C" fn note(_: i32) {
+    extern "C" fn on_signal(_: i32) {
         IS_INTERRUPTED.store(true, Ordering::Relaxed);
     }
-    let action = SigAction::new(SigHandler::Handler(note), SaFlags::SA_RESTART, SigSet::empty());
+    let action = SigAction::new(
+        SigHandler::Handler(on_signal),
+        SaFlags::SA_RESTART,
+        SigSet::empty(),
+    );
     for signal in [Signal::SIGINT, Signal::SIGTERM] {
         // SAFETY: the handler only stores to an atomic.
         unsafe { sigaction(signal, &action) }.expect("these signals can be caught");

@@ -115,7 +115,7 @@ impl Machine {
     }
 
     /// Restores its connection.
-    pub fn mend(&self) {
+    pub fn reconnect(&self) {
         self.set_wire("up");
     }
 

@@ -29,7 +29,7 @@ mod wait;
 pub use client::Client;
 pub use clock::{Clock, seconds_since_1970};
 pub use cluster::{Cluster, companions, skep_binary};
-pub use control_plane::{Commands, ControlPlane, Daemon, Host, Loopback, Written, free_port};
+pub use control_plane::{Commands, ControlPlane, Daemon, Host, Loopback, WriteResults, free_port};
 pub use disk::Disk;
 pub use engine::Engine;
 pub use git_host::GitHost;

@@ -16,8 +16,8 @@ use tokio::{runtime::Runtime, task::JoinHandle};
 
 pub use record::Record;
 use record::Refusals;
-use watcher::{Seen, Watcher};
-use writer::{Writer, Written};
+use watcher::{Observations, Watcher};
+use writer::{AcknowledgedWrites, Writer};
 
 use crate::{Client, ControlPlane, as_soon_as};
 
@@ -28,8 +28,8 @@ pub struct Load {
     runtime: Runtime,
     client: Client,
     shared: Arc<Shared>,
-    writers: Vec<JoinHandle<Written>>,
-    watchers: Vec<JoinHandle<Seen>>,
+    writers: Vec<JoinHandle<AcknowledgedWrites>>,
+    watchers: Vec<JoinHandle<Observations>>,
 }
 
 /// State shared by the tasks.
@@ -82,7 +82,7 @@ impl Load {
     pub fn wait_for(&self, more: u64) {
         let goal = self.acknowledged() + usize::try_from(more).expect("a count");
         as_soon_as(&format!("{more} more writes are acknowledged"), SOON, || {
-            self.tasks_are_well();
+            self.assert_tasks_run();
             (self.acknowledged() >= goal).then_some(())
         });
     }
@@ -96,7 +96,7 @@ impl Load {
     pub fn finish(mut self) -> Record {
         self.shared.writers_stop.store(true, Ordering::Relaxed);
         let writers = std::mem::take(&mut self.writers);
-        let written: Vec<Written> = writers.into_iter().map(|writer| self.wait(writer)).collect();
+        let written: Vec<AcknowledgedWrites> = writers.into_iter().map(|writer| self.wait(writer)).collect();
         let revisions = written.iter().flat_map(|written| &written.acknowledged);
         let last = revisions.map(|(_, revision)| *revision).max();
         self.shared
@@ -112,12 +112,12 @@ impl Load {
             .runtime
             .block_on(async { tokio::time::timeout(SOON, task).await });
         ended
-            .expect("it ends when told to")
+            .expect("the task ends when it is stopped")
             .expect("it saw nothing wrong")
     }
 
     /// Panics if a task has ended by itself, as it has found an error.
-    fn tasks_are_well(&self) {
+    fn assert_tasks_run(&self) {
         let writers = self.writers.iter().any(JoinHandle::is_finished);
         let watchers = self.watchers.iter().any(JoinHandle::is_finished);
         assert!(!writers && !watchers, "a client found something wrong, see above");

@@ -20,7 +20,7 @@ pub const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 pub struct Rest(Channel);
 
 /// A response whose body is still to be read.
-pub struct Answer {
+pub struct RestResponse {
     /// The HTTP status.
     pub code: u16,
     body: Body,
@@ -37,7 +37,13 @@ impl Rest {
     }
 
     /// Sends a request with a body of the media type that it also accepts; `None` if the server cannot be reached.
-    pub async fn send(&self, method: &str, path: &str, media_type: &str, body: Bytes) -> Option<Answer> {
+    pub async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        media_type: &str,
+        body: Bytes,
+    ) -> Option<RestResponse> {
         let request = Request::builder()
             .method(method)
             .uri(path)
@@ -47,7 +53,7 @@ impl Rest {
         let mut channel = self.0.clone();
         poll_fn(|context| channel.poll_ready(context)).await.ok()?;
         let response = channel.call(request).await.ok()?;
-        Some(Answer {
+        Some(RestResponse {
             code: response.status().as_u16(),
             body: response.into_body(),
             unread: BytesMut::new(),
@@ -55,14 +61,14 @@ impl Rest {
     }
 
     /// Sends a GET; `None` unless it succeeds.
-    pub async fn get(&self, path: &str, accept: &str) -> Option<Answer> {
+    pub async fn get(&self, path: &str, accept: &str) -> Option<RestResponse> {
         self.send("GET", path, accept, Bytes::new())
             .await
             .filter(|answer| answer.code == 200)
     }
 }
 
-impl Answer {
+impl RestResponse {
     /// The whole body; `None` if it breaks off.
     pub async fn bytes(self) -> Option<Bytes> {
         Some(self.body.collect().await.ok()?.to_bytes())

@@ -126,7 +126,7 @@ impl Site {
         ]);
         self.lan.ip(&["link", "set", &wire, "master", "switch", "up"]);
         self.running.insert(machine, Running { unshare, init, wire });
-        let started = self.ask(machine, &format!(
+        let started = self.query(machine, &format!(
             "ip link set eth0 address 02:00:00:00:00:{machine:02} up; ip addr add 192.168.99.{machine}/24 dev eth0
              ip route add default via 192.168.99.254; setsid dockerd >>/srv/dockerd.log 2>&1 &"
         ));
@@ -158,7 +158,7 @@ impl Site {
             machine,
             "[ -e /run/ended ] || grep -qE 'session with the server established|node cannot start' /srv/skep.log",
         );
-        self.ask(machine, "[ -e /run/ended ]").code != 0
+        self.query(machine, "[ -e /run/ended ]").code != 0
     }
 
     /// Boots a machine, and founds a cluster on it.
@@ -169,7 +169,7 @@ impl Site {
     }
 
     /// Runs commands in `/srv`, up to the first that fails, without adding them to the [`Self::script`].
-    pub fn ask(&self, machine: u8, commands: &str) -> Outcome {
+    pub fn query(&self, machine: u8, commands: &str) -> Outcome {
         let path = format!(
             "{}:{}",
             self.dir.path().join("bin").display(),
@@ -200,10 +200,10 @@ impl Site {
             .into()
     }
 
-    /// As [`Self::ask`], as a part of the script.
+    /// As [`Self::query`], as a part of the script.
     pub fn run(&self, machine: u8, commands: &str) -> Outcome {
         let began = Instant::now();
-        let outcome = self.ask(machine, commands);
+        let outcome = self.query(machine, commands);
         let entry = format!(
             "ssh m{machine} 'cd /srv; bash -e' <<'STEP' # ends with {}\n{}\nSTEP",
             outcome.code,
@@ -233,7 +233,7 @@ impl Site {
     /// Repeats commands until they succeed, and returns their standard output.
     pub fn until(&self, machine: u8, commands: &str) -> String {
         eventually(commands, SOON, || {
-            Some(self.ask(machine, commands)).filter(|outcome| outcome.code == 0)
+            Some(self.query(machine, commands)).filter(|outcome| outcome.code == 0)
         })
         .stdout
     }
@@ -268,7 +268,7 @@ impl Default for Site {
 impl Drop for Site {
     fn drop(&mut self) {
         for machine in self.running.keys().filter(|_| std::thread::panicking()) {
-            let report = self.ask(*machine, "tail -n 12 skep.log; timeout 10 skep status | sed '/^Nodes/Q'; timeout 10 skep get pods,pvc -A -o wide");
+            let report = self.query(*machine, "tail -n 12 skep.log; timeout 10 skep status | sed '/^Nodes/Q'; timeout 10 skep get pods,pvc -A -o wide");
             eprintln!("--- m{machine}\n{}{}", report.stdout, report.stderr);
         }
     }

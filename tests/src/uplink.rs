@@ -23,7 +23,11 @@ impl Machine {
             .output();
         let links: Value = serde_json::from_slice(&output.expect("ip is installed").stdout).expect("JSON");
         ["rx", "tx"]
-            .map(|way| links[0]["stats64"][way]["bytes"].as_u64().expect("a counter"))
+            .map(|direction| {
+                links[0]["stats64"][direction]["bytes"]
+                    .as_u64()
+                    .expect("a counter")
+            })
             .iter()
             .sum()
     }

@@ -90,7 +90,9 @@ async fn follow(mut client: Cluster, pods: Arc<Mutex<HashMap<String, Times>>>) -
         };
         let end = loop {
             match stream.message().await {
-                Ok(Some(event)) => note(&mut pods.lock().unwrap_or_else(PoisonError::into_inner), event),
+                Ok(Some(event)) => {
+                    record_event(&mut pods.lock().unwrap_or_else(PoisonError::into_inner), event)
+                }
                 Ok(None) => break Status::aborted("the server ended the watch"),
                 Err(status) => break status,
             }
@@ -102,7 +104,7 @@ async fn follow(mut client: Cluster, pods: Arc<Mutex<HashMap<String, Times>>>) -
     }
 }
 
-fn note(pods: &mut HashMap<String, Times>, event: WatchEvent) {
+fn record_event(pods: &mut HashMap<String, Times>, event: WatchEvent) {
     let now = Instant::now();
     let Some(object) = event.object else { return };
     let pod = convert::value_from_struct(object);

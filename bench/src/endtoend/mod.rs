@@ -26,7 +26,7 @@ const PODS: usize = 100_000;
 const AIM: f64 = 10_000.0;
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RUNNING_WITHIN: Duration = Duration::from_secs(900);
 
 /// The size of a run.
@@ -78,7 +78,7 @@ fn agents(runtime: &Runtime, server: &Server, size: Size) -> SimAgents {
 }
 
 /// The results of a run.
-struct Seen {
+struct Measurements {
     pods: f64,
     /// From the client's first request until the server counts all pods as running.
     seconds: f64,
@@ -90,7 +90,7 @@ struct Seen {
     log_mib: f64,
 }
 
-fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Workload) -> Seen {
+fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Workload) -> Measurements {
     let watch = Delays::watch(runtime, server.client(runtime));
     let own = std::process::id();
     let server_cpu = cpu_seconds(server.pid());
@@ -99,7 +99,7 @@ fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Work
     let mut client = server.client(runtime);
     let start = Instant::now();
     runtime.block_on(workload.apply(&client));
-    let mut told = Instant::now();
+    let mut reported_at = Instant::now();
     loop {
         let running = workload.running(runtime, &mut client);
         let bytes = log.grown();
@@ -112,8 +112,8 @@ fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Work
             workload.pods(),
             sims.stats()
         );
-        if told.elapsed() > PROGRESS_EVERY {
-            told = Instant::now();
+        if reported_at.elapsed() > PROGRESS_EVERY {
+            reported_at = Instant::now();
             eprintln!(
                 "endtoend: {:3.0} s: {running} run, {} were started by agents; server {:.1} s of processor time, {:.0} MiB; \
                  log {:.0} MiB",
@@ -124,12 +124,12 @@ fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Work
                 mib(bytes),
             );
         }
-        runtime.block_on(async { tokio::time::sleep(LOOK_EVERY).await });
+        runtime.block_on(async { tokio::time::sleep(POLL_INTERVAL).await });
     }
     let seconds = start.elapsed().as_secs_f64();
     #[expect(clippy::cast_precision_loss, reason = "counts of pods are small")]
     let pods = workload.pods() as f64;
-    Seen {
+    Measurements {
         pods,
         seconds,
         delays: watch.finish(runtime, workload.watched()),
@@ -145,7 +145,7 @@ fn mib(bytes: u64) -> f64 {
     bytes as f64 / 1024.0 / 1024.0
 }
 
-fn add_rows(report: &mut Report, size: Size, seen: &Seen) {
+fn add_rows(report: &mut Report, size: Size, seen: &Measurements) {
     let what = format!("{} nodes, {} pods", size.nodes, seen.pods);
     let row = |name: &str, ours: f64, peer: f64, unit: &'static str| Row {
         bench: "endtoend",

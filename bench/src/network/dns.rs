@@ -79,7 +79,7 @@ fn connect(server: Ipv4Addr) -> UdpSocket {
 fn measure(socket: &UdpSocket, server: u32) -> [f64; 2] {
     let mut queries: Vec<Vec<u8>> = (0..SERVICES).map(query).collect();
     let mut service = 0;
-    let mut ask = |id: u8| {
+    let mut send_query = |id: u8| {
         service = (service + 1) % SERVICES;
         queries[service][1] = id;
         let sent = Instant::now();
@@ -88,14 +88,14 @@ fn measure(socket: &UdpSocket, server: u32) -> [f64; 2] {
     };
     let before = cpu_seconds(server);
     let start = Instant::now();
-    let mut in_flight: Vec<_> = (0..WINDOW).map(&mut ask).collect();
+    let mut in_flight: Vec<_> = (0..WINDOW).map(&mut send_query).collect();
     let mut micros = Vec::new();
     while start.elapsed() < ROUND {
         let (id, address) = receive(socket).expect("no answer is lost on loopback");
         let (expected, sent) = in_flight[usize::from(id)];
         assert_eq!(address, expected);
         micros.push(sent.elapsed().as_secs_f64() * 1e6);
-        in_flight[usize::from(id)] = ask(id);
+        in_flight[usize::from(id)] = send_query(id);
     }
     [
         micros.len() as f64 / (cpu_seconds(server) - before),

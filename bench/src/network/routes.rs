@@ -18,7 +18,7 @@ use crate::{
 const ROUTES: usize = 5000;
 const BOUND_MILLIS: f64 = 100.0;
 
-/// Between two changes, and between two requests that look for one.
+/// Between two changes, and between two requests that poll for one.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(1));
 
 const GATEWAY: &str = "{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: front}, \

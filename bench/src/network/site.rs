@@ -28,7 +28,7 @@ pub(super) struct Site {
     _lan: Lan,
 }
 
-/// The way from a client to a listener.
+/// The path from a client to a listener.
 pub(super) struct Path {
     /// A process in the client's network namespace.
     pub(super) client: u32,

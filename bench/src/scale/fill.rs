@@ -22,9 +22,9 @@ use crate::{
 const AT_ONCE: usize = 256;
 
 const TRIES_MAX: usize = 20;
-const TRY_AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-const TELL_EVERY: Duration = Duration::from_secs(5);
+const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
 const RUNNING_WITHIN: Duration = Duration::from_secs(300);
 
@@ -64,7 +64,7 @@ pub(crate) fn fill(runtime: &Runtime, servers: &Servers, count: usize) -> (SimAg
 /// Prints the progress every few seconds.
 struct Progress {
     start: Instant,
-    told: Instant,
+    reported_at: Instant,
     done: usize,
     all: usize,
 }
@@ -74,7 +74,7 @@ impl Progress {
         let now = Instant::now();
         Self {
             start: now,
-            told: now,
+            reported_at: now,
             done: 0,
             all,
         }
@@ -82,10 +82,10 @@ impl Progress {
 
     fn step(&mut self, besides: impl FnOnce() -> String) {
         self.done += 1;
-        if self.told.elapsed() < TELL_EVERY && self.done < self.all {
+        if self.reported_at.elapsed() < PROGRESS_EVERY && self.done < self.all {
             return;
         }
-        self.told = Instant::now();
+        self.reported_at = Instant::now();
         let seconds = self.start.elapsed().as_secs_f64();
         eprintln!(
             "scale: {} of {} objects after {seconds:.0} s ({:.0} a second), {}",
@@ -113,7 +113,7 @@ async fn create(mut client: Cluster, number: usize) -> Result<(), Status> {
             Err(status) if status.code() == Code::Unavailable && tries < TRIES_MAX => tries += 1,
             other => return other.map(drop),
         }
-        tokio::time::sleep(TRY_AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 

@@ -88,14 +88,14 @@ pub(crate) fn run(report: &mut Report, objects: Option<usize>) {
 }
 
 /// Results that are compared with etcd's.
-struct Ours {
+struct SkepResults {
     memory: f64,
     list: f64,
     start: f64,
     disk: f64,
 }
 
-fn measure(bench: &mut Bench<'_>, runtime: &Runtime, servers: &mut Servers, objects: usize) -> Ours {
+fn measure(bench: &mut Bench<'_>, runtime: &Runtime, servers: &mut Servers, objects: usize) -> SkepResults {
     runtime.block_on(async { tokio::time::sleep(SETTLE).await });
     let memory = bench.memory("after filling", servers);
     let leader = servers.leader(runtime);
@@ -146,7 +146,7 @@ fn measure(bench: &mut Bench<'_>, runtime: &Runtime, servers: &mut Servers, obje
         "s",
         1.0,
     );
-    Ours {
+    SkepResults {
         memory,
         list,
         start,

@@ -10,7 +10,7 @@ use tonic::{Status, transport::Channel};
 
 use crate::store::{
     Etcd, SERVERS,
-    wire::{Nothing, OneKey, PutKey, call},
+    wire::{Empty, OneKey, PutKey, call},
 };
 
 /// Page size of lists.
@@ -64,7 +64,7 @@ impl Peer {
                     key: key(number),
                     value: document.to_string().into(),
                 };
-                let _: Nothing = call(&line, "/etcdserverpb.KV/Put", request).await?;
+                let _: Empty = call(&line, "/etcdserverpb.KV/Put", request).await?;
                 Ok::<(), Status>(())
             }
         });
@@ -108,9 +108,9 @@ impl Peer {
     async fn wait(&self, member: usize) {
         loop {
             let line = line(&self.etcd, member);
-            let asked: Result<Nothing, _> =
+            let response: Result<Empty, _> =
                 call(&line, "/etcdserverpb.KV/Range", OneKey { key: key(0) }).await;
-            if asked.is_ok() {
+            if response.is_ok() {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;

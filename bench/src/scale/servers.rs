@@ -88,11 +88,11 @@ impl Servers {
         self.plane.start_server(server, &Loopback);
         // A new connection: the old one would have to notice the failure first.
         loop {
-            let ask = async {
+            let query = async {
                 let mut client = self.client(server);
                 client.info(InfoRequest {}).await
             };
-            let answer = runtime.block_on(ask);
+            let answer = runtime.block_on(query);
             if answer.is_ok_and(|info| info.into_inner().revision >= revision) {
                 return start.elapsed().as_secs_f64();
             }

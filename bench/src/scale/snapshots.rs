@@ -23,7 +23,7 @@ const WRITERS: usize = 16;
 const VALUE_BYTES: usize = 4096;
 
 /// Interval between checks of the directories.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Number of snapshots to wait for, of all servers together, and the timeout.
 const SNAPSHOTS: usize = 6;
@@ -76,7 +76,7 @@ async fn watch(directories: Vec<PathBuf>, stop: Arc<AtomicBool>) -> Spans {
                 _ => {}
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     stop.store(true, Relaxed);
     spans
@@ -118,7 +118,7 @@ async fn write(client: Cluster, stop: Arc<AtomicBool>) -> Spans {
                 // A server may be unreachable for a moment: retries count towards the duration of a write.
                 while let Err(status) = client.update(update.clone()).await {
                     assert!(begun.elapsed() < WITHIN, "the object is not written: {status}");
-                    tokio::time::sleep(LOOK_EVERY).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
                 spans.push((begun, Instant::now()));
             }

@@ -23,13 +23,13 @@ use tonic::Streaming;
 use super::{
     options::SimOptions,
     pods::{Pods, clock},
-    stats::{Counters, Standing},
+    stats::{Counters, SessionGuard},
 };
 
 /// The interval of real agents.
 const PING_EVERY: Duration = Duration::from_secs(10);
 const PONG_WITHIN: Duration = Duration::from_secs(5);
-const NODE_TOLD_EVERY: Duration = Duration::from_secs(300);
+const NODE_REPORT_INTERVAL: Duration = Duration::from_secs(300);
 const WAIT_MIN: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
@@ -54,8 +54,8 @@ struct Session<'a> {
     up: mpsc::Sender<AgentMessage>,
     down: Streaming<ServerMessage>,
     heartbeat: Duration,
-    node_told: Instant,
-    standing: Option<Standing<'a>>,
+    node_reported_at: Instant,
+    guard: Option<SessionGuard<'a>>,
     beginning: Option<SemaphorePermit<'a>>,
 }
 
@@ -131,14 +131,14 @@ impl SimAgent {
             return Err(SessionError::NoWelcome);
         };
         // Spreads the reports of the nodes over time.
-        let since = jittered(NODE_TOLD_EVERY, 0.0);
+        let since = jittered(NODE_REPORT_INTERVAL, 0.0);
         Ok(Session {
             agent: self,
             up,
             down,
             heartbeat: Duration::from_secs(u64::from(welcome.heartbeat_seconds.max(1))),
-            node_told: Instant::now().checked_sub(since).unwrap_or_else(Instant::now),
-            standing: None,
+            node_reported_at: Instant::now().checked_sub(since).unwrap_or_else(Instant::now),
+            guard: None,
             beginning,
         })
     }
@@ -188,7 +188,7 @@ impl Session<'_> {
     fn take(&mut self, message: ServerMessage, pods: &mut Pods) {
         self.agent.counters.messages_down.fetch_add(1, Ordering::Relaxed);
         match message.message {
-            Some(Down::Assignments(news)) => self.assign(news, pods),
+            Some(Down::Assignments(assignments)) => self.assign(assignments, pods),
             Some(Down::Welcome(welcome)) => {
                 self.heartbeat = Duration::from_secs(u64::from(welcome.heartbeat_seconds.max(1)));
             }
@@ -203,10 +203,10 @@ impl Session<'_> {
         }
     }
 
-    fn assign(&mut self, news: Assignments, pods: &mut Pods) {
-        pods.assign(news, Instant::now());
-        if self.standing.is_none() {
-            self.standing = Some(self.agent.counters.stands());
+    fn assign(&mut self, assignments: Assignments, pods: &mut Pods) {
+        pods.assign(assignments, Instant::now());
+        if self.guard.is_none() {
+            self.guard = Some(self.agent.counters.count_session());
             self.beginning = None;
         }
     }
@@ -220,10 +220,10 @@ impl Session<'_> {
 
     /// A heartbeat: mostly a ping, and the node's status from time to time.
     async fn beat(&mut self) -> Result<(), SessionError> {
-        if self.node_told.elapsed() < NODE_TOLD_EVERY {
+        if self.node_reported_at.elapsed() < NODE_REPORT_INTERVAL {
             return self.agent.send(&self.up, Up::Heartbeat(Heartbeat {})).await;
         }
-        self.node_told = Instant::now();
+        self.node_reported_at = Instant::now();
         self.agent.send(&self.up, Up::Node(self.agent.node())).await
     }
 }

@@ -77,7 +77,7 @@ impl SimAgents {
             .map(|number| format!("{}-{number}", options.prefix))
             .collect();
         let joins = names.iter().enumerate().map(|(number, name)| {
-            let servers = turned(servers, number);
+            let servers = rotated(servers, number);
             let token = &token;
             async move { join(&servers, token, name).await.map(|tls| (number, tls)) }
         });
@@ -132,7 +132,7 @@ impl SimAgents {
             let agent = SimAgent {
                 name: self.names[number].clone(),
                 number,
-                servers: turned(servers, number),
+                servers: rotated(servers, number),
                 tls,
                 options: options.clone(),
                 counters: self.counters.clone(),
@@ -180,10 +180,10 @@ async fn join(servers: &[String], token: &Token, name: &str) -> Result<Tls, SimE
 }
 
 /// The servers, in an order that begins with another one for each agent.
-fn turned(servers: &[String], number: usize) -> Vec<String> {
-    let mut turned = servers.to_vec();
-    if !turned.is_empty() {
-        turned.rotate_left(number % servers.len());
+fn rotated(servers: &[String], number: usize) -> Vec<String> {
+    let mut rotated = servers.to_vec();
+    if !rotated.is_empty() {
+        rotated.rotate_left(number % servers.len());
     }
-    turned
+    rotated
 }

@@ -26,13 +26,13 @@ pub(super) struct Pods {
     number: usize,
     options: Arc<SimOptions>,
     counters: Arc<Counters>,
-    by_uid: BTreeMap<String, Held>,
+    by_uid: BTreeMap<String, SimPod>,
     /// Uids in the order of their reports.
     starts: VecDeque<(Instant, String)>,
     stops: VecDeque<(Instant, String)>,
 }
 
-struct Held {
+struct SimPod {
     pod: Assigned,
     /// The last report.
     running: Option<PodReport>,
@@ -52,9 +52,13 @@ impl Pods {
     }
 
     /// Processes assignments from the server.
-    pub(super) fn assign(&mut self, news: Assignments, at: Instant) {
-        let pods: Vec<Assigned> = news.upserts.into_iter().filter_map(Assigned::read).collect();
-        if news.snapshot {
+    pub(super) fn assign(&mut self, assignments: Assignments, at: Instant) {
+        let pods: Vec<Assigned> = assignments
+            .upserts
+            .into_iter()
+            .filter_map(Assigned::read)
+            .collect();
+        if assignments.snapshot {
             let gone: Vec<String> = self
                 .by_uid
                 .keys()
@@ -63,13 +67,17 @@ impl Pods {
                 .collect();
             gone.iter().for_each(|uid| self.forget(uid));
         }
-        for removal in news.removals.iter().filter(|removal| removal.kind == "Pod") {
+        for removal in assignments
+            .removals
+            .iter()
+            .filter(|removal| removal.kind == "Pod")
+        {
             self.forget(&removal.uid);
         }
         for pod in pods {
             self.take(pod, at);
         }
-        self.counters.tell();
+        self.counters.notify();
     }
 
     /// All running pods, for a new session.
@@ -103,7 +111,7 @@ impl Pods {
             reports.extend(self.stop(&uid));
         }
         if !reports.is_empty() {
-            self.counters.tell();
+            self.counters.notify();
         }
         reports
     }
@@ -120,7 +128,7 @@ impl Pods {
             Entry::Vacant(new) => {
                 self.starts
                     .push_back((at + self.options.start_takes, uid.clone()));
-                new.insert(Held {
+                new.insert(SimPod {
                     pod,
                     running: None,
                     ending: false,
@@ -144,7 +152,7 @@ impl Pods {
         let held = self.by_uid.get_mut(uid).filter(|held| !held.ending)?;
         let report = PodReport {
             status: Struct::of(&running(&held.pod, &host_ip)).ok(),
-            ..about(&held.pod)
+            ..empty_report(&held.pod)
         };
         held.running = Some(report.clone());
         self.counters.pods_running.fetch_add(1, Ordering::Relaxed);
@@ -155,7 +163,7 @@ impl Pods {
     fn stop(&mut self, uid: &str) -> Option<PodReport> {
         let report = PodReport {
             gone: true,
-            ..about(&self.by_uid.get(uid)?.pod)
+            ..empty_report(&self.by_uid.get(uid)?.pod)
         };
         self.counters.pods_gone.fetch_add(1, Ordering::Relaxed);
         Some(report)
@@ -199,7 +207,7 @@ impl Assigned {
     }
 }
 
-fn about(pod: &Assigned) -> PodReport {
+fn empty_report(pod: &Assigned) -> PodReport {
     PodReport {
         namespace: pod.namespace.clone(),
         name: pod.name.clone(),

@@ -41,7 +41,7 @@ pub(super) struct Counters {
 }
 
 /// Counts a session until dropped.
-pub(super) struct Standing<'a>(&'a Counters);
+pub(super) struct SessionGuard<'a>(&'a Counters);
 
 impl Counters {
     pub(super) fn stats(&self) -> SimStats {
@@ -62,15 +62,15 @@ impl Counters {
         self.changed.subscribe()
     }
 
-    pub(super) fn tell(&self) {
+    pub(super) fn notify(&self) {
         self.changed.send_replace(());
     }
 
-    pub(super) fn stands(&self) -> Standing<'_> {
+    pub(super) fn count_session(&self) -> SessionGuard<'_> {
         self.sessions.fetch_add(1, Ordering::Relaxed);
         self.sessions_begun.fetch_add(1, Ordering::Relaxed);
-        self.tell();
-        Standing(self)
+        self.notify();
+        SessionGuard(self)
     }
 
     pub(super) fn failed(&self, why: String) {
@@ -85,9 +85,9 @@ impl Counters {
     }
 }
 
-impl Drop for Standing<'_> {
+impl Drop for SessionGuard<'_> {
     fn drop(&mut self) {
         self.0.sessions.fetch_sub(1, Ordering::Relaxed);
-        self.0.tell();
+        self.0.notify();
     }
 }

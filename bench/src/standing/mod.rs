@@ -45,7 +45,7 @@ pub(crate) fn run(report: &mut Report, agents: Option<usize>) {
     );
     let mut bench = Bench { report, agents };
     wait_for_quiet(&runtime, &servers);
-    let alone = Standing::watch(&runtime, &servers, ALONE);
+    let alone = IdleCost::watch(&runtime, &servers, ALONE);
     bench.add(
         "alone: processor time of one core, the busiest server",
         alone.cpu,
@@ -69,7 +69,7 @@ pub(crate) fn run(report: &mut Report, agents: Option<usize>) {
         "ms",
     );
     wait_for_quiet(&runtime, &servers);
-    let idle = Standing::watch(&runtime, &servers, WATCHED);
+    let idle = IdleCost::watch(&runtime, &servers, WATCHED);
     assert_eq!(
         runtime.block_on(async { sims.stats().sessions }),
         agents,
@@ -135,7 +135,7 @@ impl Bench<'_> {
 }
 
 /// The cost of the servers over a period.
-struct Standing {
+struct IdleCost {
     /// Processor time in percent of a core, of the busiest server.
     cpu: f64,
     /// Bytes per second, in both directions.
@@ -145,7 +145,7 @@ struct Standing {
     log_bytes: u64,
 }
 
-impl Standing {
+impl IdleCost {
     fn watch(runtime: &Runtime, servers: &Servers, time: Duration) -> Self {
         let pids = servers.pids();
         let revision = revision(runtime, servers);

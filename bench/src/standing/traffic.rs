@@ -4,17 +4,17 @@ use std::{collections::BTreeMap, process::Command};
 
 /// Bytes transferred so far on connections of the servers, in both directions.
 pub(crate) struct Traffic {
-    by_connection: BTreeMap<(String, String), Carried>,
+    by_connection: BTreeMap<(String, String), ByteCounters>,
 }
 
 #[derive(Clone, Copy)]
-struct Carried {
+struct ByteCounters {
     bytes: u64,
     between_servers: bool,
 }
 
 /// Bytes transferred in a period.
-pub(crate) struct Passed {
+pub(crate) struct Transferred {
     pub(crate) between_servers: f64,
     pub(crate) with_clients: f64,
 }
@@ -38,7 +38,7 @@ impl Traffic {
         });
         let by_connection = accepted
             .map(|socket| {
-                let carried = Carried {
+                let carried = ByteCounters {
                     bytes: socket.bytes,
                     between_servers: own.contains(&socket.remote.as_str()),
                 };
@@ -49,8 +49,8 @@ impl Traffic {
     }
 
     /// The traffic since `before`, without connections that have ended.
-    pub(crate) fn since(&self, before: &Self) -> Passed {
-        let mut passed = Passed {
+    pub(crate) fn since(&self, before: &Self) -> Transferred {
+        let mut passed = Transferred {
             between_servers: 0.0,
             with_clients: 0.0,
         };

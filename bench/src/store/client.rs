@@ -11,9 +11,9 @@ use skep_proto::{InfoRequest, InfoResponse, ListMembersResponse, MemberRequest, 
 use tonic::{Status, Streaming, transport::Channel};
 
 use super::{
-    lean::LeanLine,
+    lean::LeanConnection,
     wire::{
-        GetObject, GotObject, KeyEvents, KeyRange, MemberState, MoveLeader, Nothing, ObjectEvent, OneKey,
+        Empty, GetObject, GotObject, KeyEvents, KeyRange, MemberState, MoveLeader, ObjectEvent, OneKey,
         PutKey, WatchKey, WatchObjects, WriteObject, call, stream as streaming,
     },
 };
@@ -37,14 +37,14 @@ pub(crate) enum Dialect {
 #[derive(Clone)]
 pub(crate) struct Client {
     dialect: Dialect,
-    line: Line,
+    line: Transport,
 }
 
 #[derive(Clone)]
-enum Line {
+enum Transport {
     /// Connects on first use, and again after a failure.
     Steady(Channel),
-    Lean(LeanLine),
+    Lean(LeanConnection),
 }
 
 /// Events of one object.
@@ -55,7 +55,7 @@ pub(crate) enum Events {
 
 /// A server's id, and the leader that it knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct MemberStatus {
     pub(crate) server: u64,
     pub(crate) leader: u64,
     pub(crate) revision: u64,
@@ -68,16 +68,16 @@ impl Client {
             .expect("an address")
             .timeout(CALL_LIMIT);
         let line = endpoint.connect_with_connector_lazy(skep_pki::Connector::new(tls));
-        let line = Line::Steady(line);
+        let line = Transport::Steady(line);
         Self { dialect, line }
     }
 
     /// A connection only for writes and reads, which uses little processor time.
     pub(crate) async fn lean(dialect: Dialect, address: &str, tls: Arc<ClientConfig>) -> Self {
-        let line = LeanLine::connect(address, tls).await;
+        let line = LeanConnection::connect(address, tls).await;
         Self {
             dialect,
-            line: Line::Lean(line.expect("the server takes a connection")),
+            line: Transport::Lean(line.expect("the server takes a connection")),
         }
     }
 
@@ -87,16 +87,16 @@ impl Client {
         A: prost::Message + Default + Send + Sync + 'static,
     {
         match &self.line {
-            Line::Steady(line) => call(line, path, request).await,
-            Line::Lean(line) => line.call(path, &request).await,
+            Transport::Steady(line) => call(line, path, request).await,
+            Transport::Lean(line) => line.call(path, &request).await,
         }
     }
 
-    /// The connection for calls that [`LeanLine`] does not support.
-    fn steady(&self) -> Result<&Channel, Status> {
+    /// The connection for calls that [`LeanConnection`] does not support.
+    fn tonic_channel(&self) -> Result<&Channel, Status> {
         match &self.line {
-            Line::Steady(line) => Ok(line),
-            Line::Lean(_) => Err(Status::unimplemented("a lean line is for single calls")),
+            Transport::Steady(line) => Ok(line),
+            Transport::Lean(_) => Err(Status::unimplemented("a lean line is for single calls")),
         }
     }
 
@@ -117,13 +117,13 @@ impl Client {
             key: name(key).into(),
             value: value(version).into(),
         };
-        let _: Nothing = self.call("/etcdserverpb.KV/Put", request).await?;
+        let _: Empty = self.call("/etcdserverpb.KV/Put", request).await?;
         Ok(())
     }
 
     async fn write(&self, path: &'static str, key: u32, version: u32) -> Result<(), Status> {
         let object = Document::shared().encoded(key, version);
-        let _: Nothing = self.call(path, WriteObject { object }).await?;
+        let _: Empty = self.call(path, WriteObject { object }).await?;
         Ok(())
     }
 
@@ -158,10 +158,10 @@ impl Client {
                     kind: "ConfigMap".to_owned(),
                     namespace: NAMESPACE.to_owned(),
                     field_selector: format!("metadata.name={}", name(key)),
-                    resource_version: self.standing().await?.revision.to_string(),
+                    resource_version: self.member_status().await?.revision.to_string(),
                 };
                 let requests = stream::iter([request]);
-                let events = streaming(self.steady()?, "/skep.v1.Cluster/Watch", requests).await?;
+                let events = streaming(self.tonic_channel()?, "/skep.v1.Cluster/Watch", requests).await?;
                 Ok(Events::Skep(events))
             }
             Dialect::Etcd => {
@@ -171,7 +171,7 @@ impl Client {
                 // The request stream stays open, as the server would otherwise end the watch.
                 let requests = stream::iter([WatchKey { create }]).chain(stream::pending());
                 let mut events: Streaming<KeyEvents> =
-                    streaming(self.steady()?, "/etcdserverpb.Watch/Watch", requests).await?;
+                    streaming(self.tonic_channel()?, "/etcdserverpb.Watch/Watch", requests).await?;
                 match events.message().await? {
                     Some(first) if first.created => Ok(Events::Etcd(events)),
                     other => Err(Status::internal(format!("no watch: {other:?}"))),
@@ -180,11 +180,11 @@ impl Client {
         }
     }
 
-    pub(crate) async fn standing(&self) -> Result<Standing, Status> {
+    pub(crate) async fn member_status(&self) -> Result<MemberStatus, Status> {
         match self.dialect {
             Dialect::Skep => {
                 let info: InfoResponse = self.call("/skep.v1.Cluster/Info", InfoRequest {}).await?;
-                Ok(Standing {
+                Ok(MemberStatus {
                     server: info.server_id,
                     leader: info.leader_id,
                     revision: info.revision,
@@ -192,8 +192,8 @@ impl Client {
             }
             Dialect::Etcd => {
                 let path = "/etcdserverpb.Maintenance/Status";
-                let state: MemberState = self.call(path, Nothing {}).await?;
-                Ok(Standing {
+                let state: MemberState = self.call(path, Empty {}).await?;
+                Ok(MemberStatus {
                     server: state.header.map_or(0, |header| header.member_id),
                     leader: state.leader,
                     revision: 0,
@@ -212,7 +212,7 @@ impl Client {
             }
             Dialect::Etcd => {
                 let path = "/etcdserverpb.Maintenance/MoveLeader";
-                let _: Nothing = self.call(path, MoveLeader { target }).await?;
+                let _: Empty = self.call(path, MoveLeader { target }).await?;
             }
         }
         Ok(())
@@ -230,7 +230,7 @@ impl Events {
             Self::Etcd(events) => events
                 .message()
                 .await?
-                .is_some_and(|told| told.events.iter().any(|event| event.kv.is_some())),
+                .is_some_and(|response| response.events.iter().any(|event| event.kv.is_some())),
         };
         there
             .then_some(())

@@ -9,7 +9,7 @@ use skep_tests::{ControlPlane, Loopback, as_soon_as};
 use tokio::runtime::Runtime;
 
 use super::{
-    client::{Client, Dialect, Standing},
+    client::{Client, Dialect, MemberStatus},
     etcd::Etcd,
 };
 
@@ -83,15 +83,20 @@ impl Cluster {
     }
 
     /// Waits until all servers agree on a leader; returns its index, and the status of each server.
-    pub(crate) fn leader(&self, runtime: &Runtime) -> (usize, Vec<Standing>) {
+    pub(crate) fn leader(&self, runtime: &Runtime) -> (usize, Vec<MemberStatus>) {
         as_soon_as("all servers know the leader", SOON, || {
-            let standings: Result<Vec<Standing>, _> = (0..SERVERS)
-                .map(|server| runtime.block_on(async { self.client(server).standing().await }))
+            let standings: Result<Vec<MemberStatus>, _> = (0..SERVERS)
+                .map(|server| runtime.block_on(async { self.client(server).member_status().await }))
                 .collect();
             let standings = standings.ok()?;
             let leader = standings[0].leader;
-            let agreed = leader != 0 && standings.iter().all(|standing| standing.leader == leader);
-            let index = standings.iter().position(|standing| standing.server == leader)?;
+            let agreed = leader != 0
+                && standings
+                    .iter()
+                    .all(|member_status| member_status.leader == leader);
+            let index = standings
+                .iter()
+                .position(|member_status| member_status.server == leader)?;
             agreed.then_some((index, standings))
         })
     }

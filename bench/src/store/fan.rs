@@ -21,7 +21,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 /// Sorted delays in milliseconds, from sending a write until each watcher receives the event.
 pub(crate) async fn delays(cluster: &Cluster) -> Vec<f64> {
     let key = 0;
-    let (heard, mut hear) = mpsc::unbounded_channel();
+    let (arrival_sender, mut arrival_receiver) = mpsc::unbounded_channel();
     let mut watchers = JoinSet::new();
     let mut opening = JoinSet::new();
     for client in clients(cluster, WATCHERS, Spread::All) {
@@ -29,9 +29,10 @@ pub(crate) async fn delays(cluster: &Cluster) -> Vec<f64> {
     }
     while let Some(events) = opening.join_next().await {
         let mut events = events.expect("a watch");
-        let heard = heard.clone();
-        watchers
-            .spawn(async move { while events.next().await.is_ok() && heard.send(Instant::now()).is_ok() {} });
+        let arrival_sender = arrival_sender.clone();
+        watchers.spawn(async move {
+            while events.next().await.is_ok() && arrival_sender.send(Instant::now()).is_ok() {}
+        });
     }
     let writer = cluster.client(0);
     writer.get(key).await.expect("the server answers");
@@ -41,7 +42,7 @@ pub(crate) async fn delays(cluster: &Cluster) -> Vec<f64> {
         let sent = Instant::now();
         writer.put(key, u32::MAX - version).await.expect("a write");
         for _ in 0..WATCHERS {
-            let at = timeout(LIMIT, hear.recv())
+            let at = timeout(LIMIT, arrival_receiver.recv())
                 .await
                 .expect("every watcher hears of every write");
             let at = at.expect("the channel is open");

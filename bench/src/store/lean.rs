@@ -20,9 +20,9 @@ const HEAD_BYTES: usize = 5;
 
 /// A connection. Clones share it.
 #[derive(Clone)]
-pub(crate) struct LeanLine(SendRequest<Bytes>);
+pub(crate) struct LeanConnection(SendRequest<Bytes>);
 
-impl LeanLine {
+impl LeanConnection {
     /// Connects to `host:port`.
     pub(crate) async fn connect(address: &str, tls: Arc<ClientConfig>) -> io::Result<Self> {
         let stream = Connector::new(tls).connect(address).await?;
@@ -91,13 +91,13 @@ async fn all(body: &mut RecvStream) -> Result<Bytes, Status> {
     Ok(received)
 }
 
-/// Checks the status in the headers or trailers; it is required if `said`.
-fn check(headers: &HeaderMap, said: bool) -> Result<(), Status> {
+/// Checks the status in the headers or trailers. A missing status is an error if `is_required`.
+fn check(headers: &HeaderMap, is_required: bool) -> Result<(), Status> {
     match headers.get("grpc-status") {
         Some(status) if status == "0" => Ok(()),
-        None if !said => Ok(()),
+        None if !is_required => Ok(()),
         _ => Err(Status::from_header_map(headers)
-            .unwrap_or_else(|| Status::internal("nothing says what became of the call"))),
+            .unwrap_or_else(|| Status::internal("the response has no gRPC status"))),
     }
 }
 

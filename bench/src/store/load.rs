@@ -112,7 +112,7 @@ pub(crate) async fn rate(cluster: &Cluster, work: Work, count: usize, spread: Sp
                     Work::Write => client.put(key, VERSION.fetch_add(1, Relaxed)).await,
                     Work::Read => client.get(key).await,
                 }
-                .expect("the server does as it is asked");
+                .expect("the call succeeds");
                 done.fetch_add(1, Relaxed);
                 key = (key + step) % OBJECTS;
             }

@@ -13,7 +13,7 @@ use tonic_prost::ProstCodec;
 
 /// A request without fields, or an answer that is not read.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
-pub(crate) struct Nothing {}
+pub(crate) struct Empty {}
 
 /// `skep.v1.Cluster`: Create and Update. The object is a Struct, encoded.
 #[derive(Clone, PartialEq, prost::Message)]

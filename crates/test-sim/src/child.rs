@@ -13,7 +13,7 @@ use crate::{Layer, cluster, hermetic, store, trace};
 /// Runs a seed and prints one line. The trace is written to `file`; if the seed fails, the end of the trace is printed.
 pub(crate) fn run(layer: Layer, seed: u64, file: Option<&Path>) -> ! {
     let directory = directory();
-    hermetic::seal_luck(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ layer as u64);
+    hermetic::seal_randomness(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ layer as u64);
     trace::take_log(directory.path());
     fail_on_panic(file.map(Path::to_owned), directory.path().to_owned());
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -30,14 +30,14 @@ pub(crate) fn run(layer: Layer, seed: u64, file: Option<&Path>) -> ! {
             Layer::Workloads => cluster::workloads::run(directory.path()).await,
         }
     };
-    let told = runtime.block_on(simulation);
+    let summary = runtime.block_on(simulation);
     let (lines, sum) = trace::sum();
-    println!("{told}; trace of {lines} lines, {sum:08x}");
-    leave(0, file, directory.path())
+    println!("{summary}; trace of {lines} lines, {sum:08x}");
+    exit(0, file, directory.path())
 }
 
 /// Exits without waiting for remaining tasks.
-fn leave(code: i32, file: Option<&Path>, directory: &Path) -> ! {
+fn exit(code: i32, file: Option<&Path>, directory: &Path) -> ! {
     if let Some(file) = file {
         trace::write_to(file).expect("the trace can be written");
     }
@@ -64,6 +64,6 @@ fn fail_on_panic(file: Option<PathBuf>, directory: PathBuf) {
             "FAILED {info}; trace of {lines} lines, {sum:08x}; it ends with\n{}",
             trace::tail()
         );
-        leave(1, file.as_deref(), &directory);
+        exit(1, file.as_deref(), &directory);
     }));
 }

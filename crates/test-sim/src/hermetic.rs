@@ -56,7 +56,7 @@ thread_local! {
 }
 
 /// Derives this thread's randomness from `seed`. To be called before anything random is used.
-pub(crate) fn seal_luck(seed: u64) {
+pub(crate) fn seal_randomness(seed: u64) {
     RNG_STATE.set(Some(seed));
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn lag() {
 }
 
 /// Delays the current thread, if it is outside of simulations and delays are enabled.
-fn hold_up() {
+fn inject_lag() {
     if !LAGS.load(Relaxed) || RNG_STATE.get().is_some() {
         return;
     }
@@ -93,7 +93,7 @@ fn hold_up() {
         tv_sec: 0,
         tv_nsec: c_long::try_from(random / LAG_ONE_OF % LAG_NANOS).unwrap_or(0),
     };
-    // SAFETY: the time to wait can be read, and what is left of it is not asked for.
+    // SAFETY: the duration is readable, and the pointer for the remainder may be null.
     unsafe { libc::nanosleep(&raw const long, ptr::null_mut()) };
 }
 
@@ -134,10 +134,10 @@ pub(crate) fn check() {
 /// The number of free blocks, as the program sees it.
 fn space() -> Option<u64> {
     // SAFETY: zeros are a value of this plain data.
-    let mut told = unsafe { std::mem::zeroed::<libc::statvfs>() };
+    let mut stats = unsafe { std::mem::zeroed::<libc::statvfs>() };
     // SAFETY: the path ends with zero, and there is room for the answer.
-    let answer = unsafe { libc::statvfs(c"/".as_ptr(), &raw mut told) };
-    (answer == 0).then_some(told.f_bavail)
+    let answer = unsafe { libc::statvfs(c"/".as_ptr(), &raw mut stats) };
+    (answer == 0).then_some(stats.f_bavail)
 }
 
 /// The SplitMix64 generator.
@@ -288,7 +288,7 @@ pub(crate) unsafe extern "C" fn syscall(
         return b;
     }
     if number == libc::SYS_futex {
-        hold_up();
+        inject_lag();
     }
     // SAFETY: the arguments are those of this call.
     if number == libc::SYS_futex
@@ -304,14 +304,14 @@ pub(crate) unsafe extern "C" fn syscall(
 /// Replaces the C library's function.
 ///
 /// # Safety
-/// As there: `path` is zero-terminated, and `told` can be written to.
+/// As there: `path` is zero-terminated, and `stats` can be written to.
 #[unsafe(no_mangle)]
-pub(crate) unsafe extern "C" fn statvfs(path: *const c_char, told: *mut libc::statvfs) -> c_int {
+pub(crate) unsafe extern "C" fn statvfs(path: *const c_char, stats: *mut libc::statvfs) -> c_int {
     type Statvfs = unsafe extern "C" fn(*const c_char, *mut libc::statvfs) -> c_int;
     static FOUND: AtomicPtr<c_void> = AtomicPtr::new(ptr::null_mut());
     if RNG_STATE.get().is_none() {
         // SAFETY: this is what the C library calls by that name; the arguments are passed on as they are.
-        return unsafe { transmute::<*mut c_void, Statvfs>(real(c"statvfs", &FOUND))(path, told) };
+        return unsafe { transmute::<*mut c_void, Statvfs>(real(c"statvfs", &FOUND))(path, stats) };
     }
     // SAFETY: zeros are a value of this plain data.
     let mut disk = unsafe { std::mem::zeroed::<libc::statvfs>() };
@@ -319,7 +319,7 @@ pub(crate) unsafe extern "C" fn statvfs(path: *const c_char, told: *mut libc::st
     (disk.f_blocks, disk.f_bfree, disk.f_bavail) = (DISK_BLOCKS, DISK_BLOCKS / 2, DISK_BLOCKS / 2);
     (disk.f_files, disk.f_ffree, disk.f_favail) = (DISK_FILES, DISK_FILES / 2, DISK_FILES / 2);
     // SAFETY: the caller lets it be written to.
-    unsafe { told.write(disk) };
+    unsafe { stats.write(disk) };
     0
 }
 
@@ -329,7 +329,7 @@ pub(crate) unsafe extern "C" fn statvfs(path: *const c_char, told: *mut libc::st
 /// As there: `time` can be written to.
 #[unsafe(no_mangle)]
 pub(crate) unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) -> c_int {
-    hold_up();
+    inject_lag();
     // SAFETY: the arguments are passed on as they are.
     let real = || unsafe {
         real_syscall()(
@@ -362,7 +362,7 @@ mod tests {
     /// Runs `work` on an isolated thread, in simulated time.
     fn cut_off<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
         let thread = thread::spawn(|| {
-            seal_luck(1);
+            seal_randomness(1);
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .start_paused(true)

@@ -49,7 +49,7 @@ struct Args {
     child: bool,
 }
 
-/// What is simulated.
+/// The simulated part of skep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Layer {
     /// Three to five stores, clients and watchers

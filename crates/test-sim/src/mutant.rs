@@ -24,7 +24,7 @@ impl Mutant {
     }
 
     /// True if this fault is selected.
-    pub(crate) fn is_here(self) -> bool {
+    pub(crate) fn is_selected(self) -> bool {
         CHOSEN.get() == Some(&self)
     }
 

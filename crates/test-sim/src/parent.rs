@@ -19,7 +19,7 @@ struct Run {
 }
 
 /// The result of a simulation.
-struct Ended {
+struct RunResult {
     run: Run,
     output: Output,
     took: Duration,
@@ -42,14 +42,14 @@ pub(crate) fn run(args: &Args) -> ExitCode {
             let sender = sender.clone();
             scope.spawn(move || {
                 while let Some(run) = next(runs) {
-                    // The receiver is gone if the program was told to end.
+                    // The receiver is gone if the program is shutting down.
                     sender.send(simulate(run, args)).ok();
                 }
             });
         }
         drop(sender);
         for (done, ended) in results.iter().enumerate() {
-            tell(&ended, args);
+            print_result(&ended, args);
             if !ended.output.status.success() {
                 failed.push(format!(
                     "--layer {} --seed {}",
@@ -94,7 +94,7 @@ fn next(runs: &Mutex<VecDeque<Run>>) -> Option<Run> {
     runs.lock().unwrap().pop_front()
 }
 
-fn simulate(run: Run, args: &Args) -> Ended {
+fn simulate(run: Run, args: &Args) -> RunResult {
     let began = Instant::now();
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args([
@@ -116,7 +116,7 @@ fn simulate(run: Run, args: &Args) -> Ended {
             .arg(trace_of(&run, path, args.seed.is_some() && args.layer.is_some()));
     }
     let output = command.output().unwrap();
-    Ended {
+    RunResult {
         run,
         output,
         took: began.elapsed(),
@@ -132,8 +132,8 @@ fn trace_of(run: &Run, path: &Path, alone: bool) -> PathBuf {
     path.join(format!("{}-{}", run.layer.name(), run.seed))
 }
 
-fn tell(ended: &Ended, args: &Args) {
-    let Ended { run, output, took } = ended;
+fn print_result(ended: &RunResult, args: &Args) {
+    let RunResult { run, output, took } = ended;
     let text = String::from_utf8_lossy(&output.stdout);
     let mut lines = text.lines();
     let first = lines.next().unwrap_or("it ended without a word");

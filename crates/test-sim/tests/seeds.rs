@@ -1,4 +1,4 @@
-//! The simulator as CI runs it: a few seeds of each layer, and the proof that a seed says it all.
+//! The simulator as CI runs it: a few seeds of each layer, and the proof that a seed determines its run.
 
 #![expect(clippy::unwrap_used, reason = "a test that fails says where")]
 
@@ -46,9 +46,9 @@ fn every_run_of_a_seed_is_the_same(layer: &str) -> String {
 
 fn the_invariants_hold(layer: &str, seeds: &str) {
     let output = sim(&["--layer", layer, "--seeds", seeds]);
-    let told = String::from_utf8_lossy(&output.stdout);
-    println!("{told}");
-    assert!(output.status.success(), "{told}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    println!("{stdout}");
+    assert!(output.status.success(), "{stdout}");
 }
 
 #[test]
@@ -76,9 +76,9 @@ fn whatever_happens_to_workloads_the_invariants_hold() {
     the_invariants_hold("workloads", "1");
 }
 
-/// Of a few seeds with a fault put in, at least one has to fail, and to say this.
-fn a_fault_is_noticed(fault: &str, words: &str) {
-    let mut told = String::new();
+/// Of a few seeds with an injected fault, at least one has to fail with this message.
+fn assert_fault_is_detected(fault: &str, words: &str) {
+    let mut stdout = String::new();
     for seed in ["1", "2", "3"] {
         let output = sim(&[
             "--layer", "store", "--seeds", "1", "--from", seed, "--mutate", fault,
@@ -87,22 +87,22 @@ fn a_fault_is_noticed(fault: &str, words: &str) {
         if !output.status.success() && text.contains(words) {
             return;
         }
-        told += &text;
+        stdout += &text;
     }
-    panic!("no seed failed with `{words}`: {told}");
+    panic!("no seed failed with `{words}`: {stdout}");
 }
 
 #[test]
 fn writes_acknowledged_before_a_majority_has_them_are_noticed() {
-    a_fault_is_noticed("early-answers", "has lost");
+    assert_fault_is_detected("early-answers", "has lost");
 }
 
 #[test]
 fn stale_reads_are_noticed() {
-    a_fault_is_noticed("stale-reads", "explains register");
+    assert_fault_is_detected("stale-reads", "explains register");
 }
 
 #[test]
 fn lost_events_are_noticed() {
-    a_fault_is_noticed("lost-events", "a change was skipped or told twice");
+    assert_fault_is_detected("lost-events", "a change was skipped or delivered twice");
 }

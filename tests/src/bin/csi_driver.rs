@@ -2,7 +2,7 @@
 //!
 //! A volume is a directory or a loop file in STORE. Each call that changes something adds a line to `STORE/calls`. A file
 //! `STORE/METHOD` makes that method misbehave: it holds `lie`, `hang`, `stumble` for an error after the work, or the number of a gRPC status.
-//! While there is a file `STORE/mount-group`, the driver says that it applies a pod's `fsGroup` itself.
+//! While there is a file `STORE/mount-group`, the driver advertises that it applies a pod's `fsGroup` itself.
 
 use std::{
     convert::Infallible,

@@ -21,7 +21,7 @@ pub struct Commands {
 
 /// The results of a client's writes.
 #[derive(Debug, Default)]
-pub struct Written {
+pub struct WriteResults {
     /// The config maps whose creation was acknowledged.
     pub acknowledged: Vec<String>,
     /// The errors of the others.
@@ -44,8 +44,8 @@ impl Commands {
     ///
     /// # Panics
     /// If `skep` cannot be started.
-    pub fn write_until(&self, done: &AtomicBool) -> Written {
-        let mut written = Written::default();
+    pub fn write_until(&self, done: &AtomicBool) -> WriteResults {
+        let mut written = WriteResults::default();
         for number in 0.. {
             if done.load(Ordering::Relaxed) {
                 break;
@@ -63,7 +63,7 @@ impl Commands {
     }
 }
 
-impl Written {
+impl WriteResults {
     /// The acknowledged config maps that no longer exist.
     pub fn lost(&self, cluster: &ControlPlane) -> Vec<&str> {
         let there = cluster.ok(&["get", "configmaps", "-o", "name"]);

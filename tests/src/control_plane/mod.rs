@@ -18,7 +18,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 pub use self::{
-    commands::{Commands, Written},
+    commands::{Commands, WriteResults},
     daemon::{Daemon, Host, Loopback},
 };
 use crate::{
@@ -175,7 +175,7 @@ impl ControlPlane {
         index
     }
 
-    /// Starts `skep up`, as a line of `skep invite` says, and lists it among the agents. Only the first writes the client's config.
+    /// Starts `skep up` with a line of `skep invite`, and lists it among the agents. Only the first writes the client's config.
     pub fn add_up(&mut self, host: &dyn Host, engine: &str, line: &str) -> usize {
         let index = self.agents.len();
         let name = self.agent_name(index);

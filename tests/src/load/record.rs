@@ -9,8 +9,8 @@ use std::{
 use tokio::runtime::Runtime;
 
 use super::{
-    watcher::Seen,
-    writer::{Written, number_in},
+    watcher::Observations,
+    writer::{AcknowledgedWrites, number_in},
 };
 use crate::{Client, client::revision, eventually};
 
@@ -41,12 +41,17 @@ impl Refusals {
 pub struct Record {
     runtime: Runtime,
     client: Client,
-    written: Vec<Written>,
-    seen: Vec<Seen>,
+    written: Vec<AcknowledgedWrites>,
+    seen: Vec<Observations>,
 }
 
 impl Record {
-    pub(super) fn new(runtime: Runtime, client: Client, written: Vec<Written>, seen: Vec<Seen>) -> Self {
+    pub(super) fn new(
+        runtime: Runtime,
+        client: Client,
+        written: Vec<AcknowledgedWrites>,
+        seen: Vec<Observations>,
+    ) -> Self {
         Self {
             runtime,
             client,
@@ -75,7 +80,7 @@ impl Record {
         let resumed: usize = self.seen.iter().map(|seen| seen.resumed).sum();
         let gaps: usize = self.seen.iter().map(|seen| seen.gaps.len()).sum();
         eprintln!(
-            "{} writes acknowledged, {resumed} watches resumed, {gaps} told to list again",
+            "{} writes acknowledged, {resumed} watches resumed, {gaps} expired",
             revisions.len()
         );
     }
@@ -126,7 +131,7 @@ impl Record {
     }
 }
 
-fn check_watcher(seen: &Seen, revisions: &BTreeMap<u64, &str>) {
+fn check_watcher(seen: &Observations, revisions: &BTreeMap<u64, &str>) {
     let changes: BTreeMap<u64, &str> = seen
         .changes
         .iter()

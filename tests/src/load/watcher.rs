@@ -19,10 +19,10 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// The observations of a watcher.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct Observations {
     /// Name and revision of each change, in order.
     pub(crate) changes: Vec<(String, u64)>,
-    /// Gaps that the watcher was told about: after the first revision, up to and including the second.
+    /// Gaps that a server reported to the watcher: after the first revision, up to and including the second.
     pub(crate) gaps: Vec<(u64, u64)>,
     /// Number of resumptions.
     pub(crate) resumed: usize,
@@ -34,7 +34,7 @@ pub(crate) struct Watcher {
     server: usize,
     /// The current revision.
     at: u64,
-    seen: Seen,
+    seen: Observations,
 }
 
 impl Watcher {
@@ -45,7 +45,7 @@ impl Watcher {
             server,
             // A watch after revision 0 would begin with the existing objects.
             at: 1,
-            seen: Seen::default(),
+            seen: Observations::default(),
         }
     }
 
@@ -53,7 +53,7 @@ impl Watcher {
     ///
     /// # Panics
     /// If a change is repeated or out of order.
-    pub(crate) async fn run(mut self) -> Seen {
+    pub(crate) async fn run(mut self) -> Observations {
         while !self.is_done() {
             if let Err(status) = self.follow().await {
                 self.recover(&status).await;
@@ -85,13 +85,13 @@ impl Watcher {
 
     fn take(&mut self, event: WatchEvent) {
         let bookmark = event.r#type() == Type::Bookmark;
-        let told: u64 = event.resource_version.parse().expect("a revision");
+        let event_revision: u64 = event.resource_version.parse().expect("a revision");
         if let Some(object) = event.object.filter(|_| !bookmark) {
             let document = convert::value_from_struct(object);
             let name = &document["metadata"]["name"];
             let revision = revision(&document);
             let name = name.as_str().expect("a name").to_owned();
-            assert_eq!(revision, told, "{name}");
+            assert_eq!(revision, event_revision, "{name}");
             assert!(
                 revision > self.at,
                 "{name}: revision {revision} came after {}",
@@ -99,8 +99,12 @@ impl Watcher {
             );
             self.seen.changes.push((name, revision));
         }
-        assert!(told >= self.at, "from {} back to {told}", self.at);
-        self.at = told;
+        assert!(
+            event_revision >= self.at,
+            "from {} back to {event_revision}",
+            self.at
+        );
+        self.at = event_revision;
     }
 
     /// If the history was compacted, continues from a new list.

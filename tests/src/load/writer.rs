@@ -23,7 +23,7 @@ const LEDGER_BYTES: usize = 24 * 1024;
 
 /// The acknowledged writes of a writer.
 #[derive(Debug, Default)]
-pub(crate) struct Written {
+pub(crate) struct AcknowledgedWrites {
     /// Name and revision of each write, in order.
     pub(crate) acknowledged: Vec<(String, u64)>,
     /// Name of its ledger, and the last acknowledged number in it.
@@ -35,7 +35,7 @@ pub(crate) struct Writer {
     shared: Arc<Shared>,
     number: usize,
     server: usize,
-    written: Written,
+    written: AcknowledgedWrites,
 }
 
 impl Writer {
@@ -46,7 +46,7 @@ impl Writer {
             shared,
             number,
             server,
-            written: Written::default(),
+            written: AcknowledgedWrites::default(),
         }
     }
 
@@ -54,7 +54,7 @@ impl Writer {
     ///
     /// # Panics
     /// If a revision does not increase, a retry is applied twice, or an acknowledged write is not visible.
-    pub(crate) async fn run(mut self) -> Written {
+    pub(crate) async fn run(mut self) -> AcknowledgedWrites {
         let mut last = 0;
         for step in 0.. {
             let Some((name, revision)) = self.write(step).await else {
@@ -67,7 +67,7 @@ impl Writer {
             last = revision;
             self.written.acknowledged.push((name.clone(), revision));
             self.shared.acknowledged.fetch_add(1, Ordering::Relaxed);
-            self.look_elsewhere(&name, revision).await;
+            self.read_from_another_server(&name, revision).await;
             tokio::time::sleep(PAUSE).await;
         }
         self.written
@@ -115,7 +115,7 @@ impl Writer {
     }
 
     /// Checks that an acknowledged write is visible on every server that answers.
-    async fn look_elsewhere(&self, name: &str, revision: u64) {
+    async fn read_from_another_server(&self, name: &str, revision: u64) {
         let other = (self.server + 1) % self.client.servers();
         match self.client.get(other, name).await {
             Ok(found) => assert_eq!(

@@ -55,7 +55,7 @@ fn kube_apiserver_follows_the_same_rules_of_writes() {
 #[test]
 fn services_get_their_ip_families() {
     let mut cluster = ControlPlane::new();
-    // It leaves Services their usual range.
+    // This pod range leaves Services their usual range.
     cluster.set_pod_cidr("10.244.0.0/16");
     cluster.add_server(&Loopback, &[]);
     cluster.ok(&["ipv6", "on", "fd00:1::/64"]);

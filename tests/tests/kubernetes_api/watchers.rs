@@ -6,7 +6,7 @@ use futures::{StreamExt, stream};
 use serde_json::Value;
 use skep_tests::{
     Client, ControlPlane,
-    rest::{Answer, JSON, Rest},
+    rest::{JSON, Rest, RestResponse},
 };
 use tokio::{
     runtime::Runtime,
@@ -103,7 +103,7 @@ async fn retry<T>(attempt: impl AsyncFn(usize) -> Option<T>) -> T {
 
 impl Informer {
     /// Fills the cache from the initial events of a watch if `streaming`, else from a list.
-    async fn start(servers: &Arc<[Rest]>, server: usize, streaming: bool) -> Option<(Self, Answer)> {
+    async fn start(servers: &Arc<[Rest]>, server: usize, streaming: bool) -> Option<(Self, RestResponse)> {
         let mut informer = Self {
             servers: servers.clone(),
             server,
@@ -118,7 +118,7 @@ impl Informer {
         Some((informer, watch))
     }
 
-    async fn stream_list(&mut self) -> Option<Answer> {
+    async fn stream_list(&mut self) -> Option<RestResponse> {
         let mut watch = self
             .get("watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true")
             .await?;
@@ -127,7 +127,7 @@ impl Informer {
     }
 
     /// Each page comes from another server.
-    async fn list(&mut self) -> Option<Answer> {
+    async fn list(&mut self) -> Option<RestResponse> {
         let mut token = Some(String::new());
         while let Some(next) = token {
             let page = self
@@ -147,7 +147,7 @@ impl Informer {
     }
 
     /// Returns the revisions of the changes, after the last one.
-    async fn follow(mut self, mut watch: Answer) -> (Self, Vec<u64>) {
+    async fn follow(mut self, mut watch: RestResponse) -> (Self, Vec<u64>) {
         let mut seen = Vec::new();
         let last = CHANGES.to_string();
         loop {
@@ -164,7 +164,7 @@ impl Informer {
         }
     }
 
-    async fn reconnect(&mut self) -> Answer {
+    async fn reconnect(&mut self) -> RestResponse {
         let mut pace = interval(RETRY_EVERY);
         loop {
             pace.tick().await;
@@ -175,12 +175,12 @@ impl Informer {
         }
     }
 
-    async fn resume(&self) -> Option<Answer> {
+    async fn resume(&self) -> Option<RestResponse> {
         self.get(&format!("watch=1&resourceVersion={}", self.revision))
             .await
     }
 
-    async fn get(&self, query: &str) -> Option<Answer> {
+    async fn get(&self, query: &str) -> Option<RestResponse> {
         self.servers[self.server % self.servers.len()]
             .get(&format!("{LIST}&{query}"), JSON)
             .await

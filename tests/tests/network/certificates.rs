@@ -1,4 +1,4 @@
-//! Certificates as browsers see them: from an ACME server that looks at the hosts itself, and renewed in time.
+//! Certificates as browsers see them: from an ACME server that validates the hosts itself, and renewed in time.
 
 use std::{
     fs,
@@ -160,9 +160,9 @@ spec:
         "--timeout=90s",
     ];
     if cluster.skep(&ready).code != 0 {
-        let told = cluster.ok(&["describe", "certificate", "shop"]);
+        let description = cluster.ok(&["describe", "certificate", "shop"]);
         let log = fs::read_to_string(directory.path().join("pebble")).unwrap_or_default();
-        panic!("{told}\n{log}");
+        panic!("{description}\n{log}");
     }
     let answers = cluster.ok(&["get", "configmaps", "-n", "kube-system", "-o", "name"]);
     assert!(!answers.contains("acme-challenge"), "{answers}");
@@ -208,7 +208,7 @@ spec: {{secretName: {name}, issuerRef: {{name: skep, kind: ClusterIssuer}}, dnsN
         clock.set(days * DAY);
         cluster.servers[server].kill();
         cluster.start_server(server, &clock);
-        // Once this one is there, the other one has been looked at.
+        // Once this certificate is issued, the other one has been reconciled.
         issue(&cluster, &format!("day-{days}"));
         cluster.watch("certificate/web", &format!("revision {revision}"), SOON, |web| {
             (web["status"]["revision"] == revision).then_some(())

@@ -18,7 +18,7 @@ use skep_tests::{Cluster, Daemon, Host, Lan, LanCluster, WEB_V1, WEB_V2, eventua
 
 const SOON: Duration = Duration::from_secs(60);
 
-/// Answers for two seconds more when it is told to end: on a busy machine, its short queue may drop the first packet of a connection,
+/// Answers for two more seconds after SIGTERM: on a busy machine, its short queue may drop the first packet of a connection,
 /// which the client repeats after a second.
 const SERVE: &str =
     "httpd -f -p 8080 -h /www & trap \"sleep 2; kill $!; sleep 1; exit 0\" TERM; while :; do wait; done";
@@ -103,7 +103,7 @@ fn connect(address: SocketAddr) -> std::io::Result<TcpStream> {
 }
 
 /// The whole answer to a request, on a connection of its own.
-fn ask(mut stream: impl Read + Write, host: &str, path: &str) -> std::io::Result<String> {
+fn http_get(mut stream: impl Read + Write, host: &str, path: &str) -> std::io::Result<String> {
     write!(
         stream,
         "GET {path} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n"
@@ -117,7 +117,7 @@ fn ask(mut stream: impl Read + Write, host: &str, path: &str) -> std::io::Result
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
-/// What comes back over a WebSocket.
+/// The echo that comes back over a WebSocket.
 fn echoed(mut stream: TcpStream) -> std::io::Result<[u8; 4]> {
     let head = "GET /echo HTTP/1.1\r\nhost: shop.test\r\nconnection: Upgrade\r\nupgrade: websocket\r\n\r\n";
     stream.write_all(head.as_bytes())?;
@@ -166,7 +166,7 @@ fn logins_and_names_outside(cluster: &Cluster, answers: &impl Fn(&str, &str, &st
 }
 
 #[test]
-fn requests_go_where_ingresses_say() {
+fn requests_follow_ingress_rules() {
     let lan = Lan::new();
     let machine = lan.machine(0);
     let address = machine.address();
@@ -197,7 +197,7 @@ fn requests_go_where_ingresses_say() {
     let at = |port: u16| SocketAddr::new(address.parse().expect("an address"), port);
     let get = |host: &str, path: &str| {
         inside(&from, || {
-            connect(at(80)).and_then(|stream| ask(stream, host, path))
+            connect(at(80)).and_then(|stream| http_get(stream, host, path))
         })
         .unwrap_or_default()
     };
@@ -226,7 +226,7 @@ fn requests_go_where_ingresses_say() {
     let session = ClientConnection::new(Arc::new(config), name).expect("a session");
     let answer = inside(&from, || {
         let stream = connect(at(443)).expect("it listens");
-        ask(StreamOwned::new(session, stream), "safe.test", "/version")
+        http_get(StreamOwned::new(session, stream), "safe.test", "/version")
             .expect("its certificate is that of the host")
     });
     assert!(answer.ends_with("\r\n\r\nv1"), "{answer}");
@@ -254,14 +254,14 @@ fn requests_go_where_ingresses_say() {
     });
 }
 
-/// Clients that ask so many times a second, each time on a new connection, until they are told to stop.
-struct Asking {
-    /// Dropped, it tells the clients to stop.
+/// Clients that send requests at a fixed rate, each on a new connection, until they are stopped.
+struct LoadClients {
+    /// Dropping a sender stops its client.
     stops: Vec<Sender<()>>,
     clients: Vec<JoinHandle<(u32, Vec<String>)>>,
 }
 
-impl Asking {
+impl LoadClients {
     const CLIENTS: u32 = 5;
 
     fn start(namespace: &str, address: SocketAddr, host: &'static str, per_second: u32) -> Self {
@@ -271,7 +271,7 @@ impl Asking {
             let namespace = namespace.to_owned();
             let client = thread::spawn(move || {
                 enter(&namespace);
-                keep_asking(address, host, pause, &stopped)
+                request_until_stopped(address, host, pause, &stopped)
             });
             (stop, client)
         };
@@ -279,33 +279,33 @@ impl Asking {
         Self { stops, clients }
     }
 
-    /// How often they have asked, and the requests that were lost.
+    /// The number of requests sent, and the requests that were lost.
     fn end(self) -> (u32, Vec<String>) {
         drop(self.stops);
-        let mut asked = 0;
+        let mut sent = 0;
         let mut lost = Vec::new();
         for client in self.clients {
             let (count, more) = client.join().expect("it does not panic");
-            asked += count;
+            sent += count;
             lost.extend(more);
         }
-        (asked, lost)
+        (sent, lost)
     }
 }
 
-fn keep_asking(
+fn request_until_stopped(
     address: SocketAddr,
     host: &str,
     pause: Duration,
     stopped: &Receiver<()>,
 ) -> (u32, Vec<String>) {
-    let mut asked = 0;
+    let mut sent = 0;
     let mut lost = Vec::new();
     let mut next = Instant::now();
     loop {
         let begin = Instant::now();
-        let answer = connect(address).and_then(|stream| ask(stream, host, "/version"));
-        asked += 1;
+        let answer = connect(address).and_then(|stream| http_get(stream, host, "/version"));
+        sent += 1;
         match answer {
             Ok(answer) if answer.starts_with("HTTP/1.") && answer.contains(" 200 ") => {}
             other => lost.push(format!("{address} after {:?}: {other:?}", begin.elapsed())),
@@ -314,7 +314,7 @@ fn keep_asking(
         next = (next + pause).max(Instant::now() - Duration::from_secs(1));
         let left = next.saturating_duration_since(Instant::now());
         if stopped.recv_timeout(left) == Err(RecvTimeoutError::Disconnected) {
-            return (asked, lost);
+            return (sent, lost);
         }
     }
 }
@@ -368,7 +368,7 @@ fn no_request_is_lost_while_pods_nodes_and_agents_come_and_go() {
     for proxy in [first, second] {
         eventually(&format!("{proxy} serves"), SOON, || {
             let answer = inside(&from, || {
-                connect(proxy).and_then(|stream| ask(stream, "shop.test", "/version"))
+                connect(proxy).and_then(|stream| http_get(stream, "shop.test", "/version"))
             });
             answer.is_ok_and(|answer| answer.contains(" 200 ")).then_some(())
         });
@@ -377,13 +377,19 @@ fn no_request_is_lost_while_pods_nodes_and_agents_come_and_go() {
         "/run/netns/{}",
         site.machines[0].engine.namespace().expect("its own")
     );
-    let asking = [
+    let loads = [
         (
             "the Service",
-            Asking::start(&machine, address(&service), "web", 250),
+            LoadClients::start(&machine, address(&service), "web", 250),
         ),
-        ("the first node", Asking::start(&from, first, "shop.test", 125)),
-        ("the second node", Asking::start(&from, second, "shop.test", 125)),
+        (
+            "the first node",
+            LoadClients::start(&from, first, "shop.test", 125),
+        ),
+        (
+            "the second node",
+            LoadClients::start(&from, second, "shop.test", 125),
+        ),
     ];
     deploy_web(&site, 3, WEB_V2);
     deploy_web(&site, 2, WEB_V2);
@@ -400,13 +406,13 @@ fn no_request_is_lost_while_pods_nodes_and_agents_come_and_go() {
             has_taken_over(&cluster.agents[index]).then_some(())
         });
     }
-    for (whom, asking) in asking {
-        let (asked, lost) = asking.end();
+    for (whom, loads) in loads {
+        let (sent, lost) = loads.end();
         assert!(
             lost.is_empty(),
-            "{whom}: {} of {asked} lost: {lost:#?}",
+            "{whom}: {} of {sent} lost: {lost:#?}",
             lost.len()
         );
-        assert!(asked > 500, "{whom} was asked {asked} times only");
+        assert!(sent > 500, "{whom} got only {sent} requests");
     }
 }

@@ -79,7 +79,7 @@ fn pods_of_both_families_cross_a_network_without_ipv4() {
     let large = vec![7; 1 << 20];
     assert!(web.address.is_ipv4() && client.echo(web.port(ECHO)).unwrap().finish(&large) == large);
 
-    // The switch is no node, whatever its VXLAN packets say.
+    // The switch is no node, whatever its VXLAN packets claim.
     let device = shell(&site.machines[1], "ip -d -o link show type vxlan");
     let id = device
         .split_whitespace()
@@ -332,7 +332,7 @@ fn mutual_tls_carries_ipv6(
     let mut is_echoed = false;
     assert_eq!(echo.seen_as, client.address);
     let node = end(site.cluster.agents[1].pid(), "fd00:99::2");
-    assert!(!node.overhears("card 4711", || is_echoed = echo.repeats("card 4711")) && is_echoed);
+    assert!(!node.captures("card 4711", || is_echoed = echo.repeats("card 4711")) && is_echoed);
     assert_eq!(
         outsider.echo(web.port(PERMISSIVE)).unwrap().seen_as,
         outsider.address

@@ -78,16 +78,16 @@ impl Site {
         }
     }
 
-    /// The index of the node that says that it announces the address. At the start both may, until one yields.
+    /// The index of the node that reports announcing the address. At the start both may, until one yields.
     fn announcer(&self) -> usize {
         eventually("one node announces the address", SOON, || {
-            let says_so = |index: &usize| {
+            let announces = |index: &usize| {
                 let node = self
                     .cluster
                     .object(&format!("node/{}", self.cluster.agents[*index].name));
                 node["status"]["loadBalancerIPs"][0] == ADDRESS
             };
-            match Vec::from_iter((0..self.cluster.agents.len()).filter(says_so))[..] {
+            match Vec::from_iter((0..self.cluster.agents.len()).filter(announces))[..] {
                 [index] => Some(index),
                 _ => None,
             }

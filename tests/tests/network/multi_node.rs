@@ -33,7 +33,7 @@ spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}
 ";
 
 /// Connects to the web server at `$0` until there is a file `/tmp/done`, and prints a line for each connection that fails.
-const ASK_ON: &str = r#"
+const REQUEST_LOOP: &str = r#"
 asked=0
 until [ -e /tmp/done ]; do
   [ "$(busybox timeout 10 wget -qO- http://$0/version)" = v1 ] || echo lost
@@ -105,18 +105,18 @@ fn all_reach_all(site: &LanCluster) {
     }
 }
 
-/// Lets the clients connect to the Service at this host meanwhile; what they complain about.
-fn complaints(site: &mut LanCluster, host: &str, meanwhile: impl FnOnce(&mut LanCluster)) -> Vec<String> {
+/// Lets the clients connect to the Service at this host meanwhile; returns their errors.
+fn client_errors(site: &mut LanCluster, host: &str, meanwhile: impl FnOnce(&mut LanCluster)) -> Vec<String> {
     all_clients(site, &["rm", "-f", "/tmp/done"]);
-    let ask = |machine| -> Child {
-        let client = client(site, machine, &["sh", "-c", ASK_ON, host]);
+    let start_client = |machine| -> Child {
+        let client = client(site, machine, &["sh", "-c", REQUEST_LOOP, host]);
         let mut client = client.expect("the machine has a client");
         client
             .stdout(Stdio::piped())
             .spawn()
             .expect("docker is installed")
     };
-    let clients: Vec<Child> = (0..3).map(ask).collect();
+    let clients: Vec<Child> = (0..3).map(start_client).collect();
     meanwhile(site);
     all_clients(site, &["touch", "/tmp/done"]);
     let outputs = clients
@@ -184,10 +184,10 @@ fn restart_agents(site: &mut LanCluster) {
 fn pods_of_all_machines_are_reached_through_rollouts_and_the_loss_of_a_machine() {
     let mut site = start(&[]);
     all_reach_all(&site);
-    assert_eq!(complaints(&mut site, "web", roll_out), ["", "", ""]);
+    assert_eq!(client_errors(&mut site, "web", roll_out), ["", "", ""]);
     let service = site.cluster.object("service/web");
     let address = service["spec"]["clusterIP"].as_str().expect("an address");
-    assert_eq!(complaints(&mut site, address, restart_agents), ["", "", ""]);
+    assert_eq!(client_errors(&mut site, address, restart_agents), ["", "", ""]);
 
     let cut = 2;
     let there = addresses(&site, Some(cut));
@@ -205,7 +205,7 @@ fn pods_of_all_machines_are_reached_through_rollouts_and_the_loss_of_a_machine()
         (0..10).all(reads).then_some(())
     });
 
-    site.machines[cut].mend();
+    site.machines[cut].reconnect();
     site.cluster.wait_for_node(cut, "True");
     site.cluster.watch_pods("app=web", "all pods run", SOON, |pods| {
         let is_ready = |pod: &Value| pod["status"]["containerStatuses"][0]["ready"] == true;
@@ -261,7 +261,7 @@ fn a_machine_whose_cable_is_pulled_gets_no_connections_after_seconds() {
         assert!(reads(&site, machine, "http://web/version"));
     }
 
-    site.machines[2].mend();
+    site.machines[2].reconnect();
     eventually("the others use it again", SOON, || {
         has_logged(&site, "PeerReachable")
     });

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 const SOON: Duration = Duration::from_secs(60);
 
-/// A web server behind a Service and a port of the node, and a pod that asks it.
+/// A web server behind a Service and a port of the node, and a client pod.
 const PODS: &str = "
 apiVersion: v1
 kind: Service
@@ -39,7 +39,7 @@ spec:
 ";
 
 /// Reads the page at `$0`, within three seconds.
-const ASK: &str = "wget -qO- $0 & asked=$!; (sleep 3; kill $asked) >/dev/null 2>&1 & wait $asked";
+const FETCH: &str = "wget -qO- $0 & asked=$!; (sleep 3; kill $asked) >/dev/null 2>&1 & wait $asked";
 
 /// A machine with a cluster, on a network with a web server outside of it.
 struct Site {
@@ -78,7 +78,7 @@ impl Site {
         }
     }
 
-    /// The client gets this page; asked of the engine, which is there also without skep.
+    /// The client gets this page. Goes through the engine, which also runs without skep.
     fn client_reads(&self, url: &str, expected: &str) {
         self.pod_reads("client", url, expected);
     }
@@ -91,7 +91,7 @@ impl Site {
                 .cluster
                 .engine
                 .docker_lines(&["ps", "-q", "--filter", &label]);
-            let wget = ["exec", containers.first()?, "sh", "-c", ASK, url];
+            let wget = ["exec", containers.first()?, "sh", "-c", FETCH, url];
             let output = self.cluster.engine.docker(&wget);
             (output.stdout == expected.as_bytes()).then_some(())
         });
@@ -168,7 +168,7 @@ fn pods_reach_each_other_services_and_the_world_whatever_happens_to_rules_agent_
 }
 
 #[test]
-fn a_command_that_is_not_in_the_image_is_told_of_as_such() {
+fn a_command_that_is_not_in_the_image_is_reported_as_missing() {
     let cluster = Cluster::start_on(Engine::own("gate", 43));
     let container = format!("{{name: main, image: '{SLEEPER}', imagePullPolicy: Never, command: [nope]}}");
     cluster.apply(&skep_tests::manifest::pod(
@@ -239,7 +239,7 @@ fn start_at_once(count: usize) {
 }
 
 #[test]
-fn a_node_that_joins_with_a_network_in_the_clusters_ranges_says_so() {
+fn a_node_that_joins_with_a_network_in_the_clusters_ranges_reports_the_overlap() {
     let lan = Lan::new();
     let machine = lan.machine(0);
     let mut cluster = ControlPlane::in_lan(&lan);

@@ -115,7 +115,7 @@ impl Site {
         let text = "card number 4711";
         let mut echo = self.client.echo(self.service).ok()?;
         let mut is_echoed = false;
-        let is_overheard = self.nodes[1].overhears(text, || is_echoed = echo.repeats(text));
+        let is_overheard = self.nodes[1].captures(text, || is_echoed = echo.repeats(text));
         is_echoed.then_some(!is_overheard)
     }
 

@@ -99,7 +99,7 @@ impl End {
     }
 
     /// True if the text is in a packet that passes this namespace during the work.
-    pub(crate) fn overhears(&self, text: &str, work: impl FnOnce()) -> bool {
+    pub(crate) fn captures(&self, text: &str, work: impl FnOnce()) -> bool {
         let open = || {
             socket(
                 AddressFamily::Packet,

@@ -48,7 +48,7 @@ fn every_view_works_in_a_browser() {
 }
 
 #[test]
-fn the_past_survives_new_keys_and_a_crash() {
+fn history_survives_new_keys_and_a_crash() {
     let mut cluster = Cluster::start();
     ok(&cluster, "create configmap settings --from-literal=mode=old");
     let then = now();
@@ -79,7 +79,7 @@ fn the_past_survives_new_keys_and_a_crash() {
 }
 
 #[test]
-fn the_past_obeys_roles_and_has_no_secret_values() {
+fn history_obeys_roles_and_has_no_secret_values() {
     let cluster = Cluster::start();
     ok(
         &cluster,

@@ -89,8 +89,8 @@ fn any_server_shows_logs_and_runs_commands_of_any_node() {
     let (cluster, _engine) = cluster(2);
     let talker = "{name: main, image: 'skep-test/sleeper:1'}";
     for agent in &cluster.agents {
-        let place = format!("nodeName: {}", agent.name);
-        cluster.apply(&manifest::pod(&format!("on-{}", agent.name), talker, &place));
+        let placement = format!("nodeName: {}", agent.name);
+        cluster.apply(&manifest::pod(&format!("on-{}", agent.name), talker, &placement));
     }
     for agent in &cluster.agents {
         let pod = format!("on-{}", agent.name);
@@ -102,8 +102,8 @@ fn any_server_shows_logs_and_runs_commands_of_any_node() {
         ]);
         for address in &cluster.addresses {
             let server = format!("https://{address}");
-            let said = cluster.ok(&["--server", &server, "exec", &pod, "--", "echo", "hello"]);
-            assert_eq!(said.trim(), "hello", "through {address}");
+            let output = cluster.ok(&["--server", &server, "exec", &pod, "--", "echo", "hello"]);
+            assert_eq!(output.trim(), "hello", "through {address}");
             cluster.ok(&["--server", &server, "logs", &pod]);
         }
     }
@@ -126,7 +126,7 @@ fn without_a_majority_nothing_changes_and_everything_runs() {
     assert_ne!(refused.code, 0, "{refused:?}");
     let node = cluster.agents[0].data_dir().display().to_string();
     eventually(
-        "the node says that it is cut off, and shows its pods",
+        "the node reports that it is cut off, and shows its pods",
         SOON,
         || {
             let local = cluster.skep(&["agent", "pods", "--data-dir", &node]).stdout;
@@ -270,7 +270,7 @@ fn the_last_server_can_go_on_alone_and_others_join_it() {
 }
 
 #[test]
-fn a_server_without_its_log_says_how_to_go_on_and_loses_nothing() {
+fn a_server_without_its_log_prints_the_remedy_and_loses_nothing() {
     let (mut cluster, _engine) = cluster(0);
     cluster.ok(&["create", "configmap", "kept", "--from-literal=a=b"]);
     for server in &mut cluster.servers {
@@ -283,10 +283,10 @@ fn a_server_without_its_log_says_how_to_go_on_and_loses_nothing() {
         cluster.start_server(0, &Loopback);
         assert_ne!(cluster.servers[0].wait(), Some(0));
     }
-    let told = cluster.servers[0].log();
+    let server_log = cluster.servers[0].log();
     assert!(
-        told.contains("is gone") && told.contains("skep server recover"),
-        "{told}"
+        server_log.contains("is gone") && server_log.contains("skep server recover"),
+        "{server_log}"
     );
     file::rename(&aside, &log, Durability::Cached).expect("its log");
     for index in 0..3 {
@@ -297,7 +297,7 @@ fn a_server_without_its_log_says_how_to_go_on_and_loses_nothing() {
 }
 
 /// The content of a pod's volume.
-fn word_of(cluster: &ControlPlane, pod: &str) -> String {
+fn volume_content(cluster: &ControlPlane, pod: &str) -> String {
     cluster.ok(&["exec", pod, "--", "cat", "/data/word"])
 }
 
@@ -323,22 +323,25 @@ fn a_restored_cluster_goes_on_with_the_pods_that_run() {
     let before = running_pods(&engine, &old);
     let file = old.path("state.snapshot").display().to_string();
     old.ok(&["snapshot", "save", &file]);
-    let told = old.ok(&["snapshot", "inspect", &file]);
-    assert!(told.contains("pods") && told.contains("s0"), "{told}");
+    let server_log = old.ok(&["snapshot", "inspect", &file]);
+    assert!(
+        server_log.contains("pods") && server_log.contains("s0"),
+        "{server_log}"
+    );
     start(&old, "later");
 
     let directory = old.servers[0].data_dir();
     let data = directory.display().to_string();
     let beside = old.path("beside").display().to_string();
-    let told = old.ok(&["snapshot", "restore", &file, "--data-dir", &beside]);
+    let server_log = old.ok(&["snapshot", "restore", &file, "--data-dir", &beside]);
     assert!(
-        told.contains("still runs (s0 at"),
-        "a cluster that lives keeps its agents: {told}"
+        server_log.contains("still runs (s0 at"),
+        "a cluster that lives keeps its agents: {server_log}"
     );
     old.servers[0].kill();
     fs::remove_dir_all(&directory).expect("its directory");
-    let told = old.ok(&["snapshot", "restore", &file, "--data-dir", &data]);
-    assert!(told.contains("takes the place"), "{told}");
+    let server_log = old.ok(&["snapshot", "restore", &file, "--data-dir", &data]);
+    assert!(server_log.contains("takes the place"), "{server_log}");
     old.start_server_with(0, &Loopback, &["--init"]);
     old.wait_for_voters(1);
     eventually(
@@ -347,12 +350,12 @@ fn a_restored_cluster_goes_on_with_the_pods_that_run() {
         || (running_pods(&engine, &old) == before).then_some(()),
     );
     old.wait_for_node(0, "True");
-    assert_eq!(word_of(&old, "kept"), "honey\n");
+    assert_eq!(volume_content(&old, "kept"), "honey\n");
     // A starting agent first adopts its own containers, then accepts new pods.
     old.agents[0].kill();
     old.start_agent(0, &Loopback);
     start(&old, "after");
-    assert_eq!(word_of(&old, "kept"), "honey\n");
+    assert_eq!(volume_content(&old, "kept"), "honey\n");
     let after = running_pods(&engine, &old);
     assert!(
         after.len() == 2 && before.iter().all(|pod| after.contains(pod)),
@@ -382,8 +385,8 @@ fn a_new_ca_takes_over_while_everything_runs() {
     let node = cluster.agents[0].name.clone();
     let written = std::thread::scope(|scope| {
         let writer = scope.spawn(|| client.write_until(&done));
-        let told = cluster.ok(&["ca", "rotate", "--retire-after", "40s"]);
-        assert!(told.contains("The certificate of admin"), "{told}");
+        let server_log = cluster.ok(&["ca", "rotate", "--retire-after", "40s"]);
+        assert!(server_log.contains("The certificate of admin"), "{server_log}");
         eventually("every machine has a certificate of the new CA", SOON, || {
             let status = cluster.ok(&["cert", "status"]);
             let of_node = status.lines().find(|line| line.starts_with(&node))?;
@@ -409,7 +412,7 @@ fn a_new_ca_takes_over_while_everything_runs() {
 }
 
 #[test]
-fn a_token_lets_in_only_as_what_and_as_often_as_it_says() {
+fn a_token_is_limited_to_its_role_and_number_of_uses() {
     let (mut cluster, _engine) = cluster(0);
     let token = cluster.ok(&["token", "create", "--role", "agent", "--uses", "1"]);
     let id = token.trim().split('.').nth(2).expect("an id").to_owned();
@@ -435,7 +438,7 @@ fn a_token_lets_in_only_as_what_and_as_often_as_it_says() {
 fn join_as(cluster: &ControlPlane, name: &str, token: &str) -> String {
     let directory = cluster.path("intruder").display().to_string();
     let known = cluster.addresses[0].clone();
-    let place = ["--listen", "127.0.0.1:0", "--advertise", "127.0.0.1:1"];
+    let placement = ["--listen", "127.0.0.1:0", "--advertise", "127.0.0.1:1"];
     let mut args = vec![
         "server",
         "--join",
@@ -446,14 +449,14 @@ fn join_as(cluster: &ControlPlane, name: &str, token: &str) -> String {
         &directory,
     ];
     args.extend(["--name", name]);
-    args.extend(place);
+    args.extend(placement);
     let refused = cluster.skep(&args);
     assert_ne!(refused.code, 0, "{refused:?}");
     refused.stderr
 }
 
 #[test]
-fn a_server_that_was_refused_can_be_told_otherwise() {
+fn a_server_that_was_refused_can_start_with_other_flags() {
     let mut cluster = ControlPlane::on_loopback(2);
     let agents = cluster.token("agent");
     let once = cluster.ok(&["token", "create", "--role", "server", "--uses", "1"]);
@@ -464,8 +467,8 @@ fn a_server_that_was_refused_can_be_told_otherwise() {
         ("s1", once, "a server called s1 is in the cluster already"),
         ("No Such", once, "a server cannot be called `No Such`"),
     ] {
-        let told = join_as(&cluster, name, token);
-        assert!(told.contains(why), "{told}");
+        let server_log = join_as(&cluster, name, token);
+        assert!(server_log.contains(why), "{server_log}");
     }
     let listed = cluster.ok(&["token", "list"]);
     assert!(
@@ -476,8 +479,11 @@ fn a_server_that_was_refused_can_be_told_otherwise() {
     );
     // First with a token of another cluster, then with the right one, in the same directory.
     let other = ControlPlane::on_loopback(1);
-    let told = join_as(&cluster, "x", &other.token("server"));
-    assert!(told.contains("has no certificate of the CA"), "{told}");
+    let server_log = join_as(&cluster, "x", &other.token("server"));
+    assert!(
+        server_log.contains("has no certificate of the CA"),
+        "{server_log}"
+    );
     cluster.add_server(&Loopback, &[]);
     cluster.wait_for_voters(3);
     let alone = other.skep(&["member", "remove", "s0"]);

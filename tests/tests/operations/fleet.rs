@@ -53,7 +53,7 @@ impl Fleet {
     }
 
     #[track_caller]
-    fn says(&self, code: i32, line: &str, parts: &[&str]) {
+    fn prints(&self, code: i32, line: &str, parts: &[&str]) {
         let text = self.skep(code, line);
         assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
     }
@@ -69,8 +69,8 @@ fn settings(version: &str) -> String {
 #[test]
 fn a_release_goes_out_in_waves_and_a_cluster_that_was_off_catches_up() {
     let mut fleet = Fleet::start(&["a", "b", "c"]);
-    fleet.says(0, "fleet apply -f app.yaml --all --dry-run", &["Wave 3 of 3: c"]);
-    fleet.says(
+    fleet.prints(0, "fleet apply -f app.yaml --all --dry-run", &["Wave 3 of 3: c"]);
+    fleet.prints(
         1,
         "fleet diff -f app.yaml",
         &[
@@ -90,26 +90,26 @@ fn a_release_goes_out_in_waves_and_a_cluster_that_was_off_catches_up() {
 
     fleet.write(&settings("2"));
     fleet.skep(0, "fleet apply -f app.yaml --context b");
-    fleet.says(
+    fleet.prints(
         1,
         "fleet diff -f app.yaml",
         &["=== b: up to date", "=== a, c: different", "+  version: \"2\""],
     );
     fleet.clusters[0].servers[0].kill();
-    fleet.says(1, "fleet status", &["Unreachable", "Healthy"]);
-    fleet.says(
+    fleet.prints(1, "fleet status", &["Unreachable", "Healthy"]);
+    fleet.prints(
         1,
         "fleet apply -f app.yaml --all",
         &["Wave 1 of 2: b", "2 ready, 0 failed, 1 unreachable"],
     );
-    fleet.says(
+    fleet.prints(
         2,
         "fleet diff -f app.yaml",
         &["=== b, c: up to date", "=== a: not compared"],
     );
     fleet.clusters[0].start_server(0, &Loopback);
     fleet.clusters[0].leader();
-    fleet.says(
+    fleet.prints(
         0,
         "fleet apply -f app.yaml --all",
         &["a: ready, 1 of 2", "c: ready, 0 of 2"],
@@ -122,24 +122,24 @@ fn a_workload_that_does_not_get_ready_stops_the_next_wave() {
     let fleet = Fleet::start(&["a", "b"]);
     // No cluster has a node.
     fleet.write(&manifest::sleepers("web", 1));
-    fleet.says(
+    fleet.prints(
         1,
         "fleet apply -f app.yaml --all --timeout 5s",
         &["web in namespace default is not ready", "b (not started)"],
     );
-    fleet.says(1, "get deployment web --context b", &["NotFound"]);
-    fleet.says(
+    fleet.prints(1, "get deployment web --context b", &["NotFound"]);
+    fleet.prints(
         1,
         "fleet status",
         &["Degraded", "a: 1 of 1 deployments not ready"],
     );
-    fleet.says(
+    fleet.prints(
         1,
         "fleet apply -f app.yaml --all --timeout 1s --max-failures 1",
         &["2 failed"],
     );
     fleet.write(&manifest::sleepers("web", 0));
-    fleet.says(0, "fleet apply -f app.yaml --all", &["2 ready"]);
+    fleet.prints(0, "fleet apply -f app.yaml --all", &["2 ready"]);
 }
 
 #[test]
@@ -147,20 +147,20 @@ fn a_bundle_goes_to_the_clusters_with_the_label() {
     let fleet = Fleet::start(&["a", "b"]);
     fleet.skep(0, "fleet label b env- region=north");
     Tool::new("kubectl", &fleet.home.path().join("config")).ok(&["config", "use-context", "b"]);
-    fleet.says(1, "fleet add a config", &["exists already"]);
-    fleet.says(1, "fleet apply -f app.yaml --selector=", &["or pass --all"]);
-    fleet.says(
+    fleet.prints(1, "fleet add a config", &["exists already"]);
+    fleet.prints(1, "fleet apply -f app.yaml --selector=", &["or pass --all"]);
+    fleet.prints(
         1,
         "fleet apply -f app.yaml -l env=shop,region=north",
         &["no cluster matches"],
     );
     fleet.skep(0, "bundle create -f app.yaml --no-programs -o app.bundle");
-    fleet.says(
+    fleet.prints(
         0,
         "fleet apply --bundle app.bundle -l region=north",
         &["b: ready"],
     );
-    fleet.says(
+    fleet.prints(
         1,
         "fleet diff --bundle app.bundle",
         &["=== b: up to date", "=== a: different"],

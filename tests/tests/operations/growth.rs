@@ -144,12 +144,12 @@ fn three_commands_make_three_servers_that_outlast_a_loss_and_new_addresses() {
             log.contains("the server's machine has stopped answering")
                 .then_some(())
         });
-        site.machines[server].mend();
+        site.machines[server].reconnect();
     }
     for machine in &site.machines {
         machine.cut();
         site.kubectl_lists_nodes();
-        machine.mend();
+        machine.reconnect();
     }
 
     for (machine, number) in site.machines.iter().zip(1..) {
@@ -284,7 +284,7 @@ fn free_ranges_are_chosen_and_a_bad_line_changes_nothing() {
     );
     site.tolerance("none with one server");
 
-    // The node hears of its server's new address from nobody.
+    // Nothing notifies the node of its server's new address.
     shell(
         &site.machines[0],
         "ip addr flush dev eth0; ip addr add 192.168.99.77/24 dev eth0",

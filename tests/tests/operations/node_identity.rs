@@ -123,7 +123,7 @@ fn a_pruned_bridge_keeps_no_pod_from_running() {
 }
 
 #[test]
-fn a_new_beginning_keeps_no_pod_from_running() {
+fn a_new_cluster_keeps_no_pod_from_running() {
     let cluster = Cluster::prepare(Engine::own("anew", 36));
     let up = Up::start(&cluster, "box-a");
     cluster.apply(&with_a_volume());
@@ -145,12 +145,12 @@ fn begin_anew(cluster: &Cluster, flags: &[&str]) {
         running.len() == 2 && running.contains(&left[0]),
         "{left:?} {running:?}"
     );
-    eventually("what was left is told of, with the remedy", SOON, || {
+    eventually("the leftovers are reported, with the remedy", SOON, || {
         let log = cluster.log();
-        let told = log
+        let warning = log
             .lines()
             .any(|line| line.contains("has left") && line.contains("skep reset"));
-        told.then_some(())
+        warning.then_some(())
     });
     up.stop();
 }

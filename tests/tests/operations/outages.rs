@@ -8,7 +8,7 @@ use skep_tests::{Cluster, Engine, WEB_V2, eventually, manifest, words};
 const SOON: Duration = Duration::from_secs(90);
 
 #[test]
-fn killed_and_started_again_it_finds_its_containers_and_touches_none() {
+fn a_restarted_daemon_finds_its_containers_and_touches_none() {
     let mut cluster = Cluster::start();
     cluster.apply(&manifest::sleepers("web", 3));
     cluster.ok(&["rollout", "status", "deployment/web", "--timeout=60s"]);
@@ -33,7 +33,7 @@ fn killed_and_started_again_it_finds_its_containers_and_touches_none() {
 }
 
 #[test]
-fn killed_in_the_middle_of_a_rollout_it_finishes_it() {
+fn a_daemon_killed_in_the_middle_of_a_rollout_finishes_it() {
     let mut cluster = Cluster::start();
     cluster.apply(&manifest::web("web", 4, ""));
     cluster.ok(&["rollout", "status", "deployment/web", "--timeout=90s"]);
@@ -98,8 +98,8 @@ fn a_full_disk_is_named_and_nothing_acknowledged_is_lost() {
         }
         Some(outcome.stderr)
     });
-    let said = refusal.expect("the disk fills up");
-    assert!(said.contains("free some space"), "{said}");
+    let message = refusal.expect("the disk fills up");
+    assert!(message.contains("free some space"), "{message}");
     assert!(!cluster.ok(&["get", "namespaces"]).is_empty(), "reads go on");
     let grow = Command::new("mount")
         .args(["-o", "remount,size=256m"])

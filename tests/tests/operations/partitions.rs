@@ -53,7 +53,7 @@ fn wait_until_running(site: &LanCluster, app: &str, count: usize) {
 }
 
 /// The number of containers ever created for pods with this image.
-fn made_of(site: &LanCluster, image: &str) -> usize {
+fn containers_created(site: &LanCluster, image: &str) -> usize {
     let image = format!("image={image}");
     let of_pods = "label=skep.io/node";
     // Docker rounds relative times to whole seconds, and would omit containers created in the current one.
@@ -120,7 +120,7 @@ fn a_machine_that_is_cut_off_loses_its_pods_and_takes_part_again_when_it_is_back
         local_pods(&site, cut)
     );
 
-    site.machines[cut].mend();
+    site.machines[cut].reconnect();
     site.cluster.wait_for_node(cut, "True");
     site.cluster.wait_for_voters(3);
     eventually("what has moved is stopped", SOON, || {
@@ -150,8 +150,8 @@ fn a_majority_cut_off_and_back_and_a_rolling_restart_under_load_touch_no_contain
             .then_some(())
     });
     assert_eq!(all_containers(&site), before);
-    site.machines[1].mend();
-    site.machines[2].mend();
+    site.machines[1].reconnect();
+    site.machines[2].reconnect();
     site.cluster.wait_for_voters(3);
     for index in 0..3 {
         site.cluster.wait_for_node(index, "True");
@@ -194,7 +194,7 @@ fn a_leader_killed_in_the_middle_of_a_rollout_doubles_no_container() {
     site.cluster
         .ok(&["set", "image", "deployment/web", &format!("main={WEB_V2}")]);
     as_soon_as("the rollout is on its way", SOON, || {
-        let made = made_of(&site, WEB_V2);
+        let made = containers_created(&site, WEB_V2);
         (made > 0 && made < 6).then_some(())
     });
     let leader = site.cluster.leader();
@@ -209,7 +209,11 @@ fn a_leader_killed_in_the_middle_of_a_rollout_doubles_no_container() {
     eventually("what was replaced is gone", SOON, || {
         (all_containers(&site).len() == 9).then_some(())
     });
-    assert_eq!(made_of(&site, WEB_V2), 6, "each new pod had one container");
+    assert_eq!(
+        containers_created(&site, WEB_V2),
+        6,
+        "each new pod had one container"
+    );
     assert_eq!(site.cluster.containers_of("app=steady"), steady);
     site.cluster.start_server(leader, &site.machines[leader]);
     site.cluster.wait_for_voters(3);

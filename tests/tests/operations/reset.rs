@@ -128,22 +128,22 @@ fn all_of_a_data_directory_goes_and_nothing_else() {
     fs::write(data.join("notes"), "mine").expect("a file of somebody else");
 
     let running = cluster.running_containers().len();
-    let asked = reset(&cluster, &[]);
-    assert_eq!(asked.code, 1, "{asked:?}");
+    let unconfirmed = reset(&cluster, &[]);
+    assert_eq!(unconfirmed.code, 1, "{unconfirmed:?}");
     assert!(
-        asked.stderr.contains("--yes") && asked.stdout.contains(&format!("{running} running")),
-        "{asked:?}"
+        unconfirmed.stderr.contains("--yes") && unconfirmed.stdout.contains(&format!("{running} running")),
+        "{unconfirmed:?}"
     );
     assert!(
-        asked
+        unconfirmed
             .stdout
             .contains(&format!("skep reset --data-dir {elsewhere}")),
-        "{asked:?}"
+        "{unconfirmed:?}"
     );
     assert_eq!(
         cluster.running_containers().len(),
         running,
-        "nobody was asked, so nothing has gone"
+        "nothing is removed without confirmation"
     );
 
     assert!(network_of_pods(&cluster).contains("table ip skep-"));
@@ -202,7 +202,7 @@ fn after_a_directory_was_deleted_by_hand_skep_starts_over() {
 
     cluster.up_and_wait();
     eventually(
-        "skep says that its node is ready",
+        "skep reports that its node is ready",
         Duration::from_secs(20),
         || {
             let ready = format!("node {} is ready", cluster.node());

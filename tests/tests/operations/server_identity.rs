@@ -28,9 +28,9 @@ fn refused(cluster: &ControlPlane, args: &[&str]) -> String {
     let ended = eventually("the server ends", SOON, || {
         process.0.try_wait().expect("it is ours")
     });
-    let told = fs::read_to_string(log).expect("its log");
-    assert!(!ended.success(), "{told}");
-    told
+    let output = fs::read_to_string(log).expect("its log");
+    assert!(!ended.success(), "{output}");
+    output
 }
 
 fn free_address() -> String {
@@ -56,8 +56,8 @@ fn a_server_without_its_data_begins_no_new_cluster_and_goes_on_with_a_copy_of_th
 
     cluster.start_server(0, &Loopback);
     assert_eq!(cluster.servers[0].wait(), Some(1));
-    let told = cluster.servers[0].log();
-    assert!(told.contains("where that is a mount, mount it"), "{told}");
+    let output = cluster.servers[0].log();
+    assert!(output.contains("where that is a mount, mount it"), "{output}");
     assert!(!data.exists(), "nothing is made in its place");
 
     file::rename(&unmounted, &data, Durability::Cached).expect("its data");
@@ -86,7 +86,7 @@ fn a_machine_of_its_own_begins_no_new_cluster_where_its_state_is_missing() {
     let unmounted = cluster.path("unmounted");
     file::rename(&data, &unmounted, Durability::Cached).expect("its data");
     cluster.up();
-    eventually("it says what is missing", SOON, || {
+    eventually("the server names the missing data", SOON, || {
         cluster
             .log()
             .contains("where that is a mount, mount it")
@@ -112,11 +112,11 @@ fn a_copy_of_a_server_does_not_run_beside_it() {
     // With an address of its own, and with the command line of the original server.
     for advertised in [&elsewhere, &cluster.addresses[1]] {
         let directory = ["--name", "s1", "--data-dir", &copied];
-        let place = ["--listen", &elsewhere, "--advertise", advertised];
-        let told = refused(&cluster, &[directory, place].concat());
+        let address_flags = ["--listen", &elsewhere, "--advertise", advertised];
+        let output = refused(&cluster, &[directory, address_flags].concat());
         assert!(
-            told.contains("server 2 (s1) lives on another machine") && told.contains("--join"),
-            "{told}"
+            output.contains("server 2 (s1) lives on another machine") && output.contains("--join"),
+            "{output}"
         );
     }
     assert!(cluster.member("s1").contains(&cluster.addresses[1]));
@@ -159,11 +159,11 @@ fn a_new_server_with_the_address_of_a_living_one_is_refused_and_nobody_goes() {
     let directory = cluster.path("new").display().to_string();
     let join = ["--join", &cluster.addresses[0], "--token", &token];
     let directory = ["--name", "new", "--data-dir", &directory];
-    let place = ["--listen", &listen, "--advertise", &cluster.addresses[1]];
-    let told = refused(&cluster, &[join, directory, place].concat());
+    let address_flags = ["--listen", &listen, "--advertise", &cluster.addresses[1]];
+    let output = refused(&cluster, &[join, directory, address_flags].concat());
     assert!(
-        told.contains("server s1 answers at") && told.contains("--advertise"),
-        "{told}"
+        output.contains("server s1 answers at") && output.contains("--advertise"),
+        "{output}"
     );
     cluster.wait_for_voters(2);
     assert_eq!(cluster.ok(&["member", "list"]).lines().count(), 3);
@@ -173,8 +173,8 @@ fn a_new_server_with_the_address_of_a_living_one_is_refused_and_nobody_goes() {
 fn a_server_that_was_removed_ends_alive_or_once_it_is_back() {
     let mut cluster = ControlPlane::on_loopback(4);
     cluster.servers[3].kill();
-    let told = cluster.ok(&["member", "remove", "s3"]);
-    assert!(told.contains("skep ca rotate"), "{told}");
+    let output = cluster.ok(&["member", "remove", "s3"]);
+    assert!(output.contains("skep ca rotate"), "{output}");
     cluster.start_server(3, &Loopback);
     cluster.ok(&["member", "remove", "s2"]);
     for removed in [2, 3] {

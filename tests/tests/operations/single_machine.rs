@@ -34,7 +34,7 @@ fn a_lost_state_is_restored_from_a_snapshot_and_backups_are_kept() {
 }
 
 #[test]
-fn commands_about_the_cluster_work_or_say_why_not() {
+fn commands_about_the_cluster_work_or_explain_why_not() {
     let cluster = Cluster::start_listening(&[]);
     let working = "member list, cluster-info, status, site status, cert status, token list, user list, sealing-key show, \
                    image ls, volume ls, top nodes, changes, audit, fleet status, version";

@@ -57,7 +57,7 @@ fn written(cluster: &Cluster, flags: &str) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn it_has_the_state_and_no_secret_and_is_written_without_rights_or_a_server() {
+fn a_support_bundle_has_the_state_and_no_secret_and_is_written_without_rights_or_a_server() {
     let mut cluster = Cluster::start();
     cluster.apply(&OBJECTS.replace("IMAGE", SLEEPER));
     cluster.ok(&words("wait pod/talker --for=condition=Ready --timeout=120s"));

@@ -10,12 +10,12 @@ use tokio::{io::AsyncReadExt, runtime::Runtime};
 const SOON: Duration = Duration::from_secs(60);
 
 /// This machine with these limits on open files: the soft limit, and `hard`.
-struct Files {
+struct FileLimits {
     soft: u32,
     hard: u32,
 }
 
-impl Host for Files {
+impl Host for FileLimits {
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new("sh");
         let limited = format!(
@@ -31,7 +31,7 @@ impl Host for Files {
     }
 }
 
-fn server(files: &Files) -> (ControlPlane, Token) {
+fn server(files: &FileLimits) -> (ControlPlane, Token) {
     skep_pki::install_crypto();
     // The clients are in this process.
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("a limit");
@@ -53,8 +53,8 @@ fn write_much(cluster: &ControlPlane) {
 }
 
 #[test]
-fn a_crowd_of_strangers_takes_no_files_from_the_log() {
-    let files = Files { soft: 256, hard: 256 };
+fn anonymous_connections_take_no_file_descriptors_from_the_log() {
+    let files = FileLimits { soft: 256, hard: 256 };
     let (mut cluster, token) = server(&files);
     let address = cluster.addresses[0].clone();
     let runtime = Runtime::new().expect("a runtime");
@@ -63,24 +63,24 @@ fn a_crowd_of_strangers_takes_no_files_from_the_log() {
         .map(|_| std::net::TcpStream::connect(&address).expect("it listens"))
         .collect();
     let connector = Connector::new(pinned_client_config(token.ca()));
-    let mut strangers: Vec<Connection> = Vec::new();
+    let mut anonymous: Vec<Connection> = Vec::new();
     for _ in 0..300 {
         // A connection may be refused.
-        strangers.extend(runtime.block_on(connector.connect(&address)).ok());
+        anonymous.extend(runtime.block_on(connector.connect(&address)).ok());
     }
     write_much(&cluster);
     assert!(cluster.servers[0].is_running(), "{}", cluster.logs());
-    let first = &mut strangers[0];
+    let first = &mut anonymous[0];
     let ended = async { tokio::time::timeout(SOON, first.read_to_end(&mut Vec::new())).await };
     let ended = runtime.block_on(ended);
-    assert!(ended.is_ok(), "the first stranger still takes up room");
-    drop((silent, strangers));
+    assert!(ended.is_ok(), "the first anonymous connection is still open");
+    drop((silent, anonymous));
 }
 
 #[test]
 fn a_thousand_agents_talk_to_one_server() {
     const AGENTS: usize = 1100;
-    let files = Files {
+    let files = FileLimits {
         soft: 1024,
         hard: 4096,
     };

@@ -75,7 +75,7 @@ fn mutated(rng: &mut SeededRng, seeds: &[Vec<u8>]) -> Vec<u8> {
 }
 
 #[test]
-fn whatever_comes_is_taken_or_refused() {
+fn any_input_is_decoded_or_refused() {
     for (name, target) in targets::TARGETS {
         let mut rng = SeededRng::new(name, 20_264);
         let seeds = seeds(name);

@@ -47,7 +47,7 @@ fn the_data_of_a_release_opens_whole() {
         .spawn()
         .expect("skep is built");
     let socket = format!("unix://{}/skep.sock", data.display());
-    let ask = |args: &[&str]| {
+    let query = |args: &[&str]| {
         let mut command = clock.command(&released::under_test());
         command.args(["--server", &socket]).args(args);
         command.env("SKEP_CONFIG", dir.path().join("config"));
@@ -55,7 +55,7 @@ fn the_data_of_a_release_opens_whole() {
     };
     let ready = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
         eventually("the server answers", SOON, || {
-            ask(&["get", "nodes"]).status.success().then_some(())
+            query(&["get", "nodes"]).status.success().then_some(())
         });
     }));
     let mut faults = Vec::new();
@@ -63,7 +63,7 @@ fn the_data_of_a_release_opens_whole() {
     let stored = fs::read(released::file(1, "objects-as-stored.json")).expect("what was stored");
     let stored: BTreeMap<String, Vec<Value>> = serde_json::from_slice(&stored).expect("lists");
     for (kind, objects) in stored.iter().filter(|_| ready.is_ok()) {
-        let listed = ask(&["get", kind, "-A", "-o", "json"]);
+        let listed = query(&["get", kind, "-A", "-o", "json"]);
         let listed: Value = serde_json::from_slice(&listed.stdout).unwrap_or_default();
         let there: Vec<&Value> = listed["items"].as_array().into_iter().flatten().collect();
         for old in objects {
@@ -190,15 +190,15 @@ fn controllers_rules_and_policies_of_format_8_open_whole() {
     ] {
         let path = cluster.path("refused.yaml");
         fs::write(&path, document).expect("the directory takes files");
-        let said = cluster
+        let output = cluster
             .skep(&["create", "-f", &path.display().to_string()])
             .stderr;
-        assert!(said.contains(refusal), "{said}");
+        assert!(output.contains(refusal), "{output}");
     }
 }
 
 #[test]
-fn what_clients_added_to_a_status_in_format_9_opens_whole() {
+fn status_fields_of_clients_of_format_9_open_whole() {
     let cluster = opened(9);
     let conditions = cluster.object("crd/ranges.example.com")["status"]["conditions"].take();
     assert_eq!(conditions[2]["message"], "by hand");

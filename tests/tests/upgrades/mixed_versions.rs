@@ -18,7 +18,7 @@ const SOON: Duration = Duration::from_secs(60);
 /// The agreed format, according to a server.
 fn format_of(cluster: &ControlPlane) -> String {
     let info = cluster.ok(&["cluster-info"]);
-    let (_, rest) = info.split_once("format ").expect("it says so");
+    let (_, rest) = info.split_once("format ").expect("a format");
     rest.split(',').next().unwrap_or_default().to_owned()
 }
 
@@ -71,13 +71,13 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
     let commands = cluster.commands();
     let written = thread::scope(|scope| {
         let writer = scope.spawn(|| commands.write_until(&done));
-        let _end = Done(&done);
+        let _end = StopOnDrop(&done);
         for server in 0..3 {
             // Whichever is the leader, the others continue.
             replace(&mut cluster, server, None);
             cluster.wait_for_voters(3);
             if server < 2 {
-                // A server that has just started tells the format of the entries that it has applied so far.
+                // A server that has just started reports the format of the entries that it has applied so far.
                 eventually(
                     "the format stays while a server of the release is left",
                     SOON,
@@ -134,17 +134,17 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
         .args(["--listen", "127.0.0.1:0", "--advertise", "127.0.0.1:1"])
         .env("SKEP_CONFIG", cluster.config());
     let refused = join.output().expect("the release runs");
-    let told = String::from_utf8_lossy(&refused.stderr);
+    let stderr = String::from_utf8_lossy(&refused.stderr);
     assert!(
-        !refused.status.success() && told.contains(&format!("the cluster is at format {NEWEST}")),
-        "{told}"
+        !refused.status.success() && stderr.contains(&format!("the cluster is at format {NEWEST}")),
+        "{stderr}"
     );
 }
 
 /// Stops the writer, also if the test fails.
-struct Done<'a>(&'a AtomicBool);
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Done<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -45,19 +45,22 @@ impl Flag {
     /// From a line such as `  -n, --namespace <NAME>  The namespace to work in`.
     fn read(line: &str) -> Option<Self> {
         let line = line.trim_start();
-        let said = line.split("  ").next().filter(|said| said.starts_with('-'))?;
-        let words = said
+        let spelling = line
+            .split("  ")
+            .next()
+            .filter(|spelling| spelling.starts_with('-'))?;
+        let words = spelling
             .split([' ', ',', '=', '['])
             .filter(|word| word.starts_with('-'));
         Some(Self {
             names: words.map(str::to_owned).collect(),
-            takes_value: said.contains('<') && !said.contains("[="),
+            takes_value: spelling.contains('<') && !spelling.contains("[="),
         })
     }
 }
 
 #[test]
-fn every_command_and_flag_of_a_release_is_still_taken() {
+fn every_command_and_flag_of_a_release_is_still_accepted() {
     let mut all = Vec::new();
     commands(&released::program(1), &[], &mut all);
     let flags: usize = all.iter().map(|(_, flags)| flags.len()).sum();
@@ -87,9 +90,9 @@ fn every_command_and_flag_of_a_release_is_still_taken() {
                     .arg("--help")
                     .output();
                 let tried = tried.expect("skep is built");
-                let told = String::from_utf8_lossy(&tried.stderr);
-                if !tried.status.success() && !told.contains("invalid value") {
-                    faults.push(format!("skep {} {name}: {told}", path.join(" ")));
+                let stderr = String::from_utf8_lossy(&tried.stderr);
+                if !tried.status.success() && !stderr.contains("invalid value") {
+                    faults.push(format!("skep {} {name}: {stderr}", path.join(" ")));
                 }
             }
         }

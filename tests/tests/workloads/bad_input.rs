@@ -13,9 +13,9 @@ fn refused(cluster: &Cluster, document: &str) -> String {
 
 #[track_caller]
 fn check(cluster: &Cluster, document: &str, words: &[&str]) {
-    let said = refused(cluster, document);
+    let message = refused(cluster, document);
     for word in words {
-        assert!(said.contains(word), "`{word}` is not in: {said}");
+        assert!(message.contains(word), "`{word}` is not in: {message}");
     }
 }
 
@@ -108,11 +108,11 @@ fn a_document_of_two_mebibytes_is_refused_with_the_limit() {
     let text = "x".repeat(2 * 1024 * 1024);
     let document =
         format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: big}}\ndata: {{text: {text}}}\n");
-    let said = refused(&cluster, &document);
+    let message = refused(&cluster, &document);
     assert!(
-        said.contains("MiB"),
+        message.contains("MiB"),
         "{}",
-        said.chars().take(400).collect::<String>()
+        message.chars().take(400).collect::<String>()
     );
     assert!(cluster.object("configmap/big").is_null());
 }
@@ -131,7 +131,7 @@ fn a_changed_immutable_field_is_refused_and_the_object_stays() {
 }
 
 #[test]
-fn applying_the_same_document_again_says_unchanged_and_writes_nothing() {
+fn applying_the_same_document_again_prints_unchanged_and_writes_nothing() {
     let cluster = Cluster::start();
     let web = manifest::web("web", 0, "");
     assert_eq!(cluster.apply(&web), "deployment.apps/web created\n");
@@ -221,9 +221,9 @@ fn a_new_cluster_leaves_the_addresses_of_the_machines_networks_alone() {
         .env("SKEP_CONFIG", cluster.path("config"))
         .output()
         .expect("unshare is installed");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success(), "{said}");
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success(), "{message}");
     for words in ["10.244.3.0/24 at lan", "--pod-cidr 10.200.0.0/16"] {
-        assert!(said.contains(words), "`{words}` is not in: {said}");
+        assert!(message.contains(words), "`{words}` is not in: {message}");
     }
 }

@@ -20,7 +20,7 @@ fn device(path: &Path, minor: u64) -> String {
     path.display().to_string()
 }
 
-fn asking(amounts: &str) -> String {
+fn requesting(amounts: &str) -> String {
     format!("{{name: main, image: '{SLEEPER}', resources: {{limits: {{{amounts}}}}}}}")
 }
 
@@ -39,7 +39,7 @@ fn phase(cluster: &Cluster, pod: &str) -> String {
 }
 
 /// The ids of a resource that a pod's container was allocated.
-fn given(cluster: &Cluster, pod: &str, resource: &str) -> Vec<String> {
+fn allocated(cluster: &Cluster, pod: &str, resource: &str) -> Vec<String> {
     let object = cluster.object(&format!("pod/{pod}"));
     let all = object["status"]["containerStatuses"][0]["allocatedResourcesStatus"].clone();
     let found = all
@@ -62,22 +62,22 @@ fn a_container_sees_its_own_device_and_no_other_and_nothing_is_given_twice() {
     let declared = format!("example.com/dev={null},{zero}");
     let mut cluster = Cluster::start_with(&["--device", &declared]);
     for pod in ["a", "b"] {
-        cluster.apply(&manifest::pod(pod, &asking("example.com/dev: 1"), ""));
+        cluster.apply(&manifest::pod(pod, &requesting("example.com/dev: 1"), ""));
         ready(&cluster, pod);
     }
     let mut all = [
-        given(&cluster, "a", "example.com/dev"),
-        given(&cluster, "b", "example.com/dev"),
+        allocated(&cluster, "a", "example.com/dev"),
+        allocated(&cluster, "b", "example.com/dev"),
     ]
     .concat();
     all.sort();
     assert_eq!(all, [null.clone(), zero.clone()]);
     for pod in ["a", "b"] {
-        let own = given(&cluster, pod, "example.com/dev").remove(0);
+        let own = allocated(&cluster, pod, "example.com/dev").remove(0);
         let other = if own == null { &zero } else { &null };
-        let look =
+        let inspect =
             format!("stat -c %F {own}; test ! -e {other} && echo alone; echo $SKEP_DEVICE_EXAMPLE_COM_DEV");
-        let seen = cluster.ok(&["exec", pod, "--", "sh", "-c", &look]);
+        let seen = cluster.ok(&["exec", pod, "--", "sh", "-c", &inspect]);
         assert_eq!(seen, format!("character special file\nalone\n{own}\n"), "{pod}");
         let read = format!("dd if={own} of=/tmp/read bs=4 count=1 2>/dev/null; stat -c %s /tmp/read");
         let bytes = if own == null { "0\n" } else { "4\n" };
@@ -88,7 +88,7 @@ fn a_container_sees_its_own_device_and_no_other_and_nothing_is_given_twice() {
         );
         assert!(cluster.ok(&["describe", "pod", pod]).contains(&own));
     }
-    cluster.apply(&manifest::pod("c", &asking("example.com/dev: 1"), ""));
+    cluster.apply(&manifest::pod("c", &requesting("example.com/dev: 1"), ""));
     eventually("c hears why it waits", SOON, || {
         let described = cluster.ok(&["describe", "pod", "c"]);
         described.contains("example.com/dev").then_some(())?;
@@ -99,16 +99,16 @@ fn a_container_sees_its_own_device_and_no_other_and_nothing_is_given_twice() {
     cluster.kill();
     cluster.up_and_wait();
     assert_eq!(cluster.running_containers(), running, "a restart touches nothing");
-    let freed = given(&cluster, "a", "example.com/dev");
+    let freed = allocated(&cluster, "a", "example.com/dev");
     cluster.ok(&["delete", "pod", "a", "--grace-period=1"]);
     ready(&cluster, "c");
-    assert_eq!(given(&cluster, "c", "example.com/dev"), freed);
+    assert_eq!(allocated(&cluster, "c", "example.com/dev"), freed);
     let described = cluster.ok(&["describe", "node", cluster.node()]);
     assert!(described.contains("example.com/dev"), "{described}");
 }
 
 #[test]
-fn a_device_that_vanishes_is_not_to_be_asked_for_and_the_node_says_so() {
+fn a_device_that_vanishes_is_not_allocatable_and_the_node_reports_it() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("null");
     let declared = format!("example.com/dev={}", path.display());
@@ -125,7 +125,7 @@ fn a_device_that_vanishes_is_not_to_be_asked_for_and_the_node_says_so() {
         (of("capacity"), of("allocatable"))
     };
     assert_eq!(sizes(), ("1".to_owned(), "0".to_owned()));
-    let events = eventually("it is told", SOON, || {
+    let events = eventually("the missing device is reported", SOON, || {
         let events = cluster.ok(&["events", "--for", &node]);
         events.contains("DeviceMissing").then_some(events)
     });
@@ -137,21 +137,21 @@ fn a_device_that_vanishes_is_not_to_be_asked_for_and_the_node_says_so() {
 }
 
 #[test]
-fn gpus_that_the_engine_cannot_bring_in_fail_with_what_to_do() {
+fn gpus_that_the_engine_cannot_bring_in_fail_with_the_remedy() {
     let cluster = Cluster::start_with(&["--gpu", "GPU-fake", "--gpu-shares", "2"]);
     let node = cluster.object(&format!("node/{}", cluster.node()));
     assert_eq!(node["status"]["allocatable"]["nvidia.com/gpu"], "2");
     assert_eq!(node["metadata"]["labels"]["nvidia.com/gpu.replicas"], "2");
-    cluster.apply(&manifest::pod("train", &asking("nvidia.com/gpu: 1"), ""));
-    eventually("the pod says why", SOON, || {
+    cluster.apply(&manifest::pod("train", &requesting("nvidia.com/gpu: 1"), ""));
+    eventually("the pod reports why", SOON, || {
         let described = cluster.ok(&["describe", "pod", "train"]);
         described.contains("NVIDIA container toolkit").then_some(())
     });
-    assert_eq!(given(&cluster, "train", "nvidia.com/gpu"), ["GPU-fake::0"]);
+    assert_eq!(allocated(&cluster, "train", "nvidia.com/gpu"), ["GPU-fake::0"]);
 }
 
 fn cpus(cluster: &Cluster, pod: &str) -> String {
-    let look = [
+    let inspect = [
         "exec",
         pod,
         "--",
@@ -159,7 +159,7 @@ fn cpus(cluster: &Cluster, pod: &str) -> String {
         "Cpus_allowed_list",
         "/proc/self/status",
     ];
-    let outcome = cluster.skep(&look);
+    let outcome = cluster.skep(&inspect);
     outcome
         .stdout
         .split_whitespace()
@@ -184,14 +184,14 @@ fn a_guaranteed_pod_has_whole_cpus_to_itself_and_the_others_leave_them() {
     ));
     ready(&cluster, "shared");
     assert_eq!(cpus(&cluster, "shared"), all);
-    cluster.apply(&manifest::pod("own", &asking("cpu: 1, memory: 32Mi"), ""));
+    cluster.apply(&manifest::pod("own", &requesting("cpu: 1, memory: 32Mi"), ""));
     ready(&cluster, "own");
     let own = cpus(&cluster, "own");
     assert!(
         own.parse::<u32>().is_ok_and(|cpu| cpu > 0),
         "one CPU, and not the reserved one: {own}"
     );
-    assert_eq!(given(&cluster, "own", "cpu"), std::slice::from_ref(&own));
+    assert_eq!(allocated(&cluster, "own", "cpu"), std::slice::from_ref(&own));
     eventually("the other one has left it", SOON, || {
         let others = cpus(&cluster, "shared");
         (others != all && !others.contains(&own)).then_some(())
@@ -199,7 +199,7 @@ fn a_guaranteed_pod_has_whole_cpus_to_itself_and_the_others_leave_them() {
 
     cluster.kill();
     cluster.up_and_wait();
-    let after = eventually("it can be asked again", SOON, || {
+    let after = eventually("exec works again", SOON, || {
         Some(cpus(&cluster, "own")).filter(|cpus| !cpus.is_empty())
     });
     assert_eq!(after, own, "a restart touches nothing");
@@ -210,7 +210,7 @@ fn a_guaranteed_pod_has_whole_cpus_to_itself_and_the_others_leave_them() {
 }
 
 #[test]
-fn under_memory_pressure_the_pod_goes_that_uses_more_than_it_asked_for() {
+fn under_memory_pressure_the_pod_above_its_request_is_evicted() {
     let mut cluster = Cluster::start();
     let fill = r#"["sh", "-c", "dd if=/dev/zero of=/mem/fill bs=1M count=40; trap 'exit 0' TERM; while :; do sleep 1; done"]"#;
     let hog = format!(
@@ -262,7 +262,7 @@ fn under_memory_pressure_the_pod_goes_that_uses_more_than_it_asked_for() {
 }
 
 #[test]
-fn what_a_node_says_of_itself_is_on_the_node() {
+fn an_agents_settings_appear_on_its_node() {
     let cluster = Cluster::start_with(&[
         "--pool",
         "edge",

@@ -75,7 +75,7 @@ fn a_job_completes_and_its_log_stays_until_it_is_deleted() {
 }
 
 #[test]
-fn a_job_that_fails_says_why_and_keeps_the_last_log() {
+fn a_job_that_fails_reports_why_and_keeps_the_last_log() {
     let cluster = Cluster::start();
     let words = "echo last words; exit 3";
     cluster.apply(&job("restarted", words, "backoffLimit: 1", "OnFailure"));

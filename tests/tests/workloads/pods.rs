@@ -17,18 +17,18 @@ fn reason(pod: &Value) -> Option<String> {
 }
 
 fn wait_for_reason(cluster: &Cluster, pod: &str, wanted: &str) -> Value {
-    as_soon_as(&format!("{pod} says {wanted}"), SOON, || {
+    as_soon_as(&format!("{pod} reports {wanted}"), SOON, || {
         let object = cluster.object(&format!("pod/{pod}"));
         (reason(&object).as_deref() == Some(wanted)).then_some(object)
     })
 }
 
 #[test]
-fn a_pod_that_can_never_fit_stays_pending_and_says_why() {
+fn a_pod_that_can_never_fit_stays_pending_and_reports_why() {
     let cluster = Cluster::start();
     let greedy = format!("{{name: main, image: '{SLEEPER}', resources: {{requests: {{cpu: 4000}}}}}}");
     cluster.apply(&manifest::pod("greedy", &greedy, ""));
-    let message = cluster.watch("pod/greedy", "the scheduler has said why", SOON, |pod| {
+    let message = cluster.watch("pod/greedy", "the scheduler has given a reason", SOON, |pod| {
         let condition = pod["status"]["conditions"]
             .as_array()?
             .iter()
@@ -93,7 +93,7 @@ fn a_container_that_exits_at_once_is_restarted_with_back_off_and_keeps_its_last_
 }
 
 #[test]
-fn pods_end_as_their_restart_policy_says() {
+fn pods_end_according_to_their_restart_policy() {
     let cluster = Cluster::start();
     let run = |name: &str, code: u32| {
         let container =
@@ -287,7 +287,7 @@ fn containers_of_a_pod_share_its_address_and_init_containers_run_first() {
 }
 
 /// A sidecar that serves a page, an init container that needs it, and a container that needs it and then exits.
-const ATTENDED: &str = r#"apiVersion: v1
+const WITH_SIDECAR: &str = r#"apiVersion: v1
 kind: Pod
 metadata: {name: attended, labels: {app: attended}}
 spec:
@@ -311,7 +311,7 @@ spec:
 #[test]
 fn a_sidecar_serves_those_after_it_and_ends_once_they_are_done() {
     let cluster = Cluster::start();
-    cluster.apply(&ATTENDED.replace("IMAGE", SLEEPER));
+    cluster.apply(&WITH_SIDECAR.replace("IMAGE", SLEEPER));
     let pod = cluster.watch("pod/attended", "the pod is ready", SOON, |pod| {
         (pod["status"]["containerStatuses"][0]["ready"] == true).then_some(pod)
     });
@@ -340,7 +340,7 @@ fn a_sidecar_serves_those_after_it_and_ends_once_they_are_done() {
 #[test]
 fn a_sidecar_that_dies_is_started_again_and_the_others_go_on() {
     let cluster = Cluster::start();
-    cluster.apply(&ATTENDED.replace("IMAGE", SLEEPER));
+    cluster.apply(&WITH_SIDECAR.replace("IMAGE", SLEEPER));
     let ready = |restarts: i64| {
         cluster.watch(
             "pod/attended",

@@ -15,8 +15,8 @@ const PODS: usize = 4;
 /// A deployment whose pods request a fifth of a node's CPU and 24 MiB each; `volumes` adds lines to their spec.
 fn fifths(name: &str, replicas: usize, cpu: i64, volumes: &str) -> String {
     let web = manifest::web(name, u32::try_from(replicas).expect("few"), "");
-    let asks = format!("resources: {{requests: {{cpu: {cpu}m, memory: 24Mi}}}}, readinessProbe:");
-    let web = web.replace("readinessProbe:", &asks);
+    let fields = format!("resources: {{requests: {{cpu: {cpu}m, memory: 24Mi}}}}, readinessProbe:");
+    let web = web.replace("readinessProbe:", &fields);
     let volumes: String = volumes.lines().map(|line| format!("      {line}\n")).collect();
     web.replace("      containers:\n", &format!("{volumes}      containers:\n"))
 }
@@ -26,7 +26,7 @@ fn cpu_of(cluster: &ControlPlane, node: &str) -> i64 {
     let node = cluster.object(&format!("node/{node}"));
     let cpu = node["status"]["allocatable"]["cpu"]
         .as_str()
-        .expect("it says so")
+        .expect("the node reports its CPU")
         .to_owned();
     let millis = cpu.strip_suffix('m').map(str::parse::<i64>);
     let millis = millis.unwrap_or_else(|| cpu.parse::<i64>().map(|cpus| cpus * 1000));
@@ -82,22 +82,23 @@ fn pods_move_from_an_overfull_machine_to_one_that_joins_and_their_service_never_
     as_soon_as("half of the pods have moved", MOVED_WITHIN, moved);
     eprintln!("two pods moved within {} s", began.elapsed().as_secs());
     assert_eq!(fewest, PODS, "there were always as many as wanted");
-    eventually("the engines run what the pods say", SOON, || {
+    eventually("the containers match the pods", SOON, || {
         (containers_of(&machines[0]) == 3 && containers_of(&machines[1]) == 2).then_some(())
     });
 
-    let told = cluster.ok(&["events", "--for", "deployment/web"]);
+    let events = cluster.ok(&["events", "--for", "deployment/web"]);
     let of = |reason: &str| {
-        told.lines()
+        events
+            .lines()
             .filter(|line| line.split_whitespace().any(|word| word == reason))
             .count()
     };
-    assert_eq!((of("Rebalancing"), of("Rebalanced")), (2, 2), "{told}");
+    assert_eq!((of("Rebalancing"), of("Rebalanced")), (2, 2), "{events}");
     assert!(
-        told.contains(&format!("{old} uses")) && told.contains(&format!("serves on {new}")),
-        "{told}"
+        events.contains(&format!("{old} uses")) && events.contains(&format!("serves on {new}")),
+        "{events}"
     );
-    // Pods that would lose data stay, and the plan says so; no move is reversed.
+    // Pods that would lose data stay, and the plan reports that; no move is reversed.
     assert_eq!(ready_on(&cluster, "app=scratch", &old), 1);
     let plan = cluster.ok(&["plan", "--rebalance"]);
     assert!(

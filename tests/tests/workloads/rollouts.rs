@@ -91,7 +91,7 @@ fn a_rolling_update_never_has_fewer_than_all_replicas_ready() {
 }
 
 #[test]
-fn a_rollout_whose_probe_never_passes_stops_at_its_deadline_and_says_why() {
+fn a_rollout_whose_probe_never_passes_stops_at_its_deadline_and_reports_why() {
     let cluster = Cluster::start();
     let container = format!(
         "{{name: main, image: '{SLEEPER}', readinessProbe: {{exec: {{command: [cat, /nothing]}}, periodSeconds: 1}}}}"
@@ -115,7 +115,7 @@ fn a_rollout_whose_probe_never_passes_stops_at_its_deadline_and_says_why() {
 }
 
 #[test]
-fn scaling_pausing_and_restarting_do_what_they_say() {
+fn scaling_pausing_and_restarting_take_effect() {
     let cluster = Cluster::start();
     cluster.apply(&manifest::sleepers("web", 1));
     cluster.ok(&["rollout", "status", "deployment/web", "--timeout=60s"]);

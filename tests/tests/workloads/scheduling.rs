@@ -16,7 +16,7 @@ fn share_of_cpu(cluster: &Cluster, percent: i64) -> String {
     let node = cluster.object(&format!("node/{}", cluster.node()));
     let cpu = node["status"]["allocatable"]["cpu"]
         .as_str()
-        .expect("the node says it")
+        .expect("the node reports it")
         .to_owned();
     let millis = match cpu.strip_suffix('m') {
         Some(millis) => millis.parse::<i64>(),
@@ -26,7 +26,7 @@ fn share_of_cpu(cluster: &Cluster, percent: i64) -> String {
 }
 
 #[test]
-fn pods_of_a_tier_get_what_they_leave_open_and_run_where_it_sends_them() {
+fn pods_of_a_tier_get_its_defaults_and_its_placement() {
     let cluster = Cluster::start();
     let container =
         format!("{{name: main, image: '{SLEEPER}', resources: {{limits: {{cpu: 200m, memory: 64Mi}}}}}}");
@@ -48,9 +48,9 @@ fn pods_of_a_tier_get_what_they_leave_open_and_run_where_it_sends_them() {
         "{}",
         applied.stderr
     );
-    eventually("it is said what the pods wait for", SOON, || {
-        let told = cluster.ok(&["describe", "pods", "-l", "app=web"]);
-        (told.contains("production-pool") && told.contains("a node to run on")).then_some(())
+    eventually("the reason for the waiting pods is reported", SOON, || {
+        let description = cluster.ok(&["describe", "pods", "-l", "app=web"]);
+        (description.contains("production-pool") && description.contains("a node to run on")).then_some(())
     });
     cluster.ok(&[
         "label",
@@ -93,13 +93,13 @@ fn a_quota_refuses_what_goes_beyond_it_and_takes_nothing_away() {
     let cluster = Cluster::start();
     cluster.apply("apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: small}\nspec: {hard: {pods: 2}}\n");
     cluster.apply(&manifest::sleepers("web", 3));
-    let told = eventually("it is said that pods are missing", SOON, || {
-        let told = cluster.ok(&["describe", "deployment", "web"]);
-        told.contains("ReplicaFailure").then_some(told)
+    let description = eventually("the missing pods are reported", SOON, || {
+        let description = cluster.ok(&["describe", "deployment", "web"]);
+        description.contains("ReplicaFailure").then_some(description)
     });
     assert!(
-        told.contains("exceeded quota: small") || told.contains("FailedCreate"),
-        "{told}"
+        description.contains("exceeded quota: small") || description.contains("FailedCreate"),
+        "{description}"
     );
     let pod = manifest::pod("one", &format!("{{name: main, image: '{SLEEPER}'}}"), "");
     let refused = cluster.skep_with_input(&["create", "-f", "-"], &pod);
@@ -130,7 +130,7 @@ fn a_quota_refuses_what_goes_beyond_it_and_takes_nothing_away() {
 }
 
 #[test]
-fn what_matters_more_takes_the_place_of_what_matters_less() {
+fn a_higher_priority_preempts_a_lower_one() {
     let cluster = Cluster::start();
     let cpu = share_of_cpu(&cluster, 60);
     let pod = |name: &str, class: &str| {
@@ -200,7 +200,7 @@ spec: {maxUnavailable: 0, selector: {matchLabels: {app: web}}}
 ";
 
 #[test]
-fn a_node_is_drained_with_replacements_first_and_says_what_blocks_where_there_are_none() {
+fn a_node_is_drained_with_replacements_first_and_reports_the_blockers_where_there_are_none() {
     let engine = Engine::shared();
     let mut cluster = ControlPlane::on_loopback(1);
     let first = cluster.add_agent(&Loopback, &engine.host(), &[]);

@@ -106,7 +106,7 @@ fn each_pod_keeps_its_name_through_updates_and_a_drain() {
 }
 
 #[test]
-fn a_pod_on_a_machine_that_is_cut_off_is_replaced_once_somebody_says_that_it_is_lost() {
+fn a_pod_on_a_machine_that_is_cut_off_is_replaced_once_the_node_is_declared_lost() {
     let lan = Lan::new();
     let machines: Vec<Machine> = (0..2).map(|index| lan.machine(60 + index)).collect();
     let mut cluster = ControlPlane::in_lan(&lan);
@@ -145,7 +145,7 @@ fn a_pod_on_a_machine_that_is_cut_off_is_replaced_once_somebody_says_that_it_is_
     );
     machines[1].cut();
     cluster.wait_for_node(1, "Unknown");
-    eventually("the set says what it waits for", SOON, || {
+    eventually("the set reports why it waits", SOON, || {
         let described = cluster.ok(&["describe", "statefulset", "web"]);
         described
             .contains(&format!("skep node lost {lost}"))
@@ -173,7 +173,7 @@ fn a_pod_on_a_machine_that_is_cut_off_is_replaced_once_somebody_says_that_it_is_
     cluster.ok(&["rollout", "status", "statefulset/web", "--timeout=120s"]);
     let other = cluster.object(&format!("pod/{name}"));
     assert_eq!(other["spec"]["nodeName"], *cluster.agents[0].name);
-    machines[1].mend();
+    machines[1].reconnect();
     cluster.wait_for_node(1, "True");
     eventually("the old pod is stopped", SOON, || {
         containers().is_empty().then_some(())

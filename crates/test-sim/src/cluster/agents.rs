@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     engine::Engine,
     invariants::{copies::Copies, volumes::Volumes},
-    wires::Wires,
+    wires::SimNetwork,
 };
 use crate::trace::note;
 
@@ -27,7 +27,7 @@ const WITHOUT_DATA: Duration = Duration::from_secs(20);
 
 /// The nodes by name.
 pub(super) struct Agents {
-    wires: Wires,
+    wires: SimNetwork,
     root: PathBuf,
     servers: Vec<String>,
     /// Join tokens for further nodes, one use each.
@@ -56,7 +56,7 @@ struct Running {
 
 impl Agents {
     pub(super) fn new(
-        wires: &Wires,
+        wires: &SimNetwork,
         root: PathBuf,
         servers: Vec<String>,
         tokens: Vec<String>,

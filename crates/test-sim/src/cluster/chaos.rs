@@ -20,13 +20,13 @@ pub(super) struct Chaos {
 
 impl Chaos {
     /// Causes random failures, while the user keeps changing objects.
-    pub(super) async fn rage(&mut self, cluster: &mut Cluster, duration: Duration) {
+    pub(super) async fn inject_faults(&mut self, cluster: &mut Cluster, duration: Duration) {
         let end = Instant::now() + duration;
         while Instant::now() < end {
-            let what = self.strike(cluster).await;
+            let what = self.inject_fault(cluster).await;
             note!("chaos: {what}");
             *self.did.entry(what).or_default() += 1;
-            cluster.look().await;
+            cluster.observe().await;
             // Some failures overlap; others leave enough time for a node to be declared lost.
             let pause = match random::range(0..6) {
                 0..3 => 200..2000,
@@ -37,7 +37,7 @@ impl Chaos {
         }
     }
 
-    async fn strike(&mut self, cluster: &mut Cluster) -> &'static str {
+    async fn inject_fault(&mut self, cluster: &mut Cluster) -> &'static str {
         match random::range(0..100) {
             0..10 => self.crash_server(cluster),
             10..14 => self.stop_server(cluster).await,
@@ -49,9 +49,9 @@ impl Chaos {
             62..71 => heal(cluster),
             71..73 => slow_down(cluster),
             73..75 => transfer(cluster).await,
-            75..78 => outages::clocks_jump(),
+            75..78 => outages::skew_clocks(),
             78..80 => outages::blackout(cluster).await,
-            80..83 => outages::engine_leaves(cluster),
+            80..83 => outages::stop_engine(cluster),
             83..86 => self.start_without_data(cluster).await,
             86..87 => copy_server(cluster).await,
             87..90 => cluster.write_note().await,
@@ -62,17 +62,17 @@ impl Chaos {
     }
 
     /// Repairs everything.
-    pub(super) async fn calm(&mut self, cluster: &mut Cluster) {
+    pub(super) async fn heal_all(&mut self, cluster: &mut Cluster) {
         note!("chaos is over");
         heal(cluster);
         cluster.wires.set_delay(100..500);
-        outages::clocks_right();
+        outages::reset_clocks();
         while self.start_server(cluster) != "nothing" {}
         while self.start_agent(cluster).await != "nothing" {}
     }
 
     /// Statistics of the failures.
-    pub(super) fn told(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         let did: Vec<String> = self
             .did
             .iter()
@@ -225,7 +225,7 @@ async fn add_agent(cluster: &mut Cluster) -> &'static str {
 
 fn heal(cluster: &Cluster) -> &'static str {
     cluster.wires.heal();
-    outages::engines_return(cluster);
+    outages::start_engines(cluster);
     "heal"
 }
 

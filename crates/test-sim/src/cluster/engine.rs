@@ -13,7 +13,7 @@ use crate::{random, trace::note};
 /// Begins the names of images that do not exist.
 pub(super) const BROKEN: &str = "broken:";
 
-/// Begins the names of images that succeed after as many seconds as their tag says.
+/// The prefix of images that succeed after the number of seconds in their tag.
 pub(super) const WORK: &str = "work:";
 
 const QUICK: Duration = Duration::from_millis(5);

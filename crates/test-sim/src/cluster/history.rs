@@ -18,17 +18,17 @@ const SILENCE: Duration = Duration::from_secs(20);
 /// All objects of a kind by uid.
 pub(super) type Objects<K> = BTreeMap<String, K>;
 
-/// Calls `see` with the objects before each change and the changed one; true if it was removed. A restarted server may lack
+/// Calls `observe` with the objects before each change and the changed one; true if it was removed. A restarted server may lack
 /// the history: then the objects are listed again, and the changes in between are not seen.
 pub(super) async fn follow<K: Resource>(
     user: &User,
     sockets: &Receiver<Vec<String>>,
-    mut see: impl FnMut(&Objects<K>, &K, bool),
+    mut observe: impl FnMut(&Objects<K>, &K, bool),
 ) -> Infallible {
     let mut known = None;
     loop {
         let sockets = sockets.borrow().clone();
-        let ended = watch(user, &sockets, &mut known, &mut see).await;
+        let ended = watch(user, &sockets, &mut known, &mut observe).await;
         if ended.is_err_and(|status| status.code() == Code::OutOfRange) {
             known = None;
         }
@@ -40,7 +40,7 @@ async fn watch<K: Resource>(
     user: &User,
     sockets: Sockets<'_>,
     known: &mut Option<(Objects<K>, String)>,
-    see: &mut impl FnMut(&Objects<K>, &K, bool),
+    observe: &mut impl FnMut(&Objects<K>, &K, bool),
 ) -> Result<(), Status> {
     let (objects, revision) = match known {
         Some(known) => known,
@@ -58,7 +58,7 @@ async fn watch<K: Resource>(
         let is_removed = event.r#type() == Type::Deleted;
         let object = convert::from_struct(event.object.unwrap()).unwrap();
         let object = K::from_object(&object).unwrap();
-        see(objects, object, is_removed);
+        observe(objects, object, is_removed);
         if is_removed {
             objects.remove(&object.meta().uid);
         } else {

@@ -19,8 +19,8 @@ use std::{path::Path, time::Duration};
 use agents::Agents;
 use chaos::Chaos;
 use invariants::{
-    acknowledged::Acknowledged, binding::Bindings, convergence::Whole, copies::Copies, evictions::Evictions,
-    volumes::Volumes,
+    acknowledged::Acknowledged, binding::Bindings, convergence::ObservedState, copies::Copies,
+    evictions::Evictions, volumes::Volumes,
 };
 use servers::{Servers, address};
 use skep_api::{ConfigMap, Deployment, Event, Node, Pod};
@@ -31,12 +31,12 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use user::User;
-use wires::Wires;
+use wires::SimNetwork;
 
 use crate::{hermetic, random, trace::note, world::now};
 
 /// Duration of the phase with failures.
-const STORM: Duration = Duration::from_secs(240);
+const FAULT_PHASE: Duration = Duration::from_secs(240);
 
 /// Deadline for convergence after the failures: lost nodes have to return, and abandoned pods to be removed.
 const CONVERGES_WITHIN: Duration = Duration::from_secs(240);
@@ -53,11 +53,11 @@ const DEPLOYMENTS: [&str; 3] = ["web", "api", "db"];
 const SINGLES: [&str; 2] = ["solo", "lone"];
 
 struct Cluster {
-    wires: Wires,
+    wires: SimNetwork,
     servers: Servers,
     agents: Agents,
     user: User,
-    /// [`Cluster::sockets`] at the last look, for clients that run beside the failures. A crashed server gets another one.
+    /// [`Cluster::sockets`] at the last observation, for clients that run beside the failures. A crashed server gets another one.
     published: watch::Sender<Vec<String>>,
     bindings: Bindings,
     notes: Acknowledged,
@@ -75,20 +75,20 @@ pub(crate) async fn run(root: &Path) -> String {
     let mut cluster = Cluster::start(root, copies.clone()).await;
     cluster.converge("at the start").await;
     let mut chaos = Chaos::default();
-    chaos.rage(&mut cluster, STORM).await;
-    chaos.calm(&mut cluster).await;
+    chaos.inject_faults(&mut cluster, FAULT_PHASE).await;
+    chaos.heal_all(&mut cluster).await;
     let took = cluster.converge("in the end").await;
     restored::start_over(&mut cluster, root).await;
     cluster.converge("after a restored snapshot").await;
     format!(
         "{:.0} s, {}; {} pods, {} containers started, {} pods evicted, {} notes kept; {}; converged in {:.1} s",
         hermetic::elapsed().as_secs_f64(),
-        cluster.wires.told(),
+        cluster.wires.summary(),
         cluster.bindings.count(),
         copies.started(),
         cluster.evictions.count(),
         cluster.notes.count(),
-        chaos.told(),
+        chaos.summary(),
         took.as_secs_f64(),
     )
 }
@@ -96,7 +96,7 @@ pub(crate) async fn run(root: &Path) -> String {
 impl Cluster {
     /// Starts servers, nodes and a few pods.
     async fn start(root: &Path, copies: Copies) -> Self {
-        let wires = Wires::default();
+        let wires = SimNetwork::default();
         let mut servers = Servers::new(&wires, root);
         let user = User::new("user", wires.begin("user"));
         let first = servers.add(StartMode::Init);
@@ -109,7 +109,7 @@ impl Cluster {
             servers: vec![address(1, 0)],
             token,
         };
-        // They get their numbers together, and join in any order.
+        // The other servers get their numbers together, and join in any order.
         let others: Vec<String> = (1..SERVERS).map(|_| servers.add(join.clone())).collect();
         servers.run(&others).await;
         let nodes = random::range(2..5);
@@ -139,12 +139,12 @@ impl Cluster {
             is_restored: false,
         };
         for name in DEPLOYMENTS {
-            let wish = cluster.user.wish(name, random::range(1..4), false);
-            cluster.user.apply(&cluster.sockets(), wish).await;
+            let desire_deployment = cluster.user.desire_deployment(name, random::range(1..4), false);
+            cluster.user.apply(&cluster.sockets(), desire_deployment).await;
         }
         for name in SINGLES {
-            let wish = cluster.user.wish_single(name);
-            cluster.user.apply(&cluster.sockets(), wish).await;
+            let desire_deployment = cluster.user.desire_single(name);
+            cluster.user.apply(&cluster.sockets(), desire_deployment).await;
         }
         cluster
     }
@@ -159,20 +159,20 @@ impl Cluster {
     }
 
     /// Checks the invariants that always hold, as far as a server answers.
-    async fn look(&mut self) {
-        self.volumes.look();
-        self.evictions.note_clocks(hermetic::ahead());
+    async fn observe(&mut self) {
+        self.volumes.check_mounts();
+        self.evictions.record_clocks(hermetic::ahead());
         self.evictions.note(self.can_take_pods(), now());
         let sockets = self.sockets();
         self.published.send_replace(sockets.clone());
         if let Ok(Ok(pods)) = timeout(USER_TIMEOUT, self.user.list::<Pod>(&sockets, true)).await {
-            self.bindings.see(&pods);
+            self.bindings.observe(&pods);
         }
         if let Ok(Ok(events)) = timeout(USER_TIMEOUT, self.user.list::<Event>(&sockets, true)).await {
-            self.evictions.see(&events, now());
+            self.evictions.observe(&events, now());
         }
         if let Ok(Ok(notes)) = timeout(USER_TIMEOUT, self.user.list::<ConfigMap>(&sockets, false)).await {
-            self.notes.see(&notes);
+            self.notes.observe(&notes);
         }
     }
 
@@ -187,9 +187,9 @@ impl Cluster {
 
     /// The user creates a small object that is never changed.
     async fn write_note(&mut self) -> &'static str {
-        let (name, note) = self.user.wish_note();
+        let (name, note) = self.user.desire_note();
         let sockets = self.sockets();
-        if self.insist(async |user| user.apply(&sockets, note).await).await {
+        if self.submit(async |user| user.apply(&sockets, note).await).await {
             self.notes.note(name);
         }
         "note"
@@ -201,9 +201,10 @@ impl Cluster {
             return "nothing";
         };
         let roll = random::permille(500);
-        let wish = self.user.wish(name, random::range(0..6), roll);
+        let desire_deployment = self.user.desire_deployment(name, random::range(0..6), roll);
         let sockets = self.sockets();
-        self.insist(async |user| user.apply(&sockets, wish).await).await;
+        self.submit(async |user| user.apply(&sockets, desire_deployment).await)
+            .await;
         if roll { "rollout" } else { "scale" }
     }
 
@@ -214,20 +215,21 @@ impl Cluster {
         };
         let sockets = self.sockets();
         if self.user.singles.contains(name) {
-            self.insist(async |user| user.delete_pod(&sockets, name).await)
+            self.submit(async |user| user.delete_pod(&sockets, name).await)
                 .await;
             "pod deleted"
         } else {
-            let wish = self.user.wish_single(name);
-            self.insist(async |user| user.apply(&sockets, wish).await).await;
+            let desire_deployment = self.user.desire_single(name);
+            self.submit(async |user| user.apply(&sockets, desire_deployment).await)
+                .await;
             "pod made anew"
         }
     }
 
     /// Sends a request of the user; if no server accepts it in time, it is repeated after the failures. True if it was
     /// accepted.
-    async fn insist(&mut self, ask: impl AsyncFnOnce(&mut User)) -> bool {
-        let taken = timeout(USER_TIMEOUT, ask(&mut self.user)).await.is_ok();
+    async fn submit(&mut self, request: impl AsyncFnOnce(&mut User)) -> bool {
+        let taken = timeout(USER_TIMEOUT, request(&mut self.user)).await.is_ok();
         if !taken {
             note!("the user has timed out");
         }
@@ -239,14 +241,14 @@ impl Cluster {
         let began = Instant::now();
         let mut last = String::new();
         while began.elapsed() < CONVERGES_WITHIN {
-            match self.amiss().await {
+            match self.divergence().await {
                 None => {
-                    self.look().await;
+                    self.observe().await;
                     return began.elapsed();
                 }
-                Some(amiss) if amiss != last => {
-                    note!("amiss: {amiss}");
-                    last = amiss;
+                Some(divergence) if divergence != last => {
+                    note!("not converged: {divergence}");
+                    last = divergence;
                 }
                 Some(_) => {}
             }
@@ -256,10 +258,10 @@ impl Cluster {
         panic!("{when}, after {CONVERGES_WITHIN:?}: {last}");
     }
 
-    async fn amiss(&mut self) -> Option<String> {
+    async fn divergence(&mut self) -> Option<String> {
         let sockets = self.sockets();
-        let asked = async {
-            Ok::<_, tonic::Status>(Whole {
+        let accepted = async {
+            Ok::<_, tonic::Status>(ObservedState {
                 servers: self.user.servers(&sockets).await?,
                 deployments: self.user.list::<Deployment>(&sockets, false).await?,
                 nodes: self.user.list::<Node>(&sockets, false).await?,
@@ -272,10 +274,10 @@ impl Cluster {
                     .collect(),
             })
         };
-        match asked.await {
-            Ok(whole) => {
-                self.bindings.see(&whole.pods);
-                whole.amiss(
+        match accepted.await {
+            Ok(observed) => {
+                self.bindings.observe(&observed.pods);
+                observed.divergence(
                     &self.servers.addresses(),
                     &self.user.deployments,
                     &self.user.singles,
@@ -296,11 +298,12 @@ impl Cluster {
             let there = pods.iter().find(|pod| pod.metadata.name == name);
             match (self.user.singles.contains(name), there) {
                 (true, None) => {
-                    let wish = self.user.wish_single(name);
-                    self.insist(async |user| user.apply(&sockets, wish).await).await;
+                    let desire_deployment = self.user.desire_single(name);
+                    self.submit(async |user| user.apply(&sockets, desire_deployment).await)
+                        .await;
                 }
                 (false, Some(pod)) if !pod.metadata.is_deleting() => {
-                    self.insist(async |user| user.delete_pod(&sockets, name).await)
+                    self.submit(async |user| user.delete_pod(&sockets, name).await)
                         .await;
                 }
                 _ => {}
@@ -312,8 +315,9 @@ impl Cluster {
         }
         let deployments = self.user.deployments.clone();
         for (name, replicas) in deployments {
-            let wish = self.user.wish(&name, replicas, false);
-            self.insist(async |user| user.apply(&sockets, wish).await).await;
+            let desire_deployment = self.user.desire_deployment(&name, replicas, false);
+            self.submit(async |user| user.apply(&sockets, desire_deployment).await)
+                .await;
         }
     }
 }

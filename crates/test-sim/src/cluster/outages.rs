@@ -8,7 +8,7 @@ use super::Cluster;
 use crate::{hermetic, random, trace::note};
 
 /// Makes a node's engine unavailable; its containers keep running.
-pub(super) fn engine_leaves(cluster: &Cluster) -> &'static str {
+pub(super) fn stop_engine(cluster: &Cluster) -> &'static str {
     let Some(node) = random::choose(&cluster.agents.all()) else {
         return "nothing";
     };
@@ -17,7 +17,7 @@ pub(super) fn engine_leaves(cluster: &Cluster) -> &'static str {
 }
 
 /// Makes all engines available again.
-pub(super) fn engines_return(cluster: &Cluster) {
+pub(super) fn start_engines(cluster: &Cluster) {
     for engine in cluster
         .agents
         .engines()
@@ -29,20 +29,20 @@ pub(super) fn engines_return(cluster: &Cluster) {
 }
 
 /// Sets the wall clocks of all machines ahead, or corrects them.
-pub(super) fn clocks_jump() -> &'static str {
+pub(super) fn skew_clocks() -> &'static str {
     if hermetic::ahead().is_zero() {
         let ahead = Duration::from_secs(random::range(60..20_000));
         note!("clocks are {ahead:?} ahead");
         hermetic::set_ahead(ahead);
         "clocks ahead"
     } else {
-        clocks_right();
+        reset_clocks();
         "clocks right"
     }
 }
 
 /// Corrects all clocks.
-pub(super) fn clocks_right() {
+pub(super) fn reset_clocks() {
     note!("clocks are right");
     hermetic::set_ahead(Duration::ZERO);
 }
@@ -58,9 +58,9 @@ pub(super) async fn blackout(cluster: &mut Cluster) -> &'static str {
         let others = servers.iter().skip(index + 1).filter(|_| among_servers);
         others.for_each(|other| cluster.wires.cut(server, other));
     }
-    cluster.look().await;
+    cluster.observe().await;
     sleep(Duration::from_secs(random::range(30..200))).await;
-    cluster.look().await;
+    cluster.observe().await;
     cluster.wires.heal();
     "blackout"
 }

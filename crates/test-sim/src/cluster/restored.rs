@@ -29,13 +29,13 @@ pub(super) async fn start_over(cluster: &mut Cluster, root: &Path) {
     fs::create_dir_all(&data_dir).unwrap();
     let keys = KeyFile::open(&skep_server::key_file(&data_dir)).unwrap();
     let keys = keys.unlock(None).unwrap();
-    let place = (&*home, &*data_dir);
-    skep_server::restore(&file, &Opener::default(), place, &keys, Successor::SameCluster).unwrap();
+    let paths = (&*home, &*data_dir);
+    skep_server::restore(&file, &Opener::default(), paths, &keys, Successor::SameCluster).unwrap();
     note!("the snapshot was restored");
     cluster.is_restored = true;
     cluster.notes = notes;
     cluster.copies.wanted_again();
-    cluster.servers.set_begin(first, StartMode::Init);
+    cluster.servers.set_start_mode(first, StartMode::Init);
     cluster.servers.run(std::slice::from_ref(first)).await;
 
     let socket = cluster.servers.socket(first);
@@ -45,7 +45,7 @@ pub(super) async fn start_over(cluster: &mut Cluster, root: &Path) {
         token: cluster.user.token(&socket, JoinRole::Server, uses).await,
     };
     for name in others {
-        cluster.servers.set_begin(name, begin.clone());
+        cluster.servers.set_start_mode(name, begin.clone());
     }
     cluster.servers.run(others).await;
 }

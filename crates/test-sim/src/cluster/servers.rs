@@ -14,7 +14,7 @@ use skep_test_net::copy;
 use tokio::{sync::oneshot, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::wires::Wires;
+use super::wires::SimNetwork;
 use crate::trace::note;
 
 /// Timeout for a server to become ready: it may have to wait for others.
@@ -22,7 +22,7 @@ const READY_WITHIN: Duration = Duration::from_secs(90);
 
 /// The servers by name: `s1`, `s2` and so on.
 pub(super) struct Servers {
-    wires: Wires,
+    wires: SimNetwork,
     root: PathBuf,
     servers: BTreeMap<String, Server>,
 }
@@ -48,7 +48,7 @@ pub(super) fn address(number: u8, moves: u8) -> String {
 }
 
 impl Servers {
-    pub(super) fn new(wires: &Wires, root: &Path) -> Self {
+    pub(super) fn new(wires: &SimNetwork, root: &Path) -> Self {
         Self {
             wires: wires.clone(),
             root: root.to_owned(),
@@ -84,8 +84,8 @@ impl Servers {
         let directory = self.directory(name);
         let server = self.servers.get_mut(name).unwrap();
         let wire = Wire::through(self.wires.begin(name));
-        let place = address(server.number, server.moves);
-        let config = config(name, &server.begin, &place, &directory, wire);
+        let listen_address = address(server.number, server.moves);
+        let config = config(name, &server.begin, &listen_address, &directory, wire);
         let shutdown = CancellationToken::new();
         let (ready, is_ready) = oneshot::channel();
         let ended = tokio::spawn(watched(
@@ -148,8 +148,8 @@ impl Servers {
         match timeout(READY_WITHIN, runs).await {
             Ok(Err(error)) => {
                 // The directory has another name in each run.
-                let told = error.to_string().replace(&self.root.display().to_string(), "…");
-                note!("it does not start: {told}");
+                let message = error.to_string().replace(&self.root.display().to_string(), "…");
+                note!("it does not start: {message}");
             }
             _ => panic!("server {name} has started at {address}, and must not"),
         }
@@ -185,7 +185,7 @@ impl Servers {
     }
 
     /// Sets how a server starts after it has lost its disk.
-    pub(super) fn set_begin(&mut self, name: &str, begin: StartMode) {
+    pub(super) fn set_start_mode(&mut self, name: &str, begin: StartMode) {
         self.servers.get_mut(name).unwrap().begin = begin;
     }
 

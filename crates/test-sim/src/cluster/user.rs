@@ -89,7 +89,7 @@ impl User {
     }
 
     /// The manifest of a deployment: a new one, or one with another size or image.
-    pub(super) fn wish(&mut self, name: &str, replicas: i32, roll: bool) -> Value {
+    pub(super) fn desire_deployment(&mut self, name: &str, replicas: i32, roll: bool) -> Value {
         let image = self.images.entry(name.to_owned()).or_default();
         *image += u32::from(roll);
         self.deployments.insert(name.to_owned(), replicas);
@@ -113,7 +113,7 @@ impl User {
     }
 
     /// The manifest of a bare pod.
-    pub(super) fn wish_single(&mut self, name: &str) -> Value {
+    pub(super) fn desire_single(&mut self, name: &str) -> Value {
         self.singles.insert(name.to_owned());
         json!({
             "apiVersion": "v1",
@@ -128,7 +128,7 @@ impl User {
     }
 
     /// A small object that is never changed; returns its name and manifest.
-    pub(super) fn wish_note(&mut self) -> (String, Value) {
+    pub(super) fn desire_note(&mut self) -> (String, Value) {
         self.notes += 1;
         let name = format!("note-{}", self.notes);
         let note = json!({
@@ -155,7 +155,7 @@ impl User {
             };
             match self.apply_once(sockets, request).await {
                 Ok(()) => return,
-                Err(status) => self.bear(&status).await,
+                Err(status) => self.tolerate(&status).await,
             }
         }
     }
@@ -187,7 +187,7 @@ impl User {
             match deleted.await {
                 Ok(_) => return,
                 Err(status) if status.code() == Code::NotFound => return,
-                Err(status) => self.bear(&status).await,
+                Err(status) => self.tolerate(&status).await,
             }
         }
     }
@@ -277,8 +277,8 @@ impl User {
 
     /// # Panics
     /// If a server refuses a valid request.
-    async fn bear(&self, status: &Status) {
-        note!("user is told {:?}: {}", status.code(), status.message());
+    async fn tolerate(&self, status: &Status) {
+        note!("user gets {:?}: {}", status.code(), status.message());
         let retryable = [
             Code::Unavailable,
             Code::DeadlineExceeded,
@@ -286,7 +286,10 @@ impl User {
             Code::Unknown,
             Code::Aborted,
         ];
-        assert!(retryable.contains(&status.code()), "a server says no: {status:?}");
+        assert!(
+            retryable.contains(&status.code()),
+            "a server refuses a valid request: {status:?}"
+        );
         sleep(Duration::from_millis(random::range(100..1000))).await;
     }
 }

@@ -27,7 +27,7 @@ const BACKLOG: usize = 128;
 
 /// The network. Clones share it.
 #[derive(Clone, Default)]
-pub(super) struct Wires {
+pub(super) struct SimNetwork {
     shared: Arc<Mutex<Shared>>,
     /// Notified when connections are cut or repaired, and when machines start or stop.
     changes: Arc<watch::Sender<u64>>,
@@ -35,10 +35,10 @@ pub(super) struct Wires {
 
 struct Shared {
     /// Listeners by address.
-    doors: BTreeMap<String, Door>,
+    listeners: BTreeMap<String, SimListener>,
     /// Pairs of machines without a connection, in alphabetical order.
     cut: BTreeSet<(String, String)>,
-    lives: BTreeMap<String, Life>,
+    incarnations: BTreeMap<String, Incarnation>,
     /// Delay in microseconds.
     delay: Range<u64>,
     streams: u64,
@@ -48,9 +48,9 @@ struct Shared {
 impl Default for Shared {
     fn default() -> Self {
         Self {
-            doors: BTreeMap::new(),
+            listeners: BTreeMap::new(),
             cut: BTreeSet::new(),
-            lives: BTreeMap::new(),
+            incarnations: BTreeMap::new(),
             delay: 100..500,
             streams: 0,
             bytes: 0,
@@ -58,14 +58,14 @@ impl Default for Shared {
     }
 }
 
-struct Door {
+struct SimListener {
     host: String,
     streams: mpsc::Sender<Box<dyn Io>>,
 }
 
 /// A run of a machine's process; ends with a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Life {
+struct Incarnation {
     number: u32,
     state: State,
 }
@@ -80,10 +80,10 @@ enum State {
 }
 
 /// An end of a stream: a machine, and the number of its run.
-type End = (String, u32);
+type StreamEnd = (String, u32);
 
-/// What happens to data on its way.
-enum Fate {
+/// The outcome for data in flight.
+enum Delivery {
     Arrives,
     Waits,
     /// The stream is closed, and the other end is notified.
@@ -92,39 +92,39 @@ enum Fate {
     Vanishes,
 }
 
-impl Wires {
+impl SimNetwork {
     /// The network for a new run of a machine; streams of earlier runs are void.
     pub(super) fn begin(&self, host: &str) -> Arc<dyn Network> {
         let number = self.with(|shared| {
-            let life = shared.lives.entry(host.to_owned()).or_insert(Life {
+            let incarnation = shared.incarnations.entry(host.to_owned()).or_insert(Incarnation {
                 number: 0,
                 state: State::Up,
             });
-            life.number += 1;
-            life.state = State::Up;
-            life.number
+            incarnation.number += 1;
+            incarnation.state = State::Up;
+            incarnation.number
         });
-        self.ring();
+        self.notify();
         let wires = self.clone();
         let me = (host.to_owned(), number);
-        Arc::new(Seat { wires, me })
+        Arc::new(HostNetwork { wires, me })
     }
 
     /// Ends the current run of a machine: its process is killed, or its power is cut.
     pub(super) fn end(&self, host: &str, silently: bool) {
         self.with(|shared| {
-            if let Some(life) = shared.lives.get_mut(host) {
-                life.state = if silently { State::Silent } else { State::Ended };
+            if let Some(incarnation) = shared.incarnations.get_mut(host) {
+                incarnation.state = if silently { State::Silent } else { State::Ended };
             }
-            shared.doors.retain(|_, door| door.host != host);
+            shared.listeners.retain(|_, listener| listener.host != host);
         });
-        self.ring();
+        self.notify();
     }
 
     /// Cuts the connection between two machines.
     pub(super) fn cut(&self, one: &str, other: &str) {
         self.with(|shared| shared.cut.insert(pair(one, other)));
-        self.ring();
+        self.notify();
     }
 
     pub(super) fn is_cut(&self, one: &str, other: &str) -> bool {
@@ -133,7 +133,7 @@ impl Wires {
 
     pub(super) fn heal(&self) {
         self.with(|shared| shared.cut.clear());
-        self.ring();
+        self.notify();
     }
 
     /// Sets the delay, in microseconds.
@@ -142,27 +142,32 @@ impl Wires {
     }
 
     /// Statistics: number of streams and bytes.
-    pub(super) fn told(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         self.with(|shared| format!("{} streams, {} kB", shared.streams, shared.bytes / 1000))
     }
 
     /// Connects to an address, from a run of a machine.
-    pub(super) async fn connect(&self, me: End, address: String) -> io::Result<DuplexStream> {
+    pub(super) async fn connect(&self, me: StreamEnd, address: String) -> io::Result<DuplexStream> {
         let mut changes = self.changes.subscribe();
         loop {
             changes.borrow_and_update();
             self.travel().await;
-            let door = self.with(|shared| {
-                let door = shared.doors.get(&address);
-                door.map(|door| (door.host.clone(), door.streams.clone()))
+            let listener = self.with(|shared| {
+                let listener = shared.listeners.get(&address);
+                listener.map(|listener| (listener.host.clone(), listener.streams.clone()))
             });
-            let host = door
+            let host = listener
                 .as_ref()
                 .map_or_else(|| host_of(&address), |(host, _)| host.clone());
-            match (self.fate(&me, &(host.clone(), self.life(&host))), door) {
-                (Fate::Arrives, Some((host, streams))) => return self.open(me, &host, &streams),
-                (Fate::Arrives | Fate::Breaks, _) => return Err(io::ErrorKind::ConnectionRefused.into()),
-                (Fate::Waits | Fate::Vanishes, _) => {
+            match (
+                self.delivery(&me, &(host.clone(), self.incarnation(&host))),
+                listener,
+            ) {
+                (Delivery::Arrives, Some((host, streams))) => return self.open(me, &host, &streams),
+                (Delivery::Arrives | Delivery::Breaks, _) => {
+                    return Err(io::ErrorKind::ConnectionRefused.into());
+                }
+                (Delivery::Waits | Delivery::Vanishes, _) => {
                     // No answer until something changes.
                     changes.changed().await.ok();
                 }
@@ -170,8 +175,13 @@ impl Wires {
         }
     }
 
-    fn open(&self, me: End, host: &str, streams: &mpsc::Sender<Box<dyn Io>>) -> io::Result<DuplexStream> {
-        let there = (host.to_owned(), self.life(host));
+    fn open(
+        &self,
+        me: StreamEnd,
+        host: &str,
+        streams: &mpsc::Sender<Box<dyn Io>>,
+    ) -> io::Result<DuplexStream> {
+        let there = (host.to_owned(), self.incarnation(host));
         let number = self.with(|shared| {
             shared.streams += 1;
             shared.streams
@@ -207,30 +217,35 @@ impl Wires {
         sleep(Duration::from_micros(random::range(delay))).await;
     }
 
-    fn life(&self, host: &str) -> u32 {
-        self.with(|shared| shared.lives.get(host).map_or(0, |life| life.number))
+    fn incarnation(&self, host: &str) -> u32 {
+        self.with(|shared| {
+            shared
+                .incarnations
+                .get(host)
+                .map_or(0, |incarnation| incarnation.number)
+        })
     }
 
     /// Determines what happens to data sent between two ends.
-    fn fate(&self, from: &End, to: &End) -> Fate {
+    fn delivery(&self, from: &StreamEnd, to: &StreamEnd) -> Delivery {
         self.with(|shared| {
-            let state = |end: &End| match shared.lives.get(&end.0) {
+            let state = |end: &StreamEnd| match shared.incarnations.get(&end.0) {
                 // The machine runs again, and resets streams of its earlier run.
-                Some(life) if life.number != end.1 => State::Ended,
-                Some(life) => life.state,
+                Some(incarnation) if incarnation.number != end.1 => State::Ended,
+                Some(incarnation) => incarnation.state,
                 None => State::Silent,
             };
             let is_cut = shared.cut.contains(&pair(&from.0, &to.0));
             match (state(from), state(to)) {
-                (State::Silent, _) | (_, State::Silent) => Fate::Vanishes,
-                _ if is_cut => Fate::Waits,
-                (State::Up, State::Up) => Fate::Arrives,
-                _ => Fate::Breaks,
+                (State::Silent, _) | (_, State::Silent) => Delivery::Vanishes,
+                _ if is_cut => Delivery::Waits,
+                (State::Up, State::Up) => Delivery::Arrives,
+                _ => Delivery::Breaks,
             }
         })
     }
 
-    fn ring(&self) {
+    fn notify(&self) {
         self.changes.send_modify(|changes| *changes += 1);
     }
 
@@ -251,12 +266,12 @@ fn host_of(address: &str) -> String {
 }
 
 /// The network, as seen by a machine.
-struct Seat {
-    wires: Wires,
-    me: End,
+struct HostNetwork {
+    wires: SimNetwork,
+    me: StreamEnd,
 }
 
-impl Network for Seat {
+impl Network for HostNetwork {
     fn connect(&self, address: &str) -> Connecting {
         let wires = self.wires.clone();
         let me = self.me.clone();
@@ -272,13 +287,15 @@ impl Network for Seat {
         let host = self.me.0.clone();
         self.wires.with(|shared| {
             if shared
-                .doors
+                .listeners
                 .get(address)
-                .is_some_and(|door| !door.streams.is_closed())
+                .is_some_and(|listener| !listener.streams.is_closed())
             {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
-            shared.doors.insert(address.to_owned(), Door { host, streams });
+            shared
+                .listeners
+                .insert(address.to_owned(), SimListener { host, streams });
             Ok(incoming)
         })
     }
@@ -286,10 +303,10 @@ impl Network for Seat {
 
 /// One direction of a stream.
 struct Pump {
-    wires: Wires,
+    wires: SimNetwork,
     number: u64,
-    from: End,
-    to: End,
+    from: StreamEnd,
+    to: StreamEnd,
 }
 
 impl Pump {
@@ -307,7 +324,7 @@ impl Pump {
             () = self.carry(&mut read, &mut write) => {}
         }
         write.shutdown().await.ok();
-        if matches!(self.wires.fate(&self.from, &self.to), Fate::Breaks) {
+        if matches!(self.wires.delivery(&self.from, &self.to), Delivery::Breaks) {
             broken.send_replace(true);
         }
     }
@@ -349,10 +366,10 @@ impl Pump {
         let mut changes = self.wires.changes.subscribe();
         loop {
             changes.borrow_and_update();
-            match self.wires.fate(&self.from, &self.to) {
-                Fate::Arrives => return true,
-                Fate::Breaks => return false,
-                Fate::Waits | Fate::Vanishes => {
+            match self.wires.delivery(&self.from, &self.to) {
+                Delivery::Arrives => return true,
+                Delivery::Breaks => return false,
+                Delivery::Waits | Delivery::Vanishes => {
                     if changes.changed().await.is_err() {
                         pending::<()>().await;
                     }
@@ -365,7 +382,7 @@ impl Pump {
     async fn breaks(&self, changes: &mut watch::Receiver<u64>) {
         loop {
             changes.borrow_and_update();
-            if matches!(self.wires.fate(&self.from, &self.to), Fate::Breaks) {
+            if matches!(self.wires.delivery(&self.from, &self.to), Delivery::Breaks) {
                 return;
             }
             if changes.changed().await.is_err() {

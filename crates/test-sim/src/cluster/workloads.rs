@@ -22,7 +22,7 @@ use super::{
 use crate::{random, trace::note};
 
 /// Duration of the phase with failures: half that of the layer `cluster`, as each second has more to simulate.
-const STORM: Duration = Duration::from_secs(120);
+const FAULT_PHASE: Duration = Duration::from_secs(120);
 
 const REPLICAS: usize = 3;
 
@@ -70,19 +70,19 @@ pub(crate) async fn run(root: &Path) -> String {
             meta.name,
             meta.revision()
         );
-        availability.see(pods, pod, is_removed);
-        completions::see_pod(pods, pod);
+        availability.observe(pods, pod, is_removed);
+        completions::check_pod(pods, pod);
     });
     let jobs_seen = history::follow::<Job>(&watcher, &sockets, |known, job, _| {
         jobs += u32::from(!known.contains_key(&job.metadata.uid));
-        completions::see_job(known, job);
-        forbid::see(known, job);
+        completions::check_job(known, job);
+        forbid::observe(known, job);
     });
     tokio::select! {
         biased;
         never = pods_seen => match never {},
         never = jobs_seen => match never {},
-        () = operator.weather(&mut cluster, &mut chaos) => {}
+        () = operator.run_with_faults(&mut cluster, &mut chaos) => {}
     }
     assert!(availability.replaced() > 0 && jobs > 0, "the watches saw nothing");
     operator.delete_all().await;
@@ -91,7 +91,7 @@ pub(crate) async fn run(root: &Path) -> String {
         "{} versions, {} ready pods replaced, {jobs} jobs; {}",
         operator.versions,
         availability.replaced(),
-        chaos.told()
+        chaos.summary()
     )
 }
 
@@ -100,18 +100,18 @@ impl Operator {
         self.sockets.borrow().clone()
     }
 
-    async fn weather(&mut self, cluster: &mut Cluster, chaos: &mut Chaos) {
+    async fn run_with_faults(&mut self, cluster: &mut Cluster, chaos: &mut Chaos) {
         self.roll_all("before the failures").await;
         for manifest in [job(), cron_job()] {
             self.user.apply(&self.sockets(), manifest).await;
         }
         tokio::select! {
             biased;
-            () = chaos.rage(cluster, STORM) => {}
+            () = chaos.inject_faults(cluster, FAULT_PHASE) => {}
             never = self.keep_rolling() => match never {},
         }
-        chaos.calm(cluster).await;
-        cluster.look().await;
+        chaos.heal_all(cluster).await;
+        cluster.observe().await;
         self.roll_all("after the failures").await;
     }
 
@@ -149,11 +149,11 @@ impl Operator {
                     .await;
             }
             sleep(Duration::from_secs(10)).await;
-            let Err(amiss) = self.check_settled(&image).await else {
+            let Err(divergence) = self.check_settled(&image).await else {
                 return;
             };
-            note!("amiss: {amiss}");
-            assert!(began.elapsed() < SETTLES_WITHIN, "{when}: {amiss}");
+            note!("not converged: {divergence}");
+            assert!(began.elapsed() < SETTLES_WITHIN, "{when}: {divergence}");
         }
     }
 

@@ -40,10 +40,10 @@ impl Chaos {
     }
 
     /// Causes random failures.
-    pub(super) async fn rage(&mut self, duration: Duration) {
+    pub(super) async fn inject_faults(&mut self, duration: Duration) {
         let end = Instant::now() + duration;
         while Instant::now() < end {
-            let what = match random::range(0..100) {
+            let operation = match random::range(0..100) {
                 0..15 => self.crash().await,
                 15..20 => self.stop().await,
                 20..40 => self.restart().await,
@@ -54,14 +54,14 @@ impl Chaos {
                 90..92 => self.renumber().await,
                 _ => self.change_members().await,
             };
-            note!("chaos: {what}");
-            *self.did.entry(what).or_default() += 1;
+            note!("chaos: {operation}");
+            *self.did.entry(operation).or_default() += 1;
             sleep(Duration::from_millis(random::range(20..400))).await;
         }
     }
 
     /// Repairs everything: all members run and reach each other.
-    pub(super) async fn calm(&mut self) {
+    pub(super) async fn heal_all(&mut self) {
         let servers = self.servers.read().await;
         servers.net.heal();
         servers.net.impair(Impairments {
@@ -74,7 +74,7 @@ impl Chaos {
     }
 
     /// Statistics of the failures.
-    pub(super) fn told(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         format!("{:?}", self.did)
     }
 

@@ -20,7 +20,7 @@ use tokio::{
 
 use super::{
     Shared,
-    history::{Call, Came, History, What},
+    history::{Call, CallOutcome, History, Operation},
 };
 use crate::{
     mutant::Mutant,
@@ -36,7 +36,7 @@ const CLIENTS: u64 = 6;
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The most retries of a request with an unknown result.
-const TRIES_MORE: usize = 2;
+const RETRIES_MAX: usize = 2;
 
 pub(super) struct Clients {
     tasks: JoinSet<Vec<Call>>,
@@ -90,7 +90,9 @@ impl Client {
             if let Some(server) = random::choose(&running) {
                 drop(running);
                 let call = self.call(server).await;
-                let is_done = call.as_ref().is_some_and(|call| call.came == Came::Done);
+                let is_done = call
+                    .as_ref()
+                    .is_some_and(|call| call.outcome == CallOutcome::Done);
                 self.done.fetch_add(is_done.into(), Relaxed);
                 self.calls.extend(call);
             }
@@ -103,46 +105,48 @@ impl Client {
     async fn call(&mut self, Running { store, alive }: Running) -> Option<Call> {
         let register = random::range(0..REGISTERS);
         let began = Instant::now();
-        let (what, came) = match random::range(0..10) {
+        let (operation, outcome) = match random::range(0..10) {
             0..4 => self.get(&store, register).await?,
             4..7 => self.set(&store, register).await,
             _ => self.create(&store).await,
         };
         // The answer of a crashed server does not reach the client.
-        let came = if alive.is() { came } else { Came::Unknown };
+        let outcome = if alive.is() { outcome } else { CallOutcome::Unknown };
         note!(
-            "client {} at {}: {what:?} {came:?}",
+            "client {} at {}: {operation:?} {outcome:?}",
             self.number,
             store.server_id()
         );
-        (came == Came::Done || !matches!(what, What::Get { .. })).then(|| Call {
-            what,
+        (outcome == CallOutcome::Done || !matches!(operation, Operation::Get { .. })).then(|| Call {
+            operation,
             began,
             ended: Instant::now(),
-            came,
+            outcome,
         })
     }
 
-    async fn get(&mut self, store: &Store, register: usize) -> Option<(What, Came)> {
-        let state = if Mutant::StaleReads.is_here() {
+    async fn get(&mut self, store: &Store, register: usize) -> Option<(Operation, CallOutcome)> {
+        let state = if Mutant::StaleReads.is_selected() {
             store.state()
         } else {
             timeout(TIMEOUT, store.read()).await.ok()?.ok()?
         };
         let map: &ConfigMap = state.get(&key(&format!("r{register}")))?;
         let value = map.data.get("v")?.parse().ok()?;
-        Some((What::Get { register, value }, Came::Done))
+        Some((Operation::Get { register, value }, CallOutcome::Done))
     }
 
-    async fn set(&mut self, store: &Store, register: usize) -> (What, Came) {
+    async fn set(&mut self, store: &Store, register: usize) -> (Operation, CallOutcome) {
         let value = self.values.fetch_add(1, Relaxed);
         let object = config_map(&format!("r{register}")).data("v", &value.to_string());
         let change = Change::new(Verb::Update(Box::new(object.object())));
-        let came = self.insist(store, &format!("set-{value}"), change).await;
-        (What::Set { register, value }, came)
+        let outcome = self
+            .propose_with_retries(store, &format!("set-{value}"), change)
+            .await;
+        (Operation::Set { register, value }, outcome)
     }
 
-    async fn create(&mut self, store: &Store) -> (What, Came) {
+    async fn create(&mut self, store: &Store) -> (Operation, CallOutcome) {
         let name = format!("w{}-{}", self.number, self.calls.len());
         let change = Change::create(config_map(&name));
         // Half of the clients leave idempotent retries to the store.
@@ -151,15 +155,15 @@ impl Client {
         } else {
             String::new()
         };
-        let came = self.insist(store, &request_id, change).await;
-        (What::Create(name), came)
+        let outcome = self.propose_with_retries(store, &request_id, change).await;
+        (Operation::Create(name), outcome)
     }
 
     /// Proposes a change. If the result is unknown, retries with random servers: a request with an id is applied once.
-    async fn insist(&self, store: &Store, request_id: &str, change: Change) -> Came {
-        let mut came = propose(store, request_id, change.clone()).await;
-        for _ in 0..TRIES_MORE {
-            if came != Came::Unknown || request_id.is_empty() {
+    async fn propose_with_retries(&self, store: &Store, request_id: &str, change: Change) -> CallOutcome {
+        let mut outcome = propose(store, request_id, change.clone()).await;
+        for _ in 0..RETRIES_MAX {
+            if outcome != CallOutcome::Unknown || request_id.is_empty() {
                 break;
             }
             let running = self.servers.read().await.running();
@@ -169,20 +173,20 @@ impl Client {
             drop(running);
             let again = propose(&store, request_id, change.clone()).await;
             // A refusal now does not exclude that the first attempt took effect.
-            if again == Came::Done && alive.is() {
-                came = Came::Done;
+            if again == CallOutcome::Done && alive.is() {
+                outcome = CallOutcome::Done;
             }
         }
-        came
+        outcome
     }
 }
 
-async fn propose(store: &Store, request_id: &str, change: Change) -> Came {
+async fn propose(store: &Store, request_id: &str, change: Change) -> CallOutcome {
     let proposed = entry(request_id, [change]);
-    if Mutant::EarlyAnswers.is_here() {
+    if Mutant::EarlyAnswers.is_selected() {
         let store = store.clone();
         tokio::spawn(async move { timeout(TIMEOUT, store.propose(proposed)).await });
-        return Came::Done;
+        return CallOutcome::Done;
     }
     match timeout(TIMEOUT, store.propose(proposed)).await {
         Ok(Ok(outcomes)) => {
@@ -190,11 +194,11 @@ async fn propose(store: &Store, request_id: &str, change: Change) -> Came {
                 outcomes[0].is_ok(),
                 "carried out twice, or out of order: {outcomes:?}"
             );
-            Came::Done
+            CallOutcome::Done
         }
         Ok(Err(
             ProposeError::NotLeader { .. } | ProposeError::NoSpace { .. } | ProposeError::TooLarge { .. },
-        )) => Came::Refused,
-        Ok(Err(_)) | Err(_) => Came::Unknown,
+        )) => CallOutcome::Refused,
+        Ok(Err(_)) | Err(_) => CallOutcome::Unknown,
     }
 }

@@ -5,14 +5,14 @@ use tokio::time::Instant;
 /// A client's call.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
-    pub(super) what: What,
+    pub(super) operation: Operation,
     pub(super) began: Instant,
     pub(super) ended: Instant,
-    pub(super) came: Came,
+    pub(super) outcome: CallOutcome,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum What {
+pub(super) enum Operation {
     /// Creates an object with a unique name.
     Create(String),
     /// Sets a register to a unique value.
@@ -22,12 +22,12 @@ pub(super) enum What {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Came {
-    /// It took effect between its start and its end.
+pub(super) enum CallOutcome {
+    /// The call took effect between its start and its end.
     Done,
-    /// It had no effect, and never will.
+    /// The call had no effect, and never will.
     Refused,
-    /// It may have taken effect, or may do so later.
+    /// The call may have taken effect, or may do so later.
     Unknown,
 }
 
@@ -39,17 +39,17 @@ pub(super) struct History {
 
 impl History {
     /// Statistics.
-    pub(super) fn told(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         format!(
             "{} calls: {} done, {} refused, {} unknown",
             self.calls.len(),
-            self.count(Came::Done),
-            self.count(Came::Refused),
-            self.count(Came::Unknown)
+            self.count(CallOutcome::Done),
+            self.count(CallOutcome::Refused),
+            self.count(CallOutcome::Unknown)
         )
     }
 
-    fn count(&self, came: Came) -> usize {
-        self.calls.iter().filter(|call| call.came == came).count()
+    fn count(&self, outcome: CallOutcome) -> usize {
+        self.calls.iter().filter(|call| call.outcome == outcome).count()
     }
 }

@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Duration of the phase with failures.
-const STORM: Duration = Duration::from_secs(20);
+const FAULT_PHASE: Duration = Duration::from_secs(20);
 
 /// The fewest successful calls of a run.
 const DONE_MIN: usize = 20;
@@ -52,29 +52,29 @@ pub(crate) async fn run(root: &Path) -> String {
     let watchers = watch_order::observe(&servers, from, &stop);
     let clients = Clients::start(&servers, &stop);
     let mut chaos = Chaos::new(servers.clone(), count);
-    chaos.rage(STORM).await;
-    chaos.calm().await;
-    // Some seeds leave no quorum for most of the storm, and a short history proves little.
+    chaos.inject_faults(FAULT_PHASE).await;
+    chaos.heal_all().await;
+    // Some seeds leave no quorum for most of the fault phase, and a short history proves little.
     until("enough calls have succeeded", async || clients.done() >= DONE_MIN).await;
     stop.store(true, Relaxed);
 
     let history = clients.finish().await;
     let mut servers = servers.write().await;
     servers::settle(&mut servers).await;
-    let told = format!(
+    let summary = format!(
         "{count} servers, {:.1} s, {} messages; {}; {}",
         hermetic::elapsed().as_secs_f64(),
         servers.net.messages(),
-        history.told(),
-        chaos.told()
+        history.summary(),
+        chaos.summary()
     );
-    one_leader_a_term::check(leaders.await.unwrap(), &told);
+    one_leader_a_term::check(leaders.await.unwrap(), &summary);
     for store in servers.stores() {
-        no_write_lost::check(&history, store.server_id(), &store.state(), &told);
+        no_write_lost::check(&history, store.server_id(), &store.state(), &summary);
     }
-    linearizable::check(&history, &told);
-    watch_order::check(watchers, &servers, from, &told).await;
-    told
+    linearizable::check(&history, &summary);
+    watch_order::check(watchers, &servers, from, &summary).await;
+    summary
 }
 
 async fn prepare(store: &Store) {

@@ -5,7 +5,7 @@ use std::{fs, process::Child, time::Duration};
 
 use skep_tests::{ControlPlane, Engine, Lan, Machine, SeededRng, WEB_V1, as_soon_as, eventually, stand_in};
 
-use super::{Desk, WITHIN, assert_has, noise};
+use super::{WITHIN, Workstation, assert_has, noise};
 
 /// Counts name lookups, and packets for addresses other than those of the LAN and the pods. The search for a silent server is a broadcast.
 const COUNTER: &str = "
@@ -58,13 +58,13 @@ struct Site {
     cluster: ControlPlane,
     machines: Vec<Machine>,
     lan: Lan,
-    desk: Desk,
+    workstation: Workstation,
 }
 
 #[test]
 fn shop_is_installed_upgraded_and_repaired_without_a_route_outside() {
     let mut site = Site::new();
-    site.desk.refuses(
+    site.workstation.refuses(
         &site.line("bundle install v2.bundle"),
         "first install the bundle v1",
     );
@@ -84,7 +84,7 @@ fn shop_is_installed_upgraded_and_repaired_without_a_route_outside() {
     site.assert_serves("v1");
     site.skep("exec shop-database-0 -- redis-cli set stock 12");
 
-    site.desk.refuses(
+    site.workstation.refuses(
         &site.line("fleet diff --bundle v2.bundle"),
         "missing: image registry.internal/shop:v2",
     );
@@ -92,11 +92,11 @@ fn shop_is_installed_upgraded_and_repaired_without_a_route_outside() {
     assert_has(&site.skep("fleet diff --bundle v2.bundle"), &["up to date"]);
     site.assert_serves("v2");
 
-    site.desk.ok("rm v1.bundle v2.bundle");
+    site.workstation.ok("rm v1.bundle v2.bundle");
     site.replace_a_node();
     site.assert_serves("v2");
     assert_eq!(site.skep("exec shop-database-0 -- redis-cli get stock"), "12\n");
-    site.assert_nothing_was_looked_for_outside();
+    site.assert_no_outbound_traffic();
 }
 
 impl Site {
@@ -104,17 +104,18 @@ impl Site {
     fn new() -> Self {
         let lan = Lan::new();
         let cluster = ControlPlane::in_lan(&lan);
-        let desk = Desk::with_config(&cluster.config());
-        create_bundles(&desk);
-        desk.ok("rm bin/helm bin/skep; tar xf v1.bundle install.sh; PREFIX=$PWD sh install.sh v1.bundle");
-        desk.write("counter.nft", COUNTER);
+        let workstation = Workstation::with_config(&cluster.config());
+        create_bundles(&workstation);
+        workstation
+            .ok("rm bin/helm bin/skep; tar xf v1.bundle install.sh; PREFIX=$PWD sh install.sh v1.bundle");
+        workstation.write("counter.nft", COUNTER);
         let mut site = Self {
             cluster,
             machines: Vec::new(),
             lan,
-            desk,
+            workstation,
         };
-        site.cluster.set_program(Some(&site.desk.path("bin/skep")));
+        site.cluster.set_program(Some(&site.workstation.path("bin/skep")));
         site.cluster.set_pod_cidr("10.200.0.0/16");
         (0..3).for_each(|index| site.add_machine(index));
         site.skep("image settings --offline");
@@ -133,7 +134,7 @@ impl Site {
     }
 
     fn on(&self, machine: &Machine, line: &str) -> String {
-        self.desk.ok(&format!("{} {line}", enter(machine)))
+        self.workstation.ok(&format!("{} {line}", enter(machine)))
     }
 
     /// The client runs on the second machine, so its link is cut and its packets are counted too.
@@ -143,10 +144,10 @@ impl Site {
 
     #[track_caller]
     fn skep(&self, arguments: &str) -> String {
-        self.desk.ok(&self.line(arguments))
+        self.workstation.ok(&self.line(arguments))
     }
 
-    /// Asks the shop's Service from each node.
+    /// Sends a request to the shop's Service from each node.
     fn assert_serves(&self, version: &str) {
         let url = format!(
             "http://{}/version",
@@ -182,7 +183,7 @@ impl Site {
         killed.wait().unwrap();
 
         let mut upgrade = self.start_upgrade("upgrade.log");
-        self.desk.write("reset.nft", RESET);
+        self.workstation.write("reset.nft", RESET);
         self.on(&self.machines[1], "nft -f reset.nft");
         self.wait_for_line("upgrade.log", "trying again");
         self.on(&self.machines[1], "nft delete table inet broken");
@@ -192,10 +193,10 @@ impl Site {
             let machine = &self.machines[rng.index(3)];
             machine.cut();
             pause(rng.between(200, 1500));
-            machine.mend();
+            machine.reconnect();
         }
         let status = upgrade.wait().unwrap();
-        let log = self.desk.ok("cat upgrade.log");
+        let log = self.workstation.ok("cat upgrade.log");
         assert!(status.success(), "{log}");
         assert_has(
             &log,
@@ -212,7 +213,7 @@ impl Site {
     fn start_upgrade(&self, log: &str) -> Child {
         let line = self.line("bundle install v2.bundle --timeout 4m");
         let child = self
-            .desk
+            .workstation
             .command(&format!("export TMPDIR=$PWD; exec {line} >{log} 2>&1"))
             .spawn()
             .unwrap();
@@ -221,8 +222,8 @@ impl Site {
     }
 
     fn wait_for_line(&self, log: &str, part: &str) {
-        as_soon_as(&format!("{log} says {part}"), WITHIN, || {
-            let text = fs::read_to_string(self.desk.path(log)).ok()?;
+        as_soon_as(&format!("{log} contains {part}"), WITHIN, || {
+            let text = fs::read_to_string(self.workstation.path(log)).ok()?;
             assert!(!text.lines().any(|line| line.starts_with("error:")), "{text}");
             text.contains(part).then_some(())
         });
@@ -243,13 +244,13 @@ impl Site {
         self.add_machine(3);
     }
 
-    fn assert_nothing_was_looked_for_outside(&self) {
+    fn assert_no_outbound_traffic(&self) {
         let attempts = |machine| self.on(machine, "nft list counter inet outside attempts");
         for machine in &self.machines {
             assert_has(&attempts(machine), &["packets 0 "]);
         }
         // The counter works: the switch plays a host outside.
-        self.desk.ok(&format!(
+        self.workstation.ok(&format!(
             "{} ip address add 192.0.2.1/32 dev switch",
             self.lan.enter().join(" ")
         ));
@@ -259,20 +260,20 @@ impl Site {
 }
 
 /// `v1.bundle`, and the delta `v2.bundle`, in which a twentieth of the shop's only layer differs.
-fn create_bundles(desk: &Desk) {
+fn create_bundles(workstation: &Workstation) {
     let engine = Engine::own("workshop", 30);
     stand_in::make_redis(&engine, "registry.internal/redis:7");
-    let run = |script: &str| desk.ok(&format!("export DOCKER_HOST={}; {script}", engine.host()));
+    let run = |script: &str| workstation.ok(&format!("export DOCKER_HOST={}; {script}", engine.host()));
     run(&format!(
         "docker tag {WEB_V1} busybox:1; mkdir root; docker export $(docker create {WEB_V1}) | tar xC root"
     ));
-    desk.write("root/www/catalog", noise(0, 8 << 20));
+    workstation.write("root/www/catalog", noise(0, 8 << 20));
     for (number, since) in [(1, ""), (2, "--since v1.bundle")] {
         let version = format!("v{number}");
         let image = format!("registry.internal/shop:v{number}");
-        desk.write("root/www/version", &version);
-        desk.write("root/www/offers", noise(number, 450 << 10));
-        desk.write("app/tills.yaml", MANIFESTS.replace("VERSION", &version));
+        workstation.write("root/www/version", &version);
+        workstation.write("root/www/offers", noise(number, 450 << 10));
+        workstation.write("app/tills.yaml", MANIFESTS.replace("VERSION", &version));
         run(&format!(
             r#"tar cC root --sort=name . | docker import -c 'CMD ["/start"]' -c 'ENV PATH=/bin' - {image}"#
         ));
@@ -281,7 +282,7 @@ fn create_bundles(desk: &Desk) {
              --set web.image={image},ingress.enabled=false {since} -o {version}.bundle"
         ));
     }
-    let delta_bytes = desk.path("v2.bundle").metadata().unwrap().len();
+    let delta_bytes = workstation.path("v2.bundle").metadata().unwrap().len();
     assert!(delta_bytes < 3 << 20, "the delta has {delta_bytes} bytes");
 }
 

@@ -1,4 +1,4 @@
-//! The application that each installing command leaves: pruning, the site's values, the way back, and drift.
+//! The application that each installing command leaves: pruning, the site's values, rollbacks, and drift.
 //!
 //! Most clusters here have no node: a Deployment without replicas is ready, and one with a replica never is.
 
@@ -14,7 +14,7 @@ use skep_tests::{
     registry::{Registry, small_image},
 };
 
-use super::{Desk, WITHIN, assert_has};
+use super::{WITHIN, Workstation, assert_has};
 
 pub(super) fn map(name: &str, value: &str) -> String {
     format!(
@@ -42,13 +42,13 @@ pub(super) const DEFINITION: &str = "---\n{apiVersion: apiextensions.k8s.io/v1, 
 pub(super) const MAPS: &str =
     r#"skep get cm -o jsonpath='{range .items[?(@.data.key)]}{.metadata.name}={.data.key} {end}'"#;
 
-pub(super) fn site() -> (ControlPlane, Desk) {
+pub(super) fn site() -> (ControlPlane, Workstation) {
     let cluster = ControlPlane::on_loopback(1);
-    let desk = Desk::with_config(&cluster.config());
-    (cluster, desk)
+    let workstation = Workstation::with_config(&cluster.config());
+    (cluster, workstation)
 }
 
-impl Desk {
+impl Workstation {
     pub(super) fn bundle(&self, name: &str, manifests: &str, more: &str) {
         self.write("manifests.yaml", manifests);
         let absent = if manifests.contains("absent") {
@@ -76,37 +76,37 @@ impl Desk {
 }
 
 #[test]
-fn a_release_prunes_what_it_drops_except_data_and_can_be_taken_back() {
-    let (_cluster, desk) = site();
-    desk.bundle(
+fn a_release_prunes_what_it_drops_except_data_and_can_be_rolled_back() {
+    let (_cluster, workstation) = site();
+    workstation.bundle(
         "shop-1",
         &[&map("a", "1"), &map("b", "1"), CLAIM, DEFINITION].concat(),
         "",
     );
-    desk.bundle("shop-2", &(map("a", "2") + &map("c", "2")), "");
-    desk.prints(
+    workstation.bundle("shop-2", &(map("a", "2") + &map("c", "2")), "");
+    workstation.prints(
         "skep bundle install shop-1.bundle; skep bundle install shop-1.bundle; skep app status shop",
         &["is at release 1", "Health: Healthy"],
     );
-    desk.prints(
+    workstation.prints(
         "skep bundle install shop-2.bundle --dry-run",
         &[
             "- configmap/b in default is deleted",
             "data in default is dropped, and kept",
         ],
     );
-    desk.has_maps("a=1 b=1");
-    desk.prints(
+    workstation.has_maps("a=1 b=1");
+    workstation.prints(
         "skep bundle install shop-2.bundle",
         &[
             "application/shop in default deleted",
             "--delete-definitions deletes it",
         ],
     );
-    desk.has_maps("a=2 c=2");
-    desk.ok("skep get pvc/data crd/applications.argoproj.io; skep app diff shop");
+    workstation.has_maps("a=2 c=2");
+    workstation.ok("skep get pvc/data crd/applications.argoproj.io; skep app diff shop");
     assert_has(
-        &desk.run("skep app diff shop 1", 1),
+        &workstation.run("skep app diff shop 1", 1),
         &[
             "- configmap/c in default is deleted",
             "missing: configmap/b",
@@ -114,42 +114,45 @@ fn a_release_prunes_what_it_drops_except_data_and_can_be_taken_back() {
         ],
     );
 
-    desk.prints(
+    workstation.prints(
         "skep app rollback shop; skep app history shop",
         &["2 Superseded", "3 Deployed", "as release 1"],
     );
-    desk.has_maps("a=1 b=1");
-    desk.ok("skep get applications.argoproj.io shop; skep bundle install shop-2.bundle --prune=false");
-    desk.has_maps("a=2 b=1 c=2");
-    desk.ok("skep bundle install shop-2.bundle --delete-claims; skep wait --for=delete pvc/data; skep get crd/applications.argoproj.io");
-    desk.prints(
+    workstation.has_maps("a=1 b=1");
+    workstation.ok("skep get applications.argoproj.io shop; skep bundle install shop-2.bundle --prune=false");
+    workstation.has_maps("a=2 b=1 c=2");
+    workstation.ok("skep bundle install shop-2.bundle --delete-claims; skep wait --for=delete pvc/data; skep get crd/applications.argoproj.io");
+    workstation.prints(
         "skep app rm shop --delete-definitions; skep wait --for=delete crd/applications.argoproj.io",
         &["application shop removed"],
     );
-    desk.has_maps("");
+    workstation.has_maps("");
     eventually("the releases' Secrets go", WITHIN, || {
-        desk.ok("skep get secrets").contains("No resources").then_some(())
+        workstation
+            .ok("skep get secrets")
+            .contains("No resources")
+            .then_some(())
     });
 }
 
 #[test]
 fn bundles_of_other_applications_delete_nothing_of_each_other() {
-    let (_cluster, desk) = site();
-    desk.bundle("shop-1", &(map("a", "1") + &map("shared", "1")), "");
-    desk.bundle("shop-7", &map("other", "7"), "");
-    desk.bundle("hotfix", &map("shared", "fixed"), "");
-    desk.bundle("shop-2", &map("a", "2"), "");
-    desk.ok("skep bundle install shop-1.bundle; skep bundle install shop-7.bundle");
-    desk.prints(
+    let (_cluster, workstation) = site();
+    workstation.bundle("shop-1", &(map("a", "1") + &map("shared", "1")), "");
+    workstation.bundle("shop-7", &map("other", "7"), "");
+    workstation.bundle("hotfix", &map("shared", "fixed"), "");
+    workstation.bundle("shop-2", &map("a", "2"), "");
+    workstation.ok("skep bundle install shop-1.bundle; skep bundle install shop-7.bundle");
+    workstation.prints(
         "skep bundle install hotfix.bundle",
         &["the application shop in default has configmap/shared in default too"],
     );
-    desk.ok("skep bundle install shop-2.bundle");
-    desk.has_maps("a=2 other=7 shared=fixed");
-    desk.ok("skep app rm hotfix; skep bundle install hotfix.bundle --app shop-2");
-    desk.has_maps("a=2 shared=fixed");
-    desk.refuses("skep app rollback shop 9", "shop has no release 9");
-    desk.refuses(
+    workstation.ok("skep bundle install shop-2.bundle");
+    workstation.has_maps("a=2 other=7 shared=fixed");
+    workstation.ok("skep app rm hotfix; skep bundle install hotfix.bundle --app shop-2");
+    workstation.has_maps("a=2 shared=fixed");
+    workstation.refuses("skep app rollback shop 9", "shop has no release 9");
+    workstation.refuses(
         "skep app status nothing",
         "there is no application nothing in default",
     );
@@ -157,41 +160,42 @@ fn bundles_of_other_applications_delete_nothing_of_each_other() {
 
 #[test]
 fn a_site_keeps_its_patches_through_bundles_fleets_and_rollbacks() {
-    let (_cluster, desk) = site();
+    let (_cluster, workstation) = site();
     for version in ["1", "2"] {
-        desk.bundle(
+        workstation.bundle(
             &format!("shop-{version}"),
             &(map("site", "any") + &map("version", version)),
             "",
         );
     }
-    desk.write(
+    workstation.write(
         "north.yaml",
         "\u{feff}kind: ConfigMap\r\nmetadata: {name: site}\r\ndata: {key: north}\r\n",
     );
-    desk.write("typo.yaml", "{kind: ConfigMap, metadata: {name: sight}}");
-    desk.refuses(
+    workstation.write("typo.yaml", "{kind: ConfigMap, metadata: {name: sight}}");
+    workstation.refuses(
         "skep bundle install shop-1.bundle --patch typo.yaml",
         "the patch for configmap/sight matches no manifest",
     );
-    desk.ok("skep bundle install shop-1.bundle --patch north.yaml; skep fleet diff --bundle shop-1.bundle");
-    desk.ok("skep fleet apply --bundle shop-2.bundle --all");
-    desk.has_maps("site=north version=2");
-    desk.write("plain/all.yaml", map("site", "any"));
+    workstation
+        .ok("skep bundle install shop-1.bundle --patch north.yaml; skep fleet diff --bundle shop-1.bundle");
+    workstation.ok("skep fleet apply --bundle shop-2.bundle --all");
+    workstation.has_maps("site=north version=2");
+    workstation.write("plain/all.yaml", map("site", "any"));
     assert_has(
-        &desk.run("skep fleet diff -f plain --app shop", 1),
+        &workstation.run("skep fleet diff -f plain --app shop", 1),
         &["- configmap/version in default is deleted"],
     );
-    desk.prints(
+    workstation.prints(
         "skep fleet apply -f plain --app shop --all",
         &["0 of 1 objects changed, 1 deleted"],
     );
-    desk.ok("skep bundle install shop-1.bundle --app shop --reset-values");
-    desk.has_maps("site=any version=1");
-    desk.ok("skep app rollback shop 2; skep bundle install shop-1.bundle --app shop");
-    desk.has_maps("site=north version=1");
+    workstation.ok("skep bundle install shop-1.bundle --app shop --reset-values");
+    workstation.has_maps("site=any version=1");
+    workstation.ok("skep app rollback shop 2; skep bundle install shop-1.bundle --app shop");
+    workstation.has_maps("site=north version=1");
     assert_eq!(
-        desk.ok("skep get secrets -o name").lines().count(),
+        workstation.ok("skep get secrets -o name").lines().count(),
         5,
         "the history is limited"
     );
@@ -199,99 +203,101 @@ fn a_site_keeps_its_patches_through_bundles_fleets_and_rollbacks() {
 
 #[test]
 fn a_release_that_fails_or_is_killed_is_finished_or_undone() {
-    let (cluster, desk) = site();
-    desk.bundle("shop-1", &(map("a", "1") + &deployment(0)), "");
-    desk.bundle("shop-2", &(map("b", "2") + &deployment(1)), "");
-    desk.bundle("shop-3", &(map("c", "3") + &deployment(0)), "");
-    desk.ok("skep bundle install shop-1.bundle");
-    desk.refuses(
+    let (cluster, workstation) = site();
+    workstation.bundle("shop-1", &(map("a", "1") + &deployment(0)), "");
+    workstation.bundle("shop-2", &(map("b", "2") + &deployment(1)), "");
+    workstation.bundle("shop-3", &(map("c", "3") + &deployment(0)), "");
+    workstation.ok("skep bundle install shop-1.bundle");
+    workstation.refuses(
         "skep bundle install shop-2.bundle --timeout 2s --rollback-on-failure",
         "rolled back to release 1",
     );
-    desk.prints(
+    workstation.prints(
         "skep app history shop; skep app status shop",
         &["2 Failed", "web is not ready", "3 Deployed"],
     );
-    desk.has_maps("a=1");
+    workstation.has_maps("a=1");
 
     let kill = || {
-        let mut command = desk.command("skep bundle install shop-2.bundle");
+        let mut command = workstation.command("skep bundle install shop-2.bundle");
         let mut install = command.stdout(Stdio::null()).process_group(0).spawn().unwrap();
         cluster.watch("configmap/b", "it has begun", WITHIN, |map| {
             (!map.is_null()).then_some(())
         });
         killpg(Pid::from_raw(install.id().cast_signed()), Signal::SIGKILL).unwrap();
         install.wait().unwrap();
-        desk.refuses("skep app status shop", "Health: Installing");
+        workstation.refuses("skep app status shop", "Health: Installing");
     };
     kill();
-    desk.prints(
+    workstation.prints(
         "skep bundle install shop-3.bundle; skep app history shop",
         &["4 Failed", "it was interrupted"],
     );
-    desk.has_maps("c=3");
+    workstation.has_maps("c=3");
     kill();
-    desk.ok("skep app sync shop --wait=false");
-    desk.has_maps("b=2");
-    desk.refuses(
+    workstation.ok("skep app sync shop --wait=false");
+    workstation.has_maps("b=2");
+    workstation.refuses(
         "skep app status shop",
         "Progressing Message: deployment/web in default is not ready",
     );
-    desk.ok("skep app rollback shop; skep delete cm c");
+    workstation.ok("skep app rollback shop; skep delete cm c");
     eventually("the loss is noticed", WITHIN, || {
-        desk.ok("skep app ls")
+        workstation
+            .ok("skep app ls")
             .contains("configmap/c in default is missing")
             .then_some(())
     });
-    desk.ok("skep app sync shop; skep wait app/shop --for=condition=Ready");
+    workstation.ok("skep app sync shop; skep wait app/shop --for=condition=Ready");
 }
 
 #[test]
-fn charts_are_mirrored_mended_taken_over_and_uninstalled() {
-    let (_cluster, desk) = site();
-    desk.chart("store", "1.0.0", &map("a", "{{ .Chart.Version }}"));
-    desk.ok("helm --kubeconfig $SKEP_CONFIG install store store");
-    desk.chart("store", "2.0.0", &(map("a", "{{ .Chart.Version }}") + CLAIM));
-    desk.prints(
+fn charts_are_mirrored_healed_adopted_and_uninstalled() {
+    let (_cluster, workstation) = site();
+    workstation.chart("store", "1.0.0", &map("a", "{{ .Chart.Version }}"));
+    workstation.ok("helm --kubeconfig $SKEP_CONFIG install store store");
+    workstation.chart("store", "2.0.0", &(map("a", "{{ .Chart.Version }}") + CLAIM));
+    workstation.prints(
         "skep chart upgrade store store; skep app history store",
         &["1 Superseded", "chart store-1.0.0", "2 Deployed"],
     );
-    desk.ok(r#"skep patch cm a -p '{"data": {"key": "by hand"}}'"#);
-    assert_has(&desk.run("skep app diff store", 1), &["- key: by hand"]);
-    desk.prints(
+    workstation.ok(r#"skep patch cm a -p '{"data": {"key": "by hand"}}'"#);
+    assert_has(&workstation.run("skep app diff store", 1), &["- key: by hand"]);
+    workstation.prints(
         "skep app sync store; skep app diff store",
         &["configmap/a restored"],
     );
-    desk.refuses(
+    workstation.refuses(
         "skep app rollback store",
         "would delete persistentvolumeclaim/data",
     );
-    desk.has_maps("a=2.0.0");
+    workstation.has_maps("a=2.0.0");
 
-    desk.bundle("shop-1", &map("own", "1"), "--chart store");
-    desk.bundle("shop-2", &map("own", "2"), "");
-    let listed = desk.ok("skep bundle install -q --wait=false shop-1.bundle; skep get applications -o name");
+    workstation.bundle("shop-1", &map("own", "1"), "--chart store");
+    workstation.bundle("shop-2", &map("own", "2"), "");
+    let listed =
+        workstation.ok("skep bundle install -q --wait=false shop-1.bundle; skep get applications -o name");
     assert_eq!(listed.trim(), "application.skep.io/shop");
-    desk.prints(
+    workstation.prints(
         "skep bundle install shop-2.bundle",
         &["release store in default kept: it has persistentvolumeclaim/data"],
     );
-    desk.prints(
+    workstation.prints(
         "skep bundle install shop-2.bundle --delete-claims",
         &["release store in default deleted"],
     );
-    desk.has_maps("own=2");
-    desk.ok("skep wait --for=delete pvc/data; skep app rollback shop --wait=false; skep delete cm a; skep app sync shop --wait=false");
-    desk.has_maps("a=2.0.0 own=1");
+    workstation.has_maps("own=2");
+    workstation.ok("skep wait --for=delete pvc/data; skep app rollback shop --wait=false; skep delete cm a; skep app sync shop --wait=false");
+    workstation.has_maps("a=2.0.0 own=1");
 }
 
 #[test]
 fn an_editor_records_only_what_they_may_read() {
-    let (cluster, desk) = site();
-    desk.bundle("shop-1", &map("a", "1"), "");
-    desk.bundle("shop-2", &(map("a", "2") + &map("b", "2")), "");
+    let (cluster, workstation) = site();
+    workstation.bundle("shop-1", &map("a", "1"), "");
+    workstation.bundle("shop-2", &(map("a", "2") + &map("b", "2")), "");
     let role = "skep create role maps -n shop --verb=get,list,create,patch,update --resource=configmaps";
-    desk.ok(&format!(
+    workstation.ok(&format!(
         "skep create namespace shop; skep user add editor --role edit -n shop --file editor; skep user add narrow -n shop --file narrow --role view; \
          {role}; skep create rolebinding maps -n shop --role maps --user narrow"
     ));
@@ -299,20 +305,20 @@ fn an_editor_records_only_what_they_may_read() {
         "-n shop --key {}",
         cluster.config().with_file_name("bundle.pub").display()
     );
-    desk.prints(
+    workstation.prints(
         &format!("SKEP_CONFIG=narrow skep bundle install shop-1.bundle {key}"),
         &["no application records this release", "is installed"],
     );
-    desk.prints(
+    workstation.prints(
         &format!("export SKEP_CONFIG=editor; skep bundle install shop-1.bundle {key}; skep bundle install shop-2.bundle {key}; skep app rollback shop -n shop"),
         &["configmap/a unchanged", "configmap/b in shop deleted"],
     );
     let spy = r#"{"spec": {"objects": [{"kind": "Secret", "namespace": "kube-system", "name": "any"}]}}"#;
-    desk.refuses(
+    workstation.refuses(
         &format!("SKEP_CONFIG=editor skep patch app shop -n shop --type merge -p '{spy}'"),
         "cannot get secret/any in kube-system",
     );
-    desk.prints(
+    workstation.prints(
         "SKEP_CONFIG=editor skep app rm shop -n shop",
         &["configmap/a in shop deleted"],
     );
@@ -321,12 +327,12 @@ fn an_editor_records_only_what_they_may_read() {
 #[test]
 fn a_stack_keeps_its_variables_and_goes_back_and_its_images_stay_in_use() {
     let cluster = Cluster::start();
-    let desk = Desk::with_config(&cluster.path("config"));
+    let workstation = Workstation::with_config(&cluster.path("config"));
     let compose = |command: &str| {
         let service = format!(
             "{{image: '{SLEEPER}', command: [sh, -c, '{command}'], stop_grace_period: 0s, environment: [SITE=$SITE]}}"
         );
-        desk.write(
+        workstation.write(
             "compose.yaml",
             format!(
                 "name: plant\nservices:\n  worker: {}\n",
@@ -335,71 +341,72 @@ fn a_stack_keeps_its_variables_and_goes_back_and_its_images_stay_in_use() {
         );
     };
     let site = "skep get -n plant deployment/worker -o jsonpath='{..env[0].value} {..args}{..command}'";
-    desk.write("north.env", "SITE=north\n");
+    workstation.write("north.env", "SITE=north\n");
     compose("sleep 1000");
-    desk.refuses("skep stack deploy", "SITE");
-    desk.ok("skep stack deploy --values north.env --detach=false");
+    workstation.refuses("skep stack deploy", "SITE");
+    workstation.ok("skep stack deploy --values north.env --detach=false");
     compose("sleep 2000");
-    desk.prints(&format!("skep stack deploy; {site}"), &["north", "sleep 2000"]);
+    workstation.prints(&format!("skep stack deploy; {site}"), &["north", "sleep 2000"]);
     compose("exit 3");
-    desk.write(
+    workstation.write(
         "compose.override.yaml",
         "services: {worker: {healthcheck: {test: 'false', interval: 1s, retries: 1}}}",
     );
-    desk.refuses(
+    workstation.refuses(
         "skep stack deploy --rollback-on-failure --timeout 40s",
         "rolled back to release 2",
     );
-    desk.prints(
+    workstation.prints(
         &format!("{site}; skep app status plant -n plant"),
         &["north", "sleep 2000", "4 Deployed"],
     );
 
-    desk.ok(&format!("skep image push {SLEEPER}; skep delete -n plant deployment/worker --cascade=foreground; skep image prune --all"));
-    desk.prints("skep image ls", &[SLEEPER.split(':').next().unwrap()]);
-    desk.ok("skep app rm plant -n plant; skep wait --for=delete namespace/plant; skep image prune --all");
-    assert!(!desk.ok("skep image ls").contains("sleeper"));
+    workstation.ok(&format!("skep image push {SLEEPER}; skep delete -n plant deployment/worker --cascade=foreground; skep image prune --all"));
+    workstation.prints("skep image ls", &[SLEEPER.split(':').next().unwrap()]);
+    workstation
+        .ok("skep app rm plant -n plant; skep wait --for=delete namespace/plant; skep image prune --all");
+    assert!(!workstation.ok("skep image ls").contains("sleeper"));
 }
 
 #[tokio::test]
 async fn a_rollback_moves_a_tag_back_to_the_image_that_pruning_has_spared() {
     let cluster = Cluster::start();
     let registry = Registry::start();
-    let desk = Desk::with_config(&cluster.path("config"));
-    let store = Store::new(desk.path("store"));
+    let workstation = Workstation::with_config(&cluster.path("config"));
+    let store = Store::new(workstation.path("store"));
     let name = "registry.internal/moving:1";
     let mut digests = Vec::new();
     for version in ["1", "2"] {
         digests.push(small_image(&store, name, version.as_bytes()).await.digest.short());
         let image = registry.push(&store, &name.parse().unwrap()).await;
-        desk.bundle(
+        workstation.bundle(
             &format!("shop-{version}"),
             &map("a", version),
             &format!("--pull --image {image}"),
         );
-        desk.ok(&format!("skep bundle install shop-{version}.bundle"));
+        workstation.ok(&format!("skep bundle install shop-{version}.bundle"));
     }
     drop(registry);
-    let tagged = || desk.ok("skep image ls | grep moving:1");
+    let tagged = || workstation.ok("skep image ls | grep moving:1");
     assert_has(&tagged(), &[&digests[1]]);
-    desk.ok("skep image prune --all; skep app rollback shop");
+    workstation.ok("skep image prune --all; skep app rollback shop");
     assert_has(&tagged(), &[&digests[0]]);
 }
 
 #[test]
 fn an_automatic_rollback_prunes_nothing_that_was_to_be_kept() {
-    let (_cluster, desk) = site();
-    desk.bundle("shop-1", &(map("a", "1") + &map("kept", "1")), "");
-    desk.bundle("shop-2", &map("a", "2"), "");
-    desk.bundle("shop-3", &(map("a", "3") + &deployment(1)), "");
-    desk.ok("skep bundle install shop-1.bundle; skep bundle install shop-2.bundle --prune=false");
-    desk.refuses(
+    let (_cluster, workstation) = site();
+    workstation.bundle("shop-1", &(map("a", "1") + &map("kept", "1")), "");
+    workstation.bundle("shop-2", &map("a", "2"), "");
+    workstation.bundle("shop-3", &(map("a", "3") + &deployment(1)), "");
+    workstation.ok("skep bundle install shop-1.bundle; skep bundle install shop-2.bundle --prune=false");
+    workstation.refuses(
         "skep bundle install shop-3.bundle --prune=false --rollback-on-failure --timeout 1s",
         "rolled back to release 2",
     );
-    desk.prints(
+    workstation.prints(
         "skep app rm shop --dry-run",
         &["configmap/a", "Nothing was changed"],
     );
-    desk.has_maps("a=2 kept=1");
+    workstation.has_maps("a=2 kept=1");
 }

@@ -18,15 +18,15 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use skep_tests::{Background, ControlPlane, Disk, Host, Loopback, eventually, free_port, seconds_since_1970};
 
 use super::{
-    Desk, WITHIN,
+    WITHIN, Workstation,
     applications::{CLAIM, MAPS, deployment, map},
     assert_has, noise,
     rollouts::three_releases,
 };
 
 /// The machine with the channel `shop`.
-pub(super) struct Office {
-    pub desk: Desk,
+pub(super) struct Publisher {
+    pub workstation: Workstation,
     /// Of the channel.
     pub url: String,
     port: u16,
@@ -55,12 +55,12 @@ impl Site for ControlPlane {
     }
 }
 
-impl Office {
+impl Publisher {
     pub(super) fn open(host: &impl Host) -> Self {
-        let desk = Desk::new();
+        let workstation = Workstation::new();
         let address = host.address();
         let port = free_port();
-        desk.ok(&format!(
+        workstation.ok(&format!(
             "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out ca.crt -subj /CN=office \
              -addext subjectAltName=IP:{address}; skep fleet enroll shop a; skep fleet enroll shop a --remove"
         ));
@@ -71,17 +71,17 @@ impl Office {
         let server = Background(
             shell
                 .args(["-c", &serve])
-                .current_dir(desk.path(""))
+                .current_dir(workstation.path(""))
                 .spawn()
                 .unwrap(),
         );
         eventually("the channel is served", WITHIN, || {
-            std::fs::read_to_string(desk.path("serve.log"))
+            std::fs::read_to_string(workstation.path("serve.log"))
                 .ok()
                 .filter(|log| log.contains("serving"))
         });
         Self {
-            desk,
+            workstation,
             url: format!("https://{address}:{port}/shop"),
             port,
             _server: server,
@@ -94,7 +94,7 @@ impl Office {
         eventually("the next second", WITHIN, || {
             (seconds_since_1970() > now).then_some(())
         });
-        self.desk.bundle(name, manifests, flags);
+        self.workstation.bundle(name, manifests, flags);
     }
 
     /// A new cluster that is enrolled, and follows the channel.
@@ -106,12 +106,13 @@ impl Office {
     }
 
     pub(super) fn enroll(&self, name: &str) {
-        self.desk.ok(&format!("skep fleet enroll shop {name} >password"));
+        self.workstation
+            .ok(&format!("skep fleet enroll shop {name} >password"));
     }
 
     /// With the last token, and with its name as the value of the config map `own`.
     pub(super) fn follow(&self, site: &impl Site, name: &str, flags: &str) {
-        self.desk.write(
+        self.workstation.write(
             "patches.yaml",
             format!("{{kind: ConfigMap, metadata: {{name: own}}, data: {{key: {name}}}}}"),
         );
@@ -122,7 +123,7 @@ impl Office {
     }
 
     pub(super) fn at(&self, site: &impl Site, script: &str) -> String {
-        self.desk
+        self.workstation
             .ok(&format!(
                 "export SKEP_CONFIG={}; {script}",
                 site.config().display()
@@ -132,7 +133,7 @@ impl Office {
     }
 
     pub(super) fn status(&self, flags: &str) -> String {
-        self.desk
+        self.workstation
             .ok(&format!("skep fleet status --channel shop {flags} || true"))
     }
 
@@ -158,13 +159,13 @@ fn release(version: &str, replicas: u32) -> String {
 
 #[test]
 fn a_broken_release_stays_in_the_first_wave_and_all_sites_end_on_the_good_one() {
-    let office = Office::open(&Loopback);
+    let publisher = Publisher::open(&Loopback);
     for (name, version, replicas) in [("shop-1", "1", 0), ("shop-2", "broken", 1), ("shop-3", "3", 0)] {
-        office.bundle(name, &release(version, replicas), "");
+        publisher.bundle(name, &release(version, replicas), "");
     }
-    let source = format!("--channel {} --interval 1s", office.url);
-    let mut sites = Vec::from_iter((0..3).map(|number| office.site(&format!("site-{number}"), &source)));
-    three_releases(&office, &mut sites, Duration::from_secs(9));
+    let source = format!("--channel {} --interval 1s", publisher.url);
+    let mut sites = Vec::from_iter((0..3).map(|number| publisher.site(&format!("site-{number}"), &source)));
+    three_releases(&publisher, &mut sites, Duration::from_secs(9));
     for site in &sites {
         let [claim, first] = ["pvc/data", "configmap/a"].map(|name| {
             site.object(name)["metadata"]["resourceVersion"]
@@ -179,35 +180,35 @@ fn a_broken_release_stays_in_the_first_wave_and_all_sites_end_on_the_good_one() 
 
 #[test]
 fn a_site_that_cannot_apply_a_release_halts_it_and_a_second_cluster_of_its_name_is_noticed() {
-    let office = Office::open(&Loopback);
-    office.bundle("shop-1", &map("a", "1"), "");
-    office
-        .desk
+    let publisher = Publisher::open(&Loopback);
+    publisher.bundle("shop-1", &map("a", "1"), "");
+    publisher
+        .workstation
         .ok("skep fleet publish shop shop-1.bundle --min-healthy 0s");
-    office
-        .desk
+    publisher
+        .workstation
         .refuses("skep fleet status --channel shop", "has no site");
-    let source = format!("--channel {} --interval 1s", office.url);
-    let site = office.site("north", &source);
-    office.enroll("south");
-    office.awaits("is halted");
+    let source = format!("--channel {} --interval 1s", publisher.url);
+    let site = publisher.site("north", &source);
+    publisher.enroll("south");
+    publisher.awaits("is halted");
     assert_has(
-        &office.status(""),
+        &publisher.status(""),
         &["north Failed", "configmap/own matches no manifest"],
     );
-    office.at(&site, r#"skep patch secret own -p '{"data": null}'"#);
-    office.awaits("1 of 2 healthy, 0 failed");
+    publisher.at(&site, r#"skep patch secret own -p '{"data": null}'"#);
+    publisher.awaits("1 of 2 healthy, 0 failed");
 
     let twins = [(); 2].map(|()| ControlPlane::on_loopback(1));
     twins
         .iter()
-        .for_each(|twin| office.follow(twin, "south", &source));
-    office.awaits("south: two clusters report under this name");
-    office.enroll("south");
-    assert!(!office.status("").contains("two clusters"));
+        .for_each(|twin| publisher.follow(twin, "south", &source));
+    publisher.awaits("south: two clusters report under this name");
+    publisher.enroll("south");
+    assert!(!publisher.status("").contains("two clusters"));
 }
 
-/// A way to a port that breaks after 150 kB of each answer; returns its own port, and the count of these bytes.
+/// A proxy to a port that breaks after 150 kB of each answer; returns its own port, and the count of these bytes.
 fn thin_link(port: u16) -> (u16, Arc<AtomicU64>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let count = Arc::<AtomicU64>::default();
@@ -215,11 +216,11 @@ fn thin_link(port: u16) -> (u16, Arc<AtomicU64>) {
     let counted = count.clone();
     thread::spawn(move || {
         for site in listener.incoming().flatten() {
-            let office = TcpStream::connect(("127.0.0.1", port)).unwrap();
+            let publisher = TcpStream::connect(("127.0.0.1", port)).unwrap();
             thread::scope(|scope| {
-                scope.spawn(|| io::copy(&mut &site, &mut &office));
+                scope.spawn(|| io::copy(&mut &site, &mut &publisher));
                 counted.fetch_add(
-                    io::copy(&mut (&office).take(150_000), &mut &site).unwrap_or(0),
+                    io::copy(&mut (&publisher).take(150_000), &mut &site).unwrap_or(0),
                     Relaxed,
                 );
                 site.shutdown(Shutdown::Write).ok();
@@ -231,105 +232,110 @@ fn thin_link(port: u16) -> (u16, Arc<AtomicU64>) {
 
 #[test]
 fn a_download_resumes_a_delta_brings_its_base_and_a_replaced_token_is_refused() {
-    let office = Office::open(&Loopback);
+    let publisher = Publisher::open(&Loopback);
     let ballast = format!(
         "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: ballast}}, data: {{text: '{}'}}}}\n",
         BASE64_STANDARD.encode(noise(1, 600_000))
     );
-    office.bundle("shop-1", &(release("1", 0) + &ballast), "");
-    office.bundle("shop-2", &release("2", 0), "--since shop-1.bundle");
-    office
-        .desk
+    publisher.bundle("shop-1", &(release("1", 0) + &ballast), "");
+    publisher.bundle("shop-2", &release("2", 0), "--since shop-1.bundle");
+    publisher
+        .workstation
         .refuses("skep fleet publish shop shop-2.bundle", "publish that first");
-    office.desk.refuses(
+    publisher.workstation.refuses(
         "skep fleet publish shop shop-1.bundle --first nobody",
         "the channel has no site nobody",
     );
-    office
-        .desk
+    publisher
+        .workstation
         .refuses("skep fleet publish bin shop-1.bundle", "has other files");
-    office
-        .desk
+    publisher
+        .workstation
         .ok("skep fleet publish shop shop-1.bundle; skep fleet publish shop shop-2.bundle --min-healthy 0s");
-    let (port, bytes) = thin_link(office.port);
-    let site = office.site(
+    let (port, bytes) = thin_link(publisher.port);
+    let site = publisher.site(
         "north",
         &format!("--channel https://127.0.0.1:{port}/shop --interval 1s"),
     );
-    office.awaits("is healthy on all 1 sites");
-    assert_eq!(office.at(&site, MAPS), "a=2 own=north");
+    publisher.awaits("is healthy on all 1 sites");
+    assert_eq!(publisher.at(&site, MAPS), "a=2 own=north");
     let sent = bytes.load(Relaxed);
-    let size = office.desk.path("shop-1.bundle").metadata().unwrap().len();
+    let size = publisher
+        .workstation
+        .path("shop-1.bundle")
+        .metadata()
+        .unwrap()
+        .len();
     assert!(
         size < sent && sent < size * 3 / 2,
         "{sent} bytes for a bundle of {size}"
     );
 
-    office.bundle("shop-3", &release("3", 0), "");
-    office
-        .desk
+    publisher.bundle("shop-3", &release("3", 0), "");
+    publisher
+        .workstation
         .ok("skep fleet publish shop shop-3.bundle --min-healthy 0s");
-    office.awaits("is healthy on all 1 sites");
-    office.at(&site, "skep app rollback shop");
-    office.awaits("is halted");
+    publisher.awaits("is healthy on all 1 sites");
+    publisher.at(&site, "skep app rollback shop");
+    publisher.awaits("is halted");
 
-    office.desk.ok("skep fleet enroll shop north");
+    publisher.workstation.ok("skep fleet enroll shop north");
     eventually("the site is refused", WITHIN, || {
-        office
+        publisher
             .at(&site, "skep app ls")
             .contains("has no site \"north\" with this token")
             .then_some(())
     });
-    assert_eq!(office.at(&site, MAPS), "a=2 own=north");
+    assert_eq!(publisher.at(&site, MAPS), "a=2 own=north");
 }
 
 #[test]
 fn a_stick_brings_the_release_and_takes_the_report_back() {
-    let office = Office::open(&Loopback);
-    let desk = &office.desk;
-    let stick = Disk::new(&office.desk.path("stick"), 16);
-    office.bundle("shop-1", &release("1", 0), "");
-    office.bundle("shop-2", &release("2", 0), "--since shop-1.bundle");
-    let site = office.site(
+    let publisher = Publisher::open(&Loopback);
+    let workstation = &publisher.workstation;
+    let stick = Disk::new(&publisher.workstation.path("stick"), 16);
+    publisher.bundle("shop-1", &release("1", 0), "");
+    publisher.bundle("shop-2", &release("2", 0), "--since shop-1.bundle");
+    let site = publisher.site(
         "north",
         &format!("--folder {} --interval 1s", stick.path().display()),
     );
-    let says = |part: &str| {
+    let reports = |part: &str| {
         eventually(part, WITHIN, || {
-            office
+            publisher
                 .at(&site, "skep app ls; cat stick/north.report || true")
                 .contains(part)
                 .then_some(())
         });
     };
-    says("Absent");
-    desk.prints(
+    reports("Absent");
+    workstation.prints(
         "skep fleet enroll shop south; skep fleet publish shop shop-1.bundle; skep fleet stick shop stick north south",
         &["north: gets shop-1@", "south: gets no release yet"],
     );
-    says(r#""health":"Healthy""#);
-    desk.prints(
+    reports(r#""health":"Healthy""#);
+    workstation.prints(
         "skep fleet stick shop stick south",
         &["north: report taken", "south: gets shop-1@"],
     );
     assert_has(
-        &office.status(""),
+        &publisher.status(""),
         &["north Healthy shop-1@", "south Installing", "never"],
     );
 
-    desk.ok("skep fleet publish shop shop-2.bundle");
-    office.at(
+    workstation.ok("skep fleet publish shop shop-2.bundle");
+    publisher.at(
         &site,
         r#"skep patch app shop --type merge -p '{"spec": {"source": {"suspend": true}}}'"#,
     );
-    says("Suspended");
-    desk.ok("skep fleet stick shop stick north");
+    reports("Suspended");
+    workstation.ok("skep fleet stick shop stick north");
     stick.cut();
-    office.at(&site, "skep app sync shop --wait=false");
-    says("Input/output error");
-    assert_eq!(office.at(&site, MAPS), "a=1 own=north");
+    publisher.at(&site, "skep app sync shop --wait=false");
+    reports("Input/output error");
+    assert_eq!(publisher.at(&site, MAPS), "a=1 own=north");
     stick.restart();
     eventually("the second release", WITHIN, || {
-        (office.at(&site, MAPS) == "a=2 own=north").then_some(())
+        (publisher.at(&site, MAPS) == "a=2 own=north").then_some(())
     });
 }

@@ -9,7 +9,7 @@ use skep_tests::{
     registry::{Registry, small_image},
 };
 
-use super::{Desk, WITHIN, applications::map, noise};
+use super::{WITHIN, Workstation, applications::map, noise};
 
 /// By CycloneDX's own schema.
 const VALIDATE: &str = "repository/target/python/bin/python -c 'from cyclonedx.schema import SchemaVersion; \
@@ -21,43 +21,44 @@ async fn a_definition_gives_a_bundle_in_parts_with_remote_charts_a_stack_and_an_
     let cluster = ControlPlane::on_loopback(1);
     let registry = Registry::start();
     let port = free_port();
-    let desk = Desk::with_config(&cluster.config());
+    let workstation = Workstation::with_config(&cluster.config());
     let address = registry.address();
-    let store = Store::new(desk.path("store"));
+    let store = Store::new(workstation.path("store"));
     let name = "registry.internal/shop:1";
     small_image(&store, name, &noise(1, 2_500_000)).await;
     let image = registry.push(&store, &name.parse().unwrap()).await;
     for version in ["1.4.0", "1.5.0-rc-1", "2.0.0"] {
-        desk.chart(
+        workstation.chart(
             "chart",
             version,
             &map("{{ .Release.Name }}", "{{ .Chart.Version }}-{{ .Values.site }}")
                 .replace("{{ .Release.Name }}", "'{{ .Release.Name }}'"),
         );
-        desk.ok("helm package chart -d charts");
+        workstation.ok("helm package chart -d charts");
     }
-    desk.write("image.spdx.json", r#"{"spdxVersion": "SPDX-2.3"}"#);
-    desk.ok(&format!(
+    workstation.write("image.spdx.json", r#"{"spdxVersion": "SPDX-2.3"}"#);
+    workstation.ok(&format!(
         "helm repo index charts; helm push --plain-http charts/store-1.5.0-rc-1.tgz oci://{address}/charts; \
          repository/target/cosign/bin/cosign attach sbom --type spdx --sbom image.spdx.json {image}"
     ));
     let _repository = Background(
-        desk.command(&format!(
-            "exec python3 -m http.server -b 127.0.0.1 -d charts {port} 2>served.log"
-        ))
-        .spawn()
-        .unwrap(),
+        workstation
+            .command(&format!(
+                "exec python3 -m http.server -b 127.0.0.1 -d charts {port} 2>served.log"
+            ))
+            .spawn()
+            .unwrap(),
     );
     eventually("the repository is served", WITHIN, || {
         TcpStream::connect(("127.0.0.1", port)).ok()
     });
-    desk.write("project/app/a.yaml", map("plain", "1"));
-    desk.write("project/site.yaml", "site: north");
-    desk.write(
+    workstation.write("project/app/a.yaml", map("plain", "1"));
+    workstation.write("project/site.yaml", "site: north");
+    workstation.write(
         "project/compose.yaml",
         format!("{{name: till, services: {{web: {{image: '{image}', deploy: {{replicas: 0}}}}}}}}"),
     );
-    desk.write(
+    workstation.write(
         "project/bundle.yaml",
         format!(
             "\u{feff}output: ../shop-1.bundle\r\nsplit: 1M\r\nnoPrograms: true\r\npull: true\r\ninsecure: true\r\nmanifests: [app]\r\ncompose: [compose.yaml]\r\ncharts:\r\n\
@@ -65,14 +66,14 @@ async fn a_definition_gives_a_bundle_in_parts_with_remote_charts_a_stack_and_an_
              - {{release: tagged, chart: 'oci://{address}/charts/store:1.5.0-rc-1', set: [site=south]}}\r\n"
         ),
     );
-    desk.prints(
+    workstation.prints(
         "skep bundle create --definition project/bundle.yaml",
         &["deployment/web in till", "in 4 parts"],
     );
 
-    desk.ok("skep bundle verify shop-1.bundle.001; cat shop-1.bundle.0* >joined.bundle; skep bundle verify joined.bundle; skep bundle sbom shop-1.bundle --extract sbom");
-    desk.ok(&format!("{VALIDATE}; cmp image.spdx.json sbom/blobs/sha256/*"));
-    let sbom: Value = serde_json::from_str(&desk.ok("skep bundle sbom shop-1.bundle")).unwrap();
+    workstation.ok("skep bundle verify shop-1.bundle.001; cat shop-1.bundle.0* >joined.bundle; skep bundle verify joined.bundle; skep bundle sbom shop-1.bundle --extract sbom");
+    workstation.ok(&format!("{VALIDATE}; cmp image.spdx.json sbom/blobs/sha256/*"));
+    let sbom: Value = serde_json::from_str(&workstation.ok("skep bundle sbom shop-1.bundle")).unwrap();
     let components = sbom["components"]
         .as_array()
         .unwrap()
@@ -82,21 +83,21 @@ async fn a_definition_gives_a_bundle_in_parts_with_remote_charts_a_stack_and_an_
         Vec::from_iter(components),
         [&format!("{address}/shop 1"), "store 1.4.0", "store 1.5.0-rc-1"]
     );
-    desk.refuses(
+    workstation.refuses(
         "mv shop-1.bundle.002 aside; skep bundle install shop-1.bundle",
         "or shop-1.bundle.002 is missing",
     );
 
-    desk.ok("mv aside shop-1.bundle.002; skep bundle create --definition project/bundle.yaml --exclude-image $(skep bundle inspect joined.bundle -o json | jq -r '.images[0].name')");
-    desk.ok(
+    workstation.ok("mv aside shop-1.bundle.002; skep bundle create --definition project/bundle.yaml --exclude-image $(skep bundle inspect joined.bundle -o json | jq -r '.images[0].name')");
+    workstation.ok(
         "test ! -e shop-1.bundle.001; skep bundle install shop-1.bundle; skep get deployment web -n till",
     );
-    desk.has_maps("plain=1 ranged=1.4.0-north tagged=1.5.0-rc-1-south");
+    workstation.has_maps("plain=1 ranged=1.4.0-north tagged=1.5.0-rc-1-south");
 }
 
 #[test]
 fn mistakes_in_a_definition_name_their_field() {
-    let desk = Desk::new();
+    let workstation = Workstation::new();
     for (text, reason) in [
         (
             "manifest: [app]",
@@ -112,16 +113,16 @@ fn mistakes_in_a_definition_name_their_field() {
         ("- a", "must be a mapping"),
         ("noPrograms: true", "name the file to write"),
     ] {
-        desk.write("bundle.yaml", text);
-        desk.refuses("skep bundle create --definition bundle.yaml", reason);
+        workstation.write("bundle.yaml", text);
+        workstation.refuses("skep bundle create --definition bundle.yaml", reason);
     }
 }
 
 #[test]
 fn the_flags_of_compose_need_a_compose_file() {
-    let desk = Desk::new();
+    let workstation = Workstation::new();
     for flag in ["--env-file", "--profile", "--project-directory"] {
-        desk.refuses(
+        workstation.refuses(
             &format!("skep bundle create --no-programs -o shop.bundle {flag} any"),
             &format!("{flag} is for Compose files"),
         );

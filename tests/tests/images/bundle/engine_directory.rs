@@ -2,7 +2,7 @@
 
 use skep_tests::{Engine, WEB_V1};
 
-use super::{Desk, noise};
+use super::{Workstation, noise};
 
 /// An image of three further layers: one of GNU tar with every kind of entry, an empty one, and one of the engine with whiteouts.
 const BUILD: &str = r#"
@@ -23,7 +23,7 @@ tar -C first -cf linked.tar .; tar -C second -rf linked.tar ./linked/file; docke
 
 #[test]
 fn layers_from_the_directory_are_those_of_an_export_and_a_damaged_one_is_refused() {
-    let desk = Desk::new();
+    let workstation = Workstation::new();
     let engine = Engine::own("folder", 63);
     let root = engine.root().unwrap().join("data/overlay2");
     let root = root.display();
@@ -31,35 +31,35 @@ fn layers_from_the_directory_are_those_of_an_export_and_a_damaged_one_is_refused
     let on_engine = |script: &str| format!("export DOCKER_HOST={host}; {script}");
     let create = format!("skep bundle create --no-programs --image odd:2,odd:1,{WEB_V1}");
     let digests = |file: &str| {
-        desk.ok(&format!(
+        workstation.ok(&format!(
             "tar xOf {file} bundle.json | jq -c '[.images[].digest]'"
         ))
     };
-    desk.write("noise", noise(1, 700_000));
-    desk.ok(&on_engine(BUILD));
+    workstation.write("noise", noise(1, 700_000));
+    workstation.ok(&on_engine(BUILD));
 
-    desk.ok(&on_engine(&format!(
+    workstation.ok(&on_engine(&format!(
         "docker save -o saved.tar odd:1 odd:2 {WEB_V1}; {create} --pull --archive saved.tar -o saved"
     )));
     // An export would need the temporary directory.
-    desk.ok(&on_engine(&format!("TMPDIR=/nonexistent {create} -o direct")));
+    workstation.ok(&on_engine(&format!("TMPDIR=/nonexistent {create} -o direct")));
     assert_eq!(digests("direct"), digests("saved"));
 
-    desk.ok(&on_engine(&format!(
+    workstation.ok(&on_engine(&format!(
         "{BUILD_LINKED} TMPDIR=/nonexistent {create},linked:0 -o linked"
     )));
 
     let hidden = format!("unshare --mount sh -ec 'mount -t tmpfs none {root}; {create} -o exported'");
-    desk.refuses(&on_engine(&format!("TMPDIR=/nonexistent {hidden}")), "TMPDIR");
-    desk.ok(&on_engine(&hidden));
+    workstation.refuses(&on_engine(&format!("TMPDIR=/nonexistent {hidden}")), "TMPDIR");
+    workstation.ok(&on_engine(&hidden));
     assert_eq!(digests("exported"), digests("saved"));
 
-    desk.ok(&format!(
+    workstation.ok(&format!(
         "for file in {root}/*/diff/a\\ *; do echo QUOTED >\"$file\"; done"
     ));
-    desk.refuses(
+    workstation.refuses(
         &on_engine(&format!("{create} -o damaged")),
         "the engine's copy is damaged: remove it with `docker rmi`",
     );
-    assert!(!desk.path("damaged").exists());
+    assert!(!workstation.path("damaged").exists());
 }

@@ -8,31 +8,31 @@ use skep_tests::{
     registry::{Registry, multi_platform_image, small_image},
 };
 
-use super::{Desk, noise};
+use super::{Workstation, noise};
 
 #[test]
 fn one_refused_manifest_keeps_all_from_being_applied() {
     let cluster = ControlPlane::on_loopback(1);
-    let desk = Desk::with_config(&cluster.config());
+    let workstation = Workstation::with_config(&cluster.config());
     let map = |name, value| {
         format!(
             "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, immutable: true, data: {{key: {value}}}}}\n"
         )
     };
     cluster.apply(&map("second", "old"));
-    desk.write("maps.yaml", map("first", "new") + &map("second", "new"));
-    desk.ok("skep bundle create --no-programs -f maps.yaml -o a.bundle");
+    workstation.write("maps.yaml", map("first", "new") + &map("second", "new"));
+    workstation.ok("skep bundle create --no-programs -f maps.yaml -o a.bundle");
 
-    desk.refuses("skep bundle install a.bundle", "no manifest was applied");
+    workstation.refuses("skep bundle install a.bundle", "no manifest was applied");
     assert!(cluster.object("configmap/first").is_null());
-    desk.prints(
+    workstation.prints(
         "skep bundle install a.bundle -n other",
         &["namespace/other created", "configmap/second created"],
     );
 }
 
 #[tokio::test]
-async fn disk_without_room_is_named_before_the_upload() {
+async fn a_full_disk_is_reported_before_the_upload() {
     let lan = Lan::new();
     let registry = Registry::start();
     let machine = lan.empty_machine(0);
@@ -40,30 +40,30 @@ async fn disk_without_room_is_named_before_the_upload() {
     cluster.add_server(&machine, &[]);
     let _disk = Disk::new(&cluster.data_dir_of_next_agent().join("images"), 16);
     cluster.add_agent(&machine, &machine.engine.host(), &[]);
-    let desk = Desk::with_config(&cluster.config());
-    let store = Store::new(desk.path("store"));
+    let workstation = Workstation::with_config(&cluster.config());
+    let store = Store::new(workstation.path("store"));
     let name = "registry.internal/large:1";
     small_image(&store, name, &noise(1, 17 << 20)).await;
     let image = registry.push(&store, &name.parse().unwrap()).await;
-    desk.ok(&format!(
+    workstation.ok(&format!(
         "skep bundle create --no-programs --image {image} -o a.bundle"
     ));
 
     let install = format!("{} skep bundle install a.bundle", lan.enter().join(" "));
-    desk.refuses(
+    workstation.refuses(
         &install,
         &format!("no room for the images on {}", cluster.agents[0].name),
     );
-    desk.refuses(&format!("{install} --node nowhere"), "nowhere");
+    workstation.refuses(&format!("{install} --node nowhere"), "nowhere");
     assert!(!cluster.ok(&["image", "ls"]).contains("large"));
 }
 
 #[tokio::test]
 async fn signatures_travel_along_and_satisfy_an_image_policy() {
     let cluster = Cluster::start_on(Engine::with_containerd_store("bundle", 30));
-    let desk = Desk::with_config(&cluster.path("config"));
+    let workstation = Workstation::with_config(&cluster.path("config"));
     let registry = Registry::start();
-    let store = Store::new(desk.path("store"));
+    let store = Store::new(workstation.path("store"));
     let name = "registry.internal/shop:1";
     let digest = multi_platform_image(&store, name, b"goods").await.digest;
     let image = registry.push(&store, &name.parse().unwrap()).await;
@@ -75,37 +75,37 @@ async fn signatures_travel_along_and_satisfy_an_image_policy() {
     let containers =
         containers.map(|(name, image)| json!({"name": name, "image": image, "command": ["cat", "/payload"]}));
     let spec = json!({"template": {"spec": {"restartPolicy": "Never", "containers": containers}}});
-    desk.write(
+    workstation.write(
         "job.json",
         json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "shop"}, "spec": spec})
             .to_string(),
     );
-    // The mirror keeps cosign from asking Sigstore's servers for their trust root.
+    // The mirror keeps cosign from fetching the trust root from Sigstore's servers.
     let cosign = |line: &str| {
-        desk.ok(&format!(
+        workstation.ok(&format!(
             "COSIGN_PASSWORD= TUF_MIRROR=http://{} repository/target/cosign/bin/cosign {line}",
             registry.address()
         ))
     };
-    desk.ok("skep bundle create --no-programs -f job.json -o unsigned.bundle");
+    workstation.ok("skep bundle create --no-programs -f job.json -o unsigned.bundle");
     cosign("generate-key-pair");
     cosign(&format!(
         "sign --yes --key cosign.key --use-signing-config=false --tlog-upload=false {}",
         image.at(digest)
     ));
-    desk.ok("skep bundle create --no-programs -f job.json -o signed.bundle");
+    workstation.ok("skep bundle create --no-programs -f job.json -o signed.bundle");
     drop(registry);
-    let spec = json!({"mode": "Enforce", "signatures": {"publicKeys": [desk.ok("cat cosign.pub")]}});
+    let spec = json!({"mode": "Enforce", "signatures": {"publicKeys": [workstation.ok("cat cosign.pub")]}});
     cluster.apply(&json!({"apiVersion": Kind::ImagePolicy.api_version(), "kind": "ImagePolicy", "metadata": {"name": "signed"}, "spec": spec}).to_string());
-    desk.ok("skep image settings --offline");
+    workstation.ok("skep image settings --offline");
 
-    desk.refuses(
+    workstation.refuses(
         "skep bundle install unsigned.bundle --quiet --timeout 3m",
         "signature",
     );
-    desk.ok("skep bundle install signed.bundle --timeout 3m");
-    desk.prints("skep logs job/shop -c both", &["goods"]);
-    desk.prints(
+    workstation.ok("skep bundle install signed.bundle --timeout 3m");
+    workstation.prints("skep logs job/shop -c both", &["goods"]);
+    workstation.prints(
         "skep bundle install signed.bundle --timeout 3m",
         &["job.batch/shop unchanged"],
     );
@@ -118,14 +118,14 @@ async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
     for _ in 0..2 {
         cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
     }
-    let desk = Desk::with_config(&cluster.config());
-    let store = Store::new(desk.path("store"));
+    let workstation = Workstation::with_config(&cluster.config());
+    let store = Store::new(workstation.path("store"));
     let name = "registry.internal/shop:1";
     let mut versions = Vec::new();
     for file in ["old", "new"] {
         versions.push(small_image(&store, name, file.as_bytes()).await);
         let image = registry.push(&store, &name.parse().unwrap()).await;
-        desk.ok(&format!(
+        workstation.ok(&format!(
             "skep bundle create --no-programs --image {image} -o {file}"
         ));
     }
@@ -133,7 +133,7 @@ async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
         Store::new(cluster.agents[agent].data_dir().join("images")).has_blobs(&versions[version])
     };
 
-    let report = desk.ok(&format!(
+    let report = workstation.ok(&format!(
         "skep bundle install old --node {}",
         cluster.agents[1].name
     ));
@@ -141,11 +141,11 @@ async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
         has(1, 0) && report.matches("has all images").count() == 1,
         "{report}"
     );
-    desk.refuses(
+    workstation.refuses(
         "skep fleet diff --bundle new",
         &format!("is {}, not {}", versions[0].digest, versions[1].digest),
     );
-    desk.ok("skep fleet apply --bundle new --all; skep fleet diff --bundle new");
+    workstation.ok("skep fleet apply --bundle new --all; skep fleet diff --bundle new");
     assert!(has(0, 1) && has(1, 1));
 }
 
@@ -154,8 +154,8 @@ async fn pruning_keeps_the_images_that_an_installed_bundle_needs() {
     let mut cluster = ControlPlane::on_loopback(1);
     let registry = Registry::start();
     cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
-    let desk = Desk::with_config(&cluster.config());
-    let store = Store::new(desk.path("store"));
+    let workstation = Workstation::with_config(&cluster.config());
+    let store = Store::new(workstation.path("store"));
     let mut images = Vec::new();
     for role in ["hook", "operator", "operand", "sidecar", "spare"] {
         let name = format!("registry.internal/{role}:1");
@@ -171,22 +171,22 @@ async fn pruning_keeps_the_images_that_an_installed_bundle_needs() {
     let labels = json!({"app": "operator"});
     let pod = json!({"containers": [container]});
     let spec = json!({"replicas": 0, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}});
-    desk.write("operator.json", json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "operator"}, "spec": spec}).to_string());
-    desk.write("app/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}");
-    desk.write(
+    workstation.write("operator.json", json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "operator"}, "spec": spec}).to_string());
+    workstation.write("app/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}");
+    workstation.write(
         "app/templates/hook.yaml",
         format!(
             "{{apiVersion: v1, kind: Pod, metadata: {{name: cleanup, annotations: {{helm.sh/hook: pre-delete}} }}, \
              spec: {{containers: [{{name: main, image: '{hook}'}}]}} }}"
         ),
     );
-    desk.ok(&format!("skep bundle create --no-programs -f operator.json --chart app --image {spare} -o a.bundle; skep bundle install a.bundle"));
+    workstation.ok(&format!("skep bundle create --no-programs -f operator.json --chart app --image {spare} -o a.bundle; skep bundle install a.bundle"));
     let pruned = || {
-        let text = desk.ok("skep image prune --all --dry-run");
+        let text = workstation.ok("skep image prune --all --dry-run");
         Vec::from_iter(images.iter().filter(|image| text.contains(&image.familiar())))
     };
     assert!(pruned().is_empty());
     // As for a bundle that an earlier release has installed: the objects name the others.
-    desk.ok("skep delete application a");
+    workstation.ok("skep delete application a");
     assert_eq!(pruned(), [spare]);
 }

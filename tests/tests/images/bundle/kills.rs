@@ -12,7 +12,7 @@ use std::{
 use skep_tests::{ControlPlane, as_soon_as};
 
 use super::{
-    Desk, WITHIN,
+    WITHIN, Workstation,
     applications::{CLAIM, deployment, map},
 };
 
@@ -23,11 +23,11 @@ fn log_bytes(data_dir: &Path) -> u64 {
 
 /// Runs a command through a relay that withholds the answer after the server's log has grown `writes` times, and then kills it.
 /// False if the command has ended before.
-fn is_killed(cluster: &ControlPlane, desk: &Desk, command: &str, writes: usize) -> bool {
+fn is_killed(cluster: &ControlPlane, workstation: &Workstation, command: &str, writes: usize) -> bool {
     let relay = TcpListener::bind("127.0.0.1:0").unwrap();
     let data_dir = cluster.servers[0].data_dir();
     let config = fs::read_to_string(cluster.config()).unwrap();
-    desk.write(
+    workstation.write(
         "relayed",
         config.replace(&cluster.addresses[0], &relay.local_addr().unwrap().to_string()),
     );
@@ -35,7 +35,11 @@ fn is_killed(cluster: &ControlPlane, desk: &Desk, command: &str, writes: usize) 
         "exec {command} --config relayed --key {}",
         cluster.path("bundle.pub").display()
     );
-    let mut process = desk.command(&script).stdout(Stdio::null()).spawn().unwrap();
+    let mut process = workstation
+        .command(&script)
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
     relay.set_nonblocking(true).unwrap();
     let (client, _) = as_soon_as("the command connects", WITHIN, || relay.accept().ok());
     let server = TcpStream::connect(&cluster.addresses[0]).unwrap();
@@ -65,15 +69,15 @@ fn is_killed(cluster: &ControlPlane, desk: &Desk, command: &str, writes: usize) 
 #[test]
 fn after_a_kill_at_any_write_the_release_can_be_finished_undone_or_replaced() {
     let cluster = ControlPlane::on_loopback(1);
-    let desk = Desk::with_config(&cluster.config());
+    let workstation = Workstation::with_config(&cluster.config());
     for (name, maps) in [
         ("shop-1", map("a", "1") + &map("old", "1")),
         ("shop-2", map("a", "2") + &map("new", "2") + &map("newer", "2")),
         ("shop-3", map("a", "3")),
     ] {
-        desk.bundle(name, &[&maps, &deployment(0), CLAIM].concat(), "");
+        workstation.bundle(name, &[&maps, &deployment(0), CLAIM].concat(), "");
     }
-    desk.ok("skep bundle install shop-1.bundle");
+    workstation.ok("skep bundle install shop-1.bundle");
     let claim = || cluster.object("pvc/data")["metadata"]["uid"].take();
     let first_claim = claim();
     for (remedy, maps) in [
@@ -88,14 +92,19 @@ fn after_a_kill_at_any_write_the_release_can_be_finished_undone_or_replaced() {
         ("skep bundle install shop-3.bundle", "a=3"),
     ] {
         let mut writes = 1;
-        while is_killed(&cluster, &desk, "skep bundle install shop-2.bundle", writes) {
-            desk.ok(&format!("{remedy}; skep app status shop"));
-            desk.has_maps(maps);
-            desk.ok("skep bundle install shop-1.bundle");
+        while is_killed(
+            &cluster,
+            &workstation,
+            "skep bundle install shop-2.bundle",
+            writes,
+        ) {
+            workstation.ok(&format!("{remedy}; skep app status shop"));
+            workstation.has_maps(maps);
+            workstation.ok("skep bundle install shop-1.bundle");
             writes += 1;
         }
         assert!(writes > 7, "the release has only {writes} writes");
-        desk.ok("skep bundle install shop-1.bundle");
+        workstation.ok("skep bundle install shop-1.bundle");
     }
     assert_eq!(claim(), first_claim);
 }

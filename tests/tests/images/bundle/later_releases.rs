@@ -1,4 +1,4 @@
-//! The second bundle at a site: its values, its definitions, the order of its parts, and the way back.
+//! The second bundle at a site: its values, its definitions, the order of its parts, and rollbacks.
 
 use std::{os::unix::process::CommandExt, process::Stdio};
 
@@ -8,7 +8,7 @@ use nix::{
 };
 use skep_tests::{ControlPlane, eventually};
 
-use super::{Desk, WITHIN};
+use super::{WITHIN, Workstation};
 
 const HELMS: [&str; 2] = ["helm-3", "helm-4"];
 
@@ -16,7 +16,7 @@ const SETTINGS: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: about
 
 /// A cluster without nodes, and the chart `app`.
 struct Site {
-    desk: Desk,
+    workstation: Workstation,
     helm: &'static str,
     cluster: ControlPlane,
 }
@@ -24,18 +24,22 @@ struct Site {
 impl Site {
     fn new(helm: &'static str) -> Self {
         let cluster = ControlPlane::on_loopback(1);
-        let desk = Desk::with_config(&cluster.config());
-        desk.write("app/templates/about.yaml", SETTINGS);
-        Self { desk, helm, cluster }
+        let workstation = Workstation::with_config(&cluster.config());
+        workstation.write("app/templates/about.yaml", SETTINGS);
+        Self {
+            workstation,
+            helm,
+            cluster,
+        }
     }
 
     /// Creates `VERSION.bundle`.
     fn bundle(&self, version: &str, more: &str) {
-        self.desk.write(
+        self.workstation.write(
             "app/Chart.yaml",
             format!("{{apiVersion: v2, name: app, version: {version}}}"),
         );
-        self.desk.ok(&format!(
+        self.workstation.ok(&format!(
             "skep bundle create --chart shop/app=app {more} -o {version}.bundle --no-programs --helm repository/target/clients/bin/{}",
             self.helm
         ));
@@ -66,69 +70,70 @@ fn pump(spec: &str) -> String {
 #[test]
 fn a_site_keeps_its_values_until_they_are_replaced() {
     let site = Site::new("helm");
-    let desk = &site.desk;
-    desk.write("app/values.yaml", "site: any");
+    let workstation = &site.workstation;
+    workstation.write("app/values.yaml", "site: any");
     for version in ["1.0.0", "2.0.0"] {
         site.bundle(version, "");
     }
-    desk.write("north.yaml", "site: north");
-    desk.write("south.yaml", "site: south");
-    desk.ok("skep bundle install 1.0.0.bundle --values north.yaml; skep fleet diff --bundle 1.0.0.bundle");
-    desk.ok("skep fleet apply --bundle 2.0.0.bundle --all");
-    desk.prints(
+    workstation.write("north.yaml", "site: north");
+    workstation.write("south.yaml", "site: south");
+    workstation
+        .ok("skep bundle install 1.0.0.bundle --values north.yaml; skep fleet diff --bundle 1.0.0.bundle");
+    workstation.ok("skep fleet apply --bundle 2.0.0.bundle --all");
+    workstation.prints(
         "skep bundle install 2.0.0.bundle",
         &["with the site's values, is unchanged"],
     );
     assert_eq!(site.about(), "north 2.0.0");
-    desk.ok("skep bundle install 2.0.0.bundle --values south.yaml; skep bundle install 1.0.0.bundle");
+    workstation.ok("skep bundle install 2.0.0.bundle --values south.yaml; skep bundle install 1.0.0.bundle");
     assert_eq!(site.about(), "south 1.0.0");
-    desk.ok("skep bundle install 1.0.0.bundle --reset-values; skep bundle install 2.0.0.bundle");
+    workstation.ok("skep bundle install 1.0.0.bundle --reset-values; skep bundle install 2.0.0.bundle");
     assert_eq!(site.about(), "any 2.0.0");
-    desk.ok("skep bundle install 2.0.0.bundle --values north.yaml; skep chart uninstall app -n shop");
-    desk.ok("skep bundle install 1.0.0.bundle; skep bundle install 2.0.0.bundle");
+    workstation.ok("skep bundle install 2.0.0.bundle --values north.yaml; skep chart uninstall app -n shop");
+    workstation.ok("skep bundle install 1.0.0.bundle; skep bundle install 2.0.0.bundle");
     assert_eq!(site.about(), "any 2.0.0");
 }
 
 #[test]
 fn a_rollback_keeps_the_fields_that_a_chart_has_added_under_the_same_version() {
     let site = Site::new("helm");
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     for (release, fields) in [("one", ""), ("two", "valve: {type: string}")] {
-        desk.write("app/crds/pump.yaml", definition("pumps", "Pump", fields));
-        desk.write("app/values.yaml", format!("site: {release}"));
+        workstation.write("app/crds/pump.yaml", definition("pumps", "Pump", fields));
+        workstation.write("app/values.yaml", format!("site: {release}"));
         site.bundle("1.0.0", "");
-        desk.ok("skep bundle install 1.0.0.bundle --app plant; rm 1.0.0.bundle");
+        workstation.ok("skep bundle install 1.0.0.bundle --app plant; rm 1.0.0.bundle");
     }
-    desk.ok("skep app rollback plant");
+    workstation.ok("skep app rollback plant");
     assert_eq!(site.about(), "one 1.0.0");
-    desk.prints("skep get crd pumps.example.com -o yaml", &["valve"]);
+    workstation.prints("skep get crd pumps.example.com -o yaml", &["valve"]);
 }
 
 #[test]
 fn definitions_are_upgraded_and_do_not_go_back() {
     for helm in HELMS {
         let site = Site::new(helm);
-        let desk = &site.desk;
-        desk.write(
+        let workstation = &site.workstation;
+        workstation.write(
             "app/crds/pump.yaml",
             definition("pumps", "Pump", "rate: {type: integer}"),
         );
-        desk.write("app/crds/pipe.yaml", definition("pipes", "Pipe", ""));
-        desk.write("pump.yaml", pump("rate: 1"));
+        workstation.write("app/crds/pipe.yaml", definition("pipes", "Pipe", ""));
+        workstation.write("pump.yaml", pump("rate: 1"));
         site.bundle("1.9.0", "-f pump.yaml");
-        desk.write(
+        workstation.write(
             "app/crds/pump.yaml",
             definition("pumps", "Pump", "rate: {type: integer}, valve: {type: string}"),
         );
-        desk.write("app/crds/tank.yaml", definition("tanks", "Tank", ""));
-        desk.write("pump.yaml", pump("rate: 1, valve: open"));
+        workstation.write("app/crds/tank.yaml", definition("tanks", "Tank", ""));
+        workstation.write("pump.yaml", pump("rate: 1, valve: open"));
         site.bundle("1.10.0", "-f pump.yaml");
 
-        desk.prints(
+        workstation.prints(
             "skep bundle install 1.9.0.bundle",
             &["namespace/plant created", "one created"],
         );
-        let upgraded = desk.ok("skep bundle install 1.10.0.bundle");
+        let upgraded = workstation.ok("skep bundle install 1.10.0.bundle");
         super::assert_has(
             &upgraded,
             &[
@@ -138,12 +143,12 @@ fn definitions_are_upgraded_and_do_not_go_back() {
             ],
         );
         assert!(!upgraded.contains("pipes"), "{upgraded}");
-        desk.ok("skep delete crd tanks.example.com");
-        desk.prints(
+        workstation.ok("skep delete crd tanks.example.com");
+        workstation.prints(
             "skep bundle install 1.10.0.bundle",
             &["unchanged + customresourcedefinition"],
         );
-        desk.prints(
+        workstation.prints(
             "skep bundle install 1.9.0.bundle; skep get crd pumps.example.com tanks.example.com -o yaml",
             &["valve"],
         );
@@ -153,50 +158,50 @@ fn definitions_are_upgraded_and_do_not_go_back() {
 #[test]
 fn a_later_chart_finds_the_objects_of_an_earlier_chart_s_kind() {
     let site = Site::new("helm");
-    let desk = &site.desk;
-    desk.write(
+    let workstation = &site.workstation;
+    workstation.write(
         "app/crds/pump.yaml",
         definition("pumps", "Pump", "rate: {type: integer}"),
     );
-    desk.write("pump.yaml", pump("rate: 7"));
-    desk.write("user/Chart.yaml", "{apiVersion: v2, name: user, version: 1.0.0}");
-    desk.write(
+    workstation.write("pump.yaml", pump("rate: 7"));
+    workstation.write("user/Chart.yaml", "{apiVersion: v2, name: user, version: 1.0.0}");
+    workstation.write(
         "user/templates/seen.yaml",
         r#"{apiVersion: v1, kind: ConfigMap, metadata: {name: seen}, data: {rate: '{{ dig "spec" "rate" 0 (lookup "example.com/v1" "Pump" "plant" "one") }}'} }"#,
     );
     site.bundle("1.0.0", "--chart shop/user=user -f pump.yaml");
-    desk.prints(
+    workstation.prints(
         "skep bundle install 1.0.0.bundle; skep get -n shop configmap/seen -o yaml",
         &[r#"rate: "7""#],
     );
 }
 
 #[test]
-fn an_interrupted_upgrade_leaves_the_way_back_open() {
+fn an_interrupted_upgrade_can_be_rolled_back() {
     // Helm waits for this pod until its timeout: the cluster has no node.
     const STUCK: &str = "{apiVersion: v1, kind: Pod, metadata: {name: stuck}, spec: {containers: [{name: main, image: absent}]} }";
     for helm in HELMS {
         let site = Site::new(helm);
-        let desk = &site.desk;
+        let workstation = &site.workstation;
         let cluster = &site.cluster;
         site.bundle("1.0.0", "--set site=any");
-        desk.write("app/templates/stuck.yaml", STUCK);
+        workstation.write("app/templates/stuck.yaml", STUCK);
         site.bundle("2.0.0", "--set site=any --exclude-image absent");
-        desk.ok("skep bundle install 1.0.0.bundle; skep image settings --offline");
-        desk.prints(
+        workstation.ok("skep bundle install 1.0.0.bundle; skep image settings --offline");
+        workstation.prints(
             "skep bundle install 2.0.0.bundle --dry-run",
             &["image absent:latest is in neither the bundle nor the offline cluster"],
         );
         let is_back = || {
-            desk.prints(
+            workstation.prints(
                 "skep bundle install 1.0.0.bundle",
                 &["taking back the unfinished revision"],
             );
-            desk.ok("skep wait -n shop --for=delete pod/stuck");
+            workstation.ok("skep wait -n shop --for=delete pod/stuck");
             assert_eq!(site.about(), "any 1.0.0");
         };
 
-        let mut command = desk.command("TMPDIR=$PWD skep bundle install 2.0.0.bundle");
+        let mut command = workstation.command("TMPDIR=$PWD skep bundle install 2.0.0.bundle");
         let mut install = command.stdout(Stdio::null()).process_group(0).spawn().unwrap();
         eventually("Helm waits", WITHIN, || {
             (cluster.skep(&["get", "-n", "shop", "pod/stuck"]).code == 0).then_some(())
@@ -205,7 +210,7 @@ fn an_interrupted_upgrade_leaves_the_way_back_open() {
         install.wait().unwrap();
         is_back();
 
-        desk.refuses(
+        workstation.refuses(
             "skep bundle install 2.0.0.bundle --timeout 3s",
             "cannot deploy the release app",
         );
@@ -217,10 +222,10 @@ fn an_interrupted_upgrade_leaves_the_way_back_open() {
 fn a_chart_from_another_checkout_is_unchanged() {
     let site = Site::new("helm");
     site.bundle("1.0.0", "");
-    site.desk
+    site.workstation
         .ok("skep bundle install 1.0.0.bundle; touch -d '1 hour ago' app/templates/about.yaml");
     site.bundle("1.0.0", "");
-    site.desk
+    site.workstation
         .prints("skep bundle install 1.0.0.bundle", &["release app unchanged"]);
 }
 
@@ -243,29 +248,32 @@ fn a_schema_that_refers_to_a_url_needs_no_network_at_the_site() {
             stream.write_all(b"HTTP/1.0 200 OK\r\n\r\n{}").unwrap();
         }
     });
-    site.desk.write(
+    site.workstation.write(
         "app/values.schema.json",
         format!(r#"{{"properties": {{"site": {{"$ref": "http://{address}/site.json"}}}}}}"#),
     );
     site.bundle("1.0.0", "--set site=any");
     drop(std::net::TcpStream::connect(address));
     server.join().unwrap();
-    site.desk.ok("skep bundle install 1.0.0.bundle --timeout 20s");
+    site.workstation
+        .ok("skep bundle install 1.0.0.bundle --timeout 20s");
 }
 
 #[test]
 fn a_failed_job_runs_again() {
-    let Site { desk, cluster, .. } = &Site::new("helm");
+    let Site {
+        workstation, cluster, ..
+    } = &Site::new("helm");
     // Without a node, the Job fails at activeDeadlineSeconds.
-    desk.write(
+    workstation.write(
         "job.yaml",
         "{apiVersion: batch/v1, kind: Job, metadata: {name: migrate}, spec: {activeDeadlineSeconds: 1, \
          template: {spec: {restartPolicy: Never, containers: [{name: main, image: absent}]}}}}",
     );
-    desk.ok("skep bundle create --no-programs -f job.yaml --exclude-image absent -o job.bundle");
-    desk.refuses("skep bundle install job.bundle", "it has failed");
+    workstation.ok("skep bundle create --no-programs -f job.yaml --exclude-image absent -o job.bundle");
+    workstation.refuses("skep bundle install job.bundle", "it has failed");
     let first = cluster.object("job/migrate")["metadata"]["uid"].clone();
-    desk.prints(
+    workstation.prints(
         "skep bundle install job.bundle --wait=false",
         &["is replaced, and runs again"],
     );

@@ -33,32 +33,32 @@ use tempfile::TempDir;
 const WITHIN: Duration = Duration::from_secs(240);
 
 /// A directory in which shell commands run, with `skep` and Helm on `PATH`, and the signing key beside the config.
-struct Desk {
+struct Workstation {
     directory: TempDir,
     config: PathBuf,
 }
 
-impl Desk {
+impl Workstation {
     /// Without a cluster.
     fn new() -> Self {
         Self::with_config(Path::new("config"))
     }
 
     fn with_config(config: &Path) -> Self {
-        let desk = Self {
+        let workstation = Self {
             directory: tempfile::tempdir().unwrap(),
             config: config.to_owned(),
         };
-        fs::create_dir(desk.path("bin")).unwrap();
+        fs::create_dir(workstation.path("bin")).unwrap();
         let helm = in_repository("target/clients/bin/helm");
         for (name, target) in [
             ("bin/skep", skep_binary()),
             ("bin/helm", helm),
             ("repository", in_repository("")),
         ] {
-            std::os::unix::fs::symlink(target, desk.path(name)).unwrap();
+            std::os::unix::fs::symlink(target, workstation.path(name)).unwrap();
         }
-        desk
+        workstation
     }
 
     fn path(&self, name: &str) -> PathBuf {

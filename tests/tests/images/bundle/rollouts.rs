@@ -9,12 +9,12 @@ use super::{
     WITHIN,
     applications::{CLAIM, MAPS, map},
     assert_has,
-    channels::{Office, Site},
+    channels::{Publisher, Site},
 };
 
 /// Switches another third of the sites off after each period.
 struct Rotation<'a, S> {
-    office: &'a Office,
+    publisher: &'a Publisher,
     sites: &'a mut [S],
     period: Duration,
     off: usize,
@@ -44,10 +44,10 @@ impl<S: Site> Rotation<'_, S> {
 
     /// Publishes a bundle, and rotates until the channel's status `holds`.
     fn roll_out(&mut self, bundle: &str, rotations_min: usize, holds: impl Fn(&Value) -> bool) -> Value {
-        let office = self.office;
+        let publisher = self.publisher;
         let mut rotations = 0;
         let mut switched = Instant::now();
-        office.desk.ok(&format!(
+        publisher.workstation.ok(&format!(
             "skep fleet publish shop {bundle}.bundle --min-healthy 1s"
         ));
         eventually("the rollout settles", self.period * 30, || {
@@ -55,20 +55,20 @@ impl<S: Site> Rotation<'_, S> {
                 self.third().for_each(S::switch_on);
                 (self.off, rotations, switched) = ((self.off + 1) % 3, rotations + 1, Instant::now());
                 self.third().for_each(S::switch_off);
-                assert!(rotations < 20, "{}", office.status(""));
+                assert!(rotations < 20, "{}", publisher.status(""));
             }
-            Some(serde_json::from_str(&office.status("-o json")).unwrap())
+            Some(serde_json::from_str(&publisher.status("-o json")).unwrap())
                 .filter(|status| holds(status) && rotations >= rotations_min)
         })
     }
 }
 
 /// The office has the bundles `shop-1` to `shop-3`, and the sites are called `site-0` and so on. All are on at the end.
-pub(super) fn three_releases<S: Site>(office: &Office, sites: &mut [S], period: Duration) {
+pub(super) fn three_releases<S: Site>(publisher: &Publisher, sites: &mut [S], period: Duration) {
     let count = sites.len();
     let is_everywhere = |status: &Value| status["progress"]["healthy"] == count;
     let mut rotation = Rotation {
-        office,
+        publisher,
         sites,
         period,
         off: 0,
@@ -83,11 +83,11 @@ pub(super) fn three_releases<S: Site>(office: &Office, sites: &mut [S], period: 
         .map(|site| &site["step"]);
     assert_eq!(steps.filter(|step| *step != "Waiting").count(), 1);
     assert_has(
-        &office.status(""),
+        &publisher.status(""),
         &["is halted in wave 1", "rolled back to release 1", "(rejected)"],
     );
-    office
-        .desk
+    publisher
+        .workstation
         .refuses("skep fleet publish shop shop-1.bundle", "sites refuse to go back");
     rotation.roll_out("shop-3", 0, is_everywhere);
     rotation.third().for_each(S::switch_on);
@@ -96,14 +96,14 @@ pub(super) fn three_releases<S: Site>(office: &Office, sites: &mut [S], period: 
     for (number, site) in sites.iter().enumerate() {
         let own = format!("a=3 own=site-{number}");
         eventually(&own, WITHIN, || {
-            (office.at(site, &format!("{MAPS} || true")) == own).then_some(())
+            (publisher.at(site, &format!("{MAPS} || true")) == own).then_some(())
         });
-        tried += usize::from(office.at(site, "skep app history shop").contains("shop-2"));
+        tried += usize::from(publisher.at(site, "skep app history shop").contains("shop-2"));
     }
     assert_eq!(tried, 1);
     let summary = format!("is healthy on all {count} sites");
     eventually(&summary, WITHIN, || {
-        office.status("").contains(&summary).then_some(())
+        publisher.status("").contains(&summary).then_some(())
     });
 }
 
@@ -125,26 +125,26 @@ fn release(version: &str, rest: &str) -> String {
 fn twenty_machines_of_which_a_third_is_off_keep_their_data_through_three_releases() {
     let lan = Lan::new();
     let _builder = Engine::shared();
-    let office = Office::open(&lan);
+    let publisher = Publisher::open(&lan);
     for (name, version, rest) in [
         ("shop-1", "1", "exec /start"),
         ("shop-2", "broken", "exit 1"),
         ("shop-3", "3", "exec /start"),
     ] {
-        office.bundle(name, &release(version, rest), "");
+        publisher.bundle(name, &release(version, rest), "");
     }
     let flags = format!(
         "--channel {} --cluster-admin --interval 8s --timeout 40s",
-        office.url
+        publisher.url
     );
     let mut sites = Vec::from_iter((0..20).map(|number| {
         let site = Cluster::start_on(lan.empty_machine(number).engine);
         let name = format!("site-{number}");
-        office.enroll(&name);
-        office.follow(&site, &name, &flags);
+        publisher.enroll(&name);
+        publisher.follow(&site, &name, &flags);
         site
     }));
-    three_releases(&office, &mut sites, Duration::from_secs(45));
+    three_releases(&publisher, &mut sites, Duration::from_secs(45));
 
     let mut broken = 0;
     for (number, site) in sites.iter().enumerate() {

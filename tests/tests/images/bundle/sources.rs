@@ -1,4 +1,4 @@
-//! The ways by which images reach `skep bundle create`: a proxy, a slow registry, the engine, a running cluster.
+//! The sources from which images reach `skep bundle create`: a proxy, a slow registry, the engine, a running cluster.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use skep_tests::{
     registry::{Registry, small_image},
 };
 
-use super::{Desk, WITHIN, noise};
+use super::{WITHIN, Workstation, noise};
 
 const CREATE: &str = "skep bundle create --no-programs";
 const ADDRESS: [u8; 4] = [192, 0, 2, 1];
@@ -25,16 +25,16 @@ table ip office {
 ";
 
 /// Moves this thread, and the processes that it starts, into a network of their own. They reach [`ADDRESS`] from 192.0.2.2.
-fn isolated_desk() -> Desk {
+fn isolated_workstation() -> Workstation {
     unshare(CloneFlags::CLONE_NEWNET).unwrap();
-    let desk = Desk::new();
-    desk.ok("ip link set lo up mtu 1500; ip address add 192.0.2.2 dev lo; ip route add local 192.0.2.1 dev lo src 192.0.2.2");
-    desk
+    let workstation = Workstation::new();
+    workstation.ok("ip link set lo up mtu 1500; ip address add 192.0.2.2 dev lo; ip route add local 192.0.2.1 dev lo src 192.0.2.2");
+    workstation
 }
 
 /// Returns the image, and the layer with the payload.
-async fn publish(desk: &Desk, registry: &Registry, payload: &[u8]) -> (Reference, Descriptor) {
-    let store = Store::new(desk.path("store"));
+async fn publish(workstation: &Workstation, registry: &Registry, payload: &[u8]) -> (Reference, Descriptor) {
+    let store = Store::new(workstation.path("store"));
     let name = "registry.internal/shop:1";
     let layer = small_image(&store, name, payload).await.layers[1].clone();
     (registry.push(&store, &name.parse().unwrap()).await, layer)
@@ -42,20 +42,21 @@ async fn publish(desk: &Desk, registry: &Registry, payload: &[u8]) -> (Reference
 
 #[tokio::test]
 async fn a_registry_is_reached_through_the_proxy() {
-    let desk = isolated_desk();
+    let workstation = isolated_workstation();
     let plain = Registry::start();
-    publish(&desk, &plain, b"goods").await;
-    desk.ok(
+    publish(&workstation, &plain, b"goods").await;
+    workstation.ok(
         "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt \
         -subj /CN=registry -addext subjectAltName=IP:192.0.2.1 -addext basicConstraints=CA:false",
     );
-    let registry = plain.with_tls(ADDRESS, &desk.path(""));
-    desk.write(
+    let registry = plain.with_tls(ADDRESS, &workstation.path(""));
+    workstation.write(
         "proxy.conf",
         "Listen 127.0.0.1\nPort 3128\nBind 192.0.2.1\nBasicAuth builder secret\n",
     );
     let _proxy = Background(
-        desk.command("exec tinyproxy -d -c proxy.conf >proxy.log")
+        workstation
+            .command("exec tinyproxy -d -c proxy.conf >proxy.log")
             .spawn()
             .unwrap(),
     );
@@ -70,37 +71,42 @@ async fn a_registry_is_reached_through_the_proxy() {
         )
     };
 
-    // The proxy refuses, and the direct way is open.
-    desk.ok(&create("", ""));
-    desk.write("firewall.nft", FIREWALL);
-    desk.ok("nft -f firewall.nft");
-    desk.ok(&create("builder:secret@", ""));
-    desk.refuses(&create("", ""), "through the proxy http://127.0.0.1:3128/: 407");
-    desk.refuses(&create("builder:secret@", "192.0.2.0/24"), "refused");
-    assert!(!desk.run(&create("builder:mistyped@", ""), 1).contains("mistyped"));
+    // The proxy refuses, and the direct route is open.
+    workstation.ok(&create("", ""));
+    workstation.write("firewall.nft", FIREWALL);
+    workstation.ok("nft -f firewall.nft");
+    workstation.ok(&create("builder:secret@", ""));
+    workstation.refuses(&create("", ""), "through the proxy http://127.0.0.1:3128/: 407");
+    workstation.refuses(&create("builder:secret@", "192.0.2.0/24"), "refused");
+    assert!(
+        !workstation
+            .run(&create("builder:mistyped@", ""), 1)
+            .contains("mistyped")
+    );
 }
 
 #[tokio::test]
 async fn a_killed_download_from_a_registry_without_tls_resumes() {
-    let desk = isolated_desk();
+    let workstation = isolated_workstation();
     let registry = Registry::start_on(ADDRESS);
-    let (image, layer) = publish(&desk, &registry, &noise(1, 8 << 20)).await;
+    let (image, layer) = publish(&workstation, &registry, &noise(1, 8 << 20)).await;
     let create = format!("{CREATE} --pull --image {image} -o a.bundle");
-    desk.refuses(&create, "TLS failed");
+    workstation.refuses(&create, "TLS failed");
 
-    desk.ok("tc qdisc add dev lo root tbf rate 1mbit burst 64kb latency 200ms");
+    workstation.ok("tc qdisc add dev lo root tbf rate 1mbit burst 64kb latency 200ms");
     let first = Background(
-        desk.command(&format!("exec {create} --insecure"))
+        workstation
+            .command(&format!("exec {create} --insecure"))
             .spawn()
             .unwrap(),
     );
-    let partial = Store::new(desk.path("a.bundle.parts")).partial_path(layer.digest);
+    let partial = Store::new(workstation.path("a.bundle.parts")).partial_path(layer.digest);
     as_soon_as("a part of the layer has arrived", WITHIN, || {
         fs::metadata(&partial).ok().filter(|file| file.len() > 0)
     });
     drop(first);
     let rest = layer.size - fs::metadata(&partial).unwrap().len();
-    desk.ok(&format!(
+    workstation.ok(&format!(
         "tc qdisc del dev lo root; {create} --insecure; skep bundle verify a.bundle"
     ));
 
@@ -109,38 +115,38 @@ async fn a_killed_download_from_a_registry_without_tls_resumes() {
             .log()
             .contains(&format!("{} HTTP/1.1\" 206 {rest} ", layer.digest))
     );
-    assert!(!desk.path("a.bundle.parts").exists());
+    assert!(!workstation.path("a.bundle.parts").exists());
 }
 
 #[test]
 fn a_delta_exports_only_the_images_that_have_changed() {
-    let desk = Desk::new();
+    let workstation = Workstation::new();
     let engine = Engine::own("exports", 30);
     let on_engine = |script: String| format!("export DOCKER_HOST={}; {script}", engine.host());
     let create = format!("{CREATE} --image shop:1,till:1");
     let images = |file: &str| {
-        let contents = desk.ok(&format!("tar xOf {file} bundle.json"));
+        let contents = workstation.ok(&format!("tar xOf {file} bundle.json"));
         serde_json::from_str::<serde_json::Value>(&contents).unwrap()["images"].clone()
     };
 
-    desk.prints(
+    workstation.prints(
         &on_engine(format!(
             "docker tag {WEB_V1} shop:1; docker tag {WEB_V1} till:1; {create} -o first"
         )),
         &["Exporting 2 of"],
     );
-    desk.prints(
+    workstation.prints(
         &on_engine(format!(
             "docker tag {WEB_V2} shop:1; {create} --since first -o second"
         )),
         &["Exporting 1 of"],
     );
     assert!(
-        !desk
+        !workstation
             .ok(&on_engine(format!("{create} --since second -o third")))
             .contains("Exporting")
     );
-    desk.ok(&on_engine(format!("{create} -o whole")));
+    workstation.ok(&on_engine(format!("{create} -o whole")));
     assert_ne!(images("first"), images("whole"));
     assert_eq!(
         [images("second"), images("third")],
@@ -152,15 +158,15 @@ fn a_delta_exports_only_the_images_that_have_changed() {
 async fn images_of_a_namespace_are_added() {
     let cluster = ControlPlane::on_loopback(1);
     let registry = Registry::start();
-    let desk = Desk::with_config(&cluster.config());
-    let (image, _) = publish(&desk, &registry, b"goods").await;
+    let workstation = Workstation::with_config(&cluster.config());
+    let (image, _) = publish(&workstation, &registry, b"goods").await;
     let create = format!("{CREATE} --pull --images-of default -o a.bundle");
 
-    desk.refuses(&create, "the namespace has no pods");
+    workstation.refuses(&create, "the namespace has no pods");
     cluster.apply(&manifest::pod(
         "operated",
         &format!("{{name: main, image: '{image}'}}"),
         "",
     ));
-    desk.prints(&create, &[&image.to_string()]);
+    workstation.prints(&create, &[&image.to_string()]);
 }

@@ -15,42 +15,42 @@ use skep_tests::{
     registry::{PASSWORD, Registry, USER, small_image},
 };
 
-use super::scene::Scene;
+use super::fixture::Fixture;
 
 const STORE: &str = "data/agent/images";
 
 #[tokio::test]
 async fn public_images_are_cached_until_they_are_pruned() {
-    let scene = start();
+    let fixture = start();
     let registry = Registry::start();
-    let (image, old) = publish(&scene, &registry, "one").await;
-    scene.start("one", &image, "");
-    scene.prints("one", "one");
-    let (_, new) = publish(&scene, &registry, "two").await;
-    scene.start("two", &image, "");
-    scene.prints("two", "two");
+    let (image, old) = publish(&fixture, &registry, "one").await;
+    fixture.start("one", &image, "");
+    fixture.prints("one", "one");
+    let (_, new) = publish(&fixture, &registry, "two").await;
+    fixture.start("two", &image, "");
+    fixture.prints("two", "two");
     let download = format!("\"GET /v2/shop/web/blobs/{}", old.layers[0].digest);
     assert_eq!(registry.log().matches(&download).count(), 1, "the shared layer");
-    let listed = scene.ok("image ls");
+    let listed = fixture.ok("image ls");
     assert!(
         listed.contains(&format!(
             "{}, pulled by {}",
             registry.address(),
-            scene.cluster.node()
+            fixture.cluster.node()
         )),
         "{listed}"
     );
 
-    a_pinned_image_gets_a_lost_layer_from_its_registry(&scene, &image, &new);
-    scene.ok(&format!("image push {image} --from registry --name kept:1"));
+    a_pinned_image_gets_a_lost_layer_from_its_registry(&fixture, &image, &new);
+    fixture.ok(&format!("image push {image} --from registry --name kept:1"));
     drop(registry);
-    scene.start("again", &image, "");
-    scene.prints("again", "two");
+    fixture.start("again", &image, "");
+    fixture.prints("again", "two");
 
-    scene.ok("delete pod --all");
-    let store = Store::new(scene.cluster.path(STORE));
+    fixture.ok("delete pod --all");
+    let store = Store::new(fixture.cluster.path(STORE));
     make_old(&store);
-    assert_eq!(scene.ok("image prune"), format!("{image} removed"));
+    assert_eq!(fixture.ok("image prune"), format!("{image} removed"));
     eventually("only the pushed image is left", Duration::from_secs(60), || {
         (store.blobs().unwrap().len() == 4).then_some(())
     });
@@ -59,41 +59,41 @@ async fn public_images_are_cached_until_they_are_pruned() {
 
 #[tokio::test]
 async fn private_images_need_a_pull_secret_or_a_credential_helper() {
-    let scene = start();
+    let fixture = start();
     let registry = Registry::start_private();
-    let (image, _) = publish(&scene, &registry, "private").await;
+    let (image, _) = publish(&fixture, &registry, "private").await;
     let server = registry.address();
-    scene.ok(&format!("create secret docker-registry key --docker-server {server} --docker-username {USER} --docker-password {PASSWORD}"));
-    scene.start("owner", &image, "imagePullSecrets: [{name: key}]");
-    scene.prints("owner", "private");
-    scene.start("stranger", &image, "");
-    scene.cannot_pull("stranger", "authentication required");
+    fixture.ok(&format!("create secret docker-registry key --docker-server {server} --docker-username {USER} --docker-password {PASSWORD}"));
+    fixture.start("owner", &image, "imagePullSecrets: [{name: key}]");
+    fixture.prints("owner", "private");
+    fixture.start("stranger", &image, "");
+    fixture.cannot_pull("stranger", "authentication required");
 
-    install_helper(&scene, server, "expired");
-    scene.start("expired", &image, "");
-    scene.cannot_pull("expired", "authentication required");
-    install_helper(&scene, server, PASSWORD);
-    scene.start("helped", &image, "");
-    scene.prints("helped", "private");
+    install_helper(&fixture, server, "expired");
+    fixture.start("expired", &image, "");
+    fixture.cannot_pull("expired", "authentication required");
+    install_helper(&fixture, server, PASSWORD);
+    fixture.start("helped", &image, "");
+    fixture.prints("helped", "private");
 
     drop(registry);
-    scene.start("late", &image, "");
-    scene.cannot_pull("late", "refused");
+    fixture.start("late", &image, "");
+    fixture.cannot_pull("late", "refused");
 }
 
 #[tokio::test]
 async fn a_full_disk_costs_the_cache_but_no_pushed_image() {
-    let scene = start();
+    let fixture = start();
     let registry = Registry::start();
-    let disk = Disk::new(&scene.cluster.path(STORE), 32);
-    let (image, pushed) = publish(&scene, &registry, "pushed").await;
-    scene.ok(&format!("image push {image} --from registry --name kept:1"));
-    scene.ok(&format!("image push {image} --from registry --name spare:1"));
-    scene.start("spare", "spare:1", "");
-    scene.prints("spare", "pushed");
-    let (_, cached) = publish(&scene, &registry, "cached").await;
-    scene.start("cached", &image, "");
-    scene.prints("cached", "cached");
+    let disk = Disk::new(&fixture.cluster.path(STORE), 32);
+    let (image, pushed) = publish(&fixture, &registry, "pushed").await;
+    fixture.ok(&format!("image push {image} --from registry --name kept:1"));
+    fixture.ok(&format!("image push {image} --from registry --name spare:1"));
+    fixture.start("spare", "spare:1", "");
+    fixture.prints("spare", "pushed");
+    let (_, cached) = publish(&fixture, &registry, "cached").await;
+    fixture.start("cached", &image, "");
+    fixture.prints("cached", "cached");
     drop(registry);
 
     let store = Store::new(disk.path());
@@ -105,12 +105,12 @@ async fn a_full_disk_costs_the_cache_but_no_pushed_image() {
         filler.sync_all().unwrap();
     }
     // A removal starts the collection at once.
-    scene.ok("image rm spare:1 --force");
+    fixture.ok("image rm spare:1 --force");
     eventually("the cache is freed", Duration::from_secs(60), || {
         store.size(cached.layers[1].digest).is_none().then_some(())
     });
-    scene.start("kept", "kept:1", "");
-    scene.prints("kept", "pushed");
+    fixture.start("kept", "kept:1", "");
+    fixture.prints("kept", "pushed");
     assert!(store.has_blobs(&pushed));
 }
 
@@ -121,17 +121,17 @@ fn make_old(store: &Store) {
     }
 }
 
-fn a_pinned_image_gets_a_lost_layer_from_its_registry(scene: &Scene, image: &str, manifest: &Manifest) {
-    scene.ok(&format!("image pin {image}"));
-    Store::new(scene.cluster.path(STORE))
+fn a_pinned_image_gets_a_lost_layer_from_its_registry(fixture: &Fixture, image: &str, manifest: &Manifest) {
+    fixture.ok(&format!("image pin {image}"));
+    Store::new(fixture.cluster.path(STORE))
         .remove(manifest.layers[1].digest)
         .unwrap();
-    scene.start("pinned", &format!("{image}@{}", manifest.digest), "");
-    scene.prints("pinned", "two");
-    scene.ok(&format!("image unpin {image}"));
+    fixture.start("pinned", &format!("{image}@{}", manifest.digest), "");
+    fixture.prints("pinned", "two");
+    fixture.ok(&format!("image unpin {image}"));
 }
 
-fn start() -> Scene {
+fn start() -> Fixture {
     let mut cluster = Cluster::prepare(Engine::own("cache", 29));
     cluster.set_args(&["--registry-port", "0", "--pod-network", "engine"]);
     let mut command = cluster.command(&[]);
@@ -143,22 +143,22 @@ fn start() -> Scene {
     command.env("DOCKER_CONFIG", cluster.path("")).env("PATH", path);
     cluster.spawn(command);
     cluster.wait_for_node();
-    Scene::new(cluster)
+    Fixture::new(cluster)
 }
 
-async fn publish(scene: &Scene, registry: &Registry, payload: &str) -> (String, Manifest) {
-    let manifest = small_image(&scene.store, "shop/web:1", format!("{payload}\n").as_bytes()).await;
+async fn publish(fixture: &Fixture, registry: &Registry, payload: &str) -> (String, Manifest) {
+    let manifest = small_image(&fixture.store, "shop/web:1", format!("{payload}\n").as_bytes()).await;
     (
         registry
-            .push(&scene.store, &"shop/web:1".parse().unwrap())
+            .push(&fixture.store, &"shop/web:1".parse().unwrap())
             .await
             .to_string(),
         manifest,
     )
 }
 
-fn install_helper(scene: &Scene, server: &str, password: &str) {
-    let helper = scene.cluster.path("docker-credential-test");
+fn install_helper(fixture: &Fixture, server: &str, password: &str) {
+    let helper = fixture.cluster.path("docker-credential-test");
     let answer = json!({"Username": USER, "Secret": password});
     fs::write(
         &helper,
@@ -167,7 +167,7 @@ fn install_helper(scene: &Scene, server: &str, password: &str) {
     .unwrap();
     fs::set_permissions(helper, fs::Permissions::from_mode(0o755)).unwrap();
     fs::write(
-        scene.cluster.path("config.json"),
+        fixture.cluster.path("config.json"),
         json!({"credHelpers": {server: "test"}}).to_string(),
     )
     .unwrap();

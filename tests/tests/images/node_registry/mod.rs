@@ -2,5 +2,5 @@
 #![cfg(test)]
 
 mod cache;
+mod fixture;
 mod offline;
-mod scene;

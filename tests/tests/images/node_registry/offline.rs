@@ -8,7 +8,7 @@ use skep_tests::{
     registry::{Registry, multi_platform_image, small_image},
 };
 
-use super::scene::{Scene, fail, succeed};
+use super::fixture::{Fixture, fail, succeed};
 
 const NODE: &str = "127.0.0.1:7450";
 
@@ -30,29 +30,29 @@ async fn images_reach_the_containerd_store() {
 }
 
 async fn story(engine: Engine) {
-    let scene = Scene::new(Cluster::start_on(engine));
-    scene.ok("image settings --offline=true");
-    let index = pods_run_by_tag_digest_and_both(&scene).await;
-    pull_policy_never_takes_a_pushed_image(&scene).await;
-    let token = token_of_deployer(&scene);
-    skopeo_copies_all_platforms(&scene, index, &token);
-    docker_pulls_and_pushes(&scene, &token);
-    images_come_from_the_engine(&scene);
-    a_replaced_tag_reaches_new_containers(&scene).await;
-    a_damaged_layer_is_dropped_and_pushed_again(&scene).await;
-    only_unused_images_are_removed(&scene);
+    let fixture = Fixture::new(Cluster::start_on(engine));
+    fixture.ok("image settings --offline=true");
+    let index = pods_run_by_tag_digest_and_both(&fixture).await;
+    pull_policy_never_takes_a_pushed_image(&fixture).await;
+    let token = token_of_deployer(&fixture);
+    skopeo_copies_all_platforms(&fixture, index, &token);
+    docker_pulls_and_pushes(&fixture, &token);
+    images_come_from_the_engine(&fixture);
+    a_replaced_tag_reaches_new_containers(&fixture).await;
+    a_damaged_layer_is_dropped_and_pushed_again(&fixture).await;
+    only_unused_images_are_removed(&fixture);
 }
 
 /// Returns the digest of `multi:1`.
-async fn pods_run_by_tag_digest_and_both(scene: &Scene) -> Digest {
+async fn pods_run_by_tag_digest_and_both(fixture: &Fixture) -> Digest {
     let registry = Registry::start();
-    let single = small_image(&scene.store, "single:1", b"single\n").await.digest;
-    let multi = multi_platform_image(&scene.store, "multi:1", b"multi\n")
+    let single = small_image(&fixture.store, "single:1", b"single\n").await.digest;
+    let multi = multi_platform_image(&fixture.store, "multi:1", b"multi\n")
         .await
         .digest;
     for (name, digest) in [("single", single), ("multi", multi)] {
         let there = registry
-            .push(&scene.store, &format!("{name}:1").parse().unwrap())
+            .push(&fixture.store, &format!("{name}:1").parse().unwrap())
             .await;
         let forms = [
             ("tag", format!("{name}:1")),
@@ -60,50 +60,50 @@ async fn pods_run_by_tag_digest_and_both(scene: &Scene) -> Digest {
             ("both", format!("shop/{name}:2@{digest}")),
         ];
         for (form, image) in &forms {
-            scene.ok(&format!("image push {there} --name {image}"));
-            scene.start(&format!("{name}-{form}"), image, "");
+            fixture.ok(&format!("image push {there} --name {image}"));
+            fixture.start(&format!("{name}-{form}"), image, "");
         }
         for (form, _) in forms {
-            scene.prints(&format!("{name}-{form}"), name);
+            fixture.prints(&format!("{name}-{form}"), name);
         }
     }
-    assert!(!succeed(&mut scene.tool("docker", "images --digests")).contains("skep-import"));
-    scene.start("missing", "missing:1", "");
-    scene.start("alias", &format!("shop/multi:skep-sha256-{}", multi.hex()), "");
-    scene.cannot_pull("missing", "the cluster is offline and has no image missing:1");
-    scene.cannot_pull("alias", "reserved");
+    assert!(!succeed(&mut fixture.tool("docker", "images --digests")).contains("skep-import"));
+    fixture.start("missing", "missing:1", "");
+    fixture.start("alias", &format!("shop/multi:skep-sha256-{}", multi.hex()), "");
+    fixture.cannot_pull("missing", "the cluster is offline and has no image missing:1");
+    fixture.cannot_pull("alias", "reserved");
     multi
 }
 
-async fn pull_policy_never_takes_a_pushed_image(scene: &Scene) {
+async fn pull_policy_never_takes_a_pushed_image(fixture: &Fixture) {
     let registry = Registry::start();
-    small_image(&scene.store, "loaded:1", b"loaded\n").await;
-    let there = registry.push(&scene.store, &"loaded:1".parse().unwrap()).await;
-    scene.ok(&format!("image push {there} --name loaded:1"));
+    small_image(&fixture.store, "loaded:1", b"loaded\n").await;
+    let there = registry.push(&fixture.store, &"loaded:1".parse().unwrap()).await;
+    fixture.ok(&format!("image push {there} --name loaded:1"));
     let container = "{name: main, image: 'loaded:1', imagePullPolicy: Never}";
-    scene.cluster.apply(&manifest::pod("never", container, ""));
-    scene.prints("never", "loaded");
+    fixture.cluster.apply(&manifest::pod("never", container, ""));
+    fixture.prints("never", "loaded");
 }
 
-async fn a_replaced_tag_reaches_new_containers(scene: &Scene) {
+async fn a_replaced_tag_reaches_new_containers(fixture: &Fixture) {
     let registry = Registry::start();
     let push = async |payload: &str| {
         let source = format!("{payload}:1");
-        small_image(&scene.store, &source, format!("{payload}\n").as_bytes()).await;
-        let there = registry.push(&scene.store, &source.parse().unwrap()).await;
-        let pushed = scene
+        small_image(&fixture.store, &source, format!("{payload}\n").as_bytes()).await;
+        let there = registry.push(&fixture.store, &source.parse().unwrap()).await;
+        let pushed = fixture
             .cluster
             .skep(&["image", "push", &there.to_string(), "--name", "moved:1"]);
         pushed.stderr
     };
     let start = |pod: &str, policy: &str, payload: &str| {
         let container = format!("{{name: main, image: 'moved:1', imagePullPolicy: {policy}}}");
-        scene.cluster.apply(&manifest::pod(pod, &container, ""));
-        scene.prints(pod, payload);
+        fixture.cluster.apply(&manifest::pod(pod, &container, ""));
+        fixture.prints(pod, payload);
     };
     assert_eq!(push("old").await, "");
     start("before", "IfNotPresent", "old");
-    scene.ok("wait pod/before --for condition=Ready");
+    fixture.ok("wait pod/before --for condition=Ready");
     let warning = push("new").await;
     assert!(
         warning.contains("old image of moved:1 (default/before)"),
@@ -111,55 +111,55 @@ async fn a_replaced_tag_reaches_new_containers(scene: &Scene) {
     );
     start("after", "IfNotPresent", "new");
     start("after-never", "Never", "new");
-    let listed = scene.ok("image ls");
+    let listed = fixture.ok("image ls");
     let former = listed.lines().find(|line| line.starts_with("moved@"));
     assert!(former.is_some_and(|line| line.contains(" yes ")), "{listed}");
-    assert!(!scene.ok("image prune --all --dry-run").contains("moved@"));
-    assert!(scene.ok("describe pod before").contains("ImageReplaced"));
+    assert!(!fixture.ok("image prune --all --dry-run").contains("moved@"));
+    assert!(fixture.ok("describe pod before").contains("ImageReplaced"));
 }
 
-async fn a_damaged_layer_is_dropped_and_pushed_again(scene: &Scene) {
+async fn a_damaged_layer_is_dropped_and_pushed_again(fixture: &Fixture) {
     let registry = Registry::start();
-    let image = small_image(&scene.store, "rotten:1", b"fresh\n").await;
-    let there = registry.push(&scene.store, &"rotten:1".parse().unwrap()).await;
+    let image = small_image(&fixture.store, "rotten:1", b"fresh\n").await;
+    let there = registry.push(&fixture.store, &"rotten:1".parse().unwrap()).await;
     let push = format!("image push {there} --name rotten:1");
-    scene.ok(&push);
-    let layer = Store::new(scene.cluster.path("data/agent/images")).path(image.layers[1].digest);
+    fixture.ok(&push);
+    let layer = Store::new(fixture.cluster.path("data/agent/images")).path(image.layers[1].digest);
     let mut bytes = fs::read(&layer).unwrap();
     bytes[20] ^= 1;
     fs::write(&layer, bytes).unwrap();
 
-    scene.start("rotten", "rotten:1", "");
-    scene.cannot_pull("rotten", "a layer was damaged on this node's disk");
+    fixture.start("rotten", "rotten:1", "");
+    fixture.cannot_pull("rotten", "a layer was damaged on this node's disk");
     assert!(!layer.exists());
 
-    scene.ok("delete pod rotten");
-    scene.ok(&push);
-    scene.start("fresh", "rotten:1", "");
+    fixture.ok("delete pod rotten");
+    fixture.ok(&push);
+    fixture.start("fresh", "rotten:1", "");
     // containerd may resume its damaged download once more; the next attempt succeeds.
-    scene.ok("wait pod/fresh --for condition=Ready --timeout 2m");
-    scene.prints("fresh", "fresh");
+    fixture.ok("wait pod/fresh --for condition=Ready --timeout 2m");
+    fixture.prints("fresh", "fresh");
 }
 
-fn token_of_deployer(scene: &Scene) -> String {
-    scene.ok("create serviceaccount deployer");
-    let token = scene.ok("create token deployer");
+fn token_of_deployer(fixture: &Fixture) -> String {
+    fixture.ok("create serviceaccount deployer");
+    let token = fixture.ok("create token deployer");
     fail(
-        &mut scene.tool("docker", &format!("login {NODE} -u deployer -p {token}")),
+        &mut fixture.tool("docker", &format!("login {NODE} -u deployer -p {token}")),
         "deployer",
     );
-    scene.ok("create clusterrole pusher --verb create --resource images.skep.io");
-    scene.ok("create clusterrolebinding pusher --clusterrole pusher --serviceaccount default:deployer");
+    fixture.ok("create clusterrole pusher --verb create --resource images.skep.io");
+    fixture.ok("create clusterrolebinding pusher --clusterrole pusher --serviceaccount default:deployer");
     token
 }
 
-fn skopeo_copies_all_platforms(scene: &Scene, index: Digest, token: &str) {
-    let skopeo = |line: String| succeed(&mut scene.tool("skopeo", &format!("--insecure-policy {line}")));
+fn skopeo_copies_all_platforms(fixture: &Fixture, index: Digest, token: &str) {
+    let skopeo = |line: String| succeed(&mut fixture.tool("skopeo", &format!("--insecure-policy {line}")));
     skopeo(format!(
         "copy --all --src-tls-verify=false docker://{NODE}/multi:1 oci-archive:multi.tar"
     ));
-    scene.refused("image load multi.tar", "--name");
-    scene.ok("image load multi.tar --name copy:loaded");
+    fixture.refused("image load multi.tar", "--name");
+    fixture.ok("image load multi.tar --name copy:loaded");
     skopeo(format!(
         "copy --all --dest-tls-verify=false --dest-creds deployer:{token} oci-archive:multi.tar docker://{NODE}/copy:pushed"
     ));
@@ -172,13 +172,13 @@ fn skopeo_copies_all_platforms(scene: &Scene, index: Digest, token: &str) {
     assert!(skopeo(format!("list-tags --tls-verify=false docker://{NODE}/copy")).contains("loaded"));
 }
 
-fn docker_pulls_and_pushes(scene: &Scene, token: &str) {
-    let docker = |line: String| scene.tool("docker", &line);
+fn docker_pulls_and_pushes(fixture: &Fixture, token: &str) {
+    let docker = |line: String| fixture.tool("docker", &line);
     succeed(&mut docker(format!("pull {NODE}/multi:1")));
     succeed(
         docker(format!("run --name build --network none {NODE}/multi:1 sh -c")).arg("echo built >/payload"),
     );
-    succeed(scene.tool("docker", "commit -c").args([
+    succeed(fixture.tool("docker", "commit -c").args([
         "CMD trap exit TERM; cat /payload; sleep 3600 & wait",
         "build",
         &format!("{NODE}/built:1"),
@@ -194,40 +194,40 @@ fn docker_pulls_and_pushes(scene: &Scene, token: &str) {
     succeed(&mut docker(format!("push {NODE}/built:1")));
     succeed(&mut docker(format!("rmi {NODE}/built:1")));
     for (pod, image) in [("built", "built:1"), ("prefixed", &format!("{NODE}/built:1"))] {
-        scene.start(pod, image, "");
-        scene.prints(pod, "built");
+        fixture.start(pod, image, "");
+        fixture.prints(pod, "built");
     }
 }
 
-fn images_come_from_the_engine(scene: &Scene) {
-    scene.ok("image push built:1 --from engine --name exported:1");
-    succeed(&mut scene.tool("docker", "save single:1 -o saved.tar"));
+fn images_come_from_the_engine(fixture: &Fixture) {
+    fixture.ok("image push built:1 --from engine --name exported:1");
+    succeed(&mut fixture.tool("docker", "save single:1 -o saved.tar"));
     succeed(
-        scene
+        fixture
             .skep("image load - --name saved:1")
-            .stdin(File::open(scene.cluster.path("saved.tar")).unwrap()),
+            .stdin(File::open(fixture.cluster.path("saved.tar")).unwrap()),
     );
-    succeed(&mut scene.tool("docker", "tag single:1 local"));
+    succeed(&mut fixture.tool("docker", "tag single:1 local"));
     for (pod, image, payload) in [
         ("exported", "exported:1", "built"),
         ("saved", "saved:1", "single"),
         ("local", "local", "single"),
     ] {
-        scene.start(pod, image, "");
-        scene.prints(pod, payload);
+        fixture.start(pod, image, "");
+        fixture.prints(pod, payload);
     }
 }
 
-fn only_unused_images_are_removed(scene: &Scene) {
-    scene.refused("image rm single:1", "--force");
-    assert_eq!(scene.ok("image prune"), "");
-    scene.ok("image pin copy:loaded");
-    assert!(scene.ok("image prune --all").contains("copy:pushed removed"));
-    let left = scene.ok("image ls");
+fn only_unused_images_are_removed(fixture: &Fixture) {
+    fixture.refused("image rm single:1", "--force");
+    assert_eq!(fixture.ok("image prune"), "");
+    fixture.ok("image pin copy:loaded");
+    assert!(fixture.ok("image prune --all").contains("copy:pushed removed"));
+    let left = fixture.ok("image ls");
     assert!(
         left.contains("load multi.tar") && left.contains("single:1"),
         "{left}"
     );
-    scene.ok("image unpin copy:loaded");
-    assert_eq!(scene.ok("image rm copy:loaded"), "copy:loaded removed");
+    fixture.ok("image unpin copy:loaded");
+    assert_eq!(fixture.ok("image rm copy:loaded"), "copy:loaded removed");
 }

@@ -1,4 +1,4 @@
-//! The life of a release of `examples/charts/shop`. Helm 3 patches objects, Helm 4 applies them server-side.
+//! The lifecycle of a release of `examples/charts/shop`. Helm 3 patches objects, Helm 4 applies them server-side.
 
 use skep_tests::{
     Cluster, Outcome, WEB_V1, WEB_V2, eventually,
@@ -37,7 +37,7 @@ impl Release {
         assert_eq!(outcome.code, 0, "{outcome:?}\n{}", self.kubectl("events"));
     }
 
-    /// The chart's test asks the Service for its version.
+    /// The chart's test requests the version from the Service.
     fn assert_serves(&self, version: &str) {
         // Helm's wait ends before the old pods have left.
         self.kubectl("rollout status deployment/shop-web --timeout=120s");
@@ -59,7 +59,7 @@ fn in_shop(line: &str) -> Vec<&str> {
     ["--namespace=shop"].into_iter().chain(line.split(' ')).collect()
 }
 
-fn life_of_a_release(helm: &str) {
+fn release_lifecycle(helm: &str) {
     let cluster = Cluster::start_listening(&["--no-ingress"]);
     if !cluster
         .engine
@@ -119,10 +119,10 @@ fn life_of_a_release(helm: &str) {
 
 #[test]
 fn helm_3_installs_upgrades_rolls_back_and_uninstalls() {
-    life_of_a_release("helm-3");
+    release_lifecycle("helm-3");
 }
 
 #[test]
 fn helm_4_installs_upgrades_rolls_back_and_uninstalls() {
-    life_of_a_release("helm-4");
+    release_lifecycle("helm-4");
 }

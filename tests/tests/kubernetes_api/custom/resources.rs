@@ -1,4 +1,4 @@
-//! The life of a CustomResourceDefinition and its objects.
+//! The lifecycle of a CustomResourceDefinition and its objects.
 
 use std::{fs, time::Duration};
 

@@ -6,12 +6,12 @@ use skep_tests::{
     manifest::{deployment, pod},
 };
 
-use super::{WIDGETS, config_map, managers, ok, refused, says, widget};
+use super::{WIDGETS, config_map, managers, ok, prints, refused, widget};
 
 #[test]
 fn clients_share_objects() {
     let cluster = Cluster::start_listening(&[]);
-    client_side_applies_take_turns(&cluster);
+    client_side_applies_of_skep_and_kubectl_are_interchangeable(&cluster);
     for client in ["kubectl", "skep"] {
         server_side_apply_inherits_from_client_side(&cluster, client);
     }
@@ -20,20 +20,20 @@ fn clients_share_objects() {
     custom_lists_merge_by_their_keys(&cluster);
 }
 
-fn client_side_applies_take_turns(cluster: &Cluster) {
+fn client_side_applies_of_skep_and_kubectl_are_interchangeable(cluster: &Cluster) {
     let both = config_map("turns", &json!({ "a": "<&>", "b": "2" }));
     let one = config_map("turns", &json!({ "a": "1" }));
     cluster.apply(&both);
-    says(cluster, "kubectl apply -f -", &both, "unchanged");
+    prints(cluster, "kubectl apply -f -", &both, "unchanged");
     ok(cluster, "kubectl annotate cm turns note=kept", "");
     ok(cluster, "kubectl apply -f -", &one);
-    says(cluster, "skep apply -f -", &one, "unchanged");
+    prints(cluster, "skep apply -f -", &one, "unchanged");
     let object = cluster.object("cm/turns");
     assert_eq!(object["data"], json!({ "a": "1" }));
     assert_eq!(object["metadata"]["annotations"]["note"], "kept");
     assert!(
         object["metadata"]["managedFields"].is_null(),
-        "hidden unless asked for"
+        "hidden unless requested"
     );
 }
 
@@ -56,7 +56,7 @@ fn server_side_apply_inherits_from_client_side(cluster: &Cluster, client: &str) 
         "{container}"
     );
     assert_eq!(object["metadata"]["labels"]["team"], "shop");
-    says(cluster, &format!("{client} apply -f -"), &plain, "unchanged");
+    prints(cluster, &format!("{client} apply -f -"), &plain, "unchanged");
 }
 
 fn conflicts_name_the_manager(cluster: &Cluster) {

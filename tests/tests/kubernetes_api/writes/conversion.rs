@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use skep_api::merge::merge_patch;
 use skep_tests::Cluster;
 
-use super::{ok, refused, says, webhooks::configure};
+use super::{ok, prints, refused, webhooks::configure};
 
 const V1: &str = "gadgets.v1.example.com";
 const V2: &str = "gadgets.v2.example.com";
@@ -121,7 +121,7 @@ fn check_rewrites(cluster: &Cluster, hook: impl Fn(&str) -> Value) {
         "watch=1&timeoutSeconds=2&fieldSelector=spec.size=3&resourceVersion={}",
         before.as_str().unwrap()
     );
-    says(
+    prints(
         cluster,
         &format!("kubectl get --raw /apis/example.com/v1/gadgets?{query}"),
         "",

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use skep_tests::Cluster;
 
-use super::{SOON, ok, refused, says};
+use super::{SOON, ok, prints, refused};
 
 const TOYS: &str = "/apis/toys.example.com/v1/namespaces/default/toys";
 
@@ -17,7 +17,7 @@ spec:
   metrics: [{type: External, external: {metric: {name: queue}, target: {type: AverageValue, averageValue: 1}}}]
 ";
 
-/// What extension servers verify the front proxy by.
+/// The CA with which extension servers verify the front proxy.
 pub(super) fn front_proxy_ca(cluster: &Cluster) -> String {
     let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
     raw(cluster, path)["data"]["requestheader-client-ca-file"]
@@ -62,7 +62,7 @@ pub(super) fn check(cluster: &Cluster) {
     );
 
     register(cluster, "v1.toys.example.com", "hook", "Passed");
-    says(
+    prints(
         cluster,
         "kubectl api-resources --api-group toys.example.com",
         "",

@@ -63,7 +63,7 @@ fn ok(cluster: &Cluster, line: &str, input: &str) -> String {
 }
 
 #[track_caller]
-fn says(cluster: &Cluster, line: &str, input: &str, expected: &str) {
+fn prints(cluster: &Cluster, line: &str, input: &str, expected: &str) {
     let output = ok(cluster, line, input);
     assert!(output.contains(expected), "{line}: {output}");
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 use skep_tests::{Cluster, SLEEPER, manifest::pod};
 
-use super::{SOON, WIDGETS, config_map, managers, ok, refused, says, widget};
+use super::{SOON, WIDGETS, config_map, managers, ok, prints, refused, widget};
 
 const DEFAULT: &str = "/api/v1/namespaces/default";
 
@@ -25,20 +25,20 @@ fn status_and_spec_are_written_apart(cluster: &Cluster) {
         "kubectl apply --server-side --field-manager deployer -f -",
         &sized(1),
     );
-    says(cluster, sizes, "", "1,,1");
+    prints(cluster, sizes, "", "1,,1");
     ok(
         cluster,
         "kubectl apply --server-side --field-manager operator --subresource status -f -",
         &sized(2),
     );
-    says(cluster, sizes, "", "1,2,1");
+    prints(cluster, sizes, "", "1,2,1");
     assert_eq!(managers(cluster, "widget/one"), "deployer operator");
     ok(
         cluster,
         "kubectl scale widget/one --current-replicas 1 --replicas 0",
         "",
     );
-    says(cluster, sizes, "", "0,2,2");
+    prints(cluster, sizes, "", "0,2,2");
     refused(
         cluster,
         "skep apply --server-side -f -",
@@ -60,7 +60,7 @@ fn another_controller_finishes_a_job(cluster: &Cluster) {
     };
     refused(cluster, &patch(json!({ "active": "many" })), "", "status.active");
     ok(cluster, &patch(json!({ "active": 7 })), "");
-    says(cluster, "skep get pods", "", "No resources");
+    prints(cluster, "skep get pods", "", "No resources");
     assert_eq!(cluster.object("job/queued")["status"]["active"], 7);
     let complete =
         json!({ "type": "Complete", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z" });

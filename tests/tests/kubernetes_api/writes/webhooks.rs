@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use skep_api::merge::merge_patch;
 use skep_tests::{Background, Cluster, SLEEPER, eventually, manifest::sleepers};
 
-use super::{SOON, WIDGETS, config_map, conversion, extension, ok, refused, says, widget};
+use super::{SOON, WIDGETS, config_map, conversion, extension, ok, prints, refused, widget};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_webhook");
 
@@ -97,7 +97,7 @@ pub(super) fn configure(cluster: &Cluster, sort: &str, hooks: &[Value]) {
 }
 
 #[test]
-fn webhooks_at_a_url_review_the_writes_of_both_doors() {
+fn webhooks_at_a_url_review_the_writes_of_both_protocols() {
     let cluster = Cluster::start_listening(&[]);
     let local = Local::start(&authority("127.0.0.1"));
     mutations_are_stored(&cluster, &local);
@@ -130,13 +130,13 @@ fn mutations_are_stored(cluster: &Cluster, local: &Local) {
         json!({ "stamp": "stamped", "copy": "stamped" })
     );
     cluster.apply(WIDGETS);
-    says(
+    prints(
         cluster,
         "kubectl create -f - -o jsonpath=size={.spec.size}",
         &widget("spec: {}"),
         "size=3",
     );
-    says(cluster, "skep apply --server-side -f -", &manifest, "unchanged");
+    prints(cluster, "skep apply --server-side -f -", &manifest, "unchanged");
     refused(
         cluster,
         "kubectl create secret generic a",
@@ -149,7 +149,7 @@ fn mutations_are_stored(cluster: &Cluster, local: &Local) {
 fn every_operation_is_reviewed(cluster: &Cluster, local: &Local) {
     cluster.apply(&sleepers("idle", 0));
     configure(cluster, "Validating", &[local.hook("warn", "configmaps")]);
-    says(
+    prints(
         cluster,
         "kubectl label cm a x=y",
         "",
@@ -209,7 +209,7 @@ fn failures_follow_the_policy(cluster: &Cluster, local: &Local) {
             "Validating",
             &[merge_patch(&hook, &json!({ "failurePolicy": "Ignore" }))],
         );
-        says(cluster, create, "", why);
+        prints(cluster, create, "", why);
         configure(cluster, "Validating", &[hook]);
         refused(cluster, create, "", why);
     }
@@ -265,7 +265,7 @@ fn a_webhook_in_a_pod_reviews_the_pods_of_controllers_and_survives_its_own_outag
             .then_some(())
     });
     assert!(containers(&cluster, "web").is_empty());
-    says(
+    prints(
         &cluster,
         "skep describe mutatingwebhookconfiguration test",
         "",
@@ -283,7 +283,7 @@ fn a_webhook_in_a_pod_reviews_the_pods_of_controllers_and_survives_its_own_outag
         "",
         "failed calling webhook",
     );
-    says(
+    prints(
         &cluster,
         "kubectl scale deploy/hook --replicas 1",
         "",

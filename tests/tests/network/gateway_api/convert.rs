@@ -63,7 +63,7 @@ fn converted_ingresses_answer_as_before() {
     "]].assert_eq(&converted.stderr);
     cluster.apply(&converted.stdout);
 
-    let ask = |address: &str, request: &str| {
+    let send = |address: &str, request: &str| {
         let mut curl = lan.command(Path::new("curl"));
         curl.args(words(
             "-sk -m 5 --noproxy * -w |%{http_code}|%{redirect_url}|%header{x-frame-options} --connect-to",
@@ -88,7 +88,7 @@ fn converted_ingresses_answer_as_before() {
             &format!("{request} gets {statuses:?}"),
             Duration::from_secs(60),
             || {
-                let answers = [ask(&machine.address(), request), ask(ADDRESS, request)];
+                let answers = [send(&machine.address(), request), send(ADDRESS, request)];
                 let are_ready = answers
                     .iter()
                     .zip(statuses)

@@ -15,7 +15,7 @@ const SERVICE: &str = "{apiVersion: v1, kind: Service, metadata: {name: web}, sp
 const CANARY: &str = "skep.io/canary=[{pods: 50%}, {pause: manual}, {traffic: 90%}, {pause: manual}]";
 
 #[test]
-fn requests_go_where_routes_say() {
+fn requests_follow_routes() {
     let lan = Lan::new();
     let machine = lan.machine(0);
     let address = machine.address();

@@ -24,7 +24,7 @@ const POOL: &str = "{apiVersion: skep.io/v1, kind: AddressPool, metadata: {name:
 const TRAEFIK: &str = "{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: traefik}, spec: {controllerName: traefik.io/gateway-controller}}";
 
 #[test]
-fn gateways_do_what_the_stories_say() {
+fn gateways_pass_the_stories() {
     let lan = Lan::new();
     let stories = Mutex::new(stories());
     let machine = lan.empty_machine(0);
@@ -33,7 +33,7 @@ fn gateways_do_what_the_stories_say() {
     cluster.add_server(&machine, &[]);
     cluster.add_agent(&machine, &machine.engine.host(), &[]);
     cluster.apply(POOL);
-    let stage = Stage {
+    let fixture = Fixture {
         lan: &lan,
         backends: &backends,
         commands: cluster.commands(),
@@ -42,7 +42,7 @@ fn gateways_do_what_the_stories_say() {
     };
     let next = || stories.lock().unwrap().next();
     // A story ends at its first failure.
-    let play = || Vec::from_iter(std::iter::from_fn(next).filter_map(|story| stage.play(story).next()));
+    let play = || Vec::from_iter(std::iter::from_fn(next).filter_map(|story| fixture.play(story).next()));
     let failures = thread::scope(|scope| {
         [(); 3]
             .map(|()| scope.spawn(play))
@@ -60,7 +60,7 @@ fn gateways_do_what_the_stories_say() {
 /// Traefik reads the same objects from skep's API. It has one address, so it gets the stories one by one, and none with two Gateways.
 #[test]
 #[ignore = "needs Traefik: ./dev soak"]
-fn traefik_answers_as_the_stories_say() {
+fn traefik_passes_the_stories() {
     let lan = Lan::new();
     let backends = Backends::start(&lan);
     let mut cluster = ControlPlane::in_lan(&lan);
@@ -73,7 +73,7 @@ fn traefik_answers_as_the_stories_say() {
         .env("KUBECONFIG", cluster.config())
         .stdout(log_file(cluster.path("traefik.log")));
     let _traefik = Background(traefik.spawn().unwrap());
-    let stage = Stage {
+    let fixture = Fixture {
         lan: &lan,
         backends: &backends,
         commands: cluster.commands(),
@@ -90,7 +90,7 @@ fn traefik_answers_as_the_stories_say() {
     for story in stories()
         .filter(|(_, text)| text.matches("\n+ Gateway ").count() == 1 && !text.contains("# skep only"))
     {
-        differences.extend(stage.play(story).map(|(line, seen)| {
+        differences.extend(fixture.play(story).map(|(line, seen)| {
             println!("{line}\n{seen}");
             line
         }));
@@ -108,7 +108,7 @@ fn stories() -> impl Iterator<Item = (usize, &'static str)> {
     include_str!("stories.txt").split("\n== ").enumerate().skip(1)
 }
 
-struct Stage<'a> {
+struct Fixture<'a> {
     lan: &'a Lan,
     backends: &'a Backends,
     commands: Commands,
@@ -117,7 +117,7 @@ struct Stage<'a> {
     limit: Duration,
 }
 
-impl Stage<'_> {
+impl Fixture<'_> {
     /// The lines that have not come true, each with what was seen last.
     fn play(&self, (number, text): (usize, &str)) -> impl Iterator<Item = (String, String)> {
         let namespace = format!("story-{number}");
@@ -176,10 +176,10 @@ impl Stage<'_> {
         }
     }
 
-    fn until(&self, look: impl Fn() -> String, is_right: impl Fn(&str) -> bool) -> Result<(), String> {
+    fn until(&self, probe: impl Fn() -> String, is_right: impl Fn(&str) -> bool) -> Result<(), String> {
         let start = Instant::now();
         eventually("the line is decided", Duration::MAX, || {
-            let seen = look();
+            let seen = probe();
             let outcome = is_right(&seen).then_some(()).ok_or(seen);
             (outcome.is_ok() || start.elapsed() > self.limit).then_some(outcome)
         })

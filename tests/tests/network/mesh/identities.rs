@@ -1,4 +1,4 @@
-//! What the credentials of the first node obtain, and where its certificates count.
+//! The certificates that the first node's credentials obtain, and where they are accepted.
 
 use std::{
     io::{self, Read},
@@ -50,7 +50,7 @@ pub(crate) fn certificates_follow_a_new_ca(site: &Site) {
     assert_eq!(site.is_encrypted(), Some(true));
 }
 
-/// Asks for a certificate in the name of a node.
+/// Requests a certificate in the name of a node.
 fn request(site: &Site, node: usize, path: &str) -> Result<WorkloadTls, Code> {
     let credentials = Credentials::load(&site.cluster.agents[0].data_dir().join("identity"))
         .unwrap()

@@ -95,13 +95,13 @@ fn ingresses_use_the_identity_of_their_node(site: &Site) {
             .is_ok_and(|page| page.ends_with("v1"))
     };
     until("the Ingress is served", is_served);
-    assert!(!site.nodes[1].overhears("GET /version", || assert!(is_served())));
+    assert!(!site.nodes[1].captures("GET /version", || assert!(is_served())));
 }
 
 /// Its readiness also shows that probes pass.
 fn a_new_pod_has_its_proxy_from_the_start(site: &Site) {
     let init = format!("{{name: first, image: '{SLEEPER}', command: [wget, -qO-, 'http://web/version']}}");
-    let is_overheard = site.nodes[1].overhears("GET /version", || {
+    let is_overheard = site.nodes[1].captures("GET /version", || {
         site.cluster
             .apply(&pod("default", "late", &site.cluster.agents[0].name, &init));
         let late = ready(&site.cluster, &site.machines[0], "default", "late");

@@ -30,7 +30,7 @@ pub(crate) fn serve(lan: &Lan, address_of: fn(&str) -> Ipv4Addr) {
     is_ready.recv().expect("the name server starts");
 }
 
-/// The question again, with one address if it asks for some.
+/// The response: the question, and one address if it is a query for addresses.
 fn answer(question: &[u8], address_of: fn(&str) -> Ipv4Addr) -> Vec<u8> {
     let mut labels = Vec::new();
     let mut at = HEADER;

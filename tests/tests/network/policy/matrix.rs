@@ -126,7 +126,7 @@ async fn observed(members: &[Member]) -> BTreeSet<Connection> {
                 .collect(),
         )
     }));
-    // Refused connections never complete: the servers tell which ones have arrived.
+    // Refused connections never complete: the servers record which ones have arrived.
     drop(timeout(CONNECT_WITHIN, unconstrained(connecting)).await);
     members.iter().flat_map(Member::arrivals).collect()
 }
@@ -183,13 +183,13 @@ fn wait_for(members: &[Member], world: &World<'_>, what: &str) {
 }
 
 #[test]
-fn some_policies_let_through_what_the_definition_says_on_three_machines() {
+fn some_policies_match_the_specification_on_three_machines() {
     check_on_three_machines(SPECS.into_iter().rev().step_by(7));
 }
 
 #[test]
 #[ignore = "a part of ./dev soak"]
-fn each_policy_lets_through_what_the_definition_says_on_three_machines() {
+fn each_policy_matches_the_specification_on_three_machines() {
     check_on_three_machines(SPECS);
 }
 

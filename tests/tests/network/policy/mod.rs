@@ -74,12 +74,12 @@ fn address(pod: &serde_json::Value) -> String {
     address.expect("a pod that is ready has an address").to_owned()
 }
 
-/// What a pod's first process does: it asks for a page once, says what came, and stays.
+/// A pod's first process: it requests a page once, prints the result, and keeps running.
 fn first_try(server: &str) -> String {
     format!("busybox timeout 3 wget -qO- http://{server}:8080/version; echo tried; exec /start")
 }
 
-fn said(cluster: &Cluster, pod: &str) -> String {
+fn first_output(cluster: &Cluster, pod: &str) -> String {
     eventually(&format!("{pod} has tried"), SOON, || {
         let log = cluster.skep(&["logs", pod]).stdout;
         log.contains("tried").then_some(log)
@@ -93,16 +93,18 @@ fn policies_hold_from_the_first_process_on_and_cut_what_they_no_longer_allow() {
     cluster.apply(&(DENY.to_owned() + &pod("db", WEB_V1, receive) + &edge("web", "db")));
     wait_ready(&cluster, &["db"]);
     let db = address(&cluster.object("pod/db"));
-    let strangers = ["one", "two", "three"];
-    let all = strangers.map(|name| pod(name, SLEEPER, &first_try(&db))).concat();
+    let denied_clients = ["one", "two", "three"];
+    let all = denied_clients
+        .map(|name| pod(name, SLEEPER, &first_try(&db)))
+        .concat();
     cluster.apply(&(all + &pod("web", SLEEPER, &first_try(&db))));
     assert_eq!(
-        said(&cluster, "web"),
+        first_output(&cluster, "web"),
         "v1tried\n",
         "what is allowed is so at once"
     );
-    for name in strangers {
-        assert!(!said(&cluster, name).contains("v1"), "{name} got through");
+    for name in denied_clients {
+        assert!(!first_output(&cluster, name).contains("v1"), "{name} got through");
     }
     let refusal =
         "refused a connection to pod default/db at port 8080/TCP: not allowed by NetworkPolicy default/deny";
@@ -119,7 +121,7 @@ fn policies_hold_from_the_first_process_on_and_cut_what_they_no_longer_allow() {
     assert_eq!(
         events.matches(refusal).count(),
         1,
-        "told once, not for each packet: {events}"
+        "reported once, not for each packet: {events}"
     );
 
     let stays_open_until = |change: &dyn Fn()| {
@@ -196,7 +198,7 @@ spec: {podSelector: {}, egress: [{names: ['*.example.com'], ports: [{port: 8000}
         ];
         cluster.skep(&wget).stdout
     };
-    assert_eq!(get("192.168.99.254"), "", "nobody has asked for a name");
+    assert_eq!(get("192.168.99.254"), "", "no pod has resolved a name");
     assert_eq!(get("api.example.com"), "outside");
     assert_eq!(get("api.example.org"), "", "the name is not listed");
     assert_eq!(get("192.168.99.253"), "");
@@ -254,13 +256,13 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80, targetPort: http}}]}}
     wait_ready(&cluster, &services);
     let check = |from: &str| {
         let others: Vec<&str> = services.into_iter().filter(|name| *name != from).collect();
-        let ask = format!(
+        let request = format!(
             "for s in {}; do (busybox timeout 3 wget -qO- http://$s/version >/dev/null 2>&1 && echo $s) & done; wait",
             others.join(" ")
         );
         let allowed: Vec<&str> = edges().filter(|edge| edge.0 == from).map(|edge| edge.1).collect();
         eventually(&format!("{from} reaches {allowed:?}"), SOON, || {
-            let reached = cluster.ok(&["exec", from, "--", "sh", "-c", &ask]);
+            let reached = cluster.ok(&["exec", from, "--", "sh", "-c", &request]);
             let mut reached: Vec<&str> = reached.lines().collect();
             reached.sort_unstable();
             assert!(
@@ -270,8 +272,12 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80, targetPort: http}}]}}
             (reached == allowed).then_some(())
         });
         for to in others {
-            let told = cluster.skep(&["can-reach", &format!("pod/{from}"), to]);
-            assert_eq!(told.code == 0, allowed.contains(&to), "{from} to {to}: {told:?}");
+            let reachability = cluster.skep(&["can-reach", &format!("pod/{from}"), to]);
+            assert_eq!(
+                reachability.code == 0,
+                allowed.contains(&to),
+                "{from} to {to}: {reachability:?}"
+            );
         }
     };
     for clients in services.chunks(4) {
@@ -344,6 +350,6 @@ fn policies_hold_on_a_node_that_is_cut_off() {
         assert!(!log.contains("v1"), "{log}");
         log.contains("tried").then_some(())
     });
-    machine.mend();
+    machine.reconnect();
     cluster.wait_for_node(0, "True");
 }

@@ -32,8 +32,8 @@ impl Site {
         Self { cluster, clocks }
     }
 
-    /// What must not change: the leader, since when the node is ready, and the running containers with their start times.
-    fn present(&self) -> (usize, Value, Vec<String>) {
+    /// The state that must not change: the leader, since when the node is ready, and the running containers with their start times.
+    fn stable_state(&self) -> (usize, Value, Vec<String>) {
         let node = self
             .cluster
             .object(&format!("node/{}", self.cluster.agents[0].name));
@@ -44,7 +44,7 @@ impl Site {
         let ready = conditions
             .into_iter()
             .find(|condition| condition["type"] == "Ready");
-        let mut ready = ready.expect("the node is told of");
+        let mut ready = ready.expect("the node is reported");
         let ready = ready.as_object_mut().expect("a condition");
         ready.remove("lastHeartbeatTime");
         (
@@ -55,7 +55,7 @@ impl Site {
     }
 
     /// Waits for longer than a node's lease, with the clocks as they are.
-    fn live_on(&self, load: &Load) {
+    fn outlast_lease(&self, load: &Load) {
         let begin = std::time::Instant::now();
         eventually("time goes by", SOON, || {
             load.wait_for(5);
@@ -67,7 +67,7 @@ impl Site {
 #[test]
 fn clocks_that_jump_by_an_hour_are_not_noticed() {
     let site = Site::new();
-    let before = site.present();
+    let before = site.stable_state();
     let load = Load::start(&site.cluster, 1);
     let leader = before.0;
     let follower = (before.0 + 1) % 3;
@@ -80,25 +80,25 @@ fn clocks_that_jump_by_an_hour_are_not_noticed() {
         (agent, -HOUR),
     ] {
         site.clocks[who].set(seconds);
-        site.live_on(&load);
-        assert_eq!(site.present(), before, "with clock {who} set by {seconds} s");
+        site.outlast_lease(&load);
+        assert_eq!(site.stable_state(), before, "with clock {who} set by {seconds} s");
         site.clocks[who].set(0);
     }
-    site.live_on(&load);
-    assert_eq!(site.present(), before, "with every clock right again");
+    site.outlast_lease(&load);
+    assert_eq!(site.stable_state(), before, "with every clock right again");
     load.finish().check();
 }
 
 #[test]
 fn a_clock_eleven_years_ahead_is_named_and_all_is_well_once_it_is_right() {
     let mut site = Site::new();
-    let before = site.present();
+    let before = site.stable_state();
     let load = Load::start(&site.cluster, 1);
     let wrong = (before.0 + 1) % 3;
     for who in [wrong, 3] {
         site.clocks[who].set(ELEVEN_YEARS);
-        site.live_on(&load);
-        let now = site.present();
+        site.outlast_lease(&load);
+        let now = site.stable_state();
         assert_eq!(
             (now.0, &now.2),
             (before.0, &before.2),
@@ -108,7 +108,7 @@ fn a_clock_eleven_years_ahead_is_named_and_all_is_well_once_it_is_right() {
     // New connections reveal the effect of the clock.
     site.cluster.servers[wrong].kill();
     site.cluster.start_server(wrong, &site.clocks[wrong]);
-    eventually("the server says what is wrong", SOON, || {
+    eventually("the server reports the problem", SOON, || {
         let log = site.cluster.servers[wrong].log();
         log.contains("clock").then_some(())
     });
@@ -117,7 +117,7 @@ fn a_clock_eleven_years_ahead_is_named_and_all_is_well_once_it_is_right() {
     }
     site.cluster.wait_for_voters(3);
     site.cluster.wait_for_node(0, "True");
-    site.live_on(&load);
-    assert_eq!(site.present().2, before.2, "no container was touched");
+    site.outlast_lease(&load);
+    assert_eq!(site.stable_state().2, before.2, "no container was touched");
     load.finish().check();
 }

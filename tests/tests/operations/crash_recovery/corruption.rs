@@ -98,10 +98,10 @@ fn refuses_to_start(cluster: &mut ControlPlane, words: &[&str]) {
     let before = cluster.servers[VICTIM].log().len();
     cluster.start_server(VICTIM, &Loopback);
     let code = cluster.servers[VICTIM].wait();
-    let said = cluster.servers[VICTIM].log().split_off(before);
-    assert_eq!(code, Some(1), "{said}");
+    let new_log = cluster.servers[VICTIM].log().split_off(before);
+    assert_eq!(code, Some(1), "{new_log}");
     for word in words {
-        assert!(said.contains(word), "`{word}` is missing: {said}");
+        assert!(new_log.contains(word), "`{word}` is missing: {new_log}");
     }
 }
 
@@ -119,9 +119,9 @@ fn recovers_or_refuses(cluster: &mut ControlPlane, expected: usize, words: &[&st
     if recovered {
         return check(cluster, expected);
     }
-    let said = cluster.servers[VICTIM].log().split_off(before);
+    let new_log = cluster.servers[VICTIM].log().split_off(before);
     for word in words {
-        assert!(said.contains(word), "`{word}` is missing: {said}");
+        assert!(new_log.contains(word), "`{word}` is missing: {new_log}");
     }
     wipe_and_rejoin(cluster, expected);
 }
@@ -146,7 +146,7 @@ fn wipe_and_rejoin(cluster: &mut ControlPlane, expected: usize) {
 }
 
 #[test]
-fn a_torn_end_of_the_log_is_mended() {
+fn a_torn_end_of_the_log_is_repaired() {
     let (mut cluster, expected) = used();
     cluster.servers[VICTIM].kill();
     let log = last_log(&cluster.servers[VICTIM].data_dir());

@@ -9,9 +9,9 @@ const SOON: Duration = Duration::from_secs(60);
 const MIB: u64 = 1024 * 1024;
 
 /// A foreign file on a disk.
-struct Other(PathBuf);
+struct FillerFile(PathBuf);
 
-impl Other {
+impl FillerFile {
     /// Fills the disk except for this many MiB.
     fn take_all_but(&self, mib: u64) {
         let file = self.0.parent().expect("it is on a disk");
@@ -41,7 +41,7 @@ fn a_full_disk_of_one_server_does_not_stop_the_others() {
     }
     cluster.wait_for_voters(3);
     assert_eq!(cluster.leader(), 0, "the one whose disk will be full");
-    let other = Other(disk.path().join("other"));
+    let other = FillerFile(disk.path().join("other"));
     let load = Load::start(&cluster, 2);
     load.wait_for(20);
 

@@ -9,7 +9,7 @@ const SOON: Duration = Duration::from_secs(180);
 const DAY: i64 = 24 * 3600;
 
 /// Longer than the certificate of a machine is valid.
-const DRAWER: i64 = 200 * DAY;
+const OFFLINE_SECONDS: i64 = 200 * DAY;
 
 /// Servers and an agent with one pod. They begin in the present, because a server takes a time long ago for an unset clock.
 struct Site {
@@ -82,7 +82,7 @@ fn after_200_days_all_return_although_a_server_and_the_node_start_in_1970() {
     let mut site = Site::new(3);
     let containers = site.cluster.containers_of("app=web");
     site.cluster.agents[0].kill();
-    site.restart_servers(&[DRAWER, DRAWER, unset()]);
+    site.restart_servers(&[OFFLINE_SECONDS, OFFLINE_SECONDS, unset()]);
     site.start_agent(unset());
     site.deploy("later");
     assert_eq!(site.cluster.containers_of("app=web"), containers);
@@ -96,7 +96,7 @@ fn after_200_days_all_return_although_a_server_and_the_node_start_in_1970() {
 fn a_node_that_calls_in_rarely_gets_what_waited_although_its_clock_stood_still() {
     let mut site = Site::new(1);
     let containers = site.cluster.containers_of("app=web");
-    for (name, away) in [("next-day", DAY), ("next-summer", DRAWER)] {
+    for (name, away) in [("next-day", DAY), ("next-summer", OFFLINE_SECONDS)] {
         site.cluster.agents[0].kill();
         site.restart_servers(&[away]);
         site.cluster.apply(&manifest::web(name, 1, ""));

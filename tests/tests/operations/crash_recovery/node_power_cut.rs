@@ -80,11 +80,11 @@ impl Site {
 
     /// True if a pod finds its configuration.
     fn finds_its_config(&self, pod: &str, container: &str) -> bool {
-        let said = match pod {
+        let output = match pod {
             "files" => self.shell(container, "cat /settings/file.txt /token/TOKEN"),
             _ => self.shell(container, "echo $COLOUR $TOKEN"),
         };
-        ["from a maps3cret", "blue s3cret\n"].contains(&said.as_str())
+        ["from a maps3cret", "blue s3cret\n"].contains(&output.as_str())
     }
 }
 
@@ -137,12 +137,13 @@ fn cut_and_start_alone(site: &mut Site, ends: bool) {
     let data = site.cluster.agents[0].data_dir().display().to_string();
     let list = ["agent", "pods", "--data-dir", &data];
     eventually("the agent goes by what it remembers", SOON, || {
-        let said = site.cluster.skep(&list).stdout;
+        let output = site.cluster.skep(&list).stdout;
         let running = |name: &str| {
-            said.lines()
+            output
+                .lines()
                 .any(|line| line.contains(name) && line.contains("Running"))
         };
-        (said.contains("cut off") && running("files") && running("environment")).then_some(())
+        (output.contains("cut off") && running("files") && running("environment")).then_some(())
     });
     let after = eventually("both pods run", SOON, || {
         let running = site.running();

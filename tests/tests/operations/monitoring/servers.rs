@@ -1,4 +1,4 @@
-//! Three servers, and one agent that has to ask the engine for usage.
+//! Three servers, and one agent that has to read usage from the engine.
 
 use std::{path::Path, process::Command};
 
@@ -41,15 +41,18 @@ fn every_server_answers_and_the_status_follows_the_loss_of_quorum() {
     ));
     for server in 0..3 {
         eventually("the server has the pod's usage", SOON, || {
-            amount(&ask(&cluster, server, "top pods"), "idle", "Mi")
+            amount(&query(&cluster, server, "top pods"), "idle", "Mi")
         });
-        assert_contains(&ask(&cluster, server, "ping idle idle -c1"), "Round trip: 1 of 1");
+        assert_contains(
+            &query(&cluster, server, "ping idle idle -c1"),
+            "Round trip: 1 of 1",
+        );
     }
 
     let leader = cluster.leader();
     let until = |cluster: &ControlPlane, line: &str| {
         eventually(line, SOON, || {
-            ask(cluster, (leader + 2) % 3, "status")
+            query(cluster, (leader + 2) % 3, "status")
                 .contains(line)
                 .then_some(())
         });
@@ -62,7 +65,7 @@ fn every_server_answers_and_the_status_follows_the_loss_of_quorum() {
     until(&cluster, "Store: NO QUORUM");
 }
 
-fn ask(cluster: &ControlPlane, server: usize, command: &str) -> String {
+fn query(cluster: &ControlPlane, server: usize, command: &str) -> String {
     let outcome = cluster.skep(&words(&format!(
         "{command} --server https://{}",
         cluster.addresses[server]

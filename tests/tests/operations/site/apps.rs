@@ -20,7 +20,7 @@ pub(super) enum Flavour {
     StackJob,
 }
 
-/// What is installed.
+/// The installed release.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Release {
     pub version: u32,

@@ -102,8 +102,11 @@ fn with_shop(site: &Site, machine: u8) {
     site.ok(1, &(schedule("") + "skep backup now nightly"));
 }
 
-fn assert_has_rows(site: &Site, desk: u8) {
-    assert_eq!(site.until(desk, &exec("shop", "cat /data/rows")), "orders\n");
+fn assert_has_rows(site: &Site, workstation: u8) {
+    assert_eq!(
+        site.until(workstation, &exec("shop", "cat /data/rows")),
+        "orders\n"
+    );
 }
 
 /// In the output of the page, `...` stands for any text; a command with it is the line that an earlier step has printed.
@@ -135,7 +138,7 @@ fn follow(site: &Site, heading: &str) {
                 assert!(site.up(machine, command), "{command}");
                 continue;
             }
-            // A person looks again until the cluster has settled.
+            // A person repeats the command until the cluster has settled.
             let output = match command {
                 "skep status" => site.until(
                     machine,

@@ -193,7 +193,7 @@ fn objects_come_back_as_their_users_and_programs_knew_them() {
 
 /// Neither would fit into a new file system of its size: one has too many bytes, and one too many files.
 #[test]
-fn grown_loop_volumes_fit_again_and_a_copy_leaves_the_node_its_room() {
+fn grown_loop_volumes_fit_again_and_a_copy_leaves_the_node_free_space() {
     let mut site = Site::new();
     site.boot(1);
     site.ok(

@@ -25,16 +25,16 @@ fn the_log_has_users_results_and_documents_but_no_secrets() {
         policy.to_str().unwrap(),
     ]);
     let admin = site.0.config();
-    site.verdict(
+    site.decision(
         &admin,
         "create secret generic password --from-literal key=confidential --dry-run=server",
     );
-    site.verdict(
+    site.decision(
         &admin,
         "create configmap settings --from-literal key=public --dry-run=server",
     );
-    site.verdict(&site.with_token("stranger", "confidential"), "get pods");
-    site.verdict(&admin, "get node last --as reader");
+    site.decision(&site.with_token("stranger", "confidential"), "get pods");
+    site.decision(&admin, "get node last --as reader");
     let text = eventually("the last events are written", SOON, || {
         fs::read_to_string(&log)
             .ok()

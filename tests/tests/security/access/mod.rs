@@ -1,4 +1,4 @@
-//! Who may do what, through gRPC (`skep`) and REST (`kubectl`). Servers, users and the identity provider are the test's own.
+//! Authentication and authorization, through gRPC (`skep`) and REST (`kubectl`). Servers, users and the identity provider are the test's own.
 #![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod audit;
@@ -71,23 +71,23 @@ impl Site {
             .skep(&words(&format!("--config {} {line}", config.display())))
     }
 
-    /// The verdict on a command line, which `skep` and `kubectl` must agree on.
+    /// The authorization decision on a command line, which `skep` and `kubectl` must agree on.
     #[track_caller]
-    fn verdict(&self, config: &Path, line: &str) -> &'static str {
+    fn decision(&self, config: &Path, line: &str) -> &'static str {
         let grpc = self.skep(config, line);
         let rest = Tool::new("kubectl", config).run(&words(line));
         assert_eq!(
-            verdict(&grpc),
-            verdict(&rest),
+            decision(&grpc),
+            decision(&rest),
             "{}: {line}: {grpc:?} {rest:?}",
             config.display()
         );
-        verdict(&grpc)
+        decision(&grpc)
     }
 }
 
 #[track_caller]
-fn verdict(outcome: &Outcome) -> &'static str {
+fn decision(outcome: &Outcome) -> &'static str {
     match &outcome.stderr {
         _ if outcome.code == 0 => "yes",
         text if text.contains("forbidden") => "no",

@@ -76,14 +76,14 @@ fn an_id_token_needs_the_key_of_the_provider_and_the_right_audience() {
     let signer = Ca::create(start());
     let (site, url) = trusting(&signer, "--oidc-groups-claim groups");
     site.ok("create rolebinding readers --clusterrole view --group readers -n shop");
-    let verdict = |signer: &Ca, audience: &str, line: &str| {
+    let decision = |signer: &Ca, audience: &str, line: &str| {
         let claims = json!({ "iss": url, "aud": audience, "sub": "reader", "exp": u32::MAX, "groups": ["readers", "system:masters"] });
-        site.verdict(&site.with_token("reader", &token(signer, claims)), line)
+        site.decision(&site.with_token("reader", &token(signer, claims)), line)
     };
-    assert_eq!(verdict(&signer, "skep", "get pods"), "yes");
-    assert_eq!(verdict(&signer, "skep", "get secrets"), "no");
-    assert_eq!(verdict(&signer, "other", "get pods"), "401");
-    assert_eq!(verdict(&Ca::create(start()), "skep", "get pods"), "401");
+    assert_eq!(decision(&signer, "skep", "get pods"), "yes");
+    assert_eq!(decision(&signer, "skep", "get secrets"), "no");
+    assert_eq!(decision(&signer, "other", "get pods"), "401");
+    assert_eq!(decision(&Ca::create(start()), "skep", "get pods"), "401");
 }
 
 /// The subjects are those that the two services document. A file stands in for GitHub's endpoint for tokens.

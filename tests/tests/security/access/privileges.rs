@@ -1,4 +1,4 @@
-//! Who counts as an administrator for the privileges of Services and Ingresses, over both protocols.
+//! The roles that grant the privileged fields of Services and Ingresses, over both protocols.
 
 use super::Site;
 
@@ -12,16 +12,16 @@ fn a_namespaces_own_roles_open_no_port_of_the_nodes_and_an_annotation_does() {
     let editor = site.user("editor", "--role edit");
     let owner = site.user("owner", "--role cluster-admin");
     for user in [&editor, &owner] {
-        assert_eq!(site.verdict(user, &apply), "no");
+        assert_eq!(site.decision(user, &apply), "no");
         assert_eq!(
-            site.verdict(user, "annotate namespace shop skep.io/allow-ports=25"),
+            site.decision(user, "annotate namespace shop skep.io/allow-ports=25"),
             "no"
         );
     }
 
     site.ok(&apply);
     assert_eq!(
-        site.verdict(&editor, "label --overwrite -n shop service mail team=post"),
+        site.decision(&editor, "label --overwrite -n shop service mail team=post"),
         "yes"
     );
     assert!(
@@ -32,5 +32,5 @@ fn a_namespaces_own_roles_open_no_port_of_the_nodes_and_an_annotation_does() {
     site.ok("annotate namespace shop skep.io/allow-ports=25");
     assert!(!site.ok("status").contains("Warning"));
     site.ok("delete -n shop service mail");
-    assert_eq!(site.verdict(&editor, &apply), "yes");
+    assert_eq!(site.decision(&editor, &apply), "yes");
 }

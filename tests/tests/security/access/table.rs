@@ -1,4 +1,4 @@
-//! The table of who may do what.
+//! The table of permissions by role.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use skep_proto::PodTokenRequest;
 use skep_tests::{eventually, kubernetes::Tool, words};
 use tokio::runtime::Runtime;
 
-use super::{SOON, Site, verdict};
+use super::{SOON, Site, decision};
 
 const OBJECTS: &str = "
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: robot, namespace: shop}}
@@ -22,7 +22,7 @@ spec: {serviceAccountName: robot, containers: [{name: web, image: web}]}
 ";
 
 /// Columns: a node's certificate; a pod's token that may get pods; view, edit and admin in `shop`; admin everywhere.
-const BOTH_DOORS: &str = "
+const BOTH_PROTOCOLS: &str = "
 yes yes yes yes yes yes | auth whoami
 no  yes yes yes yes yes | get pod web
 no  no  yes yes yes yes | get pods
@@ -91,17 +91,19 @@ fn everybody_may_do_their_own_and_nothing_beyond() {
         site.user("owner", "--role admin"),
         site.user("operator", "--role admin -A"),
     ];
-    for (expected, line) in rows(BOTH_DOORS) {
+    for (expected, line) in rows(BOTH_PROTOCOLS) {
         assert_eq!(
             expected,
-            callers.each_ref().map(|config| site.verdict(config, line)),
+            callers.each_ref().map(|config| site.decision(config, line)),
             "{line}"
         );
     }
     for (expected, line) in rows(GRPC_ONLY) {
         assert_eq!(
             expected,
-            callers.each_ref().map(|config| verdict(&site.skep(config, line))),
+            callers
+                .each_ref()
+                .map(|config| decision(&site.skep(config, line))),
             "{line}"
         );
     }
@@ -119,7 +121,7 @@ fn lists_patches_plans_and_descriptions_show_nothing_unreadable() {
         "secret/password\n"
     );
     assert_ne!(
-        verdict(&site.skep(&operator, "patch secret skep-ca -n kube-system -p {} -o yaml")),
+        decision(&site.skep(&operator, "patch secret skep-ca -n kube-system -p {} -o yaml")),
         "yes"
     );
 
@@ -167,9 +169,9 @@ fn the_token_of_a_pod_is_not_for_other_nodes_and_ends_with_the_pod() {
     });
     assert_eq!(refused.code(), tonic::Code::PermissionDenied, "{refused}");
     let pod = pod_token(&site);
-    assert_eq!(site.verdict(&pod, "get pod web"), "yes");
+    assert_eq!(site.decision(&pod, "get pod web"), "yes");
     site.ok("delete pod web -n shop");
-    assert_eq!(site.verdict(&pod, "get pod web"), "401");
+    assert_eq!(site.decision(&pod, "get pod web"), "401");
 }
 
 #[test]

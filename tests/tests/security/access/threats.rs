@@ -22,9 +22,8 @@ use tokio::{
 use tokio_util::io::{InspectReader, InspectWriter};
 
 use super::{
-    SOON, Site,
+    SOON, Site, decision,
     table::{node_credentials, pod_token, rows, shop},
-    verdict,
 };
 
 /// The value of the Secret in [`shop`].
@@ -61,7 +60,11 @@ fn stolen_credentials_lift_no_policy_and_can_be_revoked() {
         site.user("reader", "--role view"),
         site.user("operator", "--role admin -A"),
     ];
-    let verdicts = |line: &str| callers.each_ref().map(|config| verdict(&site.skep(config, line)));
+    let verdicts = |line: &str| {
+        callers
+            .each_ref()
+            .map(|config| decision(&site.skep(config, line)))
+    };
     for (expected, line) in rows(ATTEMPTS) {
         assert_eq!(expected, verdicts(line), "{line}");
     }

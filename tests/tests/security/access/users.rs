@@ -7,7 +7,7 @@ use rcgen::{CertificateParams, DnType, KeyPair};
 use serde_json::json;
 use skep_tests::{Cluster, Loopback, eventually, kubernetes::Tool, words};
 
-use super::{SOON, Site, verdict};
+use super::{SOON, Site, decision};
 
 #[test]
 fn a_single_server_has_kubeconfigs_that_survive_a_restart_until_the_user_is_removed() {
@@ -35,7 +35,7 @@ fn a_single_server_has_kubeconfigs_that_survive_a_restart_until_the_user_is_remo
     deployer.ok(&words("create configmap settings"));
     assert!(cluster.ok(&words("user list")).contains("deployer"));
     cluster.ok(&words("user remove deployer"));
-    assert_eq!(verdict(&deployer.run(&words("get configmaps"))), "401");
+    assert_eq!(decision(&deployer.run(&words("get configmaps"))), "401");
     assert!(!cluster.ok(&words("user list")).contains("deployer"));
 }
 
@@ -46,9 +46,9 @@ fn a_static_token_works_while_its_line_is_in_the_file() {
     let site = Site::start(&["--token-auth-file", file.path().to_str().unwrap()]);
     site.ok("create rolebinding readers --clusterrole view --group readers -n shop");
     let reader = site.with_token("reader", "0123456789abcdef");
-    assert_eq!(site.verdict(&reader, "get pods"), "yes");
+    assert_eq!(site.decision(&reader, "get pods"), "yes");
     fs::write(&file, "").unwrap();
-    assert_eq!(site.verdict(&reader, "get pods"), "401");
+    assert_eq!(site.decision(&reader, "get pods"), "401");
 }
 
 /// Waits until a field in base64 is filled in.
@@ -71,7 +71,7 @@ fn the_token_in_a_secret_works_on_every_server_and_after_a_rotation_of_the_ca() 
     site.0.add_server(&Loopback, &[]);
     site.0.wait_for_voters(2);
     let on_second = |line: &str| {
-        verdict(
+        decision(
             &Tool::new("kubectl", &robot).run(&words(&format!("-s https://{} {line}", site.0.addresses[1]))),
         )
     };
@@ -80,9 +80,9 @@ fn the_token_in_a_secret_works_on_every_server_and_after_a_rotation_of_the_ca() 
         ["yes", "no"]
     );
     site.ok("ca rotate");
-    assert_eq!(site.verdict(&robot, "get pods"), "yes");
+    assert_eq!(site.decision(&robot, "get pods"), "yes");
     site.ok("delete secret robot -n shop");
-    assert_eq!(site.verdict(&robot, "get pods"), "401");
+    assert_eq!(site.decision(&robot, "get pods"), "401");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn an_approved_request_gets_a_certificate_but_never_an_administrators() {
         &key.serialize_pem(),
     );
     assert_eq!(
-        ["get pods", "get secrets"].map(|line| site.verdict(&reader, line)),
+        ["get pods", "get secrets"].map(|line| site.decision(&reader, line)),
         ["yes", "no"]
     );
     kubectl.ok(&words("wait csr/master --for condition=Failed --timeout 60s"));

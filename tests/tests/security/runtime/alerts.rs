@@ -11,7 +11,7 @@ use std::{
 use serde_json::{Value, json};
 use skep_tests::{Cluster, Outcome, WEB_V1, WEB_V2, eventually, manifest};
 
-use super::{SOON, assert_says, audited, pod, run, shows, start};
+use super::{SOON, assert_prints, audited, pod, run, shows, start};
 
 /// The "outside" address is on the pod's own loopback interface, so no packet leaves the pod.
 const MISBEHAVE: &str = "busybox ip address add 192.0.2.1/32 dev lo; busybox cp /bin/busybox /tmp/httpd; \
@@ -132,7 +132,7 @@ fn falcos_alerts_reach_a_webhook_that_fails_at_first() {
     let cluster = &start();
     let (url, requests) = webhook();
     cluster.apply(&pod("suspect", ""));
-    assert_says(&falco(cluster, &falco_line("host")), 1, "no AlertPolicy");
+    assert_prints(&falco(cluster, &falco_line("host")), 1, "no AlertPolicy");
     run(
         cluster,
         &format!(
@@ -151,8 +151,8 @@ fn falcos_alerts_reach_a_webhook_that_fails_at_first() {
             falco_line(&container_id(cluster, "suspect"))
         ),
     );
-    assert_says(&mixed, 1, "json_output: true");
-    assert_says(&mixed, 1, "line 2: is longer than");
+    assert_prints(&mixed, 1, "json_output: true");
+    assert_prints(&mixed, 1, "line 2: is longer than");
     for pod in ["", "suspect"] {
         let (head, alert) = requests.recv_timeout(SOON).unwrap();
         assert!(head.contains("authorization: letmein"), "{head}");
@@ -172,6 +172,6 @@ fn falcos_alerts_reach_a_webhook_that_fails_at_first() {
         "ports[0]",
         "webhook.url",
     ] {
-        assert_says(&bad, 1, text);
+        assert_prints(&bad, 1, text);
     }
 }

@@ -47,7 +47,7 @@ fn audited(cluster: &Cluster, text: &str) -> String {
 }
 
 #[track_caller]
-fn assert_says(outcome: &Outcome, code: i32, text: &str) {
+fn assert_prints(outcome: &Outcome, code: i32, text: &str) {
     assert!(
         outcome.code == code && outcome.stderr.contains(text),
         "{text}: {outcome:?}"

@@ -4,7 +4,7 @@ use std::fs;
 
 use skep_tests::{SLEEPER, WEB_V1, kubernetes::in_repository, make_gateway, manifest, words};
 
-use super::{assert_says, audited, pod, run, shows, start};
+use super::{assert_prints, audited, pod, run, shows, start};
 
 const FOUR_FIELDS: [&str; 4] = [
     "allowPrivilegeEscalation=false",
@@ -91,8 +91,8 @@ fn defaults_apply_in_three_modes_to_all_but_the_exempt() {
         "default",
         "enforce: baseline, warn: restricted, audit: restricted, auditVersion: v1.20",
     ));
-    assert_says(&create(&raw), 1, "must not include NET_RAW");
-    assert_says(
+    assert_prints(&create(&raw), 1, "must not include NET_RAW");
+    assert_prints(
         &create(&manifest::sleepers("idle", 0)),
         0,
         "would violate PodSecurity \"restricted:latest\"",
@@ -111,13 +111,13 @@ fn defaults_apply_in_three_modes_to_all_but_the_exempt() {
     cluster.apply(&manifest::sleepers("idle", 1));
     shows(cluster, "describe deployment/idle", "violates PodSecurity");
 
-    assert_says(
+    assert_prints(
         &cluster.try_apply(&configuration("default", "enforce: baseline")),
         0,
         "skep audit -n default): raw",
     );
     kubectl.ok(&words("label pod raw still=allowed"));
-    assert_says(
+    assert_prints(
         &kubectl.run(&words(&format!("set image pod/raw main={WEB_V1}"))),
         1,
         "NET_RAW",
@@ -129,7 +129,7 @@ fn defaults_apply_in_three_modes_to_all_but_the_exempt() {
         "warnVersion: '1.3', exemptions: {usernames: ['system:controller-manager']}",
     ));
     for text in ["must be `default`", "spec.warnVersion", "would exempt everybody"] {
-        assert_says(&bad, 1, text);
+        assert_prints(&bad, 1, text);
     }
 }
 
@@ -150,13 +150,13 @@ fn the_command_that_an_audit_prints_fixes_the_workload() {
     run(cluster, &fix.replace('\'', ""));
     run(cluster, "rollout status deployment/web --timeout=120s");
     shows(cluster, "audit -n default", "0 of 1");
-    assert_says(&cluster.skep(&words("audit -n typo")), 1, "not found");
-    assert_says(&cluster.skep(&words("audit --level strict")), 1, "is not a level");
-    assert_says(&cluster.skep(&words("audit --as reader")), 1, "cannot list");
+    assert_prints(&cluster.skep(&words("audit -n typo")), 1, "not found");
+    assert_prints(&cluster.skep(&words("audit --level strict")), 1, "is not a level");
+    assert_prints(&cluster.skep(&words("audit --as reader")), 1, "cannot list");
 }
 
 #[test]
-fn a_profile_is_honoured_or_the_pod_says_why_not() {
+fn a_profile_is_honoured_or_the_pod_reports_why_not() {
     let cluster = &start();
     let profiles = cluster.path("data/agent/seccomp");
     let profile = r#"{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}"#;
@@ -181,7 +181,7 @@ fn a_profile_is_honoured_or_the_pod_says_why_not() {
     shows(cluster, "events --for pod/label", "seLinuxOptions have no effect");
     shows(cluster, "events --for pod/label", "Started");
     assert_eq!(cluster.running_containers().len(), 2);
-    assert_says(
+    assert_prints(
         &apply(
             "a",
             "appArmorProfile: {type: Localhost, localhostProfile: unconfined}",
@@ -189,7 +189,7 @@ fn a_profile_is_honoured_or_the_pod_says_why_not() {
         1,
         "use the type Unconfined",
     );
-    assert_says(
+    assert_prints(
         &apply("a", "seLinuxOptions: {type: 'a:b'}"),
         1,
         "seLinuxOptions.type",

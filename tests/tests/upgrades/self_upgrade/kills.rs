@@ -13,9 +13,9 @@ use super::{
 /// Also the first argument of their programs.
 const DAEMONS: [&str; 2] = ["server", "agent"];
 
-struct Story(ControlPlane);
+struct Fixture(ControlPlane);
 
-impl Story {
+impl Fixture {
     fn data_dir(&self, daemon: &str) -> std::path::PathBuf {
         let daemons = if daemon == "server" {
             &self.0.servers
@@ -93,46 +93,48 @@ fn a_kill_at_every_step_loses_neither_the_upgrade_nor_a_container() {
         "--paused",
         "--min-ready=1s",
     ]);
-    let mut story = Story(cluster);
+    let mut fixture = Fixture(cluster);
 
-    story.crash_at_gate("--version", &DAEMONS);
+    fixture.crash_at_gate("--version", &DAEMONS);
     for daemon in DAEMONS {
-        story.crash_when(daemon, "has the program", |record| record["staged"].is_object());
+        fixture.crash_when(daemon, "has the program", |record| record["staged"].is_object());
     }
-    story.ok_once_back(&["upgrade", "resume"]);
+    fixture.ok_once_back(&["upgrade", "resume"]);
     for daemon in DAEMONS {
-        story.crash_when(daemon, "is about to restart", |record| {
+        fixture.crash_when(daemon, "is about to restart", |record| {
             record["trial"].is_object()
         });
-        story.crash_at_gate(daemon, &[daemon]);
-        story.crash_when(daemon, "has passed its trial", |record| {
+        fixture.crash_at_gate(daemon, &[daemon]);
+        fixture.crash_when(daemon, "has passed its trial", |record| {
             record["report"]["step"] == "Upgraded"
         });
     }
     assert_contains(
-        &story.ok_once_back(&["upgrade", "status", "--wait"]),
+        &fixture.ok_once_back(&["upgrade", "status", "--wait"]),
         "Complete: 2 of 2",
     );
     for daemon in DAEMONS {
         assert_eq!(
-            as_soon_as("the new program runs", SOON, || running(&story.data_dir(daemon))),
+            as_soon_as("the new program runs", SOON, || running(
+                &fixture.data_dir(daemon)
+            )),
             "next"
         );
     }
 
-    story.ok_once_back(&["upgrade", "rollback", "--detach"]);
+    fixture.ok_once_back(&["upgrade", "rollback", "--detach"]);
     for daemon in DAEMONS.into_iter().rev() {
-        story.crash_when(daemon, "rolls back", |record| {
+        fixture.crash_when(daemon, "rolls back", |record| {
             record["report"]["step"] != "Upgraded"
         });
     }
     assert_contains(
-        &story.ok_once_back(&["upgrade", "status", "--wait"]),
+        &fixture.ok_once_back(&["upgrade", "status", "--wait"]),
         "RolledBack: 0 of 2",
     );
     assert_eq!(
-        DAEMONS.map(|daemon| running(&story.data_dir(daemon))),
+        DAEMONS.map(|daemon| running(&fixture.data_dir(daemon))),
         [None, None]
     );
-    assert_eq!(story.0.containers_of("app=web"), containers);
+    assert_eq!(fixture.0.containers_of("app=web"), containers);
 }

@@ -8,7 +8,7 @@ use super::{
     release::{backups, bundle, running},
 };
 
-/// What each server and then each agent runs.
+/// The release of each server and then of each agent.
 fn releases(cluster: &ControlPlane) -> Vec<String> {
     let daemons = cluster.servers.iter().chain(&cluster.agents);
     daemons

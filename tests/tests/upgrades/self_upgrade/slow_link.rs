@@ -50,7 +50,7 @@ fn a_paused_upgrade_downloads_across_a_cut_and_restarts_when_it_is_resumed() {
     cluster.agents[far].kill();
     let before = harbour.traffic();
     cluster.start_agent(far, &harbour);
-    harbour.mend();
+    harbour.reconnect();
     eventually("all machines have the program", SOON, || {
         (cluster.ok(&["upgrade", "status"]).matches("Staged").count() == 3).then_some(())
     });

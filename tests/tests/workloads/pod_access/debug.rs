@@ -9,7 +9,7 @@ fn debug(cluster: &Cluster, arguments: &str) -> Outcome {
 }
 
 #[test]
-fn it_sees_its_targets_processes_and_network_and_leaves_the_pod_alone() {
+fn a_debug_container_sees_its_targets_processes_and_network_and_leaves_the_pod_alone() {
     let cluster = Cluster::start();
     apply(
         &cluster,
@@ -65,7 +65,7 @@ fn it_sees_its_targets_processes_and_network_and_leaves_the_pod_alone() {
 }
 
 #[test]
-fn it_shares_the_pods_names_whoever_has_written_them() {
+fn a_debug_container_shares_the_pods_names_whoever_has_written_them() {
     let cluster = Cluster::start();
     let fields = "securityContext: {runAsUser: 1000, readOnlyRootFilesystem: true}";
     apply(

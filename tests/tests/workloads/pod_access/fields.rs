@@ -11,7 +11,7 @@ use skep_tests::{Cluster, SLEEPER, assert_refused, eventually, words};
 use super::{SOON, apply, shell, status_with, wait_for};
 
 #[test]
-fn a_gated_pod_is_ready_while_a_client_says_so() {
+fn a_gated_pod_is_ready_while_a_client_sets_its_condition() {
     let cluster = Cluster::start();
     apply(
         &cluster,

@@ -10,7 +10,7 @@ use skep_tests::{
 
 use super::{
     apply,
-    port_forward::{answer, ask, port_of, server},
+    port_forward::{answer, port_of, round_trip, server},
     process::Process,
     shell, wait_for,
 };
@@ -84,11 +84,11 @@ fn forward(kubectl: &Tool) {
     let [count, web, closed] = std::array::from_fn(|_| port_of(&mut forward));
     std::thread::scope(|scope| {
         for size in [0, 1, 2_000_000] {
-            scope.spawn(move || assert_eq!(ask(count, &vec![0; size]), Some(format!("web {size}\n"))));
+            scope.spawn(move || assert_eq!(round_trip(count, &vec![0; size]), Some(format!("web {size}\n"))));
         }
     });
     assert!(answer(web, b"GET /health HTTP/1.0\r\n\r\n").ends_with("ok\n"));
-    assert_eq!(ask(closed, b""), None);
+    assert_eq!(round_trip(closed, b""), None);
     forward.read_until("Connection refused");
 }
 

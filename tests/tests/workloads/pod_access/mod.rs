@@ -35,7 +35,7 @@ fn wait_for(cluster: &Cluster, pod: &str, condition: &str) {
 
 /// Waits until the pod's status contains a text.
 fn status_with(cluster: &Cluster, pod: &str, text: &str) -> Value {
-    as_soon_as(&format!("the status of {pod} says {text}"), SOON, || {
+    as_soon_as(&format!("the status of {pod} contains {text}"), SOON, || {
         Some(cluster.object(&format!("pod/{pod}"))["status"].take())
             .filter(|status| status.to_string().contains(text))
     })

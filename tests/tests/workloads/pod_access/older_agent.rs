@@ -6,12 +6,12 @@ use skep_tests::{
 
 use super::{
     SOON,
-    port_forward::{ask, port_of},
+    port_forward::{port_of, round_trip},
     process::Process,
 };
 
 #[test]
-fn what_it_cannot_do_is_refused_or_waits_for_its_upgrade() {
+fn unsupported_features_are_refused_or_wait_for_the_agents_upgrade() {
     let engine = Engine::shared();
     let mut cluster = ControlPlane::on_loopback(1);
     cluster.set_program(Some(&released::program(1)));
@@ -38,9 +38,9 @@ fn what_it_cannot_do_is_refused_or_waits_for_its_upgrade() {
         assert_refused(&cluster.skep(&words(line)), "upgrade skep on that node");
     }
     let mut forward = Process::start(cluster.command(&words("port-forward old :80")));
-    assert_eq!(ask(port_of(&mut forward), b""), None);
+    assert_eq!(round_trip(port_of(&mut forward), b""), None);
     forward.read_until("upgrade skep on that node");
-    eventually("the pod says why it waits", SOON, || {
+    eventually("the pod reports why it waits", SOON, || {
         cluster
             .ok(&words("describe pod new"))
             .contains("subPathExpr needs a newer agent")

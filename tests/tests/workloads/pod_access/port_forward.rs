@@ -33,7 +33,7 @@ fn connect(port: u16) -> TcpStream {
 }
 
 /// `None` if the connection ends without an answer.
-pub(crate) fn ask(port: u16, request: &[u8]) -> Option<String> {
+pub(crate) fn round_trip(port: u16, request: &[u8]) -> Option<String> {
     let mut stream = connect(port);
     let mut answer = String::new();
     stream
@@ -44,7 +44,7 @@ pub(crate) fn ask(port: u16, request: &[u8]) -> Option<String> {
 }
 
 pub(crate) fn answer(port: u16, request: &[u8]) -> String {
-    eventually("the pod answers", SOON, || ask(port, request))
+    eventually("the pod answers", SOON, || round_trip(port, request))
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn through_any_server_refused_and_stalled_connections_disturb_no_other() {
         let _stalled: [_; 3] = std::array::from_fn(|_| eventually("the pod sends", SOON, stall));
         // While this is read, the buffers of the others fill up.
         connect(endless).read_exact(&mut vec![0; 30 << 20]).unwrap();
-        assert_eq!(ask(closed, b""), None);
+        assert_eq!(round_trip(closed, b""), None);
         forward.read_until("port 9 of pod \"web\": Connection refused");
         assert!(answer(loopback, b"GET /health HTTP/1.0\r\n\r\n").ends_with("ok\n"));
     }

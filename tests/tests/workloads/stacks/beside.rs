@@ -67,7 +67,7 @@ impl Project<'_> {
         if self.name == "ours" { "8001" } else { "8002" }
     }
 
-    /// What the published port answers at 127.0.0.1.
+    /// The response of the published port at 127.0.0.1.
     fn published(self) -> String {
         let url = format!("http://127.0.0.1:{}/ready", self.port());
         eventually(&url, SOON, || {

@@ -1,4 +1,4 @@
-//! The daily verbs under Docker Compose and under skep. Then what skep says before it adopts a project.
+//! The daily verbs under Docker Compose and under skep. Then skep's messages before it adopts a project.
 
 use std::fs;
 
@@ -25,7 +25,7 @@ services:
     entrypoint: [sleep, '9999']
 ";
 
-const SICK: &str = "
+const UNHEALTHY: &str = "
   sick:
     image: WEB
     stop_grace_period: 0s
@@ -123,7 +123,7 @@ fn observe(project: Project<'_>) -> Vec<(&'static str, String)> {
         ),
         ("no such service", verb("stop", &["cache"])),
     ];
-    write(project, "compose.yaml", &format!("{FILE}{SICK}"));
+    write(project, "compose.yaml", &format!("{FILE}{UNHEALTHY}"));
     let code = up(project, "", "2");
     seen.push((
         "unhealthy",
@@ -158,13 +158,13 @@ fn the_daily_verbs_do_what_those_of_compose_do() {
 
     // Compose runs the project again, on other volumes than those that the stack has left.
     ours.ok("rm ours");
-    let rival = project("ours", false);
-    rival.ok("up --detach db");
+    let conflicting = project("ours", false);
+    conflicting.ok("up --detach db");
     assert_refused(
         &ours.run("deploy --adopt", "2"),
         "but the stack has data of its own",
     );
-    assert!(rival.try_shell("db", "true").is_some());
+    assert!(conflicting.try_shell("db", "true").is_some());
 
     let other = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "other"}});
     assert_eq!(

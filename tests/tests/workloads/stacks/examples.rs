@@ -28,12 +28,12 @@ fn deploy(cluster: &Cluster, stack: &str, flags: &[&str], greeting: &str) -> Str
     stdout
 }
 
-/// Asks at the address that `skep stack services` shows, until the answer contains a text.
+/// Polls the address that `skep stack services` shows, until the response contains a text.
 fn answers(cluster: &Cluster, stack: &str, service: &str, path: &str, expected: &str) {
     let row = &rows(cluster, "services", stack, &format!("name={service}"))[0];
     let (address, _) = row["ports"].as_str().unwrap().split_once("->").unwrap();
     let url = format!("http://{address}{path}");
-    eventually(&format!("{stack}: {url} says {expected}"), SOON, || {
+    eventually(&format!("{stack}: {url} returns {expected}"), SOON, || {
         get(cluster, &url).contains(expected).then_some(())
     });
 }

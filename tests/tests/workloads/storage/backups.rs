@@ -64,7 +64,7 @@ fn last_success(cluster: &Cluster) -> Value {
     cluster.object("backupschedule/nightly")["status"]["lastSuccess"].take()
 }
 
-/// The claim's files in a backup, extracted as the manual says.
+/// The claim's files in a backup, extracted with the manual's commands.
 fn without_skep(repository: &Path, backup: &str) -> TempDir {
     let directory = TempDir::new().unwrap();
     let script = manual("sh")

@@ -12,41 +12,43 @@ use super::{SOON, sh, shows, user};
 const PROGRAM: &str = env!("CARGO_BIN_EXE_csi_driver");
 
 /// A cluster with a kubelet's directory of its own. Docker 28 runs privileged containers also where it lacks a capability itself.
-struct Driven(Cluster);
+struct CsiCluster(Cluster);
 
-impl Driven {
+impl CsiCluster {
     fn start() -> Self {
         let mut cluster = Cluster::prepare(Engine::newest("csi", 47));
         cluster.listen();
         fs::create_dir(cluster.path("store")).unwrap();
-        let mut driven = Self(cluster);
-        driven.0.set_args(&["--kubelet-dir", &driven.path("kubelet")]);
-        driven.0.up_and_wait();
-        driven
+        let mut csi_cluster = Self(cluster);
+        csi_cluster
+            .0
+            .set_args(&["--kubelet-dir", &csi_cluster.path("kubelet")]);
+        csi_cluster.0.up_and_wait();
+        csi_cluster
     }
 
     /// With the driver, and the claim `data` on a volume that needs no attaching.
     fn with_claim() -> Self {
-        let driven = Self::start();
+        let csi_cluster = Self::start();
         assert!(
-            !driven.0.path("kubelet").exists(),
+            !csi_cluster.0.path("kubelet").exists(),
             "the directory is created for a driver"
         );
         let manifest =
             include_str!("../../../csi/driver.yaml").replace("podInfoOnMount: true", "attachRequired: false");
         let manifest = manifest.replace("IMAGE", SLEEPER).replace("PROGRAM", PROGRAM);
-        driven.0.apply(
+        csi_cluster.0.apply(
             &manifest
-                .replace("KUBELET_DIR", &driven.path("kubelet"))
-                .replace("STORE", &driven.path("store")),
+                .replace("KUBELET_DIR", &csi_cluster.path("kubelet"))
+                .replace("STORE", &csi_cluster.path("store")),
         );
         let common = "storageClassName: '', accessModes: [ReadWriteOnce]";
-        driven.0.apply(&format!(
+        csi_cluster.0.apply(&format!(
             "{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: data}},
               spec: {{{common}, capacity: {{storage: 8Mi}}, csi: {{driver: test.csi.example.com, volumeHandle: data}}}}}}\n---\n\
              {{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data}}, spec: {{{common}, resources: {{requests: {{storage: 8Mi}}}}}}}}"
         ));
-        driven
+        csi_cluster
     }
 
     fn path(&self, name: &str) -> String {
@@ -74,7 +76,7 @@ impl Driven {
     }
 }
 
-impl Drop for Driven {
+impl Drop for CsiCluster {
     fn drop(&mut self) {
         self.0.kill();
         let _ = umount2(&self.0.path("kubelet"), MntFlags::MNT_DETACH);
@@ -83,18 +85,23 @@ impl Drop for Driven {
 
 #[test]
 fn a_driver_gets_the_calls_of_a_kubelet() {
-    let driven = Driven::start();
+    let csi_cluster = CsiCluster::start();
     let path = format!(
         "{}:{}",
         in_repository("target/clients/bin").display(),
         std::env::var("PATH").unwrap()
     );
-    let output = driven
+    let output = csi_cluster
         .0
         .engine
         .command(in_repository("tests/csi/story"))
-        .args([PROGRAM, SLEEPER, &driven.path("kubelet"), &driven.path("store")])
-        .env("KUBECONFIG", driven.0.path("config"))
+        .args([
+            PROGRAM,
+            SLEEPER,
+            &csi_cluster.path("kubelet"),
+            &csi_cluster.path("store"),
+        ])
+        .env("KUBECONFIG", csi_cluster.0.path("config"))
         .env("PATH", path)
         .output()
         .unwrap();
@@ -110,9 +117,9 @@ fn a_driver_gets_the_calls_of_a_kubelet() {
 
 #[test]
 fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_directory() {
-    let driven = Driven::with_claim();
-    let cluster = &driven.0;
-    driven.set_fault("NodeStageVolume", "3");
+    let csi_cluster = CsiCluster::with_claim();
+    let cluster = &csi_cluster.0;
+    csi_cluster.set_fault("NodeStageVolume", "3");
     cluster.apply(&user("refused", &["data"]));
     shows(
         cluster,
@@ -120,27 +127,30 @@ fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_directory() {
         "NodeStageVolume: InvalidArgument: as ordered",
     );
     cluster.ok(&["delete", "pod", "refused"]);
-    assert_eq!(driven.calls("NodeUn"), 0, "a refused call is not undone");
+    assert_eq!(csi_cluster.calls("NodeUn"), 0, "a refused call is not undone");
 
-    driven.set_fault("NodeStageVolume", "stumble");
+    csi_cluster.set_fault("NodeStageVolume", "stumble");
     cluster.apply(&user("half", &["data"]));
     shows(cluster, &["describe", "pod", "half"], "stumbled");
     cluster.ok(&["delete", "pod", "half"]);
-    assert_eq!((driven.calls("NodeUnstageVolume"), driven.mounts()), (1, 0));
+    assert_eq!(
+        (csi_cluster.calls("NodeUnstageVolume"), csi_cluster.mounts()),
+        (1, 0)
+    );
 
-    driven.set_fault("NodeStageVolume", "");
-    driven.set_fault("NodePublishVolume", "lie");
+    csi_cluster.set_fault("NodeStageVolume", "");
+    csi_cluster.set_fault("NodePublishVolume", "lie");
     cluster.apply(&user("db", &["data"]));
     shows(cluster, &["describe", "pod", "db"], "reports success, but");
     assert_eq!(cluster.object("pod/db")["status"]["phase"], "Pending");
-    driven.set_fault("NodePublishVolume", "");
+    csi_cluster.set_fault("NodePublishVolume", "");
     assert_eq!(sh(cluster, "db", "echo kept >/data/file").code, 0);
     assert_contains(&cluster.ok(&["volume", "usage", "data"]), "3.0 MiB");
-    cluster.ok(&["volume", "backup", "data", &driven.path("data.tar.gz")]);
+    cluster.ok(&["volume", "backup", "data", &csi_cluster.path("data.tar.gz")]);
     cluster.ok(&[
         "volume",
         "restore",
-        &driven.path("data.tar.gz"),
+        &csi_cluster.path("data.tar.gz"),
         "copy",
         "--class",
         "local",
@@ -161,14 +171,14 @@ fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_directory() {
     cluster.apply(&user("reader", &["copy"]));
     assert_eq!(sh(cluster, "reader", "cat /copy/file").stdout, "kept\n");
 
-    driven.set_fault("NodeUnpublishVolume", "lie");
+    csi_cluster.set_fault("NodeUnpublishVolume", "lie");
     cluster.ok(&["delete", "pod", "db", "--wait=false"]);
     shows(cluster, &["describe", "pod", "db"], "is still mounted");
-    driven.set_fault("NodeUnpublishVolume", "");
+    csi_cluster.set_fault("NodeUnpublishVolume", "");
     cluster.ok(&["wait", "--for=delete", "pod/db", "--timeout=180s"]);
     assert_eq!(
         (
-            driven.mounts(),
+            csi_cluster.mounts(),
             fs::read_to_string(cluster.path("store/data/file")).unwrap()
         ),
         (0, "kept\n".to_owned())
@@ -177,67 +187,70 @@ fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_directory() {
 
 #[test]
 fn a_killed_agent_undoes_a_call_that_hung_and_leaves_running_pods_their_volumes() {
-    let mut driven = Driven::with_claim();
-    driven.0.apply(&user("db", &["data"]));
-    assert_eq!(sh(&driven.0, "db", "echo kept >/data/file").code, 0);
-    driven.set_fault("NodePublishVolume", "hang");
-    driven.0.apply(&user("stuck", &["data"]));
-    driven.await_call("NodePublishVolume meets the fault hang");
-    driven.0.apply(&user("bystander", &[]));
-    assert_eq!(sh(&driven.0, "bystander", "true").code, 0);
-    driven
+    let mut csi_cluster = CsiCluster::with_claim();
+    csi_cluster.0.apply(&user("db", &["data"]));
+    assert_eq!(sh(&csi_cluster.0, "db", "echo kept >/data/file").code, 0);
+    csi_cluster.set_fault("NodePublishVolume", "hang");
+    csi_cluster.0.apply(&user("stuck", &["data"]));
+    csi_cluster.await_call("NodePublishVolume meets the fault hang");
+    csi_cluster.0.apply(&user("bystander", &[]));
+    assert_eq!(sh(&csi_cluster.0, "bystander", "true").code, 0);
+    csi_cluster
         .0
         .ok(&["delete", "pod", "stuck", "--force", "--grace-period=0"]);
 
-    driven.0.kill();
-    driven.0.up_and_wait();
-    driven.await_call("NodeUnpublishVolume");
-    assert_eq!(sh(&driven.0, "db", "cat /data/file").stdout, "kept\n");
-    assert_eq!(driven.calls("NodeUnstageVolume"), 0);
-    driven.0.ok(&["delete", "pod", "db"]);
-    assert_eq!((driven.calls("NodeUnstageVolume"), driven.mounts()), (1, 0));
+    csi_cluster.0.kill();
+    csi_cluster.0.up_and_wait();
+    csi_cluster.await_call("NodeUnpublishVolume");
+    assert_eq!(sh(&csi_cluster.0, "db", "cat /data/file").stdout, "kept\n");
+    assert_eq!(csi_cluster.calls("NodeUnstageVolume"), 0);
+    csi_cluster.0.ok(&["delete", "pod", "db"]);
+    assert_eq!(
+        (csi_cluster.calls("NodeUnstageVolume"), csi_cluster.mounts()),
+        (1, 0)
+    );
 }
 
 #[test]
 fn a_pod_past_its_deadline_keeps_its_volume_until_its_containers_have_stopped() {
-    let driven = Driven::with_claim();
+    let csi_cluster = CsiCluster::with_claim();
     let container = format!(
         "{{name: main, image: '{SLEEPER}', command: [sh, -c, 'trap \"sleep 7; echo stopped >>/store/calls; exit\" TERM; sleep 600 & wait'],
           volumeMounts: [{{name: data, mountPath: /data}}, {{name: store, mountPath: /store}}]}}"
     );
     let volumes = format!(
         "terminationGracePeriodSeconds: 60, volumes: [{{name: data, persistentVolumeClaim: {{claimName: data}}}}, {{name: store, hostPath: {{path: {}}}}}]",
-        driven.path("store")
+        csi_cluster.path("store")
     );
-    driven.0.apply(&format!("{{apiVersion: v1, kind: Pod, metadata: {{name: late}}, spec: {{containers: [{container}], {volumes}}}}}"));
-    assert_eq!(sh(&driven.0, "late", "true").code, 0);
-    driven.0.ok(&[
+    csi_cluster.0.apply(&format!("{{apiVersion: v1, kind: Pod, metadata: {{name: late}}, spec: {{containers: [{container}], {volumes}}}}}"));
+    assert_eq!(sh(&csi_cluster.0, "late", "true").code, 0);
+    csi_cluster.0.ok(&[
         "patch",
         "pod",
         "late",
         "-p",
         r#"{"spec":{"activeDeadlineSeconds":1}}"#,
     ]);
-    driven.await_call("NodeUnstageVolume");
-    let calls = fs::read_to_string(driven.0.path("store/calls")).unwrap();
+    csi_cluster.await_call("NodeUnstageVolume");
+    let calls = fs::read_to_string(csi_cluster.0.path("store/calls")).unwrap();
     assert_contains(&calls, "stopped\nNodeUnpublishVolume");
 }
 
 #[test]
 fn a_reset_unmounts_the_volumes_of_a_driver_and_erases_none() {
-    let mut driven = Driven::with_claim();
-    driven.0.apply(&user("db", &["data"]));
-    assert_eq!(sh(&driven.0, "db", "echo kept >/data/file").code, 0);
-    assert_eq!(driven.mounts(), 2, "staged and published");
-    driven.0.kill();
-    let engine = driven.0.engine.host();
-    let data = driven.path("data");
-    driven
+    let mut csi_cluster = CsiCluster::with_claim();
+    csi_cluster.0.apply(&user("db", &["data"]));
+    assert_eq!(sh(&csi_cluster.0, "db", "echo kept >/data/file").code, 0);
+    assert_eq!(csi_cluster.mounts(), 2, "staged and published");
+    csi_cluster.0.kill();
+    let engine = csi_cluster.0.engine.host();
+    let data = csi_cluster.path("data");
+    csi_cluster
         .0
         .ok(&["reset", "--yes", "--docker-host", &engine, "--data-dir", &data]);
-    assert_eq!(driven.mounts(), 0);
+    assert_eq!(csi_cluster.mounts(), 0);
     assert_eq!(
-        fs::read_to_string(driven.0.path("store/data/file")).unwrap(),
+        fs::read_to_string(csi_cluster.0.path("store/data/file")).unwrap(),
         "kept\n"
     );
 }

@@ -100,7 +100,7 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
 }
 
 #[test]
-fn a_move_that_is_undone_meanwhile_says_so_and_stops_no_pod() {
+fn a_move_that_is_undone_meanwhile_reports_that_and_stops_no_pod() {
     let cluster = with_database();
     let nowhere = "allowedTopologies: [{matchLabelExpressions: [{key: disk, values: [fast]}]}]";
     cluster.apply(&class("fast", nowhere));

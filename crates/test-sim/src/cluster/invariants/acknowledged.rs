@@ -18,7 +18,7 @@ impl Acknowledged {
     ///
     /// # Panics
     /// If an acknowledged object is missing.
-    pub(in crate::cluster) fn see(&self, found: &[ConfigMap]) {
+    pub(in crate::cluster) fn observe(&self, found: &[ConfigMap]) {
         let found: BTreeSet<&str> = found.iter().map(|map| map.metadata.name.as_str()).collect();
         let lost: Vec<_> = self
             .0
@@ -47,13 +47,13 @@ mod tests {
     }
 
     #[test]
-    fn others_may_be_there_as_well() {
-        two().see(&["a", "b", "c"].map(|name| config_map(name).build()));
+    fn unacknowledged_writes_may_exist_too() {
+        two().observe(&["a", "b", "c"].map(|name| config_map(name).build()));
     }
 
     #[test]
     #[should_panic(expected = "acknowledged and lost: [\"b\"]")]
     fn a_write_that_is_gone_is_noticed() {
-        two().see(&[config_map("a").build()]);
+        two().observe(&[config_map("a").build()]);
     }
 }

@@ -33,7 +33,7 @@ impl Availability {
 
     /// # Panics
     /// If the change deletes a pod that was needed.
-    pub(in crate::cluster) fn see(&mut self, before: &Objects<Pod>, pod: &Pod, is_removed: bool) {
+    pub(in crate::cluster) fn observe(&mut self, before: &Objects<Pod>, pod: &Pod, is_removed: bool) {
         let uid = &pod.metadata.uid;
         let revision = pod.metadata.revision();
         let was_available = before.get(uid).is_some_and(is_available);
@@ -99,9 +99,9 @@ mod tests {
             .map(|name| (name.to_owned(), web(name).ready().build()))
             .into();
         let mut availability = Availability::new([("web", 1)]);
-        availability.see(&pods, &web("a").revision(1).build(), false);
+        availability.observe(&pods, &web("a").revision(1).build(), false);
         pods.remove("a");
-        availability.see(
+        availability.observe(
             &pods,
             &web("b").ready().deleting(start()).revision(revision).build(),
             false,
@@ -114,9 +114,9 @@ mod tests {
         let web = || pod("a").uid("a").label("app", "web");
         let only = |pod: Pod| Objects::from([("a".to_owned(), pod)]);
         let mut availability = Availability::new([("web", 1)]);
-        availability.see(&only(web().build()), &web().ready().revision(1).build(), false);
+        availability.observe(&only(web().build()), &web().ready().revision(1).build(), false);
         let deleted = web().ready().deleting(start()).revision(revision).build();
-        availability.see(&only(web().ready().build()), &deleted, false);
+        availability.observe(&only(web().ready().build()), &deleted, false);
         assert_eq!(availability.replaced(), 0);
     }
 

@@ -1,4 +1,4 @@
-//! A pod is bound to one node and stays bound to it, whichever server is asked.
+//! A pod is bound to one node and stays bound to it, on every server.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ pub(in crate::cluster) struct Bindings(BTreeMap<String, String>);
 impl Bindings {
     /// # Panics
     /// If a pod was bound to another node before.
-    pub(in crate::cluster) fn see(&mut self, pods: &[Pod]) {
+    pub(in crate::cluster) fn observe(&mut self, pods: &[Pod]) {
         for pod in pods.iter().filter(|pod| !pod.spec.node_name.is_empty()) {
             let uid = &pod.metadata.uid;
             let node = &pod.spec.node_name;
@@ -42,9 +42,9 @@ mod tests {
     #[test]
     fn a_pod_is_bound_once_and_another_of_its_name_elsewhere() {
         let mut bindings = Bindings::default();
-        bindings.see(&[pod("web").uid("1").build()]);
-        bindings.see(&[seen("1", "a")]);
-        bindings.see(&[seen("1", "a"), seen("2", "b")]);
+        bindings.observe(&[pod("web").uid("1").build()]);
+        bindings.observe(&[seen("1", "a")]);
+        bindings.observe(&[seen("1", "a"), seen("2", "b")]);
         assert_eq!(bindings.count(), 2);
     }
 
@@ -52,13 +52,13 @@ mod tests {
     #[should_panic(expected = "pod web (1) is bound to two nodes")]
     fn a_pod_that_is_bound_anew_is_noticed() {
         let mut bindings = Bindings::default();
-        bindings.see(&[seen("1", "a")]);
-        bindings.see(&[seen("1", "b")]);
+        bindings.observe(&[seen("1", "a")]);
+        bindings.observe(&[seen("1", "b")]);
     }
 
     #[test]
     #[should_panic(expected = "pod web (1) is bound to two nodes")]
-    fn two_stories_of_two_servers_are_noticed() {
-        Bindings::default().see(&[seen("1", "a"), seen("1", "b")]);
+    fn conflicting_bindings_on_two_servers_are_noticed() {
+        Bindings::default().observe(&[seen("1", "a"), seen("1", "b")]);
     }
 }

@@ -11,7 +11,7 @@ use crate::cluster::history::Objects;
 
 /// # Panics
 /// If the count differs from the completed indexes, or one of them is forgotten.
-pub(in crate::cluster) fn see_job(before: &Objects<Job>, job: &Job) {
+pub(in crate::cluster) fn check_job(before: &Objects<Job>, job: &Job) {
     if !job.spec.is_indexed() {
         return;
     }
@@ -31,7 +31,7 @@ pub(in crate::cluster) fn see_job(before: &Objects<Job>, job: &Job) {
 
 /// # Panics
 /// If the pod is new, and its index has succeeded. A pod that was being deleted is replaced, however it ends.
-pub(in crate::cluster) fn see_pod(before: &Objects<Pod>, pod: &Pod) {
+pub(in crate::cluster) fn check_pod(before: &Objects<Pod>, pod: &Pod) {
     let is_new = index(pod).is_some() && !before.contains_key(&pod.metadata.uid);
     let mut done = before
         .values()
@@ -72,13 +72,13 @@ mod tests {
     #[test]
     #[should_panic(expected = "job sum miscounts {0, 1, 3}")]
     fn an_index_that_is_counted_twice_is_noticed() {
-        see_job(&Objects::new(), &counted(4, "0-1,3"));
+        check_job(&Objects::new(), &counted(4, "0-1,3"));
     }
 
     #[test]
     #[should_panic(expected = "job sum has forgotten")]
     fn a_forgotten_index_is_noticed() {
-        see_job(&[("1".to_owned(), counted(1, "0"))].into(), &counted(1, "1"));
+        check_job(&[("1".to_owned(), counted(1, "0"))].into(), &counted(1, "1"));
     }
 
     #[test]
@@ -90,7 +90,7 @@ mod tests {
                 .label(JOB_UID, "1")
                 .label(COMPLETION_INDEX, "0")
         };
-        see_pod(
+        check_pod(
             &[("a".to_owned(), of_index("a").succeeded().build())].into(),
             &of_index("b").build(),
         );

@@ -7,7 +7,7 @@ use skep_agent_runtime::{Container, RunState};
 use skep_api::{Deployment, Node, NodeCondition, NodeConditionType, Pod};
 
 /// The state according to the servers, and to the engines.
-pub(in crate::cluster) struct Whole {
+pub(in crate::cluster) struct ObservedState {
     /// The servers' addresses by name.
     pub(in crate::cluster) servers: BTreeMap<String, String>,
     pub(in crate::cluster) deployments: Vec<Deployment>,
@@ -16,32 +16,32 @@ pub(in crate::cluster) struct Whole {
     pub(in crate::cluster) engines: BTreeMap<String, Vec<Container>>,
 }
 
-impl Whole {
+impl ObservedState {
     /// The first difference from the desired state; `None` if there is none.
-    pub(in crate::cluster) fn amiss(
+    pub(in crate::cluster) fn divergence(
         &self,
         servers: &BTreeMap<String, String>,
         wanted: &BTreeMap<String, i32>,
         singles: &BTreeSet<String>,
     ) -> Option<String> {
-        self.servers_amiss(servers)
-            .or_else(|| self.nodes_amiss())
-            .or_else(|| self.deployments_amiss(wanted))
-            .or_else(|| self.pods_amiss(wanted, singles))
-            .or_else(|| self.engines_amiss())
-            .or_else(|| self.addresses_amiss())
+        self.server_divergence(servers)
+            .or_else(|| self.node_divergence())
+            .or_else(|| self.deployment_divergence(wanted))
+            .or_else(|| self.pod_divergence(wanted, singles))
+            .or_else(|| self.engine_divergence())
+            .or_else(|| self.address_divergence())
     }
 
-    fn servers_amiss(&self, wanted: &BTreeMap<String, String>) -> Option<String> {
+    fn server_divergence(&self, wanted: &BTreeMap<String, String>) -> Option<String> {
         (self.servers != *wanted).then(|| format!("the servers are {wanted:?}, and know {:?}", self.servers))
     }
 
-    fn nodes_amiss(&self) -> Option<String> {
-        let amiss = |node: &&Node| {
+    fn node_divergence(&self) -> Option<String> {
+        let divergence = |node: &&Node| {
             !NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready)
                 || !node.spec.taints.is_empty()
         };
-        if let Some(node) = self.nodes.iter().find(amiss) {
+        if let Some(node) = self.nodes.iter().find(divergence) {
             let name = &node.metadata.name;
             let taints = &node.spec.taints;
             return Some(format!("node {name} is not ready: {taints:?}"));
@@ -55,7 +55,7 @@ impl Whole {
         Some(format!("node {unknown} has not joined"))
     }
 
-    fn deployments_amiss(&self, wanted: &BTreeMap<String, i32>) -> Option<String> {
+    fn deployment_divergence(&self, wanted: &BTreeMap<String, i32>) -> Option<String> {
         let found: BTreeMap<&str, &Deployment> = self
             .deployments
             .iter()
@@ -69,15 +69,16 @@ impl Whole {
             let name = &deployment.metadata.name;
             let status = &deployment.status;
             let replicas = wanted.get(name).copied().unwrap_or(0);
-            let well = status.ready_replicas == replicas
+            let ready_pod = status.ready_replicas == replicas
                 && status.updated_replicas == replicas
                 && status.replicas == replicas
                 && status.observed_generation == deployment.metadata.generation;
-            (!well).then(|| format!("deployment {name} is to have {replicas} replicas, and is at {status:?}"))
+            (!ready_pod)
+                .then(|| format!("deployment {name} is to have {replicas} replicas, and is at {status:?}"))
         })
     }
 
-    fn pods_amiss(&self, wanted: &BTreeMap<String, i32>, singles: &BTreeSet<String>) -> Option<String> {
+    fn pod_divergence(&self, wanted: &BTreeMap<String, i32>, singles: &BTreeSet<String>) -> Option<String> {
         let count = usize::try_from(wanted.values().sum::<i32>()).unwrap_or(0) + singles.len();
         let unwell = self
             .pods
@@ -96,7 +97,7 @@ impl Whole {
         (self.pods.len() != count).then(|| format!("{} pods, {count} are wanted: {names:?}", self.pods.len()))
     }
 
-    fn engines_amiss(&self) -> Option<String> {
+    fn engine_divergence(&self) -> Option<String> {
         for (node, containers) in &self.engines {
             let uids = |of: &dyn Fn(&Container) -> bool| -> BTreeSet<String> {
                 let ours = containers.iter().filter(|container| of(container));
@@ -123,7 +124,7 @@ impl Whole {
         None
     }
 
-    fn addresses_amiss(&self) -> Option<String> {
+    fn address_divergence(&self) -> Option<String> {
         let mut seen = BTreeMap::new();
         for pod in &self.pods {
             let name = &pod.metadata.name;
@@ -155,7 +156,7 @@ mod tests {
         names([("s1", address.to_owned())])
     }
 
-    fn well(name: &str, address: &str) -> Pod {
+    fn ready_pod(name: &str, address: &str) -> Pod {
         let mut pod = pod(name).uid(name).node("n1").ready().build();
         address.clone_into(&mut pod.status.pod_ip);
         pod
@@ -178,75 +179,79 @@ mod tests {
     }
 
     /// A deployment `web` with one replica, and the pod `solo`.
-    fn whole() -> Whole {
+    fn observed() -> ObservedState {
         let mut web = deployment("web", 1).build();
         web.status.ready_replicas = 1;
         web.status.updated_replicas = 1;
         web.status.replicas = 1;
         web.status.observed_generation = web.metadata.generation;
-        Whole {
+        ObservedState {
             servers: at("10.0.0.1:7443"),
             deployments: vec![web],
             nodes: vec![node("n1").build()],
-            pods: vec![well("web-1", "10.1.0.1"), well("solo", "10.1.0.2")],
+            pods: vec![ready_pod("web-1", "10.1.0.1"), ready_pod("solo", "10.1.0.2")],
             engines: names([("n1", vec![container("web-1", runs()), container("solo", runs())])]),
         }
     }
 
     /// The difference that a change causes.
-    fn amiss(change: impl FnOnce(&mut Whole)) -> Option<String> {
-        let mut whole = whole();
-        change(&mut whole);
+    fn divergence(change: impl FnOnce(&mut ObservedState)) -> Option<String> {
+        let mut observed = observed();
+        change(&mut observed);
         let singles = BTreeSet::from(["solo".to_owned()]);
-        whole.amiss(&at("10.0.0.1:7443"), &names([("web", 1)]), &singles)
+        observed.divergence(&at("10.0.0.1:7443"), &names([("web", 1)]), &singles)
     }
 
     #[test]
-    fn what_is_as_it_should_be_is_not_amiss() {
-        assert_eq!(amiss(|_| {}), None);
+    fn the_desired_state_has_no_divergence() {
+        assert_eq!(divergence(|_| {}), None);
     }
 
     #[test]
-    fn whatever_is_amiss_is_noticed() {
-        type Damage = fn(&mut Whole);
+    fn every_divergence_is_noticed() {
+        type Damage = fn(&mut ObservedState);
         let damages: [(&str, Damage); 12] = [
-            ("the servers are", |whole| whole.servers = at("10.0.1.1:7443")),
-            ("node n1 is not ready", |whole| {
-                whole.nodes = vec![node("n1").not_ready().build()];
+            ("the servers are", |observed| {
+                observed.servers = at("10.0.1.1:7443")
             }),
-            ("node n1 is not ready", |whole| {
+            ("node n1 is not ready", |observed| {
+                observed.nodes = vec![node("n1").not_ready().build()];
+            }),
+            ("node n1 is not ready", |observed| {
                 let lost = node("n1").taint("lost", "", TaintEffect::NoExecute);
-                whole.nodes = vec![lost.build()];
+                observed.nodes = vec![lost.build()];
             }),
-            ("node n2 has not joined", |whole| {
-                whole.engines.insert("n2".to_owned(), Vec::new());
+            ("node n2 has not joined", |observed| {
+                observed.engines.insert("n2".to_owned(), Vec::new());
             }),
-            ("there is no deployment web", |whole| whole.deployments.clear()),
-            ("deployment web is to have 1 replicas", |whole| {
-                whole.deployments[0].status.ready_replicas = 0;
+            ("there is no deployment web", |observed| {
+                observed.deployments.clear()
             }),
-            ("pod solo on n1 is not well", |whole| {
-                whole.pods[1] = pod("solo").uid("solo").node("n1").running().build();
+            ("deployment web is to have 1 replicas", |observed| {
+                observed.deployments[0].status.ready_replicas = 0;
             }),
-            ("pod solo is missing", |whole| drop(whole.pods.pop())),
-            ("3 pods, 2 are wanted", |whole| {
-                whole.pods.push(well("web-2", "10.1.0.3"));
+            ("pod solo on n1 is not well", |observed| {
+                observed.pods[1] = pod("solo").uid("solo").node("n1").running().build();
             }),
-            ("node n1 is to run", |whole| {
-                let containers = whole.engines.get_mut("n1").unwrap();
+            ("pod solo is missing", |observed| drop(observed.pods.pop())),
+            ("3 pods, 2 are wanted", |observed| {
+                observed.pods.push(ready_pod("web-2", "10.1.0.3"));
+            }),
+            ("node n1 is to run", |observed| {
+                let containers = observed.engines.get_mut("n1").unwrap();
                 containers.pop();
             }),
-            ("node n1 keeps containers of", |whole| {
-                let containers = whole.engines.get_mut("n1").unwrap();
+            ("node n1 keeps containers of", |observed| {
+                let containers = observed.engines.get_mut("n1").unwrap();
                 containers.push(container("gone", RunState::Created));
             }),
-            ("have the address \"10.1.0.1\" both", |whole| {
-                whole.pods[1] = well("solo", "10.1.0.1");
+            ("have the address \"10.1.0.1\" both", |observed| {
+                observed.pods[1] = ready_pod("solo", "10.1.0.1");
             }),
         ];
         for (words, damage) in damages {
-            let told = amiss(damage).unwrap_or_default();
-            assert!(told.contains(words), "{words}: {told:?}");
+            let message = divergence(damage).unwrap_or_default();
+            assert!(message.contains(words), "{words}: {message:?}");
         }
     }
 }

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_that_has_ended_starts_again_where_the_past_is_restored() {
+    fn a_pod_that_has_ended_starts_again_after_a_restore() {
         let copies = Copies::default();
         copies.starts("a", &container("c1", "1"));
         copies.ended("c1");
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "what was well is started anew")]
-    fn what_runs_is_not_started_again_where_the_past_is_restored() {
+    fn a_running_container_is_not_started_again_after_a_restore() {
         let copies = Copies::default();
         copies.starts("a", &container("c1", "1"));
         copies.wanted_again();

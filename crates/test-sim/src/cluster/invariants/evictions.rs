@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use skep_api::{Event, Time};
 
 /// How long servers may believe that nodes are healthy although none can be reached.
-const BELIEVED: Duration = Duration::from_secs(60);
+const DETECTION_MAX: Duration = Duration::from_secs(60);
 
 /// The reason of the event for an eviction.
 const EVICTION: &str = "TaintManagerEviction";
@@ -17,24 +17,24 @@ pub(in crate::cluster) struct Evictions {
     silent_since: Option<Time>,
     /// Earlier periods of this kind.
     silences: Vec<(Time, Time)>,
-    /// How far the wall clocks were ahead at the last look.
+    /// How far the wall clocks were ahead at the last observation.
     ahead: Duration,
     seen: BTreeSet<String>,
 }
 
 impl Evictions {
     /// Events have the time of the wall clocks, so a silence is timed anew when those jump.
-    pub(in crate::cluster) fn note_clocks(&mut self, ahead: Duration) {
+    pub(in crate::cluster) fn record_clocks(&mut self, ahead: Duration) {
         if std::mem::replace(&mut self.ahead, ahead) != ahead {
             self.silent_since = None;
         }
     }
 
     /// Records whether any server can reach a node from now on.
-    pub(in crate::cluster) fn note(&mut self, can_hear: bool, now: Time) {
+    pub(in crate::cluster) fn note(&mut self, is_reachable: bool, now: Time) {
         match self.silent_since {
-            None if !can_hear => self.silent_since = Some(now),
-            Some(since) if can_hear => {
+            None if !is_reachable => self.silent_since = Some(now),
+            Some(since) if is_reachable => {
                 self.silences.push((since, now));
                 self.silent_since = None;
             }
@@ -44,7 +44,7 @@ impl Evictions {
 
     /// # Panics
     /// If a pod was evicted although no node could run it.
-    pub(in crate::cluster) fn see(&mut self, events: &[Event], now: Time) {
+    pub(in crate::cluster) fn observe(&mut self, events: &[Event], now: Time) {
         let silences = self.silences.iter().copied();
         let silences: Vec<_> = silences
             .chain(self.silent_since.map(|since| (since, now)))
@@ -55,7 +55,7 @@ impl Evictions {
             };
             let silence = silences
                 .iter()
-                .find(|(from, to)| from.plus(BELIEVED) < at && at < *to);
+                .find(|(from, to)| from.plus(DETECTION_MAX) < at && at < *to);
             assert_eq!(
                 silence, None,
                 "pod {} was evicted at {at}, when no node could take it",
@@ -105,33 +105,33 @@ mod tests {
     }
 
     #[test]
-    fn pods_may_go_where_others_could_be_heard_of() {
+    fn pods_may_be_evicted_while_other_nodes_are_reachable() {
         let mut evictions = silence();
-        evictions.see(&[eviction(50), eviction(150), eviction(301)], at(400));
+        evictions.observe(&[eviction(50), eviction(150), eviction(301)], at(400));
         assert_eq!(evictions.count(), 1);
     }
 
     #[test]
     #[should_panic(expected = "pod web was evicted")]
-    fn a_pod_that_goes_while_no_node_is_heard_of_is_noticed() {
-        silence().see(&[eviction(170)], at(400));
+    fn an_eviction_while_no_node_is_reachable_is_noticed() {
+        silence().observe(&[eviction(170)], at(400));
     }
 
     #[test]
     fn a_jump_of_the_clocks_is_no_long_silence() {
         let mut evictions = Evictions::default();
         evictions.note(false, at(100));
-        evictions.note_clocks(Duration::from_secs(8000));
+        evictions.record_clocks(Duration::from_secs(8000));
         evictions.note(false, at(8110));
-        evictions.see(&[eviction(8130)], at(8200));
+        evictions.observe(&[eviction(8130)], at(8200));
         assert_eq!(evictions.count(), 1);
     }
 
     #[test]
     #[should_panic(expected = "pod web was evicted")]
-    fn it_is_noticed_while_the_silence_goes_on() {
+    fn an_eviction_is_noticed_before_the_outage_ends() {
         let mut evictions = silence();
         evictions.note(false, at(500));
-        evictions.see(&[eviction(570)], at(580));
+        evictions.observe(&[eviction(570)], at(580));
     }
 }

@@ -6,7 +6,7 @@ use crate::cluster::history::Objects;
 
 /// # Panics
 /// If the job and another one of its cron job are both unfinished.
-pub(in crate::cluster) fn see(before: &Objects<Job>, job: &Job) {
+pub(in crate::cluster) fn observe(before: &Objects<Job>, job: &Job) {
     let Some(owner) = job.metadata.controller().filter(|_| job.end().is_none()) else {
         return;
     };
@@ -34,6 +34,6 @@ mod tests {
     fn two_unfinished_jobs_are_noticed() {
         let owner = cron_job("report", "* * * * *").build();
         let [a, b] = ["a", "b"].map(|name| job(name).uid(name).owned_by(&owner).build());
-        see(&[("a".to_owned(), a)].into(), &b);
+        observe(&[("a".to_owned(), a)].into(), &b);
     }
 }

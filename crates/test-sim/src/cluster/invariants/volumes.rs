@@ -61,13 +61,13 @@ impl Volumes {
     /// # Panics
     /// If one of its volumes was removed while it was running.
     pub(in crate::cluster) fn ended(&self, id: &str) {
-        self.look();
+        self.check_mounts();
         self.0.lock().unwrap().running.remove(id);
     }
 
     /// # Panics
     /// If a running container has lost a volume.
-    pub(in crate::cluster) fn look(&self) {
+    pub(in crate::cluster) fn check_mounts(&self) {
         for (id, volumes) in &self.0.lock().unwrap().running {
             for volume in volumes {
                 let is_there = Volume::at(&volume.path).as_ref() == Some(volume);
@@ -102,13 +102,13 @@ mod tests {
     }
 
     #[test]
-    fn what_no_container_sees_any_more_may_go() {
+    fn an_unmounted_volume_may_be_deleted() {
         let (volumes, directory, data) = running();
         fs::remove_file(directory.path().join("hosts")).unwrap();
-        volumes.look();
+        volumes.check_mounts();
         volumes.ended("c1");
         fs::remove_dir(data).unwrap();
-        volumes.look();
+        volumes.check_mounts();
     }
 
     #[test]
@@ -125,7 +125,7 @@ mod tests {
         let (volumes, directory, data) = running();
         file::rename(&data, directory.path().join("aside"), Durability::Cached).unwrap();
         fs::create_dir(data).unwrap();
-        volumes.look();
+        volumes.check_mounts();
     }
 
     #[test]

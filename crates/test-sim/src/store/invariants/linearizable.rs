@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::store::{
     clients::REGISTERS,
-    history::{Call, Came, History, What},
+    history::{Call, CallOutcome, History, Operation},
 };
 
 /// A call on one register.
@@ -21,7 +21,7 @@ struct Step {
     value: u64,
 }
 
-pub(in crate::store) fn check(history: &History, told: &str) {
+pub(in crate::store) fn check(history: &History, summary: &str) {
     for register in 0..REGISTERS {
         let mut steps: Vec<Step> = history
             .calls
@@ -39,20 +39,20 @@ pub(in crate::store) fn check(history: &History, told: &str) {
         let count = steps.len();
         assert!(
             is_linearizable(&steps),
-            "no order of its {count} calls explains register {register}; {told}\n{steps:#?}"
+            "no order of its {count} calls explains register {register}; {summary}\n{steps:#?}"
         );
     }
 }
 
 fn step(call: &Call, of: usize) -> Option<Step> {
-    let (sets, register, value) = match call.what {
-        What::Create(_) => return None,
-        What::Set { register, value } => (true, register, value),
-        What::Get { register, value } => (false, register, value),
+    let (sets, register, value) = match call.operation {
+        Operation::Create(_) => return None,
+        Operation::Set { register, value } => (true, register, value),
+        Operation::Get { register, value } => (false, register, value),
     };
-    (register == of && call.came != Came::Refused).then(|| Step {
+    (register == of && call.outcome != CallOutcome::Refused).then(|| Step {
         began: call.began,
-        ended: (call.came == Came::Done).then_some(call.ended),
+        ended: (call.outcome == CallOutcome::Done).then_some(call.ended),
         sets,
         value,
     })
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_of_what_was_overwritten_before_it_began_is_noticed() {
+    fn a_stale_read_is_noticed() {
         let set = |value, began| (began, Some(began + 1), true, value);
         assert!(!is_linearizable(&steps(&[
             set(1, 0),

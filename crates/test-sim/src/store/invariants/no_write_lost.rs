@@ -3,21 +3,23 @@
 use skep_state::State;
 
 use crate::{
-    store::history::{Came, History, What},
+    store::history::{CallOutcome, History, Operation},
     world::has,
 };
 
 /// Checks the state of a server after all calls have ended.
-pub(in crate::store) fn check(history: &History, id: u64, state: &State, told: &str) {
+pub(in crate::store) fn check(history: &History, id: u64, state: &State, summary: &str) {
     for call in &history.calls {
-        let What::Create(name) = &call.what else { continue };
-        match call.came {
-            Came::Done => assert!(has(state, name), "server {id} has lost {name}; {told}"),
-            Came::Refused => assert!(
+        let Operation::Create(name) = &call.operation else {
+            continue;
+        };
+        match call.outcome {
+            CallOutcome::Done => assert!(has(state, name), "server {id} has lost {name}; {summary}"),
+            CallOutcome::Refused => assert!(
                 !has(state, name),
-                "{name} was refused, yet server {id} has it; {told}"
+                "{name} was refused, yet server {id} has it; {summary}"
             ),
-            Came::Unknown => {}
+            CallOutcome::Unknown => {}
         }
     }
 }
@@ -32,7 +34,7 @@ mod tests {
     use crate::{store::history::Call, world::entry};
 
     /// A history of creating `a` and `b`, and a state with `a` only.
-    fn check_with(a: Came, b: Came) {
+    fn check_with(a: CallOutcome, b: CallOutcome) {
         let mut state = State::default();
         let made = [
             Change::create(namespace("default")),
@@ -41,30 +43,30 @@ mod tests {
         for outcome in state.apply(&entry("", made)) {
             outcome.unwrap();
         }
-        let calls = [("a", a), ("b", b)].map(|(name, came)| Call {
-            what: What::Create(name.to_owned()),
+        let calls = [("a", a), ("b", b)].map(|(name, outcome)| Call {
+            operation: Operation::Create(name.to_owned()),
             began: Instant::now(),
             ended: Instant::now(),
-            came,
+            outcome,
         });
         check(&History { calls: calls.into() }, 1, &state, "");
     }
 
     #[test]
-    fn what_was_acknowledged_is_there_and_what_is_unknown_may_be() {
-        check_with(Came::Done, Came::Refused);
-        check_with(Came::Unknown, Came::Unknown);
+    fn acknowledged_writes_exist_and_unknown_ones_may() {
+        check_with(CallOutcome::Done, CallOutcome::Refused);
+        check_with(CallOutcome::Unknown, CallOutcome::Unknown);
     }
 
     #[test]
     #[should_panic(expected = "server 1 has lost b")]
     fn a_write_that_was_acknowledged_and_is_gone_is_noticed() {
-        check_with(Came::Done, Came::Done);
+        check_with(CallOutcome::Done, CallOutcome::Done);
     }
 
     #[test]
     #[should_panic(expected = "a was refused, yet server 1 has it")]
     fn a_write_that_was_refused_and_is_there_is_noticed() {
-        check_with(Came::Refused, Came::Unknown);
+        check_with(CallOutcome::Refused, CallOutcome::Unknown);
     }
 }

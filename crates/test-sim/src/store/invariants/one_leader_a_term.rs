@@ -29,12 +29,12 @@ pub(in crate::store) async fn observe(servers: Shared, stop: Arc<AtomicBool>) ->
     leaders
 }
 
-pub(in crate::store) fn check(leaders: Leaders, told: &str) {
-    assert!(!leaders.is_empty(), "nobody ever led; {told}");
+pub(in crate::store) fn check(leaders: Leaders, summary: &str) {
+    assert!(!leaders.is_empty(), "nobody ever led; {summary}");
     for (term, leaders) in leaders {
         assert!(
             leaders.len() == 1,
-            "in term {term}, all of {leaders:?} led; {told}"
+            "in term {term}, all of {leaders:?} led; {summary}"
         );
     }
 }

@@ -22,7 +22,7 @@ const WATCHERS: u64 = 3;
 
 /// The observed changes: the changed object by revision.
 #[derive(Debug, Default)]
-pub(in crate::store) struct Seen {
+pub(in crate::store) struct ObservedChanges {
     changes: BTreeMap<u64, String>,
     /// The last observed revision.
     upto: u64,
@@ -34,25 +34,25 @@ pub(in crate::store) fn observe(
     servers: &Shared,
     from: u64,
     stop: &Arc<AtomicBool>,
-) -> Vec<JoinHandle<Seen>> {
+) -> Vec<JoinHandle<ObservedChanges>> {
     (0..WATCHERS)
         .map(|number| tokio::spawn(watch(number, servers.clone(), from, stop.clone())))
         .collect()
 }
 
 pub(in crate::store) async fn check(
-    watchers: Vec<JoinHandle<Seen>>,
+    watchers: Vec<JoinHandle<ObservedChanges>>,
     servers: &Servers,
     from: u64,
-    told: &str,
+    summary: &str,
 ) {
     let mut all = Vec::new();
     for watcher in watchers {
         all.push(watcher.await.unwrap());
     }
-    agree(all, from, told);
+    agree(all, from, summary);
     let last = servers.stores()[0].state().revision();
-    until("every server tells of the last change", async || {
+    until("every server reports the last change", async || {
         servers
             .stores()
             .iter()
@@ -62,28 +62,28 @@ pub(in crate::store) async fn check(
 }
 
 /// All watchers have seen the same changes after a revision.
-fn agree(watchers: impl IntoIterator<Item = Seen>, from: u64, told: &str) {
+fn agree(watchers: impl IntoIterator<Item = ObservedChanges>, from: u64, summary: &str) {
     let mut all: BTreeMap<u64, String> = BTreeMap::new();
     for seen in watchers {
-        assert!(seen.upto > from, "a watcher saw nothing; {told}");
+        assert!(seen.upto > from, "a watcher saw nothing; {summary}");
         if seen.lists == 0 {
             let revisions: Vec<u64> = seen.changes.keys().copied().collect();
-            assert_eq!(revisions, (from + 1..=seen.upto).collect::<Vec<_>>(), "{told}");
+            assert_eq!(revisions, (from + 1..=seen.upto).collect::<Vec<_>>(), "{summary}");
         }
         for (revision, change) in seen.changes {
             let other = all.entry(revision).or_insert_with(|| change.clone());
             assert_eq!(
                 *other, change,
-                "two watchers saw another change {revision}; {told}"
+                "two watchers saw another change {revision}; {summary}"
             );
         }
     }
 }
 
-async fn watch(number: u64, servers: Shared, from: u64, stop: Arc<AtomicBool>) -> Seen {
-    let mut seen = Seen {
+async fn watch(number: u64, servers: Shared, from: u64, stop: Arc<AtomicBool>) -> ObservedChanges {
+    let mut seen = ObservedChanges {
         upto: from,
-        ..Seen::default()
+        ..ObservedChanges::default()
     };
     while !stop.load(Relaxed) {
         let running = servers.read().await.running();
@@ -103,7 +103,7 @@ async fn watch(number: u64, servers: Shared, from: u64, stop: Arc<AtomicBool>) -
     seen
 }
 
-impl Seen {
+impl ObservedChanges {
     /// Follows a server until stopped. Events of a crashed server are ignored.
     async fn follow(&mut self, Running { store, alive }: &Running) {
         if !alive.is() {
@@ -111,7 +111,7 @@ impl Seen {
         }
         let Ok(mut watch) = store.watch(self.upto) else {
             let listed = store.state().revision();
-            assert!(listed > self.upto, "told to list again, and there is nothing new");
+            assert!(listed > self.upto, "the watch expired, and there is nothing new");
             (self.upto, self.lists) = (listed, self.lists + 1);
             return;
         };
@@ -120,19 +120,19 @@ impl Seen {
                 return;
             }
             for event in events {
-                if Mutant::LostEvents.is_here() && random::permille(5) {
+                if Mutant::LostEvents.is_selected() && random::permille(5) {
                     continue;
                 }
-                self.see(event.revision, event.key.to_string());
+                self.record(event.revision, event.key.to_string());
             }
         }
     }
 
     /// # Panics
     /// If this is not the next revision.
-    fn see(&mut self, revision: u64, key: String) {
+    fn record(&mut self, revision: u64, key: String) {
         let next = self.upto + 1;
-        assert_eq!(revision, next, "a change was skipped or told twice");
+        assert_eq!(revision, next, "a change was skipped or delivered twice");
         self.upto = revision;
         self.changes.insert(revision, key);
     }
@@ -142,10 +142,10 @@ impl Seen {
 mod tests {
     use super::*;
 
-    fn saw(changes: &[(u64, &str)]) -> Seen {
-        let mut seen = Seen::default();
+    fn saw(changes: &[(u64, &str)]) -> ObservedChanges {
+        let mut seen = ObservedChanges::default();
         for (revision, key) in changes {
-            seen.see(*revision, (*key).to_owned());
+            seen.record(*revision, (*key).to_owned());
         }
         seen
     }
@@ -156,14 +156,14 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "a change was skipped or told twice")]
+    #[should_panic(expected = "a change was skipped or delivered twice")]
     fn a_change_that_was_skipped_is_noticed() {
         saw(&[(1, "a"), (3, "c")]);
     }
 
     #[test]
-    #[should_panic(expected = "a change was skipped or told twice")]
-    fn a_change_that_was_told_twice_is_noticed() {
+    #[should_panic(expected = "a change was skipped or delivered twice")]
+    fn a_change_that_was_delivered_twice_is_noticed() {
         saw(&[(1, "a"), (1, "a")]);
     }
 
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "two watchers saw another change 2")]
-    fn two_stories_of_the_same_change_are_noticed() {
+    fn conflicting_events_for_the_same_change_are_noticed() {
         agree([saw(&[(1, "a"), (2, "b")]), saw(&[(1, "a"), (2, "c")])], 0, "");
     }
 

@@ -15,7 +15,7 @@ use skep_tests::{
 use tempfile::TempDir;
 
 use super::{
-    Desk, WITHIN,
+    WITHIN, Workstation,
     applications::{MAPS, deployment, map},
 };
 
@@ -24,7 +24,7 @@ const SYNCED: &str =
 
 /// Servers without a node, with Helm where the user `nobody` can run it.
 struct Site {
-    desk: Desk,
+    workstation: Workstation,
     cluster: ControlPlane,
     _programs: TempDir,
 }
@@ -62,23 +62,23 @@ impl Site {
         }
         cluster.wait_for_voters(servers);
         Self {
-            desk: Desk::with_config(&cluster.config()),
+            workstation: Workstation::with_config(&cluster.config()),
             cluster,
             _programs: programs,
         }
     }
 
     fn git_host(&self) -> GitHost {
-        let host = GitHost::start(self.desk.directory.path());
-        self.desk.ok(GitHost::SECRETS);
+        let host = GitHost::start(self.workstation.directory.path());
+        self.workstation.ok(GitHost::SECRETS);
         host
     }
 
     fn commit(&self, files: &[(&str, &str)]) {
         for (name, text) in files {
-            self.desk.write(&format!("work/{name}"), text);
+            self.workstation.write(&format!("work/{name}"), text);
         }
-        self.desk
+        self.workstation
             .ok("git -C work add -A; git -C work commit -q --allow-empty -m change");
     }
 
@@ -86,12 +86,12 @@ impl Site {
     fn until(&self, script: &str, holds: impl Fn(&str) -> bool) {
         let began = Instant::now();
         eventually(script, WITHIN, || {
-            let text = self.desk.ok(script);
+            let text = self.workstation.ok(script);
             let is_met = holds(text.trim());
             assert!(
                 is_met || began.elapsed() < Duration::from_secs(90),
                 "{text}\n{}",
-                self.desk.ok("skep app ls")
+                self.workstation.ok("skep app ls")
             );
             is_met.then_some(())
         });
@@ -111,7 +111,7 @@ impl Site {
     }
 
     fn set(&self, app: &str, source: &str) {
-        self.desk.ok(&format!(
+        self.workstation.ok(&format!(
             r#"skep patch app {app} --type merge -p '{{"spec": {{"source": {source}}}}}'"#
         ));
     }
@@ -120,25 +120,25 @@ impl Site {
 #[test]
 fn a_renamed_file_keeps_its_objects_and_only_a_new_patch_needs_a_target() {
     let site = Site::new(1);
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     let host = site.git_host();
     site.commit(&[("a.yaml", &map("a", "1")), ("b.yaml", &map("b", "1"))]);
-    desk.write("patches.yaml", map("b", "north"));
-    desk.ok(&format!(
+    workstation.write("patches.yaml", map("b", "north"));
+    workstation.ok(&format!(
         "skep create secret generic own --from-file=patches.yaml; \
          skep app add shop --git {}/work/.git --secret https --values-secret own",
         host.https
     ));
-    desk.has_maps("a=1 b=north");
+    workstation.has_maps("a=1 b=north");
 
-    desk.ok("git -C work mv a.yaml A.YAML; git -C work rm -q b.yaml");
+    workstation.ok("git -C work mv a.yaml A.YAML; git -C work rm -q b.yaml");
     site.commit(&[]);
-    desk.ok("skep app sync shop");
-    desk.has_maps("a=1");
+    workstation.ok("skep app sync shop");
+    workstation.has_maps("a=1");
 
-    desk.write("patches.yaml", map("b", "north") + &map("typo", "north"));
-    desk.ok("skep create secret generic own --from-file=patches.yaml --dry-run=client -o yaml | skep replace -f -");
-    desk.refuses(
+    workstation.write("patches.yaml", map("b", "north") + &map("typo", "north"));
+    workstation.ok("skep create secret generic own --from-file=patches.yaml --dry-run=client -o yaml | skep replace -f -");
+    workstation.refuses(
         "skep app sync shop",
         "the patch for configmap/typo matches no manifest",
     );
@@ -147,7 +147,7 @@ fn a_renamed_file_keeps_its_objects_and_only_a_new_patch_needs_a_target() {
 #[test]
 fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
     let site = Site::new(1);
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     let mut host = site.git_host();
     let url = format!("{}/work/.git", host.https);
     site.commit(&[
@@ -155,21 +155,21 @@ fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
         ("deploy/more/b.yml", &map("b", "1")),
         ("deploy/.github/ci.yaml", "on: push"),
     ]);
-    desk.refuses(
+    workstation.refuses(
         &format!("skep app add shop --git {url} --path deploy"),
         "certificate",
     );
-    desk.prints(
+    workstation.prints(
         &format!("skep app add shop --git {url} --path deploy --secret https --interval 1s"),
         &["Synced: HEAD@", "shop is healthy"],
     );
-    desk.ok("rm -r work/deploy/more");
+    workstation.ok("rm -r work/deploy/more");
     site.commit(&[("deploy/a.yaml", &map("a", "2"))]);
     site.gets_maps("a=2");
 
-    desk.ok("git -C work reset -q --hard HEAD~");
+    workstation.ok("git -C work reset -q --hard HEAD~");
     site.gets_maps("a=1 b=1");
-    desk.ok("rm -r work/deploy/*");
+    workstation.ok("rm -r work/deploy/*");
     site.commit(&[]);
     site.reports("shop", "the source has no objects, and nothing was deleted");
     site.commit(&[(
@@ -186,53 +186,58 @@ fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
         "configmap/a is in ./deploy/a.yaml and again in ./deploy/again.yaml",
     );
     site.set("shop", r#"{"mendDrift": true}"#);
-    desk.ok("skep delete cm b; rm work/deploy/again.yaml");
+    workstation.ok("skep delete cm b; rm work/deploy/again.yaml");
     site.until("skep get events", |events| {
         events.contains("restored configmap/b")
     });
-    desk.refuses(
+    workstation.refuses(
         &format!("skep app add shop --git {url} --secret https"),
         "shop would lose",
     );
     host.switch_off();
     site.reports("shop", "Unreachable");
-    desk.has_maps("a=1 b=1");
+    workstation.has_maps("a=1 b=1");
     let own = "{apiVersion: v1, kind: Namespace, metadata: {name: default}}";
     site.commit(&[("deploy/a.yaml", &map("a", "3")), ("deploy/namespace.yaml", own)]);
     host.switch_on();
     site.gets_maps("a=3");
 
-    desk.refuses(
+    workstation.refuses(
         &format!("skep app add rival --git {url} --path deploy --secret https"),
         "the application shop in default has configmap/a in default already",
     );
-    desk.ok("skep app rm rival; skep app rollback shop");
+    workstation.ok("skep app rm rival; skep app rollback shop");
     let version = "skep get app shop -o jsonpath={.metadata.resourceVersion}";
-    let looks = || {
-        desk.ok("grep -c info/refs access.log")
+    let polls = || {
+        workstation
+            .ok("grep -c info/refs access.log")
             .trim()
             .parse::<u32>()
             .unwrap()
     };
-    let await_looks = || {
-        let before = looks();
+    let await_polls = || {
+        let before = polls();
         eventually("the source is looked at", WITHIN, || {
-            (looks() > before + 8).then_some(())
+            (polls() > before + 8).then_some(())
         });
     };
-    await_looks();
-    // Git would follow each look with a POST.
+    await_polls();
+    // Git would follow each poll with a POST.
     let runs_of_git = "grep -c '/git-upload-pack ' access.log";
-    let before = desk.ok(version);
-    let runs = desk.ok(runs_of_git);
-    await_looks();
-    assert_eq!(desk.ok(runs_of_git), runs, "a look starts no git");
-    assert_eq!(desk.ok(version), before, "an unchanged source causes no write");
-    desk.has_maps("a=1 b=1");
-    desk.ok("skep app sync shop");
-    desk.has_maps("a=3");
-    desk.ok("skep app rm shop; ! skep get serviceaccount skep-app-shop");
-    desk.has_maps("");
+    let before = workstation.ok(version);
+    let runs = workstation.ok(runs_of_git);
+    await_polls();
+    assert_eq!(workstation.ok(runs_of_git), runs, "a poll starts no git");
+    assert_eq!(
+        workstation.ok(version),
+        before,
+        "an unchanged source causes no write"
+    );
+    workstation.has_maps("a=1 b=1");
+    workstation.ok("skep app sync shop");
+    workstation.has_maps("a=3");
+    workstation.ok("skep app rm shop; ! skep get serviceaccount skep-app-shop");
+    workstation.has_maps("");
 }
 
 #[test]
@@ -240,7 +245,7 @@ fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
     let mut site = Site::new(3);
     let mut host = site.git_host();
     site.commit(&[("a.yaml", &(map("a", "1") + &deployment(0)))]);
-    site.desk.ok(&format!(
+    site.workstation.ok(&format!(
         "skep app add shop --git {}/work/.git --secret https --interval 1h --rollback-on-failure",
         host.https
     ));
@@ -257,7 +262,7 @@ fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
     };
     site.commit(&[("a.yaml", &(map("a", "2") + &deployment(0)))]);
     assert_eq!(
-        site.desk.ok(&format!(
+        site.workstation.ok(&format!(
             "{hook}; {}; {hook} -H 'X-Gitlab-Token: hus'; {}",
             signed("other"),
             signed("hush")
@@ -268,32 +273,35 @@ fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
         "shop",
         &format!(
             "Synced: HEAD@{}",
-            &site.desk.ok("git -C work rev-parse HEAD")[..12]
+            &site.workstation.ok("git -C work rev-parse HEAD")[..12]
         ),
     );
-    site.desk.has_maps("a=2");
+    site.workstation.has_maps("a=2");
 
     site.cluster.servers[leader].kill();
     site.cluster.apply(&map("a", "by hand"));
     site.reports("shop", "Drifted: changed since the last release: configmap/a");
     site.set("shop", r#"{"mendDrift": true, "timeout": "3s"}"#);
     site.gets_maps("a=2");
-    site.desk.ok("skep delete cm a");
+    site.workstation.ok("skep delete cm a");
     site.gets_maps("a=2");
 
     site.commit(&[("a.yaml", &(map("broken", "3") + &deployment(1)))]);
-    assert_eq!(site.desk.ok(&format!("{hook} -H 'X-Gitlab-Token: hush'")), "202");
+    assert_eq!(
+        site.workstation.ok(&format!("{hook} -H 'X-Gitlab-Token: hush'")),
+        "202"
+    );
     site.reports("shop", "rolled back to release 2");
-    site.desk.has_maps("a=2");
+    site.workstation.has_maps("a=2");
 
     site.set(
         "shop",
         r#"{"window": {"schedule": "0 0 29 2 *", "duration": "1m"}}"#,
     );
     site.commit(&[("a.yaml", &map("a", "4"))]);
-    site.desk.ok(&signed("hush"));
+    site.workstation.ok(&signed("hush"));
     site.reports("shop", "is fetched, and waits for the window at");
-    site.desk.has_maps("a=2");
+    site.workstation.has_maps("a=2");
     host.switch_off();
     site.set(
         "shop",
@@ -305,48 +313,48 @@ fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
 #[test]
 fn a_rollback_stops_a_pull_that_waits_for_its_workloads() {
     let site = Site::new(1);
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     let host = site.git_host();
     site.commit(&[("a.yaml", &map("a", "1"))]);
-    desk.ok(&format!(
+    workstation.ok(&format!(
         "skep app add shop --git {} --secret ssh --interval 1s --rollback-on-failure",
         host.ssh
     ));
     site.commit(&[("a.yaml", &(map("a", "2") + &deployment(1)))]);
     site.gets_maps("a=2");
-    desk.prints(
+    workstation.prints(
         "skep app rollback shop; skep app ls",
         &["The source is suspended until", "as release 1", "Suspended"],
     );
-    desk.has_maps("a=1");
+    workstation.has_maps("a=1");
     site.commit(&[("a.yaml", &map("a", "3"))]);
-    desk.prints("skep app sync shop", &["Synced"]);
-    desk.has_maps("a=3");
+    workstation.prints("skep app sync shop", &["Synced"]);
+    workstation.has_maps("a=3");
 }
 
 #[test]
 fn only_signed_commits_of_a_version_range_are_installed_over_ssh() {
     let site = Site::new(1);
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     let host = site.git_host();
-    desk.ok(
+    workstation.ok(
         "for key in trusted other; do ssh-keygen -q -t ed25519 -N '' -f $key; done; \
          gpg -q --batch --passphrase '' --quick-generate-key 'ci <ci@example.com>' ed25519; gpg -a --export >trusted.asc",
     );
     let release = |version: &str, signer: &str| {
-        desk.write("work/a.yaml", map("a", version));
+        workstation.write("work/a.yaml", map("a", version));
         let how = match signer {
             "" => "commit".to_owned(),
             "gpg" => "commit -S".to_owned(),
             key => format!("-c gpg.format=ssh -c user.signingKey=$PWD/{key} commit -S"),
         };
-        desk.ok(&format!("git -C work add -A; git -C work {how} -q -m {version}; git -C work tag -a -m {version} v{version}"));
+        workstation.ok(&format!("git -C work add -A; git -C work {how} -q -m {version}; git -C work tag -a -m {version} v{version}"));
     };
-    desk.ok("export GIT_COMMITTER_DATE=2020-01-01T00:00:00Z; echo '{apiVersion: v1, kind: ConfigMap, metadata: {name: old}}' >work/a.yaml; \
+    workstation.ok("export GIT_COMMITTER_DATE=2020-01-01T00:00:00Z; echo '{apiVersion: v1, kind: ConfigMap, metadata: {name: old}}' >work/a.yaml; \
         git -C work add -A; git -C work -c gpg.format=ssh -c user.signingKey=$PWD/trusted commit -q -S -m old; git -C work tag v0.1.0");
     release("1.9.0", "trusted");
     release("2.0.0", "trusted");
-    desk.prints(
+    workstation.prints(
         &format!("skep app add shop --git {} --secret ssh --versions 1.x --key trusted.pub --key trusted.asc --interval 1s", host.ssh),
         &["Synced: v1.9.0@"],
     );
@@ -356,14 +364,14 @@ fn only_signed_commits_of_a_version_range_are_installed_over_ssh() {
             text.contains(version) && text.contains("not signed by a key")
         });
     }
-    desk.ok("git -C work tag v1.12.0 v0.1.0");
+    workstation.ok("git -C work tag v1.12.0 v0.1.0");
     site.reports("shop", "older than the installed revision");
-    desk.has_maps("a=1.9.0");
+    workstation.has_maps("a=1.9.0");
     release("1.13.0", "gpg");
-    desk.ok("gpgconf --kill gpg-agent");
+    workstation.ok("gpgconf --kill gpg-agent");
     site.gets_maps("a=1.13.0");
 
-    desk.ok("sed -i \"s|ssh-ed25519.*|$(cat other.pub)|\" known_hosts; skep create secret generic impostor --from-file=identity --from-file=known_hosts");
+    workstation.ok("sed -i \"s|ssh-ed25519.*|$(cat other.pub)|\" known_hosts; skep create secret generic impostor --from-file=identity --from-file=known_hosts");
     site.set("shop", r#"{"secretName": "impostor"}"#);
     site.reports("shop", "Host key verification failed");
 }
@@ -371,9 +379,9 @@ fn only_signed_commits_of_a_version_range_are_installed_over_ssh() {
 #[test]
 fn charts_kustomizations_and_compose_files_are_rendered_and_read_nothing_of_the_server() {
     let site = Site::new(1);
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     let host = site.git_host();
-    desk.chart(
+    workstation.chart(
         "work/chart",
         "1.0.0",
         &map("chart", "{{ .Values.tier }}-{{ .Values.site }}"),
@@ -395,61 +403,61 @@ fn charts_kustomizations_and_compose_files_are_rendered_and_read_nothing_of_the_
             "services: {worker: {image: absent, env_file: /etc/os-release}}",
         ),
     ]);
-    desk.write(
+    workstation.write(
         "patches.yaml",
         "{kind: ConfigMap, metadata: {name: north-built}, data: {key: patched}}",
     );
-    desk.ok("skep create secret generic chart --from-literal=values.yaml='site: north'; skep create secret generic built --from-file=patches.yaml; \
+    workstation.ok("skep create secret generic chart --from-literal=values.yaml='site: north'; skep create secret generic built --from-file=patches.yaml; \
         skep create secret generic project --from-literal=variables.env=TAG=7");
     let add = format!(
         "skep app add --replace --git {}/work/.git --secret https",
         host.https
     );
-    desk.ok(&format!("{add} chart --path chart --values-file production.yaml --values-secret chart --mend-drift; {add} built --path overlay --values-secret built"));
-    desk.has_maps("chart=production-north north-built=patched");
-    desk.ok("skep delete cm chart");
+    workstation.ok(&format!("{add} chart --path chart --values-file production.yaml --values-secret chart --mend-drift; {add} built --path overlay --values-secret built"));
+    workstation.has_maps("chart=production-north north-built=patched");
+    workstation.ok("skep delete cm chart");
     site.gets_maps("chart=production-north north-built=patched");
-    desk.ok(r#"skep patch secret chart -p '{"stringData": {"values.yaml": "site: south"}}'"#);
+    workstation.ok(r#"skep patch secret chart -p '{"stringData": {"values.yaml": "site: south"}}'"#);
     site.gets_maps("chart=production-south north-built=patched");
-    desk.refuses(
+    workstation.refuses(
         &format!("{add} project --path project --values-secret chart"),
         "has the key values.yaml, but this release takes only variables.env",
     );
-    desk.prints(
+    workstation.prints(
         &format!("{add} project --path project --values-secret project; skep get deployment worker -o yaml"),
         &["image: absent:7"],
     );
-    desk.refuses(
+    workstation.refuses(
         &format!("{add} spy --path project --values-secret project"),
         "the stack in default belongs to the application project",
     );
-    desk.refuses(
+    workstation.refuses(
         &format!("{add} spy --path base --on-server s9"),
         "there is no server s9",
     );
 
-    desk.refuses(&format!("{add} spy --path spy"), "lies outside the source");
-    desk.ok("mkdir work/linked; ln -s /etc/os-release work/linked/a.yaml");
-    desk.chart("work/greedy", "1.0.0", "{{ range until 400000000 }}{{ end }}");
+    workstation.refuses(&format!("{add} spy --path spy"), "lies outside the source");
+    workstation.ok("mkdir work/linked; ln -s /etc/os-release work/linked/a.yaml");
+    workstation.chart("work/greedy", "1.0.0", "{{ range until 400000000 }}{{ end }}");
     site.commit(&[]);
-    desk.refuses(
+    workstation.refuses(
         &format!("{add} spy --path linked"),
         "the link linked/a.yaml does not lead to a file of the source",
     );
-    desk.refuses(&format!("{add} spy --path greedy"), "memory");
+    workstation.refuses(&format!("{add} spy --path greedy"), "memory");
     // Ten trees of ten entries each name ten billion files.
-    desk.ok(r#"cd work; entry="100644 blob $(git hash-object -w production.yaml)"
+    workstation.ok(r#"cd work; entry="100644 blob $(git hash-object -w production.yaml)"
         for _ in 1 2 3 4 5 6 7 8 9 10; do entry="040000 tree $(for name in 0 1 2 3 4 5 6 7 8 9; do printf '%s\t%s\n' "$entry" $name; done | git mktree)"; done
         git branch huge $(git commit-tree -m huge ${entry##* })"#);
-    desk.refuses(&format!("{add} spy --branch huge"), "more than 200000 files");
-    desk.ok("skep app rm spy; skep app rm chart; skep app rm built");
-    desk.has_maps("");
+    workstation.refuses(&format!("{add} spy --branch huge"), "more than 200000 files");
+    workstation.ok("skep app rm spy; skep app rm chart; skep app rm built");
+    workstation.has_maps("");
 }
 
 #[test]
 fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
     let site = Site::new(1);
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     let host = site.git_host();
     let key = site.cluster.config().with_file_name("bundle.pub");
     for (name, maps) in [
@@ -457,19 +465,19 @@ fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
         ("shop-2", map("a", "2")),
         ("bank-9", map("bank", "9")),
     ] {
-        desk.bundle(name, &maps, "");
+        workstation.bundle(name, &maps, "");
         // The times of bundles are whole seconds.
         let created = seconds_since_1970();
         eventually("the next second", WITHIN, || {
             (seconds_since_1970() > created).then_some(())
         });
     }
-    desk.ok("mkdir stick stranger; SKEP_CONFIG=stranger/config skep bundle create --no-programs -f manifests.yaml -o shop-3.bundle");
+    workstation.ok("mkdir stick stranger; SKEP_CONFIG=stranger/config skep bundle create --no-programs -f manifests.yaml -o shop-3.bundle");
     let stick = |files: &str| {
-        desk.ok(&format!("rm -f stick/*; for file in {files}; do cp ${{file%:*}} stick/.new; mv stick/.new stick/${{file#*:}}; done"))
+        workstation.ok(&format!("rm -f stick/*; for file in {files}; do cp ${{file%:*}} stick/.new; mv stick/.new stick/${{file#*:}}; done"))
     };
     let server = &site.cluster.servers[0].name;
-    desk.prints(
+    workstation.prints(
         &format!("skep app add shop --folder $PWD/stick --on-server {server} --path 'shop-*' --key {} --interval 1s", key.display()),
         &["Absent:", "has no bundle shop-*"],
     );
@@ -481,18 +489,18 @@ fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
     site.gets_maps("a=2");
     stick("shop-1.bundle");
     site.reports("shop", "older than the installed revision");
-    desk.has_maps("a=2");
-    desk.ok("skep app sync shop; skep app rm shop; cp shop-1.bundle files/shop.bundle");
+    workstation.has_maps("a=2");
+    workstation.ok("skep app sync shop; skep app rm shop; cp shop-1.bundle files/shop.bundle");
 
-    desk.ok(&format!(
+    workstation.ok(&format!(
         "skep app add web --bundle {}/latest --secret https --key {} --interval 1s",
         host.https,
         key.display()
     ));
-    desk.has_maps("a=1 b=1");
-    desk.ok("mv shop-3.bundle files/shop.bundle");
+    workstation.has_maps("a=1 b=1");
+    workstation.ok("mv shop-3.bundle files/shop.bundle");
     site.reports("web", "sign");
-    desk.ok("mv shop-2.bundle files/shop.bundle");
+    workstation.ok("mv shop-2.bundle files/shop.bundle");
     site.gets_maps("a=2");
 }
 
@@ -500,10 +508,10 @@ fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
 fn a_chart_comes_from_a_registry_and_an_editor_needs_a_grant_for_it() {
     let site = Site::new(1);
     let registry = Registry::start();
-    let desk = &site.desk;
+    let workstation = &site.workstation;
     let address = registry.address();
-    desk.chart("store", "1.0.0", &map("a", "1"));
-    desk.ok(&format!(
+    workstation.chart("store", "1.0.0", &map("a", "1"));
+    workstation.ok(&format!(
         "helm package store; helm push --plain-http store-1.0.0.tgz oci://{address}/charts; export COSIGN_PASSWORD=; \
          repository/target/cosign/bin/cosign generate-key-pair; skep user add editor --role edit -n default --file editor; \
          skep create serviceaccount deployer; skep create rolebinding deployer --clusterrole edit --serviceaccount default:deployer"
@@ -511,39 +519,39 @@ fn a_chart_comes_from_a_registry_and_an_editor_needs_a_grant_for_it() {
     let add = format!(
         "SKEP_CONFIG=editor skep app add store --oci oci://{address}/charts/store:1.0.0 --key cosign.pub --service-account deployer"
     );
-    desk.refuses(
+    workstation.refuses(
         &add,
         "in the annotation skep.io/allow-sources of namespace default",
     );
-    desk.ok(&format!(
+    workstation.ok(&format!(
         "skep annotate namespace default skep.io/allow-sources={address}/charts/"
     ));
-    desk.refuses(&add, "the artifact has no signature");
-    desk.ok(&format!(
+    workstation.refuses(&add, "the artifact has no signature");
+    workstation.ok(&format!(
         "COSIGN_PASSWORD= repository/target/cosign/bin/cosign sign --yes --use-signing-config=false --tlog-upload=false --key cosign.key {address}/charts/store:1.0.0; \
          SKEP_CONFIG=editor skep app sync store"
     ));
-    desk.has_maps("a=1");
+    workstation.has_maps("a=1");
 }
 
 #[test]
 fn a_private_registry_is_trusted_by_the_ca_in_the_secret() {
     let site = Site::new(1);
     let plain = Registry::start();
-    let desk = &site.desk;
-    desk.chart("store", "1.0.0", &map("a", "1"));
-    desk.ok(&format!(
+    let workstation = &site.workstation;
+    workstation.chart("store", "1.0.0", &map("a", "1"));
+    workstation.ok(&format!(
         "helm package store; helm push --plain-http store-1.0.0.tgz oci://{}/charts; \
          openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt -subj /CN=registry -addext subjectAltName=IP:127.0.0.1; \
          skep create secret generic registry --from-file=ca.crt=tls.crt",
         plain.address()
     ));
-    let registry = plain.with_tls([127, 0, 0, 1], &desk.path(""));
+    let registry = plain.with_tls([127, 0, 0, 1], &workstation.path(""));
     let add = format!(
         "skep app add store --oci {}/charts/store:1.0.0",
         registry.address()
     );
-    desk.refuses(&add, "Unreachable");
-    desk.ok(&format!("{add} --secret registry"));
-    desk.has_maps("a=1");
+    workstation.refuses(&add, "Unreachable");
+    workstation.ok(&format!("{add} --secret registry"));
+    workstation.has_maps("a=1");
 }

@@ -45,7 +45,7 @@ impl Life {
             .lines()
             .filter(|line| line.ends_with("good"))
             .filter_map(|line| line.split(' ').next());
-        // The user has not been told what is in the backup of a command that was killed.
+        // The user does not know the content of a backup whose command was killed.
         for (backup, apps) in Vec::from_iter(good.filter_map(|name| self.backups.remove_entry(name))) {
             for machine in MACHINES {
                 self.site.destroy(machine);
@@ -116,7 +116,7 @@ impl Life {
         } else {
             let read = format!("timeout 5 {}", exec(name, "cat /data/rows || true"));
             self.check_not_green(&read, &format!("{name} does not serve"));
-            let answer = self.site.ask(self.desk(), &read);
+            let answer = self.site.query(self.workstation(), &read);
             if answer.code != 0 {
                 return Ok(());
             }
@@ -129,9 +129,9 @@ impl Life {
         {
             return Err((Promise::RowsStay, format!("row {missing} is gone")));
         }
-        let ask = |command: &str| self.site.ask(self.desk(), command).stdout;
+        let query = |command: &str| self.site.query(self.workstation(), command).stdout;
         if app.is_retained
-            && !ask(&format!(
+            && !query(&format!(
                 "skep get pv $(skep get pvc data -n {name} -o 'jsonpath={{.spec.volumeName}}')"
             ))
             .contains("Retain")
@@ -142,7 +142,7 @@ impl Life {
             ));
         }
         if app.state == AppState::Serving {
-            let node = ask(&format!(
+            let node = query(&format!(
                 "skep get pods -n {name} -o wide | grep -m 1 '^db.*Running' | grep -ow 'm[1-4]'"
             ));
             let model = self.app(name);
@@ -153,17 +153,17 @@ impl Life {
     }
 
     /// Once the promise is broken, it is not waited for again.
-    fn check_not_green(&mut self, is_well: &str, trouble: &str) {
+    fn check_not_green(&mut self, is_healthy: &str, problem: &str) {
         let is_known = self
             .violations
             .iter()
             .any(|one| one.promise == Promise::TroubleIsNotGreen);
         if !is_known
             && self
-                .within(&format!("skep status | grep 'NEEDS ATTENTION' || {is_well}"))
+                .within(&format!("skep status | grep 'NEEDS ATTENTION' || {is_healthy}"))
                 .is_none()
         {
-            self.violate(Promise::TroubleIsNotGreen, trouble.to_owned());
+            self.violate(Promise::TroubleIsNotGreen, problem.to_owned());
         }
     }
 
@@ -171,7 +171,7 @@ impl Life {
     fn within(&self, command: &str) -> Option<String> {
         let deadline = Instant::now() + SETTLING;
         eventually(command, 4 * SETTLING, || {
-            let outcome = self.site.ask(self.desk(), command);
+            let outcome = self.site.query(self.workstation(), command);
             (outcome.code == 0 || Instant::now() > deadline)
                 .then(|| (outcome.code == 0).then_some(outcome.stdout))
         })

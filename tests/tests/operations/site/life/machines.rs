@@ -1,4 +1,4 @@
-//! What users do with machines, in any order, and what happens to these. A majority of the servers always survives.
+//! Operations on machines and their failures, in any order. A majority of the servers always survives.
 
 use super::{
     model::{AppState, Life, Machine, Promise, pick},
@@ -14,7 +14,7 @@ impl Life {
             .into_iter()
             .find(|number| !self.machines.contains_key(number))
             && !self.join(number, is_server)
-            && self.is_well()
+            && self.is_healthy()
         {
             self.violate(Promise::CommandsWork, format!("m{number} cannot join"));
         }
@@ -109,10 +109,10 @@ impl Life {
     }
 
     fn join(&mut self, number: u8, is_server: bool) -> bool {
-        let desk = self.desk();
+        let workstation = self.workstation();
         let has_joined = join(
             &mut self.site,
-            desk,
+            workstation,
             number,
             if is_server { "server" } else { "node" },
         );

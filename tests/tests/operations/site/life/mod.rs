@@ -1,4 +1,4 @@
-//! The life of a site: a drawn sequence of operations on up to four machines, checked after each against what the user was told.
+//! The life of a site: a random sequence of operations on up to four machines, checked after each against the results that commands reported.
 //!
 //! `SKEP_SEED` repeats a life, `SKEP_BIN` runs it on another program, and `SKEP_SHRINK_MINUTES` bounds the search for a shorter one.
 

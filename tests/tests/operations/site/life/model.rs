@@ -1,4 +1,4 @@
-//! What the user of a site knows: only what commands have answered.
+//! The user's model of a site, built only from the results of commands.
 
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ pub(super) struct App {
     pub machine: u8,
     /// The user has set the policy `Retain` on its volume.
     pub is_retained: bool,
-    /// Its rollouts are paused, or its claim is larger than its manifest says; it takes no updates.
+    /// Its rollouts are paused, or its claim is larger than in its manifest; the application takes no updates.
     pub is_frozen: bool,
 }
 
@@ -97,7 +97,7 @@ impl Life {
     }
 
     /// The machine on which the user types.
-    pub(super) fn desk(&self) -> u8 {
+    pub(super) fn workstation(&self) -> u8 {
         let server = self
             .machines
             .iter()
@@ -106,10 +106,10 @@ impl Life {
     }
 
     pub(super) fn run(&self, commands: &str) -> Outcome {
-        self.site.run(self.desk(), commands)
+        self.site.run(self.workstation(), commands)
     }
 
-    /// If the step says so, the commands are first killed halfway, and then repeated.
+    /// In an interrupted step, the commands are first killed halfway, and then repeated.
     pub(super) fn run_step(&self, step: Step, commands: &str) -> Outcome {
         if let Some(delay) = step.killed_after {
             let first = self.run(&format!(
@@ -133,7 +133,7 @@ impl Life {
     }
 
     /// True if the user knows of nothing that is wrong.
-    pub(super) fn is_well(&self) -> bool {
+    pub(super) fn is_healthy(&self) -> bool {
         self.machines.values().all(|machine| machine.is_alive)
             && self.apps.values().all(|app| app.state == AppState::Serving)
     }
@@ -146,7 +146,7 @@ impl Life {
 
     /// True if it has succeeded. A failure on a site that is well breaks a promise.
     pub(super) fn expect_success(&mut self, outcome: &Outcome) -> bool {
-        if outcome.code != 0 && self.is_well() {
+        if outcome.code != 0 && self.is_healthy() {
             self.violate(Promise::CommandsWork, outcome.stderr.clone());
         }
         outcome.code == 0

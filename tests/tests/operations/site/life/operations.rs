@@ -1,4 +1,4 @@
-//! What users do with applications and backups. An operation that finds nothing to work on does nothing, so any part of a life is a life.
+//! Operations on applications and backups. An operation without a target does nothing, so any subsequence of a life is valid.
 
 use std::time::Duration;
 
@@ -234,7 +234,7 @@ impl Life {
     fn back_up(&mut self, step: Step) {
         self.run(&schedule("keep: {last: 2}, checkPercent: 0"));
         let made = self.run_step(step, "skep backup now nightly");
-        if !self.is_damaged && !self.expect_success(&made) && self.is_well() {
+        if !self.is_damaged && !self.expect_success(&made) && self.is_healthy() {
             // Or one application would keep all others from their backups for the rest of the life.
             let error = made.stderr.lines().last().unwrap_or_default();
             if let Some(name) = self
@@ -272,7 +272,7 @@ impl Life {
         self.back_up(step);
     }
 
-    /// An application of the last good backup, by choice one that is in trouble.
+    /// Restores an application of the last good backup, preferably an unhealthy one.
     pub(super) fn restore(&mut self, step: Step, name: Option<&str>) {
         let Some((backup, apps)) = self.backups.last_key_value().filter(|_| !self.is_damaged) else {
             return;

@@ -148,14 +148,14 @@ spec:
 {apiVersion: example.com/v1, kind: ExternalSecret, metadata: {name: theirs, namespace: shop}}",
     );
     site.0.apply(&external("ours", "1h", "path: db"));
-    for (object, verdict) in [
+    for (object, decision) in [
         ("externalsecret/theirs", "yes"),
         ("externalsecret/ours", "404"),
         ("externalsecrets.skep.io/ours", "yes"),
     ] {
         assert_eq!(
-            site.verdict(&site.0.config(), &format!("get {object} -n shop")),
-            verdict
+            site.decision(&site.0.config(), &format!("get {object} -n shop")),
+            decision
         );
     }
 }

@@ -3,12 +3,12 @@
 use skep_tests::words;
 use std::{fs, os::unix::fs::PermissionsExt};
 
-use crate::access::{Site, verdict};
+use crate::access::{Site, decision};
 
 const STATUS: &str = "get sealedsecrets -A -o wide";
 
 #[test]
-fn a_sealed_secret_opens_in_its_place_and_wherever_the_keys_are_restored() {
+fn a_sealed_secret_opens_in_its_scope_and_wherever_the_keys_are_restored() {
     let site = Site::start(&[]);
     let rebuilt = Site::start(&[]);
     let sealed = site
@@ -32,11 +32,11 @@ fn a_sealed_secret_opens_in_its_place_and_wherever_the_keys_are_restored() {
     let operator = site.user("operator", "--role cluster-admin -A");
     assert!(site.skep(&operator, &export).stderr.contains("system:masters"));
     assert_eq!(
-        site.verdict(&operator, "get secret skep-sealing-keys -n kube-system"),
+        site.decision(&operator, "get secret skep-sealing-keys -n kube-system"),
         "404"
     );
     assert_eq!(
-        verdict(&site.skep(&site.user("owner", "--role admin"), "sealing-key rotate")),
+        decision(&site.skep(&site.user("owner", "--role admin"), "sealing-key rotate")),
         "no"
     );
     site.shows(

@@ -7,12 +7,12 @@ use skep_tests::{Cluster, as_soon_as, eventually, manifest};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-pub(crate) struct Scene {
+pub(crate) struct Fixture {
     pub(crate) cluster: Cluster,
     pub(crate) store: Store,
 }
 
-impl Scene {
+impl Fixture {
     pub(crate) fn new(cluster: Cluster) -> Self {
         Self {
             store: Store::new(cluster.path("made")),
@@ -90,9 +90,9 @@ pub(crate) fn succeed(command: &mut Command) -> String {
 
 pub(crate) fn fail(command: &mut Command, reason: &str) {
     let output = command.output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
-        !output.status.success() && said.contains(reason),
-        "{command:?}: {said}"
+        !output.status.success() && stderr.contains(reason),
+        "{command:?}: {stderr}"
     );
 }
