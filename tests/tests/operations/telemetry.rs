@@ -340,7 +340,7 @@ fn a_real_receiver_stores_gauges_counters_and_histograms() {
 }
 
 #[test]
-fn the_examples_are_valid_and_mistakes_name_their_field() {
+fn the_examples_are_valid() {
     let cluster = ControlPlane::on_loopback(1);
     cluster.ok(&[
         "apply",
@@ -348,6 +348,11 @@ fn the_examples_are_valid_and_mistakes_name_their_field() {
         "-f",
         in_repository("examples/telemetry").to_str().unwrap(),
     ]);
+}
+
+#[test]
+fn mistakes_in_an_export_name_their_field() {
+    let cluster = ControlPlane::on_loopback(1);
     let manifest = "{apiVersion: skep.io/v1, kind: TelemetryExport, metadata: {name: a}, \
         spec: {endpoint: 'https://collector/v1/logs', bufferSize: 5, interval: soon, namespaces: [A], metrics: ['a.b']}}";
     fs::write(cluster.path("wrong.yaml"), manifest).unwrap();

@@ -8,15 +8,8 @@ use super::{SOON, WIDGETS, config_map, managers, ok, prints, refused, widget};
 const DEFAULT: &str = "/api/v1/namespaces/default";
 
 #[test]
-fn other_controllers_do_their_work() {
-    let cluster = Cluster::start_listening(&[]);
-    status_and_spec_are_written_apart(&cluster);
-    another_controller_finishes_a_job(&cluster);
-    another_scheduler_binds_a_pod(&cluster);
-    a_collection_is_deleted_by_selector(&cluster);
-}
-
-fn status_and_spec_are_written_apart(cluster: &Cluster) {
+fn status_and_spec_are_written_apart() {
+    let cluster = &Cluster::start_listening(&[]);
     cluster.apply(WIDGETS);
     let sized = |size: u32| widget(&format!("spec: {{size: {size}}}\nstatus: {{size: {size}}}"));
     let sizes = "skep get widget/one -o jsonpath={.spec.size},{.status.size},{.metadata.generation}";
@@ -47,7 +40,9 @@ fn status_and_spec_are_written_apart(cluster: &Cluster) {
     );
 }
 
-fn another_controller_finishes_a_job(cluster: &Cluster) {
+#[test]
+fn another_controller_finishes_a_job() {
+    let cluster = &Cluster::start_listening(&[]);
     cluster.apply(
         "{apiVersion: batch/v1, kind: Job, metadata: {name: queued}, spec: {managedBy: example.com/queue,
           ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}}",
@@ -70,7 +65,9 @@ fn another_controller_finishes_a_job(cluster: &Cluster) {
     });
 }
 
-fn another_scheduler_binds_a_pod(cluster: &Cluster) {
+#[test]
+fn another_scheduler_binds_a_pod() {
+    let cluster = &Cluster::start_listening(&[]);
     cluster.apply(&pod(
         "placed",
         &format!("{{name: a, image: '{SLEEPER}'}}"),
@@ -86,7 +83,9 @@ fn another_scheduler_binds_a_pod(cluster: &Cluster) {
     refused(cluster, &bind, &to(cluster.node()), "already");
 }
 
-fn a_collection_is_deleted_by_selector(cluster: &Cluster) {
+#[test]
+fn a_collection_is_deleted_by_selector() {
+    let cluster = &Cluster::start_listening(&[]);
     let names = ["a", "b", "c"];
     for name in names {
         cluster.apply(&config_map(name, &json!({})));
