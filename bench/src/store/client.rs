@@ -37,13 +37,13 @@ pub(crate) enum Dialect {
 #[derive(Clone)]
 pub(crate) struct Client {
     dialect: Dialect,
-    line: Transport,
+    connection: Transport,
 }
 
 #[derive(Clone)]
 enum Transport {
     /// Connects on first use, and again after a failure.
-    Steady(Channel),
+    Tonic(Channel),
     Lean(LeanConnection),
 }
 
@@ -67,17 +67,17 @@ impl Client {
         let endpoint = skep_pki::endpoint(address)
             .expect("an address")
             .timeout(CALL_LIMIT);
-        let line = endpoint.connect_with_connector_lazy(skep_pki::Connector::new(tls));
-        let line = Transport::Steady(line);
-        Self { dialect, line }
+        let connection = endpoint.connect_with_connector_lazy(skep_pki::Connector::new(tls));
+        let connection = Transport::Tonic(connection);
+        Self { dialect, connection }
     }
 
     /// A connection only for writes and reads, which uses little processor time.
     pub(crate) async fn lean(dialect: Dialect, address: &str, tls: Arc<ClientConfig>) -> Self {
-        let line = LeanConnection::connect(address, tls).await;
+        let connection = LeanConnection::connect(address, tls).await;
         Self {
             dialect,
-            line: Transport::Lean(line.expect("the server takes a connection")),
+            connection: Transport::Lean(connection.expect("the server takes a connection")),
         }
     }
 
@@ -86,17 +86,17 @@ impl Client {
         Q: prost::Message + Send + Sync + 'static,
         A: prost::Message + Default + Send + Sync + 'static,
     {
-        match &self.line {
-            Transport::Steady(line) => call(line, path, request).await,
-            Transport::Lean(line) => line.call(path, &request).await,
+        match &self.connection {
+            Transport::Tonic(connection) => call(connection, path, request).await,
+            Transport::Lean(connection) => connection.call(path, &request).await,
         }
     }
 
     /// The connection for calls that [`LeanConnection`] does not support.
     fn tonic_channel(&self) -> Result<&Channel, Status> {
-        match &self.line {
-            Transport::Steady(line) => Ok(line),
-            Transport::Lean(_) => Err(Status::unimplemented("a lean line is for single calls")),
+        match &self.connection {
+            Transport::Tonic(connection) => Ok(connection),
+            Transport::Lean(_) => Err(Status::unimplemented("a lean connection is for single calls")),
         }
     }
 
