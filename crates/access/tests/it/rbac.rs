@@ -97,19 +97,28 @@ fn admin_reads_the_namespaced_kinds_as_in_kubernetes_and_view_no_confidential_on
 }
 
 #[test]
-fn default_roles_are_valid_settled_and_restored() {
+fn older_formats_get_no_default_roles() {
     assert_eq!(
         default_role_changes(&State::default()),
         [],
         "older formats have no roles"
     );
-    let mut state = state([]);
+}
+
+#[test]
+fn default_roles_are_valid_and_settled() {
+    let state = state([]);
     let roles = Vec::from_iter(state.list::<ClusterRole>(None));
     for role in &roles {
         assert_eq!(validate::object(&(*role).clone().into()), []);
         assert!(role.aggregation_rule.is_none() || role.rules == role.aggregated_rules(&roles));
     }
     assert_eq!(default_role_changes(&state), []);
+}
+
+#[test]
+fn a_changed_default_role_is_restored() {
+    let mut state = state([]);
     let mut role = state
         .get::<ClusterRole>(&ObjectKey::cluster("cluster-admin"))
         .unwrap()

@@ -130,7 +130,7 @@ fn a_provider_assigns_no_reserved_names_and_every_claim_counts() {
 }
 
 #[test]
-fn a_token_file_is_read_as_editors_save_it_and_errors_quote_no_token() {
+fn a_token_file_is_read_as_editors_save_it() {
     let file: TokenFile = "\u{feff}0123456789abcdef,reader,7,\"a, b\"\r\n# comment\r\n"
         .parse()
         .unwrap();
@@ -138,6 +138,10 @@ fn a_token_file_is_read_as_editors_save_it_and_errors_quote_no_token() {
         file.user(&fingerprint("0123456789abcdef")).unwrap().groups,
         ["a", "b", "system:authenticated"]
     );
+}
+
+#[test]
+fn errors_in_a_token_file_quote_no_token() {
     for line in [
         "0123,reader",
         "0123456789abcdef",

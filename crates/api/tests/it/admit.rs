@@ -204,7 +204,7 @@ fn unknown_fields_are_all_named_with_suggestions() {
 }
 
 #[test]
-fn fields_of_other_versions_are_refused_and_those_behind_gates_dropped() {
+fn fields_behind_feature_gates_are_dropped() {
     let gated = with(
         pod(),
         &json!({ "spec": { "resourceClaims": [{ "name": "gpu" }] } }),
@@ -213,6 +213,10 @@ fn fields_of_other_versions_are_refused_and_those_behind_gates_dropped() {
         warning spec.resourceClaims: is dropped, as in Kubernetes 1.33 without its feature gate
     "#]]
     .assert_eq(&lines(gated, Validation::Strict));
+}
+
+#[test]
+fn fields_of_other_versions_are_not_implemented() {
     let later = with(pod(), &json!({ "spec": { "workloadRef": [{}] } }));
     refused(
         later.clone(),
@@ -257,6 +261,10 @@ fn exported_manifest_is_taken_as_it_is() {
     let decoded = accepted(exported);
     assert!(decoded.warnings.is_empty(), "{:?}", decoded.warnings);
     assert_eq!(as_pod(&decoded.object).status.phase, skep_api::PodPhase::Running);
+}
+
+#[test]
+fn an_unreadable_status_is_dropped() {
     let odd = with(pod(), &json!({ "status": { "phase": "Dreaming" } }));
     assert_eq!(
         as_pod(&accepted(odd).object).status,
@@ -265,7 +273,7 @@ fn exported_manifest_is_taken_as_it_is() {
 }
 
 #[test]
-fn probe_aliases_are_taken_once() {
+fn probe_aliases_are_accepted() {
     let probe = json!({ "tcpSocket": { "port": 80 }, "initialDelay": 30, "period": 7 });
     let decoded = accepted(with(
         pod(),
@@ -276,6 +284,10 @@ fn probe_aliases_are_taken_once() {
         .clone()
         .unwrap();
     assert_eq!((probe.initial_delay_seconds, probe.period_seconds), (30, 7));
+}
+
+#[test]
+fn a_probe_alias_beside_its_field_is_refused() {
     let twice = json!({ "tcpSocket": { "port": 80 }, "initialDelay": 30, "initialDelaySeconds": 30 });
     refused(
         with(
@@ -352,6 +364,10 @@ fn strategy_must_be_able_to_move() {
         "#]],
     );
     accepted(with(deployment(), &rolling(json!(1), json!(0))));
+}
+
+#[test]
+fn contradictory_rollout_settings_are_refused() {
     let recreate = json!({ "spec": { "strategy": { "type": "Recreate", "rollingUpdate": {} }, "minReadySeconds": 600 } });
     refused(
         with(deployment(), &recreate),
@@ -402,6 +418,10 @@ fn names_and_metadata_follow_the_rules() {
             Invalid metadata.finalizers: `orphan` and `foregroundDeletion` exclude each other
         "#]],
     );
+}
+
+#[test]
+fn an_object_needs_a_name_or_a_generate_name() {
     refused(
         with(pod(), &json!({ "metadata": { "name": null } })),
         &expect![[r#"
@@ -412,6 +432,10 @@ fn names_and_metadata_follow_the_rules() {
         pod(),
         &json!({ "metadata": { "name": null, "generateName": "web-" } }),
     ));
+}
+
+#[test]
+fn invalid_fields_of_a_node_are_refused() {
     let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": { "name": "a", "namespace": "b" },
         "spec": { "podCIDR": "10.0.0.0", "taints": [{ "key": "gpu" }, { "key": "gpu" }, { "value": "x y" }] } });
     refused(
@@ -558,6 +582,10 @@ fn resources_are_sound() {
             Required spec.containers[0].resources.limits[example.com/gpu]: is missing; an extended resource needs a limit equal to its request
         "#]],
     );
+}
+
+#[test]
+fn requests_default_to_limits() {
     let limits = json!({ "limits": { "cpu": 0.5, "memory": "1Gi", "example.com/gpu": 2 } });
     let decoded = accepted(with(
         pod(),
@@ -598,6 +626,10 @@ fn probes_and_handlers_are_sound() {
             Required spec.containers[0].startupProbe: needs one of httpGet, tcpSocket, exec, grpc
         "#]],
     );
+}
+
+#[test]
+fn a_probe_gets_defaults() {
     let probe = json!({ "httpGet": { "port": "http" }, "periodSeconds": 0 });
     let ports = json!([{ "containerPort": 80, "name": "http" }]);
     let decoded = accepted(with(
@@ -721,14 +753,15 @@ fn pull_policy_follows_the_tag() {
     }
 }
 
+fn secret(fields: Value) -> Value {
+    with(
+        json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "s" } }),
+        &fields,
+    )
+}
+
 #[test]
-fn secrets_are_sound() {
-    let secret = |fields: Value| {
-        with(
-            json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "s" } }),
-            &fields,
-        )
-    };
+fn string_data_of_a_secret_overrides_its_data() {
     let decoded = accepted(secret(
         json!({ "stringData": { "password": "hunter2" }, "data": { "password": "eA==" } }),
     ));
@@ -740,6 +773,10 @@ fn secrets_are_sound() {
         ("aHVudGVyMg==", "Opaque")
     );
     assert!(stored.string_data.is_empty());
+}
+
+#[test]
+fn secrets_are_sound() {
     refused(
         secret(json!({ "data": { "a": "%%", "..": "", "b/c": "" } })),
         &expect![[r#"
@@ -868,7 +905,7 @@ fn defaults_applied_again_change_nothing() {
 }
 
 #[test]
-fn only_init_containers_may_be_sidecars_and_those_may_be_probed() {
+fn a_sidecar_may_be_probed() {
     let sidecar = json!({
         "name": "proxy", "image": "a:1", "restartPolicy": "Always",
         "readinessProbe": { "exec": { "command": ["x"] } },
@@ -878,6 +915,10 @@ fn only_init_containers_may_be_sidecars_and_those_may_be_probed() {
     let spec = &as_pod(&decoded.object).spec;
     let names: Vec<&str> = spec.lasting_containers().map(|one| one.name.as_str()).collect();
     assert_eq!(names, ["proxy", "web"]);
+}
+
+#[test]
+fn only_init_containers_may_be_sidecars() {
     let own = json!({ "spec": { "containers": [{ "restartPolicy": "Always" }] } });
     refused(
         with(pod(), &own),
@@ -885,6 +926,10 @@ fn only_init_containers_may_be_sidecars_and_those_may_be_probed() {
             Forbidden spec.containers[0].restartPolicy: must be left out: only init containers may have one of their own
         "#]],
     );
+}
+
+#[test]
+fn the_restart_policy_of_an_init_container_has_to_be_always() {
     let other =
         json!({ "spec": { "initContainers": [{ "name": "a", "image": "a:1", "restartPolicy": "Never" }] } });
     refused(

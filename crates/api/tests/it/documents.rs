@@ -107,6 +107,10 @@ fn quantities_are_written_in_canonical_form() {
             .unwrap_or_default();
         assert_eq!(written, canonical, "{text}");
     }
+}
+
+#[test]
+fn malformed_quantities_are_refused() {
     for text in [
         "",
         "m",
@@ -124,6 +128,10 @@ fn quantities_are_written_in_canonical_form() {
     ] {
         assert!(text.parse::<Quantity>().is_err(), "{text}");
     }
+}
+
+#[test]
+fn a_quantity_out_of_range_gets_a_short_error() {
     // YAML numbers are expanded to all of their digits.
     let long = format!("{}", 1e99);
     let reported = long.parse::<Quantity>().expect_err("it is too large").to_string();

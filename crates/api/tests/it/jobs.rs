@@ -99,6 +99,10 @@ fn a_job_that_could_not_work_is_refused() {
             spec.completions: is missing; an Indexed job needs the number of its indexes
             spec.selector: must be left out, as every job finds its own pods; manualSelector: true uses it all the same"#]],
     );
+}
+
+#[test]
+fn the_host_name_of_the_last_index_has_to_fit() {
     let mut long = job(&json!({ "completions": 1000, "completionMode": "Indexed" }));
     long["metadata"]["name"] = "x".repeat(60).into();
     check(
@@ -110,7 +114,7 @@ fn a_job_that_could_not_work_is_refused() {
 }
 
 #[test]
-fn policies_are_checked_rule_by_rule() {
+fn a_pod_failure_policy_is_checked_rule_by_rule() {
     let rules = json!([
         { "action": "FailIndex", "onExitCodes": { "containerName": "other", "operator": "In", "values": [0, 3, 3] } },
         { "onPodConditions": [{ "type": "" }] },
@@ -130,6 +134,10 @@ fn policies_are_checked_rule_by_rule() {
             spec.podFailurePolicy.rules[1].onPodConditions[0].type: is missing
             spec.podFailurePolicy.rules[2]: needs onExitCodes or onPodConditions"#]],
     );
+}
+
+#[test]
+fn a_success_policy_is_checked_rule_by_rule() {
     let rules =
         json!([{ "succeededIndexes": "2-9" }, { "succeededIndexes": "2,1" }, { "succeededCount": 9 }, {}]);
     check(

@@ -133,10 +133,18 @@ fn capabilities_are_known_in_any_case() {
         capabilities,
         &json!({ "drop": ["all"], "add": ["net_admin", "CAP_CHOWN"] })
     );
+}
+
+#[test]
+fn an_unknown_capability_is_a_warning() {
     let (_, reported) = admitted(&container(
         "securityContext: {capabilities: {drop: [everything]}}",
     ));
     assert!(reported[0].ends_with("is not a capability"), "{reported:?}");
+}
+
+#[test]
+fn sys_admin_needs_privilege_escalation() {
     let errors = refused(&container(
         "securityContext: {allowPrivilegeEscalation: false, capabilities: {add: [CAP_SYS_ADMIN]}}",
     ));

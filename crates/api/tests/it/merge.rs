@@ -68,17 +68,25 @@ fn new_item_comes_first_unless_an_order_is_given() {
 }
 
 #[test]
-fn directives_delete_and_replace() {
+fn a_directive_deletes_a_list_item() {
     let delete = json!({ "spec": { "containers": [{ "$patch": "delete", "name": "a" }] } });
     assert_eq!(
         names(&patched(&containers(&["a", "b"]), &delete)["spec"]["containers"]),
         ["b"]
     );
+}
+
+#[test]
+fn a_directive_replaces_a_list() {
     let replace = json!({ "spec": { "containers": [{ "$patch": "replace" }, { "name": "c" }] } });
     assert_eq!(
         patched(&containers(&["a", "b"]), &replace)["spec"]["containers"],
         json!([{ "name": "c" }])
     );
+}
+
+#[test]
+fn directives_apply_to_maps() {
     let map = json!({ "metadata": { "labels": { "$patch": "replace", "new": "1", "gone": null } } });
     let current = json!({ "metadata": { "labels": { "old": "1" } } });
     assert_eq!(

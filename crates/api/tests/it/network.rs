@@ -145,6 +145,10 @@ fn a_service_gets_its_defaults_and_no_address() {
             type: ClusterIP
         "#]],
     );
+}
+
+#[test]
+fn a_load_balancer_gets_its_defaults() {
     completed(
         Kind::Service,
         "{type: LoadBalancer, sessionAffinity: ClientIP, loadBalancerSourceRanges: [' 10.0.0.0/8 '],
@@ -166,6 +170,10 @@ fn a_service_gets_its_defaults_and_no_address() {
             type: LoadBalancer
         "#]],
     );
+}
+
+#[test]
+fn an_external_name_warns_of_fields_without_effect() {
     completed(
         Kind::Service,
         "{type: ExternalName, externalName: db.example.com., externalIPs: [192.0.2.1], loadBalancerIP: 192.0.2.2}",
@@ -179,6 +187,10 @@ fn a_service_gets_its_defaults_and_no_address() {
             warning spec.loadBalancerIP: has no effect unless the type is LoadBalancer
         "#]],
     );
+}
+
+#[test]
+fn a_headless_service_gets_its_defaults() {
     completed(
         Kind::Service,
         "{clusterIP: None, selector: {app: db}}",
@@ -303,6 +315,10 @@ fn the_address_of_a_service_stays() {
     let alias = "{type: ExternalName, externalName: example.com}";
     update(Kind::Service, &with("10.96.0.7"), alias, &expect![""]);
     update(Kind::Service, alias, &with("10.96.0.7"), &expect![""]);
+}
+
+#[test]
+fn the_class_of_a_load_balancer_is_immutable() {
     let class = |class| format!("{{type: LoadBalancer, ports: [{{port: 80}}], loadBalancerClass: {class}}}");
     update(
         Kind::Service,
@@ -310,6 +326,10 @@ fn the_address_of_a_service_stays() {
         &class("a.b/d"),
         &expect!["spec.loadBalancerClass: may not change while the type is LoadBalancer"],
     );
+}
+
+#[test]
+fn the_controller_of_an_ingress_class_is_immutable() {
     let controller = |name| format!("{{controller: {name}}}");
     update(
         Kind::IngressClass,
@@ -365,7 +385,7 @@ fn ports_of_services_are_merged_by_number_and_protocol() {
 }
 
 #[test]
-fn endpoints_are_sound() {
+fn endpoint_slices_are_sound() {
     let slice = "apiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\nmetadata: {name: a, labels: {kubernetes.io/service-name: db}}\n";
     let decoded = admitted(read(&format!(
         "{slice}addressType: IPv4\nendpoints: [{{addresses: [192.0.2.7]}}]\nports: [{{port: 5432}}]"
@@ -391,6 +411,10 @@ ports: [{{port: 70000}}, {{name: ''}}]"
             endpoints[1].nodeName: `A` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
             ports[1].name: `` appears more than once"#]],
     );
+}
+
+#[test]
+fn endpoints_are_sound() {
     refused(
         read(
             "apiVersion: v1\nkind: Endpoints\nmetadata: {name: a}\nsubsets: [{}, {addresses: [{ip: 169.254.169.254}]}]",
@@ -460,7 +484,7 @@ fn a_policy_applied_with_new_rules_restricts_their_direction_too() {
 }
 
 #[test]
-fn rules_of_policies_are_sound() {
+fn rules_of_network_policies_are_sound() {
     refused(
         document(
             Kind::NetworkPolicy,
@@ -484,6 +508,10 @@ fn rules_of_policies_are_sound() {
             spec.egress[0].to[0].ipBlock.except[2]: `x` is not a range of addresses such as 10.64.3.0/24
             spec.egress[0].to[1].ipBlock.cidr: is missing"#]],
     );
+}
+
+#[test]
+fn rules_of_egress_policies_are_sound() {
     refused(
         document(
             Kind::EgressPolicy,
@@ -557,20 +585,25 @@ fn paths_may_be_regular_expressions() {
     );
 }
 
+fn annotated_ingress(annotations: Value) -> Value {
+    let mut ingress = document(
+        Kind::Ingress,
+        "{defaultBackend: {service: {name: web, port: {name: http}}}}",
+    );
+    ingress["metadata"]["annotations"] = annotations;
+    ingress
+}
+
 #[test]
-fn guards_of_an_ingress_are_left_to_the_server_and_its_two_classes_have_to_agree() {
-    let with = |annotations: Value| {
-        let mut ingress = document(
-            Kind::Ingress,
-            "{defaultBackend: {service: {name: web, port: {name: http}}}}",
-        );
-        ingress["metadata"]["annotations"] = annotations;
-        ingress
-    };
-    admitted(with(
+fn guards_of_an_ingress_are_left_to_the_server() {
+    admitted(annotated_ingress(
         json!({ "nginx.ingress.kubernetes.io/denylist-source-range": "10.0.0.0/8", "nginx.ingress.kubernetes.io/enable-modsecurity": "false" }),
     ));
-    let mut guarded = with(
+}
+
+#[test]
+fn the_two_classes_of_an_ingress_have_to_agree() {
+    let mut guarded = annotated_ingress(
         json!({ "nginx.ingress.kubernetes.io/auth-type": "basic", "kubernetes.io/ingress.class": "nginx" }),
     );
     guarded["spec"]["ingressClassName"] = "other".into();
@@ -609,7 +642,7 @@ fn manifests_of_older_versions_get_a_migration_hint() {
 }
 
 #[test]
-fn classes_and_pools_are_sound() {
+fn ingress_classes_are_sound() {
     completed(
         Kind::IngressClass,
         "{controller: traefik.io/ingress-controller}",
@@ -625,6 +658,10 @@ fn classes_and_pools_are_sound() {
         document(Kind::IngressClass, "{}"),
         &expect!["spec.controller: is missing; write for example `skep.io/ingress`"],
     );
+}
+
+#[test]
+fn address_pools_are_sound() {
     admitted(document(
         Kind::AddressPool,
         "{addresses: [192.168.1.200-192.168.1.220, 192.168.1.224/28, 192.168.1.9]}",
@@ -648,7 +685,7 @@ fn classes_and_pools_are_sound() {
 }
 
 #[test]
-fn a_certificate_is_sound() {
+fn a_certificate_gets_its_defaults() {
     completed(
         Kind::Certificate,
         "{secretName: web-tls, issuerRef: {name: ca}, dnsNames: ['*.example.com'], duration: 2160h0m0s, renewBefore: 360h}",
@@ -664,6 +701,10 @@ fn a_certificate_is_sound() {
             secretName: web-tls
         "#]],
     );
+}
+
+#[test]
+fn a_certificate_is_sound() {
     refused(
         document(Kind::Certificate, "{}"),
         &expect![[r#"
@@ -723,6 +764,10 @@ fn an_issuer_has_one_signing_method() {
         document(Kind::Issuer, "{selfSigned: {}, ca: {secretName: a}}"),
         &expect!["spec: has ca and selfSigned; only one of them may be set"],
     );
+}
+
+#[test]
+fn an_acme_issuer_is_sound() {
     refused(
         document(
             Kind::Issuer,
@@ -742,12 +787,13 @@ fn an_issuer_has_one_signing_method() {
     );
 }
 
+fn acme_issuer(kind: Kind, solvers: &str) -> Value {
+    let acme = format!("server: 'https://a', privateKeySecretRef: {{name: a}}, solvers: [{solvers}]");
+    document(kind, &format!("{{acme: {{{acme}}}}}"))
+}
+
 #[test]
-fn a_dns01_solver_has_one_provider_and_only_a_cluster_issuer_a_hook() {
-    let issuer = |kind, solvers: &str| {
-        let acme = format!("server: 'https://a', privateKeySecretRef: {{name: a}}, solvers: [{solvers}]");
-        document(kind, &format!("{{acme: {{{acme}}}}}"))
-    };
+fn a_name_server_is_a_host_or_an_address_with_an_optional_port() {
     for server in [
         "ns.a.com",
         "NS.a.com.:",
@@ -755,21 +801,29 @@ fn a_dns01_solver_has_one_provider_and_only_a_cluster_issuer_a_hook() {
         "[2001:db8::1]",
         "[2001:db8::1]:53",
     ] {
-        admitted(issuer(
+        admitted(acme_issuer(
             Kind::Issuer,
             &format!("{{dns01: {{rfc2136: {{nameserver: '{server}'}}}}}}"),
         ));
     }
+}
+
+#[test]
+fn only_a_cluster_issuer_may_have_a_hook() {
     let hook = "{selector: {dnsZones: [a.com]}, dns01: {hook: {program: /bin/dns}}}";
-    admitted(issuer(Kind::ClusterIssuer, hook));
+    admitted(acme_issuer(Kind::ClusterIssuer, hook));
     refused(
-        issuer(Kind::Issuer, hook),
+        acme_issuer(Kind::Issuer, hook),
         &expect![
             "spec.acme.solvers[0].dns01.hook: runs a program on the servers, which only a ClusterIssuer may: ask an administrator for one"
         ],
     );
+}
+
+#[test]
+fn a_dns01_solver_has_one_valid_provider() {
     refused(
-        issuer(
+        acme_issuer(
             Kind::ClusterIssuer,
             "{dns01: {route53: {}}}, {dns01: {hook: {program: dns}}}, {http01: {}, dns01: {}},
              {dns01: {rfc2136: {nameserver: '2001:db8::1', tsigAlgorithm: sha256, tsigKeyName: a..b}}}",

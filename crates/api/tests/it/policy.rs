@@ -144,7 +144,7 @@ fn a_quota_bounds_known_resources() {
 }
 
 #[test]
-fn a_limit_range_gets_its_defaults_and_has_to_be_in_order() {
+fn a_limit_range_gets_its_defaults() {
     let range =
         json!({ "limits": [{ "type": "Container", "max": { "cpu": 2 }, "min": { "memory": "64Mi" } }] });
     let Object::LimitRange(range) = accepted(spec(Kind::LimitRange, range)) else {
@@ -154,6 +154,10 @@ fn a_limit_range_gets_its_defaults_and_has_to_be_in_order() {
     assert_eq!(item.default["cpu"], item.max["cpu"]);
     assert_eq!(item.default_request["cpu"], item.max["cpu"]);
     assert_eq!(item.default_request["memory"], item.min["memory"]);
+}
+
+#[test]
+fn an_inconsistent_limit_range_is_refused() {
     refused(
         spec(
             Kind::LimitRange,
@@ -183,6 +187,10 @@ fn the_clusters_own_priorities_are_out_of_reach() {
             metadata.name: names that begin with system- are the cluster's own: choose another one
             value: 1000000001 is more than 1000000000, above which are the cluster's own classes"#]],
     );
+}
+
+#[test]
+fn the_value_of_a_priority_class_is_immutable() {
     let old = accepted(of(Kind::PriorityClass, "mine", json!({ "value": 7 })));
     let new = accepted(of(
         Kind::PriorityClass,

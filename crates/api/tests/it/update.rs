@@ -160,6 +160,10 @@ fn immutable_configuration_stays() {
         |config_map| config_map["metadata"]["labels"] = json!({ "a": "b" }),
         &expect![[""]],
     );
+}
+
+#[test]
+fn the_type_of_a_secret_is_immutable() {
     let secret =
         json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "s" }, "data": { "a": "eA==" } });
     check(

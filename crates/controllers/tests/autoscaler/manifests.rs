@@ -113,6 +113,10 @@ fn an_answer_without_a_number_is_never_zero() {
             "{body}"
         );
     }
+}
+
+#[test]
+fn a_series_without_a_finite_value_is_never_zero() {
     let vector = |value: &str| {
         query::series(
             200,

@@ -77,7 +77,13 @@ fn pods_state_when_they_leave_a_lost_node_and_share_the_additions_in_memory() {
         &pods[0].spec.tolerations[0],
         &pods[1].spec.tolerations[0]
     ));
+}
 
+#[test]
+fn switching_evictions_off_protects_older_pods() {
+    let mut sim = Sim::new();
+    sim.create(replica_set("web", 2));
+    sim.advance(5);
     sim.settings.default_toleration = None;
     let lost = sim.pods()[0].spec.node_name.clone();
     sim.kubelet.dead.insert(lost);
@@ -124,7 +130,7 @@ fn a_runtime_class_adds_overhead_and_placement() {
 }
 
 #[test]
-fn ingresses_get_the_default_class_claims_their_finalizer_and_jobs_their_labels() {
+fn an_ingress_gets_the_default_class() {
     let mut sim = Sim::new();
     sim.create(manifest(
         "{apiVersion: networking.k8s.io/v1, kind: IngressClass, spec: {controller: example.com/proxy},
@@ -136,13 +142,22 @@ fn ingresses_get_the_default_class_claims_their_finalizer_and_jobs_their_labels(
         admitted(&sim, ingress).unwrap()["spec"]["ingressClassName"],
         "other"
     );
+}
+
+#[test]
+fn a_claim_gets_its_finalizer() {
+    let sim = Sim::new();
     let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: c},
         spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
     assert_eq!(
         admitted(&sim, claim).unwrap()["metadata"]["finalizers"],
         json!(["kubernetes.io/pvc-protection"])
     );
+}
 
+#[test]
+fn a_job_gets_its_labels() {
+    let mut sim = Sim::new();
     let mut sum = job("sum").build();
     sum.metadata.labels.clear();
     sum.spec

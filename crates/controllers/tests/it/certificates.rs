@@ -213,21 +213,6 @@ fn blocked(manifests: &str, expected: &Expect) {
 
 #[test]
 fn a_blocked_certificate_reports_the_remedy() {
-    let acme = |certificate: &str, solvers: &str| {
-        format!(
-            "
-apiVersion: cert-manager.io/v1
-kind: Certificate
-metadata: {{name: web}}
-spec: {{secretName: web-tls, issuerRef: {{name: le}}, {certificate}}}
----
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata: {{name: le}}
-spec: {{acme: {{server: 'https://acme.example.com', privateKeySecretRef: {{name: le}}, solvers: [{solvers}]}}}}
-"
-        )
-    };
     blocked(
         &WEB.replace("name: ca,", "name: cb,"),
         &expect![
@@ -246,6 +231,25 @@ spec: {{acme: {{server: 'https://acme.example.com', privateKeySecretRef: {{name:
             "NotSupported: skep writes one value of spec.subject.organizations into a certificate: remove the others"
         ],
     );
+}
+
+#[test]
+fn a_blocked_acme_certificate_reports_the_remedy() {
+    let acme = |certificate: &str, solvers: &str| {
+        format!(
+            "
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {{name: web}}
+spec: {{secretName: web-tls, issuerRef: {{name: le}}, {certificate}}}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {{name: le}}
+spec: {{acme: {{server: 'https://acme.example.com', privateKeySecretRef: {{name: le}}, solvers: [{solvers}]}}}}
+"
+        )
+    };
     blocked(
         &acme("dnsNames: ['*.a.com']", ""),
         &expect![

@@ -197,6 +197,11 @@ fn a_route_reports_why_it_is_not_served() {
         reasons(&sim, GatewayKind::HttpRoute, ("default", "r8"), "/parents/0"),
         "Accepted ResolvedRefs"
     );
+}
+
+#[test]
+fn a_route_without_its_gateway_is_a_status_warning() {
+    let mut sim = cluster(HTTP);
     add(&mut sim, "HTTPRoute", "name: lost", "parentRefs: [{name: none}]");
     let line = "HTTPRoute default/lost: its parent, Gateway default/none, does not exist";
     assert!(status_warnings(&sim.state).iter().any(|warning| warning == line));

@@ -264,8 +264,7 @@ fn a_quota_below_what_runs_explains_itself_and_takes_nothing_away() {
         .assert_eq(&quota.status.conditions[0].message);
 }
 
-#[test]
-fn a_limit_range_gives_defaults_and_keeps_bounds() {
+fn with_limit_range() -> Sim {
     let mut sim = Sim::new();
     sim.create(object(json!({
         "apiVersion": "v1", "kind": "LimitRange", "metadata": { "name": "l" },
@@ -274,11 +273,22 @@ fn a_limit_range_gives_defaults_and_keeps_bounds() {
             "maxLimitRequestRatio": { "cpu": 5 },
         }] },
     })));
+    sim
+}
+
+#[test]
+fn a_limit_range_gives_defaults() {
+    let sim = with_limit_range();
     let mut silent = pod("silent").build();
     skep_admission::pod(&sim.state, &mut silent).unwrap();
     let resources = &silent.spec.containers[0].resources;
     assert_eq!(resources.limits["cpu"].to_string(), "500m");
     assert_eq!(resources.requests["cpu"].to_string(), "100m");
+}
+
+#[test]
+fn a_limit_range_enforces_its_bounds() {
+    let sim = with_limit_range();
     let mut greedy = pod("greedy").cpu("100m").build();
     greedy.spec.containers[0]
         .resources

@@ -159,7 +159,7 @@ fn held(edit: impl FnOnce(&mut Deployment)) -> Vec<String> {
 }
 
 #[test]
-fn what_may_not_be_moved_stays_and_the_plan_reports_why() {
+fn a_pod_that_opts_out_stays() {
     let annotated = held(|web| {
         let annotations = &mut web.spec.template.metadata.annotations;
         annotations.insert("skep.io/rebalance".to_owned(), "false".to_owned());
@@ -168,6 +168,10 @@ fn what_may_not_be_moved_stays_and_the_plan_reports_why() {
         annotated,
         ["it is not to be moved (annotation skep.io/rebalance)"]
     );
+}
+
+#[test]
+fn a_pod_with_an_empty_dir_stays() {
     let local = held(|web| {
         let volume = json!({ "name": "data", "emptyDir": {} });
         web.spec.template.spec.volumes = vec![serde_json::from_value(volume).unwrap()].into();
@@ -179,6 +183,10 @@ fn what_may_not_be_moved_stays_and_the_plan_reports_why() {
              that)"
         ]
     );
+}
+
+#[test]
+fn a_pod_with_a_host_path_stays_even_if_it_opts_in() {
     let of_host = held(|web| {
         let volume = json!({ "name": "data", "hostPath": { "path": "/srv" } });
         let template = &mut web.spec.template;
@@ -187,11 +195,19 @@ fn what_may_not_be_moved_stays_and_the_plan_reports_why() {
         annotations.insert("skep.io/rebalance".to_owned(), "true".to_owned());
     });
     assert_eq!(of_host, ["the data of its volume data is on its node (hostPath)"]);
+}
+
+#[test]
+fn a_pod_of_a_recreate_deployment_stays() {
     let recreate = held(|web| web.spec.strategy = deployment("x", 1).recreate().build().spec.strategy);
     assert_eq!(
         recreate,
         ["deployment web never runs one pod more than it is to have (Recreate)"]
     );
+}
+
+#[test]
+fn an_unready_pod_stays() {
     let unready = held(|web| web.spec.template.spec.containers[0].image = "unready".to_owned());
     assert_eq!(unready, ["it is not ready"]);
 }

@@ -80,12 +80,15 @@ impl Fixture {
 }
 
 #[test]
-fn a_path_keeps_its_service_on_the_node_that_has_it() {
+fn a_relative_path_keeps_its_service_on_the_node_that_has_it() {
     let relative = web("volumes: ['./data:/d']").on_node();
     assert_eq!(relative.sources("web"), ["/srv/shop/data", "web-home"]);
     assert_eq!(relative.claim_annotation("web-home", SELECTED_NODE), "a");
     assert_eq!(relative.report(), "");
+}
 
+#[test]
+fn an_absolute_path_keeps_its_service_on_the_node_that_has_it() {
     let absolute = || web("volumes: ['/srv/db:/d']");
     assert_eq!(
         absolute().on_node().claim_annotation("web-home", SELECTED_NODE),

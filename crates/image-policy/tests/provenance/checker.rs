@@ -91,7 +91,7 @@ async fn names_match_by_whole_components_after_normalization() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_registry_is_not_contacted_and_a_silent_one_times_out() {
+async fn a_refused_registry_is_not_contacted() {
     let specs = [
         json!({"pinDigests": true}),
         json!({"registries": ["registry.internal"]}),
@@ -104,6 +104,14 @@ async fn a_refused_registry_is_not_contacted_and_a_silent_one_times_out() {
             .is_some()
     );
     assert_eq!(start.elapsed(), Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_registry_times_out() {
+    let specs = [
+        json!({"pinDigests": true}),
+        json!({"registries": ["registry.internal"]}),
+    ];
     let decision = check(&specs, "registry.internal/web:1", &json!({})).await;
     assert!(
         decision

@@ -70,7 +70,7 @@ fn check(before: &[&Object], after: &[&Object], groups: &[Group], expected: &Exp
 }
 
 #[test]
-fn what_a_policy_no_longer_allows_is_named_by_port() {
+fn only_a_new_default_deny_cuts_every_port() {
     let deny = policy("deny", json!({"podSelector": {}}));
     check(
         &[],
@@ -86,6 +86,10 @@ fn what_a_policy_no_longer_allows_is_named_by_port() {
     );
     check(&[&deny], &[&deny], &shop(), &expect![""]);
     check(&[&deny], &[], &shop(), &expect![""]);
+}
+
+#[test]
+fn what_a_policy_no_longer_allows_is_named_by_port() {
     let db = policy(
         "db",
         json!({"podSelector": {"matchLabels": {"app": "db"}}, "ingress": [

@@ -108,6 +108,10 @@ fn the_policy_and_field_that_decide_are_named() {
         no
           no rule allows it among connections to shop/web, which are restricted by NetworkPolicy shop/web"#]],
     );
+}
+
+#[test]
+fn the_egress_policy_that_decides_on_a_host_name_is_named() {
     check(
         "pod/web",
         "api.example.com:443",
@@ -122,6 +126,10 @@ fn the_policy_and_field_that_decide_are_named() {
         no
           no rule allows it among connections from shop/web, which are restricted by EgressPolicy shop/names"#]],
     );
+}
+
+#[test]
+fn a_node_always_reaches_its_own_pods() {
     check(
         "192.168.0.1",
         "pod/web:9",

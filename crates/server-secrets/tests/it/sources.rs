@@ -156,11 +156,15 @@ async fn a_source_reaches_only_what_was_allowed() {
 }
 
 #[tokio::test]
-async fn a_program_gets_the_path_once_and_has_to_succeed() {
+async fn a_program_gets_the_path_as_its_argument() {
     assert_eq!(
         from_script("echo \"$# $1\"", "{path: db, key: a}").await.unwrap(),
         "a=1 apps/shop/db"
     );
+}
+
+#[tokio::test]
+async fn a_program_runs_once_for_each_path() {
     let counting = "echo >>\"$0.runs\"; wc -l <\"$0.runs\"";
     assert_eq!(
         from_script(counting, "{path: db, key: a}, {path: db, key: b}")
@@ -168,10 +172,18 @@ async fn a_program_gets_the_path_once_and_has_to_succeed() {
             .unwrap(),
         "a=1,b=1"
     );
+}
+
+#[tokio::test]
+async fn a_program_has_to_succeed() {
     assert_fails(
         from_script("echo A=1; exit 3", "{path: db}").await,
         "exit status: 3",
     );
+}
+
+#[tokio::test]
+async fn the_output_of_a_program_is_bounded() {
     assert_fails(from_script("yes", "{path: db}").await, "is longer than");
 }
 

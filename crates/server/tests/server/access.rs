@@ -112,7 +112,7 @@ async fn over_tcp_only_those_with_the_token_are_served() {
 }
 
 #[tokio::test]
-async fn health_and_reflection_are_offered() {
+async fn the_health_service_reports_serving() {
     let server = Server::start().await;
     let request = HealthCheckRequest {
         service: "skep.v1.Cluster".to_owned(),
@@ -123,6 +123,11 @@ async fn health_and_reflection_are_offered() {
         .unwrap()
         .into_inner();
     assert_eq!(health.status(), ServingStatus::Serving);
+}
+
+#[tokio::test]
+async fn reflection_lists_the_services() {
+    let server = Server::start().await;
     let request = ServerReflectionRequest {
         host: String::new(),
         message_request: Some(MessageRequest::ListServices(String::new())),

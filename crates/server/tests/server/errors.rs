@@ -165,6 +165,12 @@ async fn unknown_kinds_selectors_and_tokens_are_refused() {
         assert_eq!(status.code(), Code::InvalidArgument, "{status:?}");
         assert!(refusal(&status).starts_with("BadRequest: "), "{status:?}");
     }
+}
+
+#[tokio::test]
+async fn a_get_without_a_name_is_refused() {
+    let server = Server::start().await;
+    let mut client = server.client();
     let request = skep_proto::GetRequest {
         r#ref: object_ref("pods", ""),
         stale_ok: false,

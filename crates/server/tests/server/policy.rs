@@ -101,6 +101,12 @@ async fn a_cluster_comes_with_tiers_and_what_is_deleted_of_them_stays_away() {
         client.doc("tier", "mission-critical").await.unwrap()["spec"]["nodePool"],
         "mine"
     );
+}
+
+#[tokio::test]
+async fn a_system_priority_class_may_not_be_deleted() {
+    let server = Server::start().await;
+    let client = server.client();
     let refused = client
         .delete_named("priorityclass", "system-node-critical")
         .await
@@ -139,6 +145,12 @@ async fn what_a_tier_fills_in_is_on_the_pod_and_reported_to_its_author() {
         (&spread["topologyKey"], &spread["whenUnsatisfiable"]),
         (&json!("topology.kubernetes.io/zone"), &json!("DoNotSchedule"))
     );
+}
+
+#[tokio::test]
+async fn an_unknown_tier_is_refused() {
+    let server = Server::start().await;
+    let client = server.client();
     let refused = client.create_doc(tiered("lost", "gold")).await.unwrap_err();
     assert!(
         refusal(&refused).contains("write one of business-critical, mission-critical, non-critical"),
@@ -491,6 +503,12 @@ async fn the_plan_of_rebalancing_reports_where_it_is_on_and_what_holds_pods_back
             .starts_with("a uses 75% of its cpu (50% of its cpu without it), b would use 25%"),
         "{on:?}"
     );
+}
+
+#[tokio::test]
+async fn the_rebalance_annotation_has_to_be_a_boolean() {
+    let server = Server::start().await;
+    let client = server.client();
     let nonsense = json!({ "metadata": { "annotations": { "skep.io/rebalance": "maybe" } } });
     let refused = client
         .patch_doc("namespace", "default", nonsense)

@@ -122,7 +122,7 @@ async fn tables_have_a_row_for_each_object() {
 }
 
 #[tokio::test]
-async fn describe_explains_and_explain_describes() {
+async fn describe_shows_an_object() {
     let server = Server::start().await;
     let mut client = server.client();
     client.create_doc(pod("web", "1")).await.unwrap();
@@ -133,6 +133,12 @@ async fn describe_explains_and_explain_describes() {
     };
     let text = client.describe(request).await.unwrap().into_inner().text;
     assert!(text.contains("Name:") && text.contains("web"), "{text}");
+}
+
+#[tokio::test]
+async fn explain_describes_only_known_fields() {
+    let server = Server::start().await;
+    let mut client = server.client();
     let request = skep_proto::ExplainRequest {
         path: "deployment.spec.strategy".to_owned(),
         recursive: false,

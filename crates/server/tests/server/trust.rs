@@ -34,7 +34,7 @@ async fn a_node_joins_with_a_token_and_speaks_for_itself_alone() {
 }
 
 #[tokio::test]
-async fn a_machine_may_call_what_it_needs_and_an_anonymous_client_nothing() {
+async fn a_certificate_allows_only_the_calls_of_its_role() {
     let cluster = Cluster::start().await;
     let node = cluster.dial(&cluster.node("a").await).await.unwrap();
     let info = |channel: &Channel| {
@@ -60,14 +60,22 @@ async fn a_machine_may_call_what_it_needs_and_an_anonymous_client_nothing() {
     assert_eq!(members(&admin).await.unwrap().into_inner().members.len(), 1);
     let session = Agent::connect_as(&admin, node_document("a", "4"), Behaviour::Runs).await;
     assert_eq!(session.err().unwrap().code(), Code::PermissionDenied);
+}
 
+#[tokio::test]
+async fn an_anonymous_client_is_refused() {
+    let cluster = Cluster::start().await;
+    let info = |channel: &Channel| {
+        let mut client = ClusterClient::new(channel.clone());
+        async move { client.info(InfoRequest {}).await }
+    };
     let anonymous = cluster.dial_anonymously().await;
     let status = info(&anonymous).await.unwrap_err();
     assert!(refusal(&status).starts_with("Unauthorized: a certificate of this cluster is needed"));
 }
 
 #[tokio::test]
-async fn a_token_is_good_for_its_uses_and_until_it_is_revoked() {
+async fn a_token_is_good_for_its_uses() {
     let cluster = Cluster::start().await;
     let twice = cluster.token(JoinRole::Agent, 2).await;
     let listed = async || {
@@ -90,7 +98,11 @@ async fn a_token_is_good_for_its_uses_and_until_it_is_revoked() {
     within(async { while !listed().await.is_empty() {} }).await;
     let why = refused(cluster.join_by(&key, &twice, "a").await);
     expect!["the join token was used as often as it may be: make another one"].assert_eq(&why);
+}
 
+#[tokio::test]
+async fn a_token_is_refused_if_unknown_or_revoked() {
+    let cluster = Cluster::start().await;
     let any = cluster.token(JoinRole::Agent, 0).await;
     let guessed = Token::generate(any.ca());
     let why = refused(cluster.join(&guessed, "c").await);

@@ -106,7 +106,7 @@ fn the_same_seed_gives_the_same_timeline_and_another_seed_another_one() {
 }
 
 #[test]
-fn tiers_take_effect_as_in_a_cluster() {
+fn an_unknown_tier_is_refused() {
     let text = EDGE.replace(
         "labels: { app: camera }",
         "labels: { app: camera, skep.io/tier: nobody-knows }",
@@ -117,6 +117,10 @@ fn tiers_take_effect_as_in_a_cluster() {
             "documents: spec.template.metadata.labels[skep.io/tier]: `nobody-knows` is not a tier of this cluster: write one of business-critical, mission-critical, non-critical"
         ],
     );
+}
+
+#[test]
+fn tiers_take_effect_as_in_a_cluster() {
     let tiered = EDGE
         .replace(
             "labels: { app: camera }",
@@ -241,7 +245,10 @@ fn new_nodes_are_filled_and_pods_leave_a_node_that_is_not_for_them_any_more() {
         8m23s  Rebalanced         Deployment/web: Pod POD leaves old-3: POD serves on old-2 in its place
         8m30s  Rebalancing        Deployment/web: Moves pod POD from old-3 to old-1: old-3 has the taint dedicated=db:NoSchedule, which it does not tolerate; a replacement is started first
         8m33s  Rebalanced         Deployment/web: Pod POD leaves old-3: POD serves on old-1 in its place"#]].assert_eq(&reported.join("\n"));
-    // Nothing is moved unless rebalancing is enabled.
+}
+
+#[test]
+fn nothing_is_moved_unless_rebalancing_is_enabled() {
     let still = REBALANCE.replace("policy: { rebalance: true", "policy: { rebalance: false");
     let (report, _) = played(&still, None);
     assert!(!report.events.contains_key("Rebalancing"), "{report}");

@@ -181,7 +181,7 @@ fn without_a_reader_changes_are_finished_and_a_watch_ends() {
 }
 
 #[test]
-fn kinds_and_fields_are_explained() {
+fn api_resources_lists_the_kinds() {
     let cluster = Cluster::start();
     let kinds = cluster.ok("api-resources");
     assert!(
@@ -199,6 +199,11 @@ fn kinds_and_fields_are_explained() {
             .ok("api-resources --namespaced=false -o name")
             .contains("nodes\n")
     );
+}
+
+#[test]
+fn explain_describes_only_known_fields() {
+    let cluster = Cluster::start();
     let text = cluster.ok("explain deploy.spec.replicas");
     assert!(text.contains("replicas"), "{text}");
     assert!(

@@ -123,13 +123,19 @@ fn a_namespace_that_contradicts_the_document_is_refused() {
 }
 
 #[test]
-fn create_makes_objects_of_flags() {
+fn create_makes_a_namespace_once() {
     let cluster = Cluster::start();
     assert_eq!(cluster.ok("create ns shop"), "namespace/shop created\n");
     assert_eq!(
         cluster.fails("create ns shop"),
         "Error from server (AlreadyExists): namespaces \"shop\" already exists\n"
     );
+}
+
+#[test]
+fn create_makes_secrets_of_flags() {
+    let cluster = Cluster::start();
+    assert_eq!(cluster.ok("create ns shop"), "namespace/shop created\n");
     assert_eq!(
         cluster.ok("create secret generic db --from-literal=password=x -n shop"),
         "secret/db created\n"
@@ -142,6 +148,11 @@ fn create_makes_objects_of_flags() {
         cluster.ok("create secret docker-registry pull --docker-server=r:5000 --docker-username=u --docker-password=p"),
         "secret/pull created\n"
     );
+}
+
+#[test]
+fn create_makes_a_deployment_of_flags() {
+    let cluster = Cluster::start();
     assert_eq!(
         cluster.ok("create deployment web --image=web:1 --replicas=2 -- serve"),
         "deployment.apps/web created\n"
@@ -150,6 +161,11 @@ fn create_makes_objects_of_flags() {
         cluster.ok("get deploy web -o jsonpath={.spec.replicas}{.spec.template.spec.containers[0].command}"),
         "2[\"serve\"]"
     );
+}
+
+#[test]
+fn a_dry_run_of_create_writes_nothing() {
+    let cluster = Cluster::start();
     let dry = cluster.ok("create cm dry --from-literal=a=b --dry-run=client -o yaml");
     expect![[r#"
         apiVersion: v1
@@ -278,6 +294,12 @@ fn labels_and_annotations_are_set_and_taken_away() {
         cluster.ok("get cm app -o jsonpath={.metadata.annotations.note}{.metadata.labels}"),
         ""
     );
+}
+
+#[test]
+fn label_refuses_a_missing_object_or_update() {
+    let cluster = Cluster::start();
+    cluster.ok("create cm app --from-literal=a=b");
     assert!(
         cluster
             .fails("label cm ghost a=b")

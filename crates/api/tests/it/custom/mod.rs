@@ -220,14 +220,17 @@ fn rules_that_are_not_enforced_get_a_warning() {
 }
 
 #[test]
-fn depth_and_growth_by_defaults_are_bounded() {
+fn nesting_depth_is_bounded() {
     let mut deep = widget("{size: 1}");
     deep["spec"]["extra"] = (0..50).fold(json!(1), |inner, _| json!({ "a": inner }));
     assert_eq!(
         findings(decode(deep)),
         "spec: is nested more than 50 levels deep\n"
     );
+}
 
+#[test]
+fn growth_by_defaults_is_bounded() {
     let items = json!({ "type": "string", "default": "x".repeat(100_000) });
     let growing = catalog(with_fields(
         &json!({ "list": { "type": "array", "items": items } }).to_string(),

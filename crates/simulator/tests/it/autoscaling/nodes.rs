@@ -45,7 +45,7 @@ fn budget(bound: &str) -> String {
 }
 
 #[test]
-fn pools_grow_in_order_after_30_seconds_and_shrink_in_reverse_after_10_minutes() {
+fn pools_grow_in_order_after_30_seconds_and_shrink_after_10_minutes() {
     let [general, gpu, spot] =
         ["general-pool", "gpu-pool", "spot-pool"].map(|name| pool(name, "maxPerZone: 1"));
     let fields = format!("duration: 20m, steps: [{EMPTIED}]");
@@ -65,6 +65,13 @@ fn pools_grow_in_order_after_30_seconds_and_shrink_in_reverse_after_10_minutes()
         15m  ScaleDownEmpty     gpu-pool
     "#]]
     .assert_eq(&steps(&grown));
+}
+
+#[test]
+fn pools_shrink_in_reverse_order() {
+    let [general, gpu, spot] =
+        ["general-pool", "gpu-pool", "spot-pool"].map(|name| pool(name, "maxPerZone: 1"));
+    let pools = [&*general, &gpu, &spot];
     let apart = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: \
         [{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}]}}";
     let fields = format!("duration: 30m, steps: [{SPARE}]");
