@@ -61,7 +61,7 @@ def compare(compose: str, skep: str, directory: Path, case: dict[str, Any]) -> l
 
 def judge(compose: str, skep: str, name: str, case: dict[str, Any]) -> list[str]:
     with TemporaryDirectory() as temporary:
-        directory = case.get("folder") or Path(temporary, "My.shop_1")
+        directory = case.get("directory") or Path(temporary, "My.shop_1")
         files = case.get("files", {})
         if "web" in case:
             files = {"compose.yaml": f"services: {{web: {{image: web, {case['web']}}}}}", **files}
@@ -76,7 +76,7 @@ def judge(compose: str, skep: str, name: str, case: dict[str, Any]) -> list[str]
 
 def cases(seeds: range) -> Iterator[tuple[str, dict[str, Any]]]:
     for directory in sorted((HERE / "../../examples/compose").resolve().iterdir()):
-        yield directory.name, {"folder": directory, "format": "yaml"}
+        yield directory.name, {"directory": directory, "format": "yaml"}
     for name, case in yaml.safe_load((HERE / "compose-cases.yaml").read_text()).items():
         # A list under `web` stands for a project for each item.
         keys = case.get("web")

@@ -91,7 +91,7 @@ async fn follow(mut client: Cluster, pods: Arc<Mutex<HashMap<String, Times>>>) -
         let end = loop {
             match stream.message().await {
                 Ok(Some(event)) => {
-                    record_event(&mut pods.lock().unwrap_or_else(PoisonError::into_inner), event)
+                    record_event(&mut pods.lock().unwrap_or_else(PoisonError::into_inner), event);
                 }
                 Ok(None) => break Status::aborted("the server ended the watch"),
                 Err(status) => break status,

@@ -70,7 +70,7 @@ impl Selection {
         let old = before.and_then(selector_of);
         let new = after.and_then(selector_of);
         if old != new {
-            let number = |selector: Cow<'_, LabelSelector>| number(&key.namespace, telling(&selector));
+            let number = |selector: Cow<'_, LabelSelector>| number(&key.namespace, indexed_label(&selector));
             refile(
                 &mut self.owners,
                 kind,
@@ -122,7 +122,7 @@ fn pod_labels(object: &Object) -> Option<&BTreeMap<String, String>> {
 }
 
 /// The label under which an owner is indexed: the longest, as it is likely to be the rarest.
-fn telling(selector: &LabelSelector) -> (&str, &str) {
+fn indexed_label(selector: &LabelSelector) -> (&str, &str) {
     let labels = selector.match_labels.iter();
     let longest = labels.max_by_key(|(key, value)| key.len() + value.len());
     longest.map_or(ANY, |(key, value)| (key, value))

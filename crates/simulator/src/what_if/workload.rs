@@ -32,7 +32,7 @@ impl Workload {
         }
     }
 
-    fn of_set(state: &State, set: &Replicated<'_>) -> Self {
+    pub(super) fn of_set(state: &State, set: &Replicated<'_>) -> Self {
         let owner = set
             .metadata
             .controller()
