@@ -3,7 +3,6 @@
 //! [`Store`] is the entry point. The consensus library is an implementation detail: none of its types are public.
 
 mod archive;
-mod backups;
 mod batch;
 mod blocking;
 mod compaction;
@@ -25,6 +24,7 @@ mod numbers;
 mod pace;
 mod peers;
 mod pending;
+mod periodic_snapshots;
 mod propose;
 mod queues;
 mod quorum;

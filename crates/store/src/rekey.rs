@@ -14,9 +14,10 @@ use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
-    OpenError, ResealError, Store, backups,
+    OpenError, ResealError, Store,
     blocking::aside,
     directory::{backup_dir, io_at},
+    periodic_snapshots,
     raft::LogId,
     reseal::reseal_file,
     snapshot::{self, Snapshots},
@@ -111,7 +112,7 @@ fn reseal_files(snapshots: &Snapshots, backup_dir: &Path, seal: &Seal) -> Result
         old.try_for_each(|path| reseal_file(path, seal))
     })?;
     if backup_dir.exists() {
-        let paths = backups::all(backup_dir).map_err(io_at(backup_dir))?;
+        let paths = periodic_snapshots::all(backup_dir).map_err(io_at(backup_dir))?;
         for path in paths.iter().filter(|path| other_key(path)) {
             match reseal_file(path, seal) {
                 // A backup is only a copy, and this one cannot be decrypted anyway.

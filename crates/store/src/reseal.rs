@@ -9,9 +9,10 @@ use std::{
 use skep_sys::file::{Durability, rename, sync_dir};
 
 use crate::{
-    OpenError, backups,
+    OpenError,
     directory::{self, Directory, io_at},
     log::{Log, open_log},
+    periodic_snapshots,
     snapshot::{self, SealedWriter},
     vault::Seal,
 };
@@ -76,7 +77,7 @@ fn files(directory: &Directory) -> io::Result<Vec<PathBuf>> {
     let backups = directory.backup_dir();
     if backups.exists() {
         snapshot::remove_unfinished(&backups)?;
-        files.extend(backups::all(&backups)?);
+        files.extend(periodic_snapshots::all(&backups)?);
     }
     Ok(files)
 }

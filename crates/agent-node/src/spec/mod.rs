@@ -1,12 +1,13 @@
 //! From a pod to the engine's terms: what each of its containers is made of, what its variables are, and which
 //! credentials pull its image. Nothing here does I/O.
 
+mod compose_options;
 mod container;
 mod dns;
+mod downward_api;
 pub mod env;
 mod error;
 mod expand;
-mod fields;
 pub mod gate;
 mod holder;
 mod hosts;
@@ -17,7 +18,6 @@ mod labels;
 mod links;
 mod names;
 mod network;
-mod options;
 mod paths;
 mod pull;
 mod resources;
@@ -26,12 +26,15 @@ mod sources;
 mod sub_path;
 mod unconnected;
 
+pub(crate) use crate::spec::downward_api::{pod_field, resource_field};
+pub use crate::spec::{
+    compose_options::{apply_options, node_aliases},
+    downward_api::FieldError,
+};
 pub use container::container;
 pub use dns::Dns;
 pub use error::{RunAsNonRootError, SpecError};
 pub use expand::TooLarge;
-pub use fields::FieldError;
-pub(crate) use fields::{pod_field, resource_field};
 pub use holder::holder;
 pub use hosts::{hosts_file, hosts_file_of_node};
 pub use identity::user;
@@ -41,7 +44,6 @@ pub use labels::{ContainerLabels, label, node_labels};
 pub use links::service_links;
 pub use names::{container_hash, container_name};
 pub use network::needs_holder;
-pub use options::{apply_options, node_aliases};
 pub use paths::absolute;
 pub use pull::pull_credentials;
 pub use resources::{container_cgroup, oom_score_adj, pod_cgroup, qos_class};

@@ -60,7 +60,7 @@ pub(super) fn offer_on_stick(spec: &PullSpec) -> anyhow::Result<String> {
     let offer = offer_file(directory, site);
     let report = report_file(directory, site);
     let text = match read_start(&offer) {
-        Err(error) if super::bundles::is_absent(&error) => return Ok(String::new()),
+        Err(error) if super::directory::is_absent(&error) => return Ok(String::new()),
         text => text.with_context(|| format!("cannot read {}", offer.display()))?,
     };
     let json = serde_json::to_string(&spec.report)?;
@@ -120,7 +120,7 @@ pub(super) async fn fetch(spec: &PullSpec, revision: &str, app: &Application) ->
     }
     let name = &chain.last().context("the revision has no id")?.contents().name;
     ensure!(
-        super::bundles::pattern(spec)?.matches(name),
+        super::directory::pattern(spec)?.matches(name),
         "the bundle {name} does not fit spec.source.path"
     );
     Ok(chain)

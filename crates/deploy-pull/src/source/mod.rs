@@ -3,11 +3,11 @@
 //! Nothing that arrives is trusted: sizes are bounded, signatures checked, and no link leads out of a tree.
 
 mod advertisement;
-mod artifact;
-mod bundles;
 mod channel;
+mod directory;
 mod download;
 mod git;
+mod oci;
 mod tree;
 
 use std::{
@@ -69,11 +69,11 @@ pub(crate) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
             Some(references) => Ok(references),
             None => git::Git::new(spec, &git.url)?.references().await,
         },
-        None if !source.oci.is_empty() => artifact::offer(spec).await,
+        None if !source.oci.is_empty() => oci::offer(spec).await,
         None if !source.bundle.is_empty() => download::offer(spec).await,
         None if !source.channel.is_empty() => channel::offer(spec).await,
         None if !source.site.is_empty() => channel::offer_on_stick(spec),
-        None => bundles::offer(spec),
+        None => directory::offer(spec),
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) async fn fetch(
     let source = &spec.source;
     if source.has_bundles() {
         let chain = match source.location().0 {
-            "folder" => bundles::find(spec, revision)?,
+            "folder" => directory::find(spec, revision)?,
             "channel" => channel::fetch(spec, revision, app).await?,
             _ => vec![download::fetch(spec, revision).await?],
         };
@@ -111,7 +111,7 @@ pub(crate) async fn fetch(
     renew(&root)?;
     let signed_at = match &source.git {
         Some(git) => git::Git::new(spec, &git.url)?.check_out(revision, &root).await?,
-        None => artifact::unpack(spec, revision, &root).await.map(|()| None)?,
+        None => oci::unpack(spec, revision, &root).await.map(|()| None)?,
     };
     tree::confine(&root, &source.path)?;
     fs::write(&mark, serde_json::json!([label, signed_at]).to_string())?;

@@ -134,7 +134,7 @@ impl<'a> Writer<'a, '_> {
             Data::Address(std::net::IpAddr::V4(address)) => self.out.extend_from_slice(&address.octets()),
             Data::Address(std::net::IpAddr::V6(address)) => self.out.extend_from_slice(&address.octets()),
             Data::Alias(host) | Data::Pointer(host) => self.host(host)?,
-            Data::Server { port, host } => {
+            Data::Srv { port, host } => {
                 // Priority and weight: all hosts are alike.
                 self.out.extend_from_slice(&[0, 0, 0, 1]);
                 self.out.extend_from_slice(&port.to_be_bytes());

@@ -151,7 +151,7 @@ impl<'a> Names<'a> {
         );
         let server = |port, host: &str| {
             let host = host.to_owned();
-            Record::new(name, Data::Server { port, host })
+            Record::new(name, Data::Srv { port, host })
         };
         let mut answer = Answer::empty();
         match self.service(service)? {

@@ -23,7 +23,7 @@ pub enum Data {
     /// PTR: the name of an address.
     Pointer(String),
     /// SRV: where a service is reached.
-    Server {
+    Srv {
         /// The port.
         port: u16,
         /// The host's name.
@@ -62,7 +62,7 @@ impl Data {
             Self::Address(IpAddr::V6(_)) => RecordType::Aaaa,
             Self::Alias(_) => RecordType::Cname,
             Self::Pointer(_) => RecordType::Ptr,
-            Self::Server { .. } => RecordType::Srv,
+            Self::Srv { .. } => RecordType::Srv,
             Self::Text(_) => RecordType::Txt,
         }
     }
@@ -107,7 +107,7 @@ impl fmt::Display for Data {
             Self::Address(address @ IpAddr::V6(_)) => write!(f, "AAAA {address}"),
             Self::Alias(target) => write!(f, "CNAME {target}"),
             Self::Pointer(name) => write!(f, "PTR {name}"),
-            Self::Server { port, host } => write!(f, "SRV {port} {host}"),
+            Self::Srv { port, host } => write!(f, "SRV {port} {host}"),
             Self::Text(text) => write!(f, "TXT \"{text}\""),
         }
     }

@@ -19,9 +19,7 @@ use tokio::{
 
 use super::{Inner, Store};
 use crate::{
-    MembershipError, OpenError, StoreConfig,
-    backups::Backups,
-    batch,
+    MembershipError, OpenError, StoreConfig, batch,
     blocking::blocking,
     compaction::Compactor,
     directory::Directory,
@@ -32,6 +30,7 @@ use crate::{
     machine::{Machine, Raft, Shared},
     pace::{Pace, keep_heartbeats},
     peers::{Incoming, Manage, Network, Peers},
+    periodic_snapshots::Backups,
     queues::ProposalQueues,
     raft::SnapshotMeta,
     reads,

@@ -1,7 +1,10 @@
 //! Random histories of proposals.
 
 use proptest::prelude::*;
-use skep_api::{Condition, ConditionStatus, Kind, Object, ObjectKey, OwnerReference, PodPhase, well_known};
+use skep_api::{
+    Condition, ConditionStatus, Kind, LabelSelector, LabelSelectorOperator, LabelSelectorRequirement, Object,
+    ObjectKey, OwnerReference, PodPhase, well_known,
+};
 use skep_state::{Change, DeleteOptions, Entry, Precondition, Propagation, Sent, State, Verb};
 use skep_test_kit::{at, config_map, deployment, namespace, node, pod, replica_set};
 
@@ -232,4 +235,28 @@ fn reported(object: &Object, number: u8) -> Object {
         _ => {}
     }
     object
+}
+
+/// Selectors for some of the labels in use.
+pub(super) fn selectors() -> [LabelSelector; 4] {
+    let selector_of = |labels: &[(&str, &str)], exists: &[&str]| LabelSelector {
+        match_labels: labels
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+            .collect(),
+        match_expressions: exists
+            .iter()
+            .map(|key| LabelSelectorRequirement {
+                key: (*key).to_owned(),
+                operator: LabelSelectorOperator::Exists,
+                values: Vec::new(),
+            })
+            .collect(),
+    };
+    [
+        selector_of(&[("k", "0")], &[]),
+        selector_of(&[("k", "1")], &["k"]),
+        selector_of(&[], &["k"]),
+        selector_of(&[("k", "1"), ("x", "y")], &[]),
+    ]
 }

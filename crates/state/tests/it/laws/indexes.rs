@@ -1,7 +1,9 @@
 //! Queries answered twice: from the state's indexes, and from a full scan.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use skep_api::{
     Kind, LabelSelector, LabelSelectorOperator, LabelSelectorRequirement, Object, ObjectKey, Pod, ReplicaSet,
@@ -9,36 +11,12 @@ use skep_api::{
 };
 use skep_state::{PodCounts, State};
 
-use super::generate::NAMES;
+use super::generate::{NAMES, selectors};
 
 pub(super) fn objects(state: &State) -> BTreeMap<(Kind, ObjectKey), Arc<Object>> {
     let all = Kind::ALL.into_iter().flat_map(|kind| state.objects(kind, None));
     all.map(|object| ((object.kind(), object.key()), object.clone()))
         .collect()
-}
-
-/// Selectors for some of the labels in use.
-fn selectors() -> [LabelSelector; 4] {
-    let selector_of = |labels: &[(&str, &str)], exists: &[&str]| LabelSelector {
-        match_labels: labels
-            .iter()
-            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
-            .collect(),
-        match_expressions: exists
-            .iter()
-            .map(|key| LabelSelectorRequirement {
-                key: (*key).to_owned(),
-                operator: LabelSelectorOperator::Exists,
-                values: Vec::new(),
-            })
-            .collect(),
-    };
-    [
-        selector_of(&[("k", "0")], &[]),
-        selector_of(&[("k", "1")], &["k"]),
-        selector_of(&[], &["k"]),
-        selector_of(&[("k", "1"), ("x", "y")], &[]),
-    ]
 }
 
 /// Selected objects and selecting owners, from the indexes.
