@@ -26,8 +26,8 @@ mod sources;
 mod sub_path;
 mod unconnected;
 
-pub(crate) use crate::spec::downward_api::{pod_field, resource_field};
-pub use crate::spec::{
+pub(crate) use self::downward_api::{pod_field, resource_field};
+pub use self::{
     compose_options::{apply_options, node_aliases},
     downward_api::FieldError,
 };

@@ -178,7 +178,7 @@ async fn listen(
             }
             Some(Down::Network(facts)) => recorder.send_modify(|seen| take_facts(seen, facts)),
             Some(Down::NetworkSettled(settled)) => {
-                recorder.send_modify(|seen| seen.settled = settled.revision)
+                recorder.send_modify(|seen| seen.settled = settled.revision);
             }
             Some(Down::Welcome(_)) | None => {}
         }

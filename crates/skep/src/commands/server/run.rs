@@ -5,7 +5,7 @@ use std::{
     process::ExitCode,
 };
 
-use skep_server::{StartMode, ClusterConfig, Ready, ServerConfig};
+use skep_server::{ClusterConfig, Ready, ServerConfig, StartMode};
 
 use super::RunArgs;
 use crate::{

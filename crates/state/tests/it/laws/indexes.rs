@@ -5,10 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{
-    Kind, LabelSelector, LabelSelectorOperator, LabelSelectorRequirement, Object, ObjectKey, Pod, ReplicaSet,
-    well_known,
-};
+use skep_api::{Kind, Object, ObjectKey, Pod, ReplicaSet, well_known};
 use skep_state::{PodCounts, State};
 
 use super::generate::{NAMES, selectors};

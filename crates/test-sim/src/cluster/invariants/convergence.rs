@@ -212,7 +212,7 @@ mod tests {
         type Damage = fn(&mut ObservedState);
         let damages: [(&str, Damage); 12] = [
             ("the servers are", |observed| {
-                observed.servers = at("10.0.1.1:7443")
+                observed.servers = at("10.0.1.1:7443");
             }),
             ("node n1 is not ready", |observed| {
                 observed.nodes = vec![node("n1").not_ready().build()];
@@ -225,7 +225,7 @@ mod tests {
                 observed.engines.insert("n2".to_owned(), Vec::new());
             }),
             ("there is no deployment web", |observed| {
-                observed.deployments.clear()
+                observed.deployments.clear();
             }),
             ("deployment web is to have 1 replicas", |observed| {
                 observed.deployments[0].status.ready_replicas = 0;
