@@ -5,7 +5,6 @@ mod conventions;
 mod flags;
 mod help;
 pub(crate) mod missing;
-mod order;
 #[cfg(test)]
 mod reference;
 
@@ -97,8 +96,7 @@ impl Cli {
 
     /// The clap command with grouped help.
     pub(crate) fn grouped() -> clap::Command {
-        let mut command = Self::command();
-        order::interleave(&mut command);
+        let command = Self::command();
         let text = help::by_group(&command);
         command
             .help_template(
