@@ -212,9 +212,9 @@ fn role(member: &MemberInfo) -> &'static str {
 
 fn entry(member: &MemberInfo) -> Value {
     json!({
-        "name": member.name,
+        "name": non_empty(&member.name),
         "id": member.id,
-        "address": member.address,
+        "address": non_empty(&member.address),
         "role": role(member),
         "ready": member.lag.is_some(),
         "lag": member.lag,

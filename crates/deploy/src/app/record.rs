@@ -353,18 +353,18 @@ pub(super) fn images(objects: &[Value], more: Vec<String>) -> Vec<String> {
     ))
 }
 
-/// Deletes the record of a stack, if the user can see one; true if so. A dry run only looks for it.
-pub(crate) async fn forget(ctx: &Context, stack: &str, dry_run: bool) -> anyhow::Result<bool> {
+/// Deletes the record of a stack, if the user can see one, and returns its id. A dry run only looks for it.
+pub(crate) async fn forget(ctx: &Context, stack: &str, dry_run: bool) -> anyhow::Result<Option<ResourceId>> {
     let apps: Vec<Application> = live::list_as(ctx, stack, "").await.unwrap_or_default();
     let Some(app) = apps
         .iter()
         .find(|app| app.spec.origin == Origin::stack(stack).series)
     else {
-        return Ok(false);
+        return Ok(None);
     };
-    if dry_run {
-        return Ok(true);
-    }
     let id = ResourceId::new(Kind::Application, stack, &app.metadata.name);
-    delete_if_present(ctx, deletion(&id)).await.map(|()| true)
+    if !dry_run {
+        delete_if_present(ctx, deletion(&id)).await?;
+    }
+    Ok(Some(id))
 }

@@ -2,10 +2,11 @@
 
 use futures::future::try_join_all;
 use skep_api::{
-    Kind, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, StorageClass, stack::DOCKER_VOLUME,
+    Kind, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, StorageClass,
+    stack::{DOCKER_VOLUME, HOME_VOLUME},
     well_known::IN_EVERY_NAMESPACE,
 };
-use skep_client::{Context, discovery, errors};
+use skep_client::{Context, ResourceId, discovery, errors, live, reads};
 
 use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
 
@@ -30,7 +31,8 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     own.retain(|item| item.id.kind != Kind::Namespace || item.id.name == stack);
     delete(options, ctx, &own, &WORKLOADS).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
-    if !crate::app::forget(ctx, stack, options.dry_run).await? && own.is_empty() {
+    let record = crate::app::forget(ctx, stack, options.dry_run).await?;
+    if record.is_none() && own.is_empty() {
         return Err(inventory::no_such_stack(stack));
     }
     if options.volumes {
@@ -48,8 +50,8 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
         own.retain(|item| item.id.kind == Kind::PersistentVolumeClaim && !options.volumes);
         own.clone()
     });
-    if options.dry_run && options.volumes {
-        remaining.retain(|item| !item.is_in(stack));
+    if options.dry_run {
+        remaining.retain(|item| !(record.as_ref() == Some(&item.id) || options.volumes && item.is_in(stack)));
     }
     let (volumes, foreign): (Vec<&Item>, Vec<&Item>) = remaining.iter().partition(|item| item.is_in(stack));
     for volume in volumes {
@@ -102,14 +104,15 @@ async fn adopted_volumes(ctx: &Context, own: &[Item]) -> anyhow::Result<Vec<Item
 async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Kind]) -> anyhow::Result<()> {
     let items: Vec<&Item> = own.iter().filter(|item| item.is_any(kinds)).collect();
     if options.dry_run {
-        return items.iter().try_for_each(|item| {
-            let data = if erases_data(item, own) {
+        for item in items {
+            let data = if erases_data(ctx, item, own).await? {
                 " with its data"
             } else {
                 ""
             };
-            ctx.print(&format!("{} deleted{data} (dry run)\n", item.id))
-        });
+            ctx.print(&format!("{} deleted{data} (dry run)\n", item.id))?;
+        }
+        return Ok(());
     }
     try_join_all(items.iter().map(|item| item.delete(ctx))).await?;
     for item in items {
@@ -121,18 +124,40 @@ async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Ki
     Ok(())
 }
 
-/// True for a claim, unless the stack's own class or volume retains its data.
-fn erases_data(item: &Item, own: &[Item]) -> bool {
-    let Some(PersistentVolumeClaim { spec, .. }) = item.get() else {
-        return false;
+/// True for a claim, unless its volume retains the data. Without a readable volume, the stack's own class decides.
+async fn erases_data(ctx: &Context, item: &Item, own: &[Item]) -> anyhow::Result<bool> {
+    let Some(PersistentVolumeClaim { spec, .. }) = item.get().filter(|_| !is_home(item, own)) else {
+        return Ok(false);
     };
-    let mut classes = own.iter().filter_map(Item::get::<StorageClass>);
-    let mut volumes = own.iter().filter_map(Item::get::<PersistentVolume>);
-    !classes.any(|class| {
-        class.metadata.name == spec.class() && class.reclaim_policy == Some(ReclaimPolicy::Retain)
-    }) && !volumes.any(|volume| {
-        volume.metadata.name == spec.volume_name
-            && volume.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain
+    let id = ResourceId::new(Kind::PersistentVolume, "", &spec.volume_name);
+    if !id.name.is_empty()
+        && let Some(volume) = errors::if_permitted(reads::find(ctx, &id).await)?.flatten()
+    {
+        let volume = live::typed::<PersistentVolume>(volume)?;
+        return Ok(volume.spec.persistent_volume_reclaim_policy != ReclaimPolicy::Retain);
+    }
+    let class = own
+        .iter()
+        .filter_map(Item::get::<StorageClass>)
+        .find(|class| class.metadata.name == spec.class());
+    Ok(class.is_none_or(|class| class.reclaim_policy != Some(ReclaimPolicy::Retain)))
+}
+
+/// True for the empty claim that only keeps a workload on the node of its paths.
+fn is_home(claim: &Item, own: &[Item]) -> bool {
+    own.iter().filter_map(Item::template).any(|template| {
+        let mut mounts = template
+            .spec
+            .all_containers()
+            .flat_map(|container| &container.volume_mounts);
+        let volume = template
+            .spec
+            .volumes
+            .iter()
+            .find(|volume| volume.name == HOME_VOLUME);
+        let source = volume.and_then(|volume| volume.persistent_volume_claim.as_ref());
+        source.is_some_and(|source| source.claim_name == claim.id.name)
+            && mounts.all(|mount| mount.name != HOME_VOLUME)
     })
 }
 

@@ -15,12 +15,12 @@ This page is generated from the program: `UPDATE_EXPECT=1 ./dev test -p skep ref
 
 - `ls` and `list` are the same command. So are `rm` and `remove`, which also stand for `revoke` and `uninstall`.
 - With `-o json` or `-o yaml`, a list is one array, `[]` if it is empty. Keys are camelCase, sizes are bytes, times are RFC 3339, and
-  an absent value is `null`. `get` and `events` print API objects as kubectl does, and reports such as `status` print one document.
+  an absent value is `null`. `get` and `events` print API objects as kubectl does, and `skep status` prints one document.
 - `--dry-run` changes nothing. With `--dry-run=server`, the server also checks each write of an object; a command that prints a plan,
   such as `stack rm`, prints the same plan in both modes.
 - `--wait` waits for the outcome, and `--wait=false` does not; either overrides `--detach`. Waiting is the default, except for
   `stack deploy` and `upgrade status`.
-- `--timeout 5m` ends the wait with exit code 1. `0` means no limit, except that `skep wait --timeout 0` checks once, as kubectl does.
+- `--timeout 5m` ends the wait with exit code 1; it does not imply `--wait`. `0` means no limit, except that `skep wait --timeout 0` checks once, as kubectl does.
 - `stack rm` and `app rm` erase volumes only with `--volumes` or its synonym `--delete-claims`. They do not ask: try `--dry-run` first.
 - A stack is in the namespace of its name, and accepts no other `-n`. Without `-n`, `app status`, `history` and `diff` look in the
   current namespace, and then in that of the application's name.

@@ -161,3 +161,11 @@ fn a_stack_and_its_application_are_read_with_or_without_their_namespace() {
             .contains("no application shop in default")
     );
 }
+
+#[test]
+fn a_user_of_one_namespace_finds_the_stack_and_its_application() {
+    let cluster = with_shop();
+    cluster.ok("create rolebinding dev --clusterrole=edit --user=dev -n shop");
+    assert_eq!(list(&cluster, "stack ls -n shop --as dev")[0]["name"], "shop");
+    assert_eq!(list(&cluster, "app history shop --as dev").len(), 1);
+}

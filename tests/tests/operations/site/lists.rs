@@ -1,4 +1,4 @@
-//! The lists for scripts that have entries only on a running node.
+//! The lists and dry runs that have entries only on a running node.
 
 use serde_json::{Value, json};
 
@@ -29,4 +29,30 @@ fn lists_in_json_describe_the_running_site() {
         let entries: Value = serde_json::from_str(&site.ok(1, &format!("skep {list} -o json"))).unwrap();
         assert_eq!(entries[0][key], expected, "{list}: {entries}");
     }
+}
+
+#[test]
+fn a_dry_run_names_only_the_data_that_a_removal_erases() {
+    let site = founded();
+    site.ok(1, r#"mkdir shop; cd shop; cat >compose.yaml <<END
+services:
+  db: {image: $IMAGE, entrypoint: [sh, -c, 'touch /kept/a.row /erased/b.row; sleep 1d'], restart: always, stop_grace_period: 1s, volumes: ['kept:/kept', 'erased:/erased']}
+  web: {image: $IMAGE, entrypoint: [sh, -c, 'touch /data/c.row; sleep 1d'], restart: always, stop_grace_period: 1s, volumes: ['./data:/data']}
+volumes: {kept: {}, erased: {}}
+END
+skep stack deploy --wait
+skep patch pv $(skep get pvc kept -n shop -o 'jsonpath={.spec.volumeName}') -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'"#);
+    let await_rows = |rows: &str| {
+        site.until(
+            1,
+            &format!("find /srv /var/lib -name '*.row' -printf '%f\\n' | sort -u | xargs | grep -x '{rows}'"),
+        )
+    };
+    assert_eq!(
+        site.ok(1, "skep stack rm shop --volumes --dry-run | grep 'with its data'"),
+        "persistentvolumeclaim/erased deleted with its data (dry run)\n"
+    );
+    await_rows("a.row b.row c.row");
+    site.ok(1, "skep stack rm shop --volumes");
+    await_rows("a.row c.row");
 }

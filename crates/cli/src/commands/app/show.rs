@@ -6,7 +6,9 @@ use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{Application, ApplicationRelease, Condition, Kind, duration};
 use skep_client::{
-    Context, ResourceId, live,
+    Context, ResourceId,
+    errors::if_permitted,
+    live,
     reads::{self, Listing},
 };
 use skep_deploy::app;
@@ -151,7 +153,11 @@ pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
 /// such application. Only for reading: a repeated `app rm` must not go on to another namespace.
 async fn own_namespace(ctx: &Context, name: &str) -> anyhow::Result<Option<Context>> {
     let current = ResourceId::new(Kind::Application, ctx.namespace(), name);
-    if ctx.namespace_is_given() || reads::find(ctx, &current).await?.is_some() {
+    if ctx.namespace_is_given()
+        || if_permitted(reads::find(ctx, &current).await)?
+            .flatten()
+            .is_some()
+    {
         return Ok(None);
     }
     let own = ResourceId::new(Kind::Application, name, name);

@@ -51,7 +51,12 @@ pub(super) struct ListArgs {
 pub(super) async fn stacks(args: &FormatArgs, ctx: &Context) -> anyhow::Result<()> {
     let kinds = [&WORKLOADS[..], &[Kind::PersistentVolumeClaim]].concat();
     let mut stacks: BTreeMap<String, (usize, usize)> = BTreeMap::new();
-    for item in inventory::list(ctx, &kinds, "", STACK).await? {
+    let namespace = if ctx.namespace_is_given() {
+        ctx.namespace()
+    } else {
+        ""
+    };
+    for item in inventory::list(ctx, &kinds, namespace, STACK).await? {
         let (services, volumes) = stacks.entry(item.id.namespace.clone()).or_default();
         *(if item.is_any(&WORKLOADS) {
             services

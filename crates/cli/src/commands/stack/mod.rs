@@ -122,7 +122,8 @@ impl StackCommand {
             Self::Stop(args) | Self::Start(args) | Self::Restart(args) => args.stack == stack,
             Self::Scale(args) => args.stack == stack,
             Self::Rm(args) => args.stacks.iter().all(|name| name == stack),
-            Self::Ls(_) | Self::Config(_) => false,
+            Self::Ls(_) => true,
+            Self::Config(_) => false,
         }
     }
 }
