@@ -13,7 +13,7 @@ from pathlib import Path
 from common import output
 from nextest import ONE_BUILD, OPERATOR, Workspace
 
-TEST_PROGRAMS_MAX = 88
+TEST_PROGRAMS_MAX = 92
 # Code and constants of the unoptimized program, which compile time and the size of a release follow.
 PROGRAM_MIB_MAX = 180
 DECODING_CRATES = {"skep_api", "skep_state"}
@@ -22,7 +22,7 @@ SMALL_TYPES = {
     *("Author", "Digest", "Kind", "ObjectKey", "ObjectReference", "Reference", "LabelSelector", "Taint", "TaintEffect"),
     *("CertificateSecretTemplate", "PrivateKeyAlgorithm", "PrivateKeyEncoding", "PrivateKeyRotationPolicy"),
     *("Condition", "ConditionStatus", "HealthCheck", "Outcome", "PoolScoring", "ReclaimPolicy", "ResourceRequirements"),
-    "ServiceAllocation",
+    *("PersistentVolumeClaimSpec", "PolicyRule", "ServiceAllocation"),
     # Only its head: the decoder of its body is never inlined. With another deserializer than api's, all kinds show here.
     "Object",
 }
