@@ -285,7 +285,7 @@ fn the_table_of_the_architecture_lists_each_crate_by_rank() {
         .lines()
         .skip_while(|line| !line.starts_with('|'))
         .take_while(|line| line.starts_with('|'));
-    let cells = rows.filter_map(|row| row.split('|').nth(2));
+    let cells = rows.skip(1).filter_map(|row| row.split('|').nth(2));
     let listed = Vec::from_iter(cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)));
     assert!(listed.is_sorted_by_key(|name| rank(name)), "{listed:?}");
     let crates = fs::read_dir(root().join("crates")).unwrap();
