@@ -27,7 +27,7 @@ use super::{
 /// A copy leaves this much of a disk in any case: a server on it needs its reserve.
 const SPARE_BYTES: u64 = 48 << 20;
 
-/// The form of a source's file; see [`changes`](super::changes).
+/// The form of a source's file; see the module `changes`.
 #[derive(Debug)]
 pub enum Form {
     /// One archive of all files.

@@ -29,7 +29,7 @@ pub use self::{
 #[derive(Clone, Debug, PartialEq)]
 pub struct AgentConfig {
     /// Name of the Node object; default: the machine's host name. A used data directory remembers its own:
-    /// [`skep_agent::remembered_node_name`].
+    /// [`crate::identity::remembered_node_name`].
     pub node_name: String,
     /// Directory for pod volumes and other files of the agent; created if it is missing.
     pub data_dir: PathBuf,
@@ -63,7 +63,7 @@ pub struct AgentConfig {
     pub host: Option<skep_upgrade::Host>,
     /// The name of a server in the same process that follows the orders of upgrades; empty if the agent does.
     pub server_name: String,
-    /// A program and its arguments that call [`skep_agent::check_checkpoint`] for the directory that is appended. If empty, a damaged
+    /// A program and its arguments that call [`crate::checkpoint::check_checkpoint`] for the directory that is appended. If empty, a damaged
     /// checkpoint may end the agent twice before it is set aside.
     pub checkpoint_check: Vec<String>,
     /// `cpu`, `memory` and `ephemeral-storage` reserved for the system.

@@ -1,6 +1,6 @@
 //! The kubelet's part for CSI drivers: registers them, and has them stage and publish volumes below the kubelet's directory.
 //!
-//! A [`Publication`] is on disk before a driver is called, and is removed only once the driver has undone everything. Until a
+//! A `Publication` is on disk before a driver is called, and is removed only once the driver has undone everything. Until a
 //! pod mounts the kubelet's directory, as that of a driver does, the directory is not touched and no task wakes.
 
 mod directory;
