@@ -9,13 +9,13 @@ use super::{
 
 const SERVERS: &str = r#"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out ca.crt -subj /CN=nas -addext subjectAltName=IP:127.0.0.1
-setsid rclone serve restic /srv/rest --addr 127.0.0.1:8000 --cert ca.crt --key tls.key --user north --pass 'p@ss word/1' >rclone.log 2>&1 &
+setsid rclone serve restic /srv/rest --addr 127.0.0.1:8443 --cert ca.crt --key tls.key --user north --pass 'p@ss word/1' >rclone.log 2>&1 &
 for key in host ssh-privatekey; do ssh-keygen -q -t ed25519 -N '' -f $key; done; mkdir -p /run/sshd
 /usr/sbin/sshd -f /dev/null -h /srv/host -o ListenAddress=127.0.0.1:2222 -o AuthorizedKeysFile=/srv/ssh-privatekey.pub -o StrictModes=no -o UsePAM=yes -o 'Subsystem=sftp internal-sftp'
 echo "[127.0.0.1]:2222 $(cat host.pub)" >known_hosts; sed -i 's/$/\r/' ssh-privatekey
 skep create secret generic nas -n kube-system --from-literal "RESTIC_PASSWORD=$RESTIC_PASSWORD" --from-file ca.crt --from-file ssh-privatekey --from-file known_hosts \
   --from-literal RESTIC_REST_USERNAME=north --from-literal 'RESTIC_REST_PASSWORD=p@ss word/1'
-for place in rest:https://127.0.0.1:8000/ sftp://root@127.0.0.1:2222//srv/sftp; do
+for place in rest:https://127.0.0.1:8443/ sftp://root@127.0.0.1:2222//srv/sftp; do
   skep apply -f - <<<"{apiVersion: skep.io/v1, kind: BackupSchedule, metadata: {name: ${place%%:*}}, spec: {schedule: '@daily', suspend: true, repository: '$place', secretName: nas}}"
 done"#;
 
@@ -31,7 +31,7 @@ fn sftp_and_rest_work_and_one_that_hangs_holds_up_no_other() {
         site.ok(1, &format!("echo {name} >shop/data/rows; skep backup now {name}; echo newer >shop/data/rows; skep backup restore {name} -n shop --replace"));
         assert_eq!(site.until(1, &exec("shop", "cat /data/rows")).trim(), name);
     }
-    let list = "RESTIC_REST_USERNAME=north RESTIC_REST_PASSWORD='p@ss word/1' skep backup ls --repository rest:https://127.0.0.1:8000/";
+    let list = "RESTIC_REST_USERNAME=north RESTIC_REST_PASSWORD='p@ss word/1' skep backup ls --repository rest:https://127.0.0.1:8443/";
     assert_fails(&site.run(1, list), "certificate");
     assert_contains(&site.ok(1, &format!("{list} --cacert ca.crt")), "good");
 
