@@ -41,7 +41,7 @@ pub struct MachineFacts {
     pub ipv6: Option<Ipv6Addr>,
     /// Set while the machine lacks the configured address or interface.
     pub address_error: Option<String>,
-    /// All memory of the machine.
+    /// Total memory, including the part that is reserved for the system.
     pub memory_bytes: u64,
     storage_bytes: u64,
     /// The node's DNS configuration, for the engine.

@@ -19,9 +19,9 @@ pub enum StorageError {
     /// A program has ended with an error.
     #[error("{program} failed: {detail}")]
     Program {
-        /// Its name.
+        /// The program, such as `tar`.
         program: String,
-        /// Its message.
+        /// The program's error message.
         detail: String,
     },
     /// With the operation.
@@ -32,7 +32,7 @@ pub enum StorageError {
     Driver {
         /// The driver's name.
         driver: String,
-        /// Its answer.
+        /// The error of the call.
         error: skep_volume_csi::CallError,
     },
     /// No pod of the node mounts the CSI volume.

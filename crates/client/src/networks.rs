@@ -15,7 +15,7 @@ const GATEWAY: u32 = 2;
 pub struct LocalNetwork {
     /// The interface that leads there.
     pub interface: String,
-    /// Its addresses.
+    /// The network's address range.
     pub block: Cidr,
 }
 

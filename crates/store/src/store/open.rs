@@ -41,7 +41,7 @@ use crate::{
     witness,
 };
 
-/// How often opening a locked directory is tried.
+/// The most attempts to open a directory that is locked.
 const OPEN_ATTEMPTS: u32 = 10;
 
 const OPEN_PAUSE: Duration = Duration::from_millis(100);
