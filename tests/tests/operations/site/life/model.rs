@@ -1,8 +1,8 @@
 //! The user's model of a site, built only from the results of commands.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, process::Command};
 
-use skep_tests::{Outcome, Site};
+use skep_tests::{Outcome, Site, kubernetes::in_repository};
 
 use super::operations::Step;
 use crate::site::{
@@ -77,8 +77,17 @@ pub(super) enum Promise {
 
 impl Life {
     pub(super) fn begin() -> Self {
+        let site = founded();
+        // An empty repository whose key has scrypt's N = 128. One made by `restic init` costs half a second at each run of restic.
+        let repository = in_repository("tests/tests/operations/site/life/repository");
+        let copied = Command::new("cp")
+            .arg("-rT")
+            .arg(repository)
+            .arg(site.shared("backup"))
+            .status();
+        assert!(copied.expect("cp is installed").success());
         Self {
-            site: founded(),
+            site,
             machines: [(
                 1,
                 Machine {
