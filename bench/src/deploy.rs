@@ -9,7 +9,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use skep_tests::{Cluster, Engine, SLEEPER, as_soon_as, manifest, words};
+use skep_tests::{Cluster, Engine, SLEEPER, as_soon_as, kubernetes::in_repository, manifest, words};
 
 use crate::{
     report::{Report, Row},
@@ -23,7 +23,7 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(600);
 const POLL: Duration = Duration::from_millis(200);
 
 pub(crate) fn run(report: &mut Report, rounds: usize, replicas: usize) {
-    let cluster = beside_swarm();
+    let cluster = beside_swarm(Runtime::Runc);
     eprintln!("deploy: {replicas} replicas with the engine alone, Swarm and skep");
     let contenders = [engine_api, raw_engine, swarm, skep];
     let [api, raw, swarm, ours] = interleaved(rounds, &contenders, |run| run(&cluster, replicas));
@@ -43,11 +43,37 @@ pub(crate) fn run(report: &mut Report, rounds: usize, replicas: usize) {
             ));
         }
     }
+    drop(cluster);
+    with_crun(report, rounds, replicas);
+}
+
+fn with_crun(report: &mut Report, rounds: usize, replicas: usize) {
+    let cluster = beside_swarm(Runtime::Crun);
+    let times = interleaved(rounds, &[skep, swarm], |run| run(&cluster, replicas));
+    let row = format!("{replicas} replicas ready with crun, against Swarm");
+    report.add(Row::new("deploy", row, times.map(|[ready, _]| ready), "s", 0.6));
+}
+
+/// The runtime of skep's pods. Swarm uses the engine's default, which stays runc.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Runtime {
+    Runc,
+    Crun,
 }
 
 /// A cluster on a private engine that is a Swarm manager as well.
-pub(crate) fn beside_swarm() -> Cluster {
-    let cluster = Cluster::start_on(Engine::own("bench", 31));
+pub(crate) fn beside_swarm(runtime: Runtime) -> Cluster {
+    let mut engine = Engine::own("bench", 31);
+    if runtime == Runtime::Crun {
+        let program = in_repository("target/crun/bin/crun");
+        engine.restart_with(&[&format!("--add-runtime=crun={}", program.display())]);
+    }
+    let cluster = Cluster::start_on(engine);
+    if runtime == Runtime::Crun {
+        as_soon_as("crun passes its probe", Duration::from_secs(60), || {
+            cluster.ok(&["status"]).contains(", crun, ").then_some(())
+        });
+    }
     docker(&cluster, "swarm init --advertise-addr 127.0.0.1");
     // The first container of an engine fills caches for the others.
     docker(&cluster, &format!("run --rm {SLEEPER} /bin/true"));
@@ -169,7 +195,7 @@ fn up_and_down(cluster: &Cluster, replicas: usize, deploy: impl FnOnce(), delete
 
 /// The seconds until the work has returned and the engine has reported `count` such events. Polling instead would take a tenth of
 /// two cores, which the contenders without an orchestrator do not pay.
-fn timed_until(engine: &Engine, event: &str, count: usize, work: impl FnOnce()) -> f64 {
+pub(crate) fn timed_until(engine: &Engine, event: &str, count: usize, work: impl FnOnce()) -> f64 {
     let now = SystemTime::UNIX_EPOCH.elapsed().expect("a clock after 1970");
     let since = now.as_secs_f64();
     let until = (now + LIMIT).as_secs();

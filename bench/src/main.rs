@@ -9,10 +9,12 @@ mod cronjobs;
 mod deploy;
 mod endtoend;
 mod failover;
+mod footprint;
 mod idle;
 mod images;
 mod metrics;
 mod network;
+mod node;
 mod objects;
 mod peers;
 mod process;
@@ -34,7 +36,9 @@ const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   NAME       SIZE and its default
   apps       --objects 200
   backup     --objects 100 (files of 10 MB)
+  churn      --objects 1000 (namespaces)
   cronjobs   --objects 10000 (with ten finished Jobs each)
+  density    --pods 500
   deploy     --pods 50
   endtoend   --nodes 5000 --pods 100000
   images     --nodes 10
@@ -48,7 +52,7 @@ const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   stack      --services 10
   standing   --agents 1000
   wear       --minutes 60
-  bundle, dns, failover, idle, ingress, mesh, scheduler, state, store, traffic";
+  bundle, dns, failover, idle, ingress, mesh, node, scheduler, state, store, traffic";
 
 /// The numbers on the command line.
 #[derive(Clone, Copy, Default)]
@@ -83,7 +87,9 @@ fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
         "apps" => |report, n| apps::run(report, n.rounds.unwrap_or(9), n.objects.unwrap_or(200)),
         "backup" => |report, n| backup::run(report, n.rounds.unwrap_or(3), n.objects.unwrap_or(100)),
         "bundle" => |report, n| bundle::run(report, n.rounds.unwrap_or(3)),
+        "churn" => |report, n| node::churn(report, n.objects.unwrap_or(1000)),
         "cronjobs" => |report, n| cronjobs::run(report, n.objects.unwrap_or(10_000)),
+        "density" => |report, n| node::density(report, n.pods.unwrap_or(500).max(2)),
         "deploy" => |report, n| deploy::run(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),
         "dns" => |report, n| network::dns::run(report, n.rounds.unwrap_or(9)),
         "endtoend" => |report, n| endtoend::run(report, endtoend::Size::new(n.nodes, n.pods)),
@@ -93,6 +99,7 @@ fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
         "ingress" => |report, n| network::ingress::run(report, n.rounds.unwrap_or(5)),
         "job" => |report, n| workloads::job(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(1000)),
         "metrics" => |report, n| metrics::run(report, n.nodes.unwrap_or(5000), n.pods.unwrap_or(100_000)),
+        "node" => |report, _| node::beside_swarm(report),
         "peers" => |report, n| peers::run(report, n.rounds.unwrap_or(3), n.pods.unwrap_or(50)),
         "rest" => |report, n| rest::run(report, n.rounds.unwrap_or(5), n.pods.unwrap_or(10_000)),
         "rollout" => |report, n| workloads::rollout(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),

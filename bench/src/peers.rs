@@ -3,39 +3,26 @@
 use std::{
     fs,
     io::{BufRead, BufReader},
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, Command, Stdio},
-    time::Duration,
 };
 
 use skep_tests::{Cluster, Engine, SLEEPER, kubernetes::in_repository, manifest};
 
 use crate::{
     deploy::wait_for_containers,
-    process::proportional_mib,
+    footprint::Footprint,
     report::{Report, Row},
-    rounds::{median, timed, wait},
+    rounds::{median, timed},
 };
-
-/// Until the work of a start has ended.
-const SETTLE: Duration = Duration::from_secs(20);
 
 /// Takes the numbers of rounds and of pods.
 type Contender = fn(usize, usize) -> Figures;
 
 struct Figures {
     seconds: f64,
-    idle: Memory,
-    loaded: Memory,
-}
-
-/// In MiB.
-#[derive(Clone, Copy, Default)]
-struct Memory {
-    own: f64,
-    /// dockerd, containerd and their shims.
-    engine: f64,
+    idle: Footprint,
+    loaded: Footprint,
 }
 
 pub(crate) fn run(report: &mut Report, rounds: usize, pods: usize) {
@@ -51,38 +38,26 @@ pub(crate) fn run(report: &mut Report, rounds: usize, pods: usize) {
         };
         add(&format!("{pods} pods ready"), |all| all.seconds, "s", 1.0);
         add("idle memory", |all| all.idle.own, "MiB", 1.0);
-        add(
-            "idle memory with the engine",
-            |all| all.idle.own + all.idle.engine,
-            "MiB",
-            1.0,
-        );
+        add("idle memory with the engine", |all| all.idle.total(), "MiB", 1.0);
         add(
             &format!("memory with {pods} pods"),
             |all| all.loaded.own,
             "MiB",
             0.1,
         );
-        add(
-            "the same with the engine",
-            |all| all.loaded.own + all.loaded.engine,
-            "MiB",
-            1.0,
-        );
+        add("the same with the engine", |all| all.loaded.total(), "MiB", 0.2);
     }
 }
 
 /// The median time of `deploy`, and the memory before it and with the last round's pods.
 fn measure(engine: &Engine, rounds: usize, deploy: impl Fn(), delete: impl Fn()) -> Figures {
-    wait(SETTLE);
-    let idle = memory(engine);
-    let mut loaded = Memory::default();
+    let idle = Footprint::memory(engine);
+    let mut loaded = Footprint::default();
     let mut seconds = Vec::new();
     for left in (0..rounds).rev() {
         seconds.push(timed(&deploy));
         if left == 0 {
-            wait(SETTLE);
-            loaded = memory(engine);
+            loaded = Footprint::memory(engine);
         }
         delete();
     }
@@ -91,28 +66,6 @@ fn measure(engine: &Engine, rounds: usize, deploy: impl Fn(), delete: impl Fn())
         idle,
         loaded,
     }
-}
-
-/// Of the processes in the engine's network namespace, other than the shells that have started them. Pods have namespaces of their own.
-fn memory(engine: &Engine) -> Memory {
-    let id = |path: PathBuf| fs::metadata(path).map(|file| file.ino()).ok();
-    let namespace = id(Path::new("/run/netns").join(engine.namespace().expect("a private engine")));
-    let mut memory = Memory::default();
-    for process in fs::read_dir("/proc").expect("the kernel's table").flatten() {
-        let pid = process.file_name().to_str().and_then(|name| name.parse().ok());
-        let Some(pid) = pid.filter(|_| id(process.path().join("ns/net")) == namespace) else {
-            continue;
-        };
-        match fs::read_to_string(process.path().join("comm"))
-            .unwrap_or_default()
-            .trim()
-        {
-            "bash" | "sh" | "cat" | "unshare" => {}
-            "dockerd" | "containerd" | "containerd-shim" => memory.engine += proportional_mib(pid),
-            _ => memory.own += proportional_mib(pid),
-        }
-    }
-    memory
 }
 
 fn skep(rounds: usize, pods: usize) -> Figures {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use skep_tests::{Cluster, SLEEPER, WEB_V1, WEB_V2, as_soon_as, manifest};
 
 use crate::{
-    deploy::{LIMIT, PARALLEL, beside_swarm, docker, shell, wait_for_containers, wait_until_empty},
+    deploy::{LIMIT, PARALLEL, Runtime, beside_swarm, docker, shell, wait_for_containers, wait_until_empty},
     report::{Report, Row},
     rounds::{interleaved, timed},
 };
@@ -18,14 +18,24 @@ const SURGE: usize = 10;
 type Contender = fn(&Cluster, usize) -> f64;
 
 pub(crate) fn rollout(report: &mut Report, rounds: usize, replicas: usize) {
-    let row = format!("{replicas} replicas replaced, {SURGE} at a time, start-first, against Swarm");
-    let times = compare(&row, rounds, replicas, [skep_rollout, swarm_rollout]);
-    report.add(Row::new("rollout", row, times, "s", 0.6));
+    for (runtime, name, aim) in [(Runtime::Runc, "runc", 0.73), (Runtime::Crun, "crun", 0.5)] {
+        let row = format!(
+            "{replicas} replicas replaced with {name}, {SURGE} at a time, start-first, against Swarm"
+        );
+        let times = compare(&row, runtime, rounds, replicas, [skep_rollout, swarm_rollout]);
+        report.add(Row::new("rollout", row, times, "s", aim));
+    }
 }
 
 pub(crate) fn stack(report: &mut Report, rounds: usize, services: usize) {
     let row = format!("{services} services from deploy to healthy");
-    let [ours, swarm, compose] = compare(&row, rounds, services, [skep_stack, swarm_stack, compose_stack]);
+    let [ours, swarm, compose] = compare(
+        &row,
+        Runtime::Runc,
+        rounds,
+        services,
+        [skep_stack, swarm_stack, compose_stack],
+    );
     for (name, peer, aim) in [("Swarm", swarm, 0.6), ("docker compose up --wait", compose, 1.0)] {
         report.add(Row::new(
             "stack",
@@ -39,14 +49,20 @@ pub(crate) fn stack(report: &mut Report, rounds: usize, services: usize) {
 
 pub(crate) fn job(report: &mut Report, rounds: usize, pods: usize) {
     let row = format!("{pods} pods run and removed, {PARALLEL} at a time, against docker run --rm");
-    let times = compare(&row, rounds, pods, [skep_job, run_loop]);
+    let times = compare(&row, Runtime::Runc, rounds, pods, [skep_job, run_loop]);
     report.add(Row::new("job", row, times, "s", 1.1));
 }
 
 /// The first contender is skep.
-fn compare<const N: usize>(row: &str, rounds: usize, size: usize, contenders: [Contender; N]) -> [f64; N] {
+fn compare<const N: usize>(
+    row: &str,
+    runtime: Runtime,
+    rounds: usize,
+    size: usize,
+    contenders: [Contender; N],
+) -> [f64; N] {
     eprintln!("{row}");
-    let cluster = beside_swarm();
+    let cluster = beside_swarm(runtime);
     let times = interleaved(rounds, &array::from_fn(|index| index), |&index| {
         let seconds = contenders[index](&cluster, size);
         let name = if index == 0 {

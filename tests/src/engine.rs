@@ -27,6 +27,8 @@ struct PrivateDaemon {
     namespace: String,
     bridge: String,
     store: ImageStore,
+    /// Further arguments of `dockerd`.
+    args: Vec<String>,
     daemon: Option<Child>,
 }
 
@@ -99,6 +101,7 @@ impl Engine {
             namespace,
             bridge: format!("172.{net}.0.1/16"),
             store,
+            args: Vec::new(),
             daemon: None,
         };
         let mut engine = Self {
@@ -205,6 +208,7 @@ impl Engine {
                 &path("pid"),
             ])
             .args(["--bip", &own.bridge])
+            .args(&own.args)
             .stdin(Stdio::null())
             .stderr(log_file(path("log")));
         if own.store == ImageStore::Containerd {
@@ -224,6 +228,13 @@ impl Engine {
         as_soon_as("the engine answers", Duration::from_secs(60), || {
             self.answers().then_some(())
         });
+    }
+
+    /// Restarts a private engine with these further arguments of `dockerd`.
+    pub fn restart_with(&mut self, args: &[&str]) {
+        self.stop();
+        self.own.as_mut().expect("it is private").args = args.iter().map(ToString::to_string).collect();
+        self.start();
     }
 
     /// Stops a private engine and all of its containers.
