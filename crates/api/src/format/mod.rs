@@ -18,7 +18,7 @@ use self::table::BUILT_IN;
 use crate::{Object, rollout};
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 17;
+pub const NEWEST: u32 = 18;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -37,6 +37,9 @@ pub const VOLUME_CHANGES_SINCE: u32 = 16;
 
 /// The first format whose servers and agents save and restore paths and Docker volumes, and copy several volumes in one pause.
 pub const NODE_DATA_SINCE: u32 = 17;
+
+/// The first format whose servers store, and whose agents route, the additional address blocks of nodes.
+pub const ADDITIONAL_BLOCKS_SINCE: u32 = 18;
 
 /// A part of a document that needs a newer format.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ConditionStatus, MachineUpgrade, ObjectMeta, Quantity, Time, is_default, open_enum::open_enum, well_known,
+    Cidr, ConditionStatus, MachineUpgrade, ObjectMeta, Quantity, Time, is_default, open_enum::open_enum,
+    well_known,
 };
 
 /// Amounts of resources by name: `cpu`, `memory`, `ephemeral-storage`, `pods`, extended resources.
@@ -48,6 +49,9 @@ pub struct NodeSpec {
     #[serde(skip_serializing_if = "is_default", rename = "podCIDRs")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-list-type" = "set")))]
     pub pod_cidrs: Vec<String>,
+    /// IPv4 ranges for the pods that do not fit into `podCIDR`. The cluster assigns them and takes them back; read-only.
+    #[serde(skip_serializing_if = "is_default", rename = "additionalPodCIDRs")]
+    pub additional_pod_cidrs: Vec<String>,
     /// True excludes the node from scheduling (`skep cordon`).
     #[serde(skip_serializing_if = "is_default")]
     pub unschedulable: bool,
@@ -361,6 +365,18 @@ impl Node {
     /// True if the condition Ready holds.
     pub fn is_ready(&self) -> bool {
         NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)
+    }
+
+    /// The IPv4 blocks of the node's pods in the order in which they are filled: `podCIDR`, then the additional ones.
+    pub fn pod_blocks(&self) -> impl Iterator<Item = Cidr> {
+        let first = Cidr::parse_lenient(&self.spec.pod_cidr).filter(|block| block.address.is_ipv4());
+        first.into_iter().chain(self.additional_blocks())
+    }
+
+    /// The blocks of `spec.additionalPodCIDRs`.
+    pub fn additional_blocks(&self) -> impl Iterator<Item = Cidr> {
+        let blocks = self.spec.additional_pod_cidrs.iter();
+        blocks.filter_map(|block| Cidr::parse_ipv4(block).ok())
     }
 
     /// The newest format of its agent, if that is older than the server.

@@ -40,6 +40,7 @@ pub(super) fn node(page: &mut Page, state: &State, node: &Node, evictions: &Evic
     system_info(page, node);
     page.field_if(0, "PodCIDR", &node.spec.pod_cidr);
     page.field_if(0, "PodCIDRs", node.spec.pod_cidrs.join(","));
+    page.field_if(0, "AdditionalPodCIDRs", node.spec.additional_pod_cidrs.join(","));
     page.field_if(0, "No IPv6", Tunnels::of(node).unwrap_or_default().no_ipv6);
     page.field_if(0, "WireGuard", wireguard(state, node));
     let pods = lookup::pods_on(state, &node.metadata.name);

@@ -22,9 +22,14 @@ pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
         (Object::Namespace(live), Object::Namespace(new)) => {
             new.spec.finalizers.clone_from(&live.spec.finalizers);
         }
-        (Object::Node(live), Object::Node(new)) if new.spec.pod_cidr.is_empty() => {
-            new.spec.pod_cidr.clone_from(&live.spec.pod_cidr);
-            new.spec.pod_cidrs.clone_from(&live.spec.pod_cidrs);
+        (Object::Node(live), Object::Node(new)) => {
+            if new.spec.pod_cidr.is_empty() {
+                new.spec.pod_cidr.clone_from(&live.spec.pod_cidr);
+                new.spec.pod_cidrs.clone_from(&live.spec.pod_cidrs);
+            }
+            new.spec
+                .additional_pod_cidrs
+                .clone_from(&live.spec.additional_pod_cidrs);
         }
         (Object::Secret(live), Object::Secret(new)) => {
             let changed_at = live.metadata.annotations.get_key_value(Secret::CHANGED_AT);

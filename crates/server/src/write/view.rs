@@ -110,7 +110,12 @@ impl<'a> View<'a> {
     pub(super) fn decode(&self, mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
         skep_server_rest::remove_additions(self.live, &mut document);
         let (Some(live), Some(before)) = (self.live, &self.before) else {
-            return self.admit(self.without_status(document), validation);
+            let mut decoded = self.admit(self.without_status(document), validation)?;
+            if let Object::Node(node) = &mut decoded.object {
+                // The blocks of an exported node may be another node's by now.
+                node.spec.additional_pod_cidrs.clear();
+            }
+            return Ok(decoded);
         };
         if self.is_scale() {
             return scale::scaled(self.state, live, &document);
