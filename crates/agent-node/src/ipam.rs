@@ -1,19 +1,33 @@
-//! Allocates pod addresses from the node's podCIDR. Allocations are restored from container labels and reported statuses.
+//! Allocates pod addresses from the node's blocks. Allocations are restored from container labels and reported statuses.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     net::Ipv4Addr,
 };
 
-/// The node's address block and its allocations.
+/// The number of released addresses that are used only as a last resort: the rules of other nodes may still name them.
+const RESTING_MAX: usize = 32;
+
+/// The node's address blocks and their allocations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ipam {
-    first: u32,
-    last: u32,
-    owners: BTreeMap<u32, String>,
+    /// The podCIDR, then the additional blocks. They are filled in this order, which the servers rely on when they take one back.
+    blocks: Vec<Block>,
+    /// By the pod's uid.
+    addresses: BTreeMap<String, u32>,
+    /// The values of `addresses`.
+    taken: BTreeSet<u32>,
     /// Addresses of foreign containers.
     others: BTreeSet<u32>,
-    /// The next candidate. Addresses are allocated in rotation, so that a released one is not reused at once.
+    /// The most recently released addresses, oldest first.
+    resting: VecDeque<u32>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Block {
+    first: u32,
+    last: u32,
+    /// The next candidate: addresses are allocated in rotation.
     next: u32,
 }
 
@@ -24,53 +38,71 @@ pub enum IpamError {
     #[error("podCIDR `{0}` is not an IPv4 block of at least four addresses such as 10.64.3.0/24")]
     Block(String),
     /// All addresses are in use.
-    #[error("no address is free: the node's pods have all {0} of its podCIDR")]
+    #[error(
+        "no address is free: the node's pods have all {0}; `skep describe node` says if it cannot get more"
+    )]
     Exhausted(u32),
 }
 
 impl Ipam {
     /// Uses the whole block except the network address, the gateway (the first address) and the broadcast address.
     pub fn new(cidr: &str) -> Result<Self, IpamError> {
-        let (network, prefix) = parse(cidr).ok_or_else(|| IpamError::Block(cidr.to_owned()))?;
-        let size = 1u32 << (32 - prefix);
-        let first = network + 2;
+        let block = Block::new(cidr).ok_or_else(|| IpamError::Block(cidr.to_owned()))?;
         Ok(Self {
-            first,
-            last: network + (size - 2),
-            owners: BTreeMap::new(),
+            blocks: vec![block],
+            addresses: BTreeMap::new(),
+            taken: BTreeSet::new(),
             others: BTreeSet::new(),
-            next: first,
+            resting: VecDeque::new(),
         })
+    }
+
+    /// Replaces the additional blocks; true if they have changed. Pods keep their addresses in a block that is dropped.
+    pub(crate) fn set_additional(&mut self, cidrs: &[String]) -> bool {
+        let before = self.blocks.split_off(1);
+        for new in cidrs.iter().filter_map(|cidr| Block::new(cidr)) {
+            let known = before
+                .iter()
+                .find(|known| (known.first, known.last) == (new.first, new.last));
+            self.blocks.push(known.copied().unwrap_or(new));
+        }
+        self.blocks[1..] != before[..]
     }
 
     /// The gateway: the node's own address on the pod network.
     pub(crate) fn gateway(&self) -> Ipv4Addr {
-        Ipv4Addr::from(self.first - 1)
+        Ipv4Addr::from(self.blocks[0].first - 1)
     }
 
     /// Allocates an address: the pod's current one, else `wanted` if it is free, else the next free one.
     pub(crate) fn take(&mut self, uid: &str, wanted: Option<Ipv4Addr>) -> Result<Ipv4Addr, IpamError> {
-        if let Some((address, _)) = self.owners.iter().find(|(_, owner)| *owner == uid) {
+        if let Some(address) = self.addresses.get(uid) {
             return Ok(Ipv4Addr::from(*address));
         }
         let wanted = wanted.map(u32::from).filter(|address| self.is_free(*address));
-        let address = wanted
-            .or_else(|| self.next_free())
-            .ok_or(IpamError::Exhausted(self.size()))?;
-        self.owners.insert(address, uid.to_owned());
-        if wanted.is_none() {
-            self.next = if address == self.last {
-                self.first
-            } else {
-                address + 1
-            };
+        let address = wanted.or_else(|| self.next_free());
+        let address = address.ok_or(IpamError::Exhausted(self.size()))?;
+        self.addresses.insert(uid.to_owned(), address);
+        self.taken.insert(address);
+        self.resting.retain(|resting| *resting != address);
+        if wanted.is_none()
+            && let Some(block) = self.blocks.iter_mut().find(|block| block.contains(address))
+        {
+            block.next = address + 1;
         }
         Ok(Ipv4Addr::from(address))
     }
 
     /// Releases the pod's address.
     pub(crate) fn free(&mut self, uid: &str) {
-        self.owners.retain(|_, owner| owner != uid);
+        let Some(address) = self.addresses.remove(uid) else {
+            return;
+        };
+        self.taken.remove(&address);
+        self.resting.push_back(address);
+        if self.resting.len() > RESTING_MAX {
+            self.resting.pop_front();
+        }
     }
 
     /// Excludes the addresses of foreign containers.
@@ -79,19 +111,43 @@ impl Ipam {
     }
 
     fn is_free(&self, address: u32) -> bool {
-        (self.first..=self.last).contains(&address)
-            && !self.owners.contains_key(&address)
+        !self.taken.contains(&address)
             && !self.others.contains(&address)
+            && self.blocks.iter().any(|block| block.contains(address))
     }
 
     fn next_free(&self) -> Option<u32> {
-        (self.next..=self.last)
-            .chain(self.first..self.next)
-            .find(|address| self.is_free(*address))
+        let mut all = self
+            .blocks
+            .iter()
+            .flat_map(|block| (block.next..=block.last).chain(block.first..block.next));
+        all.find(|address| self.is_free(*address) && !self.resting.contains(address))
+            .or_else(|| {
+                self.resting
+                    .iter()
+                    .copied()
+                    .find(|address| self.is_free(*address))
+            })
     }
 
     fn size(&self) -> u32 {
-        self.last - self.first + 1
+        self.blocks.iter().map(|block| block.last - block.first + 1).sum()
+    }
+}
+
+impl Block {
+    fn new(cidr: &str) -> Option<Self> {
+        let (network, prefix) = parse(cidr)?;
+        let size = 1u32 << (32 - prefix);
+        Some(Self {
+            first: network + 2,
+            last: network + (size - 2),
+            next: network + 2,
+        })
+    }
+
+    fn contains(&self, address: u32) -> bool {
+        (self.first..=self.last).contains(&address)
     }
 }
 
@@ -132,7 +188,7 @@ mod tests {
         assert_eq!(taken[..5], all);
         assert_eq!(
             taken[5],
-            "no address is free: the node's pods have all 5 of its podCIDR"
+            "no address is free: the node's pods have all 5; `skep describe node` says if it cannot get more"
         );
     }
 
@@ -166,6 +222,23 @@ mod tests {
         assert_eq!(ipam.take("b", Some(theirs)).unwrap(), Ipv4Addr::new(10, 64, 3, 4));
         ipam.leave_to_others(&[]);
         assert_eq!(ipam.take("c", Some(theirs)).unwrap(), theirs);
+    }
+
+    #[test]
+    fn blocks_are_filled_in_order_and_a_dropped_one_gives_no_more() {
+        let mut ipam = Ipam::new("10.64.3.8/29").unwrap();
+        let additional = ["10.64.255.0/24".to_owned()];
+        assert!(ipam.set_additional(&additional));
+        let taken: Vec<String> = (0..6).map(|n| take(&mut ipam, &n.to_string())).collect();
+        assert_eq!(taken[4..], ["10.64.3.14", "10.64.255.2"]);
+        assert!(!ipam.set_additional(&additional));
+        ipam.free("0");
+        assert_eq!(take(&mut ipam, "a"), "10.64.255.3", "a released address rests");
+
+        assert!(ipam.set_additional(&[]));
+        assert_eq!(take(&mut ipam, "a"), "10.64.255.3");
+        assert_eq!(take(&mut ipam, "b"), "10.64.3.10");
+        assert_eq!(ipam.take("c", None), Err(IpamError::Exhausted(5)));
     }
 
     #[test]

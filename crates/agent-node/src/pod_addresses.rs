@@ -94,6 +94,14 @@ impl PodAddresses {
         is_new
     }
 
+    /// Replaces the node's additional blocks; true if they have changed.
+    pub fn set_additional(&self, cidrs: &[String]) -> bool {
+        let mut net = self.net();
+        net.block
+            .as_mut()
+            .is_some_and(|(_, ipam)| ipam.set_additional(cidrs))
+    }
+
     /// The node's podCIDR and its own address in it.
     pub fn block(&self) -> Option<(String, Ipv4Addr)> {
         self.net()

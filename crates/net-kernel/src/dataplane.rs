@@ -93,6 +93,8 @@ pub struct NodeNetwork {
     pub cluster: Cidr,
     /// The node's pod CIDR.
     pub pods: Cidr,
+    /// The other blocks of the node's pods. The node has no address in them.
+    pub additional: Vec<Cidr>,
     /// The service CIDR.
     pub services: Cidr,
     /// The node's internal IP.
@@ -101,7 +103,7 @@ pub struct NodeNetwork {
     pub vxlan: bool,
     /// The address of the DNS resolver, for pods that cannot have it in their own namespace.
     pub resolver: Option<IpAddr>,
-    /// With it, the three blocks have counterparts of IPv6.
+    /// With it, all blocks have counterparts of IPv6.
     pub ipv6: Option<Ipv6Prefix>,
     /// If it is IPv6, pods get no address of IPv4.
     pub primary: PrimaryFamily,
@@ -111,6 +113,13 @@ impl NodeNetwork {
     /// The IPv6 counterpart of the node's pod CIDR.
     pub(crate) fn ipv6_pods(&self) -> Option<Cidr> {
         Some(self.ipv6?.block(self.pods))
+    }
+
+    /// All blocks of the node's pods, of both families.
+    pub(crate) fn blocks(&self) -> Vec<Cidr> {
+        let ipv4 = || [self.pods].into_iter().chain(self.additional.iter().copied());
+        let ipv6 = ipv4().filter_map(|block| Some(self.ipv6?.block(block)));
+        ipv4().chain(ipv6).collect()
     }
 
     /// True if the node has a table for IPv6: its pods or its tunnels have that family.

@@ -40,6 +40,9 @@ impl Node {
     pub(crate) fn prepare(&self) -> Result<(), Error> {
         connections::load()?;
         settings::apply()?;
+        if !self.network.additional.is_empty() {
+            settings::raise_neighbours()?;
+        }
         let mut socket = links::socket()?;
         Kind::Veth.check(&mut socket)?;
         let mut messages = Messages::default();
@@ -96,16 +99,10 @@ impl Node {
             metric: self.tag.metric,
             is_fallback,
         };
-        let pods = self.network.pods;
-        [
-            route(pods, None, None, false),
-            route(self.network.services, Some(LOOPBACK), Some(pods.address), true),
-        ]
-        .into_iter()
-        .chain(
-            self.network
-                .ipv6_pods()
-                .map(|pods| route(pods, None, None, false)),
-        )
+        let blocks = self.network.blocks().into_iter();
+        let mut routes = Vec::from_iter(blocks.map(|block| route(block, None, None, false)));
+        let source = self.network.pods.address;
+        routes.push(route(self.network.services, Some(LOOPBACK), Some(source), true));
+        routes.into_iter()
     }
 }

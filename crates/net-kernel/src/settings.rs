@@ -28,6 +28,16 @@ fn raise_connections() -> Result<(), Error> {
     raise(&conntrack("buckets"), wanted / FOR_EACH_BUCKET)
 }
 
+/// Raises the limits of the neighbour tables, which all network namespaces share. The permanent entries of pods do not count
+/// against the default of 1,024, but those for the multicast groups of their interfaces do.
+pub(crate) fn raise_neighbours() -> Result<(), Error> {
+    const ENTRIES: usize = 16 << 10;
+    ["ipv4", "ipv6"].into_iter().try_for_each(|family| {
+        raise(&format!("{family}/neigh/default/gc_thresh3"), ENTRIES)?;
+        raise(&format!("{family}/neigh/default/gc_thresh2"), ENTRIES / 2)
+    })
+}
+
 fn conntrack(name: &str) -> String {
     format!("netfilter/nf_conntrack_{name}")
 }

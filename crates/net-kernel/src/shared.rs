@@ -12,7 +12,7 @@ use crate::{
     links::{
         self,
         peers::{self, Peers},
-        pods,
+        pods, returned_blocks,
         wireguard::Devices,
     },
     node::Node,
@@ -45,6 +45,7 @@ impl Shared {
         self.peers.locked().forget();
         self.remove_stale_ipv6(&node)?;
         node.prepare()?;
+        returned_blocks::remove_routes(&node)?;
         let ipv6 = network.ipv6.map(|prefix| prefix.block(network.cluster));
         for pods in [network.cluster].into_iter().chain(ipv6) {
             let accepted = iptables::accept(&tag.name, pods);

@@ -16,7 +16,7 @@ pub type Mac = [u8; 6];
 /// The route to another node's pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// The node's pod CIDR; a node with two has two routes.
+    /// One block of the node's pods; each block and family has a route.
     pub pods: Cidr,
     /// The node's IP address.
     pub node: IpAddr,
@@ -51,7 +51,7 @@ pub struct WireguardPeer {
     pub key: WireguardKey,
     /// Where packets go until the node has sent one; then the kernel answers to their source.
     pub endpoint: SocketAddr,
-    /// Its pod CIDRs, that of IPv4 first: the only source addresses that are accepted from it.
+    /// Its pod CIDRs, those of IPv4 first: the only source addresses that are accepted from it.
     pub pods: Vec<Cidr>,
 }
 

@@ -85,7 +85,9 @@ async fn accept(
             continue;
         };
         // A server that listens on loopback must not become reachable for other machines unless that is configured.
-        let is_local = node.primary.block(node.pods).contains(peer.ip()) || peer.ip() == node.address;
+        let is_local = node.primary.block(node.pods).contains(peer.ip())
+            || peer.ip() == node.address
+            || network.planner().is_in_own_block(peer.ip());
         let is_admitted = is_local || is_announced(&network);
         let Some(connection) = upstream.borrow().connection.clone().filter(|_| is_admitted) else {
             continue;

@@ -1,11 +1,14 @@
 //! How pods get their network, and keep it: with and without a server, under other programs, and from earlier releases.
 
+use std::{net::IpAddr, sync::Arc};
+
 use skep_agent_node::config::{AgentConfig, PodNetwork};
 use skep_api::{ConditionStatus, NodeConditionType, Object};
-use skep_net_kernel::Notice;
+use skep_net_kernel::{Memory, Notice};
 use tempfile::TempDir;
 
 use super::{
+    FakeRuntime, FakeServer,
     agent_tests::condition,
     scene::{self, Agent, Scene, is_ready, node, pod, scene_on, socket, uid, until},
     server::Reports,
@@ -153,6 +156,45 @@ async fn rules_follow_the_cluster_while_connections_are_swept() {
 
     apply(&[], 9).await;
     scene.agent.stop().await;
+}
+
+#[tokio::test]
+async fn a_pod_waits_for_an_additional_block_and_keeps_its_address_without_a_server() {
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = Arc::new(FakeRuntime::new(&["web:v1"]));
+    let server = FakeServer::listen(&socket(&dir));
+    let network = Arc::new(Memory::default());
+    let agent = Agent::start_on(config(&dir), &runtime, &network);
+    server
+        .until("a session stands", |reports| reports.sessions == 1)
+        .await;
+    let mut small = skep_test_kit::node("n1").pod_cidr("10.9.0.0/29").build();
+    let mut objects: Vec<Object> = vec![small.clone().into()];
+    objects.extend((0..6).map(|number| Object::from(pod(&format!("web{number}")))));
+    server.snapshot(&objects).await;
+    until("the first block is full", || network.connected().len() == 5).await;
+
+    small.spec.additional_pod_cidrs = vec!["10.9.255.0/24".to_owned()];
+    server.upsert(&[small.into()]).await;
+    for number in 0..6 {
+        server
+            .status(&uid(&format!("web{number}")), "it runs", is_ready)
+            .await;
+    }
+    agent.stop().await;
+    drop(server);
+    std::fs::remove_file(socket(&dir)).unwrap();
+    runtime.reboot();
+
+    let config = AgentConfig {
+        offline_after: std::time::Duration::from_millis(50),
+        ..config(&dir)
+    };
+    let network = Arc::new(Memory::default());
+    let agent = Agent::start_on(config, &runtime, &network);
+    until("all are connected again", || network.connected().len() == 6).await;
+    assert!(network.connected().contains(&IpAddr::from([10, 9, 255, 2])));
+    agent.stop().await;
 }
 
 fn database() -> Object {

@@ -8,6 +8,7 @@ mod offload;
 pub(crate) mod peers;
 pub(crate) mod pods;
 mod requests;
+pub(crate) mod returned_blocks;
 mod routes;
 mod support;
 mod uplink;

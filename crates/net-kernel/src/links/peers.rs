@@ -153,7 +153,7 @@ struct PeerInterfaces {
     metric: u32,
     source: IpAddr,
     prefix: Option<Ipv6Prefix>,
-    /// The forwarding entries in use: both families of a node share one.
+    /// The forwarding entries in use: all blocks of a node share one.
     macs: BTreeSet<Mac>,
 }
 

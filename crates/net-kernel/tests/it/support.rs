@@ -47,6 +47,7 @@ pub(crate) fn node(number: u8, address: [u8; 4]) -> NodeNetwork {
         owner: format!("test/node-{number}"),
         cluster: block([10, 64, 0, 0], 16),
         pods: block([10, 64, number, 0], 24),
+        additional: Vec::new(),
         services: block([10, 96, 0, 0], 12),
         address: address.into(),
         vxlan: true,

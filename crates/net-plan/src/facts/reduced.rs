@@ -141,6 +141,7 @@ fn reduced_node(node: &Node) -> Node {
         spec: NodeSpec {
             pod_cidr: node.spec.pod_cidr.clone(),
             pod_cidrs: node.spec.pod_cidrs.clone(),
+            additional_pod_cidrs: node.spec.additional_pod_cidrs.clone(),
             ..NodeSpec::default()
         },
         status: NodeStatus {

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use skep_api::{Cidr, IpFamily, Node, ObjectKey, PolicyType, Service};
+use skep_api::{IpFamily, Node, ObjectKey, PolicyType, Service};
 
 use super::{Planner, address_in, backends, gateway_of};
 use crate::{
@@ -104,13 +104,18 @@ impl Planner {
         }
     }
 
+    /// True if the address, of either family, is in one of this node's blocks.
+    pub fn is_in_own_block(&self, address: IpAddr) -> bool {
+        let ipv4 = self.facts.ipv4_of(address);
+        let node = self.facts.get::<Node>(&ObjectKey::cluster(&self.node));
+        node.is_some_and(|node| node.pod_blocks().any(|block| block.contains(ipv4)))
+    }
+
     /// True for addresses of the node itself: it may always connect to its pods.
     fn is_own(&self, address: IpAddr) -> bool {
         let node = self.facts.get::<Node>(&ObjectKey::cluster(&self.node));
         node.is_some_and(|node| {
-            let block = Cidr::parse_lenient(&node.spec.pod_cidr);
-            let is_gateway = block.is_some_and(|block| block.contains(self.facts.ipv4_of(address)))
-                && self.facts.pod_at(address).is_none();
+            let is_gateway = self.is_in_own_block(address) && self.facts.pod_at(address).is_none();
             let mut addresses = node.status.addresses.iter();
             is_gateway || addresses.any(|own| own.address.parse() == Ok(address))
         })

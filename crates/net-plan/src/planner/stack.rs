@@ -44,10 +44,10 @@ impl Stack {
         address.is_ipv4().then_some(own)
     }
 
-    /// The node's pod CIDR.
-    pub(super) fn block_of(self, node: &Node) -> Option<Cidr> {
-        let block = Cidr::parse_lenient(&node.spec.pod_cidr).filter(|block| block.address.is_ipv4())?;
-        Some(self.prefix.map_or(block, |prefix| prefix.block(block)))
+    /// The blocks of the node's pods, its pod CIDR first.
+    pub(super) fn blocks_of(self, node: &Node) -> Vec<Cidr> {
+        let in_family = |block| self.prefix.map_or(block, |prefix| prefix.block(block));
+        node.pod_blocks().map(in_family).collect()
     }
 
     /// The address with which processes of a node connect to pods.

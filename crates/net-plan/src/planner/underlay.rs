@@ -58,8 +58,8 @@ pub(super) fn part(planner: &Planner, stack: Stack, underlay: Underlay) -> Part 
     let is_direct = stack.family() == underlay.family
         && planner.settings.direct_routes
         && encryption.generations().is_empty();
-    if let Some(block) = own.and_then(|own| stack.block_of(own)).filter(|_| !is_direct) {
-        translate_source(&mut part, stack.pods, block);
+    if let Some(own) = own.filter(|_| !is_direct) {
+        translate_source(&mut part, stack.pods, &stack.blocks_of(own));
     }
     part
 }
@@ -131,21 +131,23 @@ fn refuse_plain_text(part: &mut Part, pods: Cidr) {
 
 /// Gives connections from outside to the pods of other nodes the first address of this node's block, before they are masqueraded:
 /// the kernel ends a masqueraded connection when its route moves to another interface.
-fn translate_source(part: &mut Part, pods: Cidr, block: Cidr) {
-    let to_other_node = rule([
+fn translate_source(part: &mut Part, pods: Cidr, blocks: &[Cidr]) {
+    let Some(first) = blocks.first() else { return };
+    let mut to_other_node = vec![
         Step::Redirected,
         Step::Test(Field::Source, Test::Outside(pods)),
         Step::Test(Field::Destination, Test::Within(pods)),
-        Step::Test(Field::Destination, Test::Outside(block)),
-        Step::Source(block.address),
-    ]);
+    ];
+    let outside = |block: &Cidr| Step::Test(Field::Destination, Test::Outside(*block));
+    to_other_node.extend(blocks.iter().map(outside));
+    to_other_node.push(Step::Source(first.address));
     let order = (ChainType::Nat, SRCNAT - 1);
     base(
         part,
         "to-tunnel",
         HookPoint::Postrouting,
         order,
-        vec![to_other_node],
+        vec![Rule(to_other_node)],
     );
 }
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use skep_api::{
-    IpFamily, Namespace, Node,
+    Cidr, IpFamily, Namespace, Node,
     tunnels::{Encryption, Generation, Listener, Tunnels, WireguardKey, is_awaited, public_address},
 };
 
@@ -70,8 +70,10 @@ impl Planner {
         let peer = |(node, plain): (&Node, Peer)| {
             let Listener { key, port } = *Tunnels::of(node)?.wireguard.get(generation)?;
             let endpoint = SocketAddr::new(public_address(node).unwrap_or(plain.node), port);
-            let ipv6 = self.ipv6().map(|prefix| prefix.block(plain.pods));
-            let pods = [plain.pods].into_iter().chain(ipv6).collect();
+            let ipv6 = node
+                .pod_blocks()
+                .filter_map(|block| Some(self.ipv6()?.block(block)));
+            let pods = node.pod_blocks().chain(ipv6).collect();
             Some(WireguardPeer { key, endpoint, pods })
         };
         self.plain_peers().filter_map(peer).collect()
@@ -102,26 +104,33 @@ impl Planner {
     /// The routes to other nodes. While encryption is enforced, a node without a key has none.
     pub(super) fn routes(&self) -> Vec<Peer> {
         let encryption = self.encryption();
-        let route = |(node, plain): (&Node, Peer)| {
-            let transport = self.transports(&encryption, node, plain.transport).chosen()?;
-            Some(Peer { transport, ..plain })
-        };
-        let mut routes = Vec::from_iter(self.plain_peers().filter_map(route));
-        let ipv6 = Vec::from_iter(routes.iter().filter_map(|peer| self.ipv6_route(peer)));
+        let mut routes = Vec::new();
+        let mut ipv6 = Vec::new();
+        for (node, plain) in self.plain_peers() {
+            let Some(transport) = self.transports(&encryption, node, plain.transport).chosen() else {
+                continue;
+            };
+            let first = Peer { transport, ..plain };
+            for pods in [first.pods].into_iter().chain(node.additional_blocks()) {
+                routes.push(Peer { pods, ..first });
+                ipv6.extend(self.ipv6_route(&first, pods));
+            }
+        }
         routes.extend(ipv6);
         routes
     }
 
-    fn ipv6_route(&self, peer: &Peer) -> Option<Peer> {
-        let pods = self.ipv6()?.block(peer.pods);
-        let transport = match peer.transport {
-            Transport::Wireguard(_) => peer.transport,
-            _ => peers::plain_transport(&self.settings, IpFamily::IPv6, peer.node, peer.pods)?,
+    /// The route to the counterpart of a node's block. `first` leads to its pod CIDR, which identifies its VXLAN device.
+    fn ipv6_route(&self, first: &Peer, block: Cidr) -> Option<Peer> {
+        let pods = self.ipv6()?.block(block);
+        let transport = match first.transport {
+            Transport::Wireguard(_) => first.transport,
+            _ => peers::plain_transport(&self.settings, IpFamily::IPv6, first.node, first.pods)?,
         };
         Some(Peer {
             pods,
             transport,
-            ..*peer
+            ..*first
         })
     }
 

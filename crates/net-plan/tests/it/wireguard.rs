@@ -21,6 +21,28 @@ const VXLAN: Option<Transport> = Some(Transport::Vxlan([2, 0x73, 10, 64, 2, 0]))
 const FIRST: Option<Transport> = Some(Transport::Wireguard(Slot::A));
 const SECOND: Option<Transport> = Some(Transport::Wireguard(Slot::B));
 
+#[test]
+fn all_blocks_of_a_node_lead_to_its_one_device() {
+    let mut planner = Pair::new(None, None).other(&[1], false).0;
+    let key = skep_api::ObjectKey::cluster("b");
+    let mut other = planner.facts().get::<skep_api::Node>(&key).unwrap().clone();
+    other.spec.additional_pod_cidrs = vec!["10.64.255.0/24".to_owned()];
+    planner.set(&reduced(&other.into()).unwrap());
+    planner.set_ipv6(Some("fd00:1::/64".parse().unwrap()));
+
+    let blocks = [
+        "10.64.2.0/24",
+        "10.64.255.0/24",
+        "fd00:1::a40:200/120",
+        "fd00:1::a40:ff00/120",
+    ];
+    let blocks = blocks.map(|block| block.parse::<skep_api::Cidr>().unwrap());
+    let routes = planner.whole().peers.unwrap();
+    assert_eq!(Vec::from_iter(routes.iter().map(|route| route.pods)), blocks);
+    assert!(routes.iter().all(|route| Some(route.transport) == VXLAN));
+    assert_eq!(planner.wireguard_peers(&"1".to_owned())[0].pods, blocks);
+}
+
 /// Generations are 1 and 2, on the devices of that number.
 struct Pair(Planner);
 

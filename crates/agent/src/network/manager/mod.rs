@@ -13,7 +13,7 @@ use std::{
 
 use skep_agent_node::{Bridge, PodEvent};
 use skep_agent_runtime::RuntimeError;
-use skep_api::IpFamily;
+use skep_api::{Cidr, IpFamily};
 use skep_net_kernel::{Error, Notice};
 use skep_net_plan::links::interface_of;
 use skep_proto::NetworkSettings;
@@ -49,6 +49,8 @@ pub(crate) struct NetworkManager {
     pub(super) settings: Option<NetworkSettings>,
     /// The node's addresses for pods; nothing is done before they are known.
     pub(super) block: Option<String>,
+    /// The node's additional blocks, as of the last plan.
+    additional: Vec<Cidr>,
     pub(super) members: BTreeMap<String, Member>,
     /// Replies to the workers that wait for a pod's admission.
     waiting: Vec<Reply>,
@@ -91,6 +93,7 @@ impl NetworkManager {
             notices: None,
             settings: None,
             block: None,
+            additional: Vec::new(),
             members: BTreeMap::new(),
             waiting: Vec::new(),
             cut_off: Vec::new(),
@@ -262,6 +265,7 @@ impl NetworkManager {
             // The server may fall silent in the middle of a snapshot.
             return self.repair.set(REPAIR_EVERY);
         };
+        self.follow_blocks();
         self.choose_ipv6(&block).await;
         let prepared = self.prepare(&block).await;
         if prepared.is_ok() && self.awaits_pods() {
@@ -306,6 +310,9 @@ impl NetworkManager {
 
     /// True while pods that the agent before connected are to be admitted again, before the first rules are set.
     fn awaits_pods(&mut self) -> bool {
+        if self.unclaimed.is_empty() {
+            return false;
+        }
         for member in self.members.values() {
             self.unclaimed.remove(&member.interface.name);
         }

@@ -4,6 +4,7 @@ use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
 use skep_agent_node::Bridge;
 use skep_agent_runtime::RuntimeError;
+use skep_api::{Node, ObjectKey};
 use skep_net_kernel::{Error, NodeNetwork};
 
 use super::NetworkManager;
@@ -22,7 +23,29 @@ const BRIDGES_EVERY: Duration = Duration::from_secs(5);
 /// How long the rules of the agent before stay in force if pods that it connected are not admitted again.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Added to [`CLAIM_TIMEOUT`] for each pod, whose containers the engine has to inspect first.
+const CLAIM_TIMEOUT_PER_POD: Duration = Duration::from_millis(20);
+
 impl NetworkManager {
+    /// Has the node prepared again if its additional blocks have changed. They come from the same facts as the routes to other
+    /// nodes, so no block is both local and remote.
+    pub(super) fn follow_blocks(&mut self) {
+        let key = ObjectKey::cluster(&self.handles.config.node_name);
+        let blocks = self.handles.network.with_facts(|facts| {
+            Vec::from_iter(
+                facts
+                    .get::<Node>(&key)
+                    .into_iter()
+                    .flat_map(Node::additional_blocks),
+            )
+        });
+        if blocks != self.additional {
+            self.additional = blocks;
+            self.is_prepared = false;
+            self.has_rules = false;
+        }
+    }
+
     /// Prepares the node, unless it is prepared.
     pub(super) async fn prepare(&mut self, block: &str) -> Result<(), Error> {
         if self.is_prepared {
@@ -34,7 +57,8 @@ impl NetworkManager {
         if self.notices.is_none() {
             let found = dataplane.interfaces().await?;
             self.unclaimed = found.into_iter().map(|(name, _)| name).collect();
-            self.claims.set(CLAIM_TIMEOUT);
+            self.claims
+                .set(CLAIM_TIMEOUT + CLAIM_TIMEOUT_PER_POD * self.unclaimed.len() as u32);
             self.notices = Some(dataplane.notices().await?);
             overlap::report(&self.handles.events, &self.handles.network, &node).await;
         }
@@ -87,6 +111,7 @@ impl NetworkManager {
             owner: self.handles.identity.owner(),
             cluster: settings.pods,
             pods: block.parse().unwrap_or(settings.pods),
+            additional: self.additional.clone(),
             services: settings.services,
             address: address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
             vxlan: !settings.direct_routes,

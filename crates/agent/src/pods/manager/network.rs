@@ -79,6 +79,11 @@ impl Manager {
             }
             Err(error) => tracing::error!(%error, "cannot use the node's podCIDR"),
         }
+        // The engine's bridge has one subnet, which cannot change while containers are on it.
+        let additional = &node.spec.additional_pod_cidrs;
+        if self.handles.config.connects_pods() && self.handles.addresses.set_additional(additional) {
+            self.retry();
+        }
     }
 
     /// True where there is a bridge to be set up or checked, and an engine to do it.

@@ -130,7 +130,7 @@ fn changes<'a>(
     let wanted = BTreeMap::from_iter(wanted.iter().map(|peer| (peer.key, peer)));
     let gone = found.keys().filter(|key| !wanted.contains_key(key));
     let changed = wanted.values().filter_map(|&peer| {
-        let Some(there) = found.get(&peer.key).filter(|there| there.blocks == peer.pods) else {
+        let Some(there) = found.get(&peer.key) else {
             return Some(PeerChange::Set(peer));
         };
         let has_moved = match configured.get(&peer.key) {
@@ -138,7 +138,12 @@ fn changes<'a>(
             // Of the agent before: its endpoint stays if it works.
             None => now.saturating_sub(there.handshake) > SESSION,
         };
-        has_moved.then_some(PeerChange::Move(peer.key, peer.endpoint))
+        match (has_moved, there.blocks != peer.pods) {
+            (true, true) => Some(PeerChange::Set(peer)),
+            (true, false) => Some(PeerChange::Move(peer.key, peer.endpoint)),
+            (false, true) => Some(PeerChange::Blocks(peer)),
+            (false, false) => None,
+        }
     });
     gone.copied().map(PeerChange::Remove).chain(changed).collect()
 }

@@ -66,6 +66,8 @@ pub(super) struct FoundPeer {
 pub(super) enum PeerChange<'a> {
     /// Adds it, or replaces all its settings.
     Set(&'a WireguardPeer),
+    /// Replaces the peer's blocks, and keeps its endpoint.
+    Blocks(&'a WireguardPeer),
     Move(WireguardKey, SocketAddr),
     Remove(WireguardKey),
 }
@@ -142,9 +144,13 @@ impl PeerChange<'_> {
     fn put(&self, attributes: &mut Attributes<'_>) {
         match self {
             Self::Set(wanted) => {
-                Self::Move(wanted.key, wanted.endpoint).put(attributes);
-                attributes.number(peer::FLAGS, peer::REPLACE_BLOCKS);
+                Self::Blocks(wanted).put(attributes);
+                attributes.put(peer::ENDPOINT, &socket_address(wanted.endpoint));
                 attributes.put(peer::KEEPALIVE, &KEEPALIVE_SECONDS.to_ne_bytes());
+            }
+            Self::Blocks(wanted) => {
+                attributes.put(peer::KEY, &wanted.key.0);
+                attributes.number(peer::FLAGS, peer::REPLACE_BLOCKS);
                 attributes.nest(peer::BLOCKS, |list| {
                     for pods in &wanted.pods {
                         list.nest(0, |one| put_block(one, *pods));
