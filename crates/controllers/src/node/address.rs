@@ -17,10 +17,14 @@ pub(super) fn assign(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled
         .shared
         .addresses
         .get_or_init(|| FreeBlocks::of(ctx.state, ctx.settings));
-    match addresses.block_of(ctx.settings, &node.metadata.name) {
-        Some(block) => {
+    match addresses
+        .blocks_of(ctx.settings, &node.metadata.name)
+        .split_first()
+    {
+        Some((block, additional)) => {
             node.spec.pod_cidr = block.to_string();
             node.spec.pod_cidrs = vec![block.to_string()];
+            node.spec.additional_pod_cidrs = additional.iter().map(ToString::to_string).collect();
             // Without the block: the event is recorded even if this change loses against a write of the agent.
             let message = format!("Node {} is registered", node.metadata.name);
             result

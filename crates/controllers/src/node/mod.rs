@@ -1,6 +1,8 @@
 //! Node lifecycle: pod addresses, taints from conditions, and eviction from lost nodes.
 
+mod additional_blocks;
 mod address;
+mod block_demand;
 mod eviction;
 mod eviction_forecast;
 mod free_blocks;
@@ -41,29 +43,24 @@ impl Controller for NodeController {
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
+        let mut keys = additional_blocks::wakes(state, event);
         if let Some((before, after)) = versions::<Pod>(event) {
             let node = after.map(|pod| ObjectKey::cluster(&pod.spec.node_name));
             let node = node.filter(|key| state.get::<Node>(key).is_some_and(drives_pods_out));
             let moved = before.map(|pod| (&pod.spec.node_name, pod.metadata.is_deleting()))
                 != after.map(|pod| (&pod.spec.node_name, pod.metadata.is_deleting()));
-            return node.filter(|_| moved).into_iter().collect();
+            keys.extend(node.filter(|_| moved));
+            return keys;
         }
         if let Some((before, after)) = versions::<Namespace>(event)
             && Ipv6Prefix::of(before) != Ipv6Prefix::of(after)
         {
             return self.all(state);
         }
-        match (event.kind, &event.after) {
-            (Kind::Node, Some(_)) => vec![(*event.key).clone()],
-            // A block of addresses has become free.
-            (Kind::Node, None) => {
-                let waiting = state
-                    .list::<Node>(None)
-                    .filter(|node| node.spec.pod_cidr.is_empty());
-                waiting.map(Resource::key).collect()
-            }
-            _ => Vec::new(),
+        if event.kind == Kind::Node && event.after.is_some() {
+            keys.push((*event.key).clone());
         }
+        keys
     }
 
     fn all(&self, state: &State) -> Vec<ObjectKey> {
@@ -88,6 +85,7 @@ impl Controller for NodeController {
             });
             return result;
         }
+        additional_blocks::follow_demand(ctx, &mut wanted, &mut result);
         address::assign(ctx, &mut wanted, &mut result);
         address::follow_ipv6(ctx, &mut wanted);
         taints::follow_conditions(ctx, &mut wanted);

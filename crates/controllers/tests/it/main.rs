@@ -6,6 +6,7 @@ mod moving;
 mod sim;
 
 mod additions;
+mod address_blocks;
 mod certificates;
 mod collectors;
 mod cron_jobs;
