@@ -37,6 +37,9 @@ use crate::{
 /// The interval at which ended pods are looked for, and a process without an agent checks whether it is needed.
 const PRUNE_EVERY: Duration = Duration::from_secs(2);
 
+/// Each this many pods lengthen that interval by [`PRUNE_EVERY`], so that an idle node's work does not grow with its pods.
+const PODS_PER_PRUNE: usize = 64;
+
 /// The interval at which a replaced process checks its connections.
 const DRAIN_EVERY: Duration = Duration::from_secs(1);
 
@@ -189,6 +192,8 @@ impl Services {
                     self.names.prune();
                     self.mesh.prune();
                     self.node.sockets.prune();
+                    let intervals = 1 + self.mesh.pod_count() / PODS_PER_PRUNE;
+                    prune.reset_after(PRUNE_EVERY * intervals as u32);
                 }
             }
         }

@@ -18,7 +18,10 @@ use std::{
 
 use skep_api::mtls::SpiffeId;
 use skep_net_kernel::{Namespace, tcp_socket};
-use skep_net_plan::{IpFamily, mesh::Policy};
+use skep_net_plan::{
+    IpFamily,
+    mesh::{Policy, namespaces},
+};
 use skep_proto::PodUsage;
 use skep_sys::Locked;
 use tokio::{net::TcpListener, time::timeout};
@@ -107,14 +110,14 @@ impl Mesh {
         let mut written = Strict::read(&node.directory).unwrap_or_default();
         loop {
             let mut is_done = true;
-            for proxy in self.pods() {
+            for proxy in self.meshed_pods() {
                 if let Err(error) = proxy.reconcile(&self.context).await {
                     self.context.warn(Some(&proxy.pod.uid), &error);
                     is_done = false;
                 }
             }
             self.report_identities();
-            let policies = self.pods().into_iter();
+            let policies = self.meshed_pods().into_iter();
             let strict =
                 Strict::of(policies.map(|proxy| (proxy.pod.uid.clone(), proxy.policy(&self.context))));
             if strict != written {
@@ -134,7 +137,7 @@ impl Mesh {
 
     fn report_identities(&self) {
         let meshed = self
-            .pods()
+            .meshed_pods()
             .into_iter()
             .filter(|proxy| proxy.policy(&self.context).mode.is_some());
         let mut wanted: BTreeSet<_> = meshed.map(|proxy| proxy.id()).collect();
@@ -266,7 +269,21 @@ impl Mesh {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.pods().is_empty() && self.node_proxy.locked().is_none()
+        self.pod_count() == 0 && self.node_proxy.locked().is_none()
+    }
+
+    pub(crate) fn pod_count(&self) -> usize {
+        self.pods.locked().len()
+    }
+
+    /// The pods that have a proxy or need one. Changed facts mean nothing to the others.
+    fn meshed_pods(&self) -> Vec<Arc<PodProxy>> {
+        let labelled: BTreeSet<String> = namespaces(&self.context.node.known().facts).cloned().collect();
+        let pods = self.pods.locked();
+        pods.values()
+            .filter(|one| one.proxy().is_some() || labelled.contains(&one.pod.namespace))
+            .cloned()
+            .collect()
     }
 
     fn pods(&self) -> Vec<Arc<PodProxy>> {

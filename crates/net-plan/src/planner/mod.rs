@@ -72,6 +72,8 @@ pub struct Planner {
     listeners: Ports,
     /// The node's own pods by uid.
     pods: BTreeMap<String, LocalPod>,
+    /// The own pods that have changed since the last plan, as of that plan; `None` if all have to be planned again.
+    changed_pods: Option<BTreeMap<String, Option<LocalPod>>>,
     /// That of IPv4, then that of IPv6 if the node has it.
     tables: Vec<Table>,
     /// The routes of the last plan.
@@ -110,6 +112,7 @@ impl Planner {
             unreachable: BTreeSet::new(),
             listeners: Ports::new(),
             pods: BTreeMap::new(),
+            changed_pods: None,
             namespaces: BTreeSet::new(),
             has_new_nodes: true,
             meshed: Meshed::default(),
@@ -216,6 +219,7 @@ impl Planner {
         let primary = self.facts.primary().family();
         self.meshed.proxy.take_if(|(gateway, _)| !primary.has(*gateway));
         self.tables.truncate(1);
+        self.changed_pods = None;
         let stack = prefix.map(|prefix| Stack::new(&self.settings, Some(prefix)));
         self.tables.extend(stack.map(Table::new));
     }
@@ -258,7 +262,8 @@ impl Planner {
     /// Adds a pod of this node before it starts; its address has to be unique.
     pub fn add_pod(&mut self, pod: &Pod, address: IpAddr) {
         let local = LocalPod::new(pod, address);
-        let fact = local.fact.clone();
+        let fact = pods::fact(pod, Some(address));
+        self.touch_pod(&pod.metadata.uid, Some(&local));
         self.namespaces.insert(pod.metadata.namespace.clone());
         self.pods.insert(pod.metadata.uid.clone(), local);
         self.change_pod(&pod.key(), |facts| facts.set(&fact));
@@ -266,6 +271,7 @@ impl Planner {
 
     /// Removes a pod of this node after its last process has ended.
     pub fn remove_pod(&mut self, uid: &str) {
+        self.touch_pod(uid, None);
         let Some(pod) = self.pods.remove(uid) else {
             return;
         };
@@ -305,6 +311,7 @@ impl Planner {
         }
         self.tables = tables;
         self.namespaces.clear();
+        self.changed_pods = Some(BTreeMap::new());
         if let Some(underlay) = self.underlay.filter(|_| self.has_new_nodes) {
             let guard = underlay::guard(self, underlay);
             batches[underlay.family as usize].replace(&mut self.guard, guard);
@@ -334,6 +341,7 @@ impl Planner {
     pub fn whole(&mut self) -> Plan {
         self.peers = None;
         self.meshed.reset();
+        self.changed_pods = None;
         self.guard = Part::default();
         self.has_new_nodes = true;
         for table in &mut self.tables {
@@ -455,7 +463,12 @@ impl Planner {
                 table.groups.remove(&self.facts, name, pod);
             }
         }
+        let families = |facts: &Facts| (facts.primary(), crate::mesh::mode(facts, name).is_some());
+        let before = families(&self.facts);
         change(&mut self.facts);
+        if families(&self.facts) != before {
+            self.changed_pods = None;
+        }
         for (_, pod) in self.facts.pods(Some(name)) {
             for table in &mut self.tables {
                 table.groups.add(&self.facts, name, pod);

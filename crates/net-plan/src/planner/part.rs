@@ -41,6 +41,19 @@ impl Part {
         *self.shared.entry(shared).or_default() += 1;
     }
 
+    /// Replaces the elements of `old` with those of `new`.
+    pub(super) fn patch_elements(&mut self, old: &Self, new: Self) {
+        for (set, elements) in &old.elements {
+            let own = self.elements.entry(*set).or_default();
+            for key in elements.keys() {
+                own.remove(key);
+            }
+        }
+        for (set, elements) in new.elements {
+            self.elements.entry(set).or_default().extend(elements);
+        }
+    }
+
     pub(super) fn has_element(&self, set: &str, key: &Key) -> bool {
         self.elements
             .get(set)

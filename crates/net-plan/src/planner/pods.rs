@@ -26,8 +26,6 @@ pub(super) struct LocalPod {
     pub(super) interface: Name,
     pub(super) address: IpAddr,
     pub(super) labels: BTreeMap<String, String>,
-    /// The reduced pod with its address, which servers learn later.
-    pub(super) fact: Object,
     host_ports: Vec<HostPort>,
 }
 
@@ -62,12 +60,15 @@ impl LocalPod {
             address,
             labels: pod.metadata.labels.clone(),
             host_ports: host_ports.collect(),
-            fact: fact(pod, Some(address)),
         }
     }
 }
 
 impl LocalPod {
+    pub(super) fn has_host_ports(&self) -> bool {
+        !self.host_ports.is_empty()
+    }
+
     /// True if a host port leads to this port of the pod, whose address is given as that of IPv4.
     pub(super) fn is_behind(&self, front: SocketAddr, port: SocketAddr, protocol: u8) -> bool {
         self.address == port.ip()
@@ -89,7 +90,7 @@ pub(super) fn fact(pod: &Pod, address: Option<IpAddr>) -> Object {
     reduced(&pod.into()).expect("the network depends on pods")
 }
 
-/// The rules of all pods of the node. Those with mutual TLS send the primary family only: the other would bypass their proxies.
+/// The rules of these pods of the node. Those with mutual TLS send the primary family only: the other would bypass their proxies.
 pub(super) fn part<'a>(facts: &Facts, stack: Stack, pods: impl Iterator<Item = &'a LocalPod>) -> Part {
     let mut part = Part::default();
     for pod in pods {

@@ -8,7 +8,8 @@ use super::{
     Planner, base,
     groups::Groups,
     part::{Batch, Part},
-    pods, policies,
+    pods::{self, LocalPod},
+    policies,
     shared::InUse,
     stack::Stack,
     underlay,
@@ -54,7 +55,7 @@ impl Table {
             self.shared.change(&old, &new);
         }
         self.shared.settle(&shared, batch);
-        batch.replace(&mut self.pods, pods::part(facts, stack, planner.pods.values()));
+        self.plan_pods(planner, batch);
         for namespace in &planner.namespaces {
             self.plan_policies(planner, namespace, batch);
         }
@@ -67,6 +68,24 @@ impl Table {
         self.groups.settle(batch);
     }
 
+    fn plan_pods(&mut self, planner: &Planner, batch: &mut Batch) {
+        let facts = &planner.facts;
+        let Some(changed) = &planner.changed_pods else {
+            return batch.replace(
+                &mut self.pods,
+                pods::part(facts, self.stack, planner.pods.values()),
+            );
+        };
+        let old = pods::part(facts, self.stack, changed.values().flatten());
+        let new = pods::part(
+            facts,
+            self.stack,
+            changed.keys().filter_map(|uid| planner.pods.get(uid)),
+        );
+        batch.change(&old, &new);
+        self.pods.patch_elements(&old, new);
+    }
+
     fn plan_policies(&mut self, planner: &Planner, namespace: &str, batch: &mut Batch) {
         let pods = Vec::from_iter(planner.pods.values().filter(|pod| pod.key.namespace == namespace));
         let (new, groups) = policies::part(&planner.facts, self.stack, namespace, &pods);
@@ -75,6 +94,22 @@ impl Table {
         self.groups.keep(&planner.facts, namespace, groups);
         if new != Part::default() {
             self.policies.insert(namespace.to_owned(), new);
+        }
+    }
+}
+
+impl Planner {
+    /// Records the old version of an own pod before it becomes `new`. Pods that may compete for an element are planned together.
+    pub(super) fn touch_pod(&mut self, uid: &str, new: Option<&LocalPod>) {
+        let old = self.pods.get(uid);
+        let may_compete = |pod: &LocalPod| {
+            let mut all = self.pods.iter();
+            pod.has_host_ports() || all.any(|(id, other)| other.address == pod.address && id != uid)
+        };
+        if old.into_iter().chain(new).any(may_compete) {
+            self.changed_pods = None;
+        } else if let Some(changed) = &mut self.changed_pods {
+            changed.entry(uid.to_owned()).or_insert_with(|| old.cloned());
         }
     }
 }
