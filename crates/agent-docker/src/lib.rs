@@ -202,11 +202,24 @@ impl Runtime for Docker {
     }
 
     async fn containers(&self, labels: &BTreeMap<String, String>) -> Result<Vec<Container>, RuntimeError> {
-        lifecycle::list(self.client().await?, &convert::label_filters(labels)).await
+        self.containers_again(labels, &BTreeMap::new()).await
+    }
+
+    async fn containers_again(
+        &self,
+        labels: &BTreeMap<String, String>,
+        known: &BTreeMap<ContainerId, Container>,
+    ) -> Result<Vec<Container>, RuntimeError> {
+        lifecycle::list(self.client().await?, &convert::label_filters(labels), known).await
     }
 
     async fn labelled(&self, label: &str) -> Result<Vec<Container>, RuntimeError> {
-        lifecycle::list(self.client().await?, &convert::label_filter(label)).await
+        lifecycle::list(
+            self.client().await?,
+            &convert::label_filter(label),
+            &BTreeMap::new(),
+        )
+        .await
     }
 
     async fn events(

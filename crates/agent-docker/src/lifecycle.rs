@@ -1,6 +1,9 @@
 //! Starts, stops, removes and lists containers.
 
-use std::{collections::HashMap, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    time::Duration,
+};
 
 use bollard::{
     Docker as Client,
@@ -12,7 +15,7 @@ use bollard::{
     },
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use skep_agent_runtime::{CgroupSpec, Container, RunState, RuntimeError};
+use skep_agent_runtime::{CgroupSpec, Container, ContainerId, RunState, RuntimeError};
 
 use super::{convert, error, resources};
 
@@ -111,10 +114,11 @@ pub(super) async fn find(client: &Client, id: &str) -> Result<Option<Container>,
     }
 }
 
-/// The engine's list lacks exit codes, so each container is inspected.
+/// The engine's list lacks exit codes, so each container is inspected, unless it is `known` in its listed state.
 pub(super) async fn list(
     client: &Client,
     filters: &HashMap<String, Vec<String>>,
+    known: &BTreeMap<ContainerId, Container>,
 ) -> Result<Vec<Container>, RuntimeError> {
     let options = ListContainersOptionsBuilder::new()
         .all(true)
@@ -122,7 +126,7 @@ pub(super) async fn list(
         .build();
     let found = client.list_containers(Some(options)).await.map_err(error::from)?;
     let inspections = stream::iter(found)
-        .map(|summary| inspect_listed(client, summary))
+        .map(|summary| inspect_listed(client, summary, known))
         .buffered(PARALLEL_INSPECTIONS);
     inspections
         .try_filter_map(async |container| Ok(container))
@@ -135,11 +139,16 @@ pub(super) async fn list(
 async fn inspect_listed(
     client: &Client,
     summary: ContainerSummary,
+    known: &BTreeMap<ContainerId, Container>,
 ) -> Result<Option<Container>, RuntimeError> {
     let Some(id) = summary.id.clone() else {
         return Ok(None);
     };
-    let Some(listed) = convert::summary(summary) else {
+    let listed = convert::summary(summary);
+    if let Some(known) = known.get(&id).filter(|known| is_current(known, listed.as_ref())) {
+        return Ok(Some(known.clone()));
+    }
+    let Some(listed) = listed else {
         return find(client, &id).await;
     };
     let limit = match listed.state {
@@ -154,6 +163,15 @@ async fn inspect_listed(
         );
         Ok(Some(listed))
     })
+}
+
+/// True if an earlier inspection agrees with the summary, of which an exited container has none.
+fn is_current(known: &Container, listed: Option<&Container>) -> bool {
+    match (&known.state, listed.map(|listed| &listed.state)) {
+        (RunState::Running { .. }, Some(RunState::Running { .. })) => known.pid != 0,
+        (RunState::Exited { .. }, None) => true,
+        _ => false,
+    }
 }
 
 pub(super) fn unless_gone(result: Result<(), Error>) -> Result<(), RuntimeError> {

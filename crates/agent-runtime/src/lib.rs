@@ -122,6 +122,16 @@ pub trait Runtime: Send + Sync + 'static {
     /// All containers with these labels, including exited ones.
     async fn containers(&self, labels: &BTreeMap<String, String>) -> Result<Vec<Container>, RuntimeError>;
 
+    /// As [`Runtime::containers`]. The second argument has the containers of an earlier list that have had no event since: they
+    /// need no inspection unless their state has changed.
+    async fn containers_again(
+        &self,
+        labels: &BTreeMap<String, String>,
+        _known: &BTreeMap<ContainerId, Container>,
+    ) -> Result<Vec<Container>, RuntimeError> {
+        self.containers(labels).await
+    }
+
     /// All containers with a label of this name, whatever its value.
     async fn labelled(&self, label: &str) -> Result<Vec<Container>, RuntimeError>;
 

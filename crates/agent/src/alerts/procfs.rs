@@ -1,7 +1,7 @@
 //! Reads the processes and sockets of containers from `/proc`. All calls block; a process that ends meanwhile is left out.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io::{BufRead, BufReader, Read},
     os::unix::fs::MetadataExt,
@@ -18,6 +18,9 @@ const PROCESSES_MAX: usize = 2048;
 const DESCRIPTORS_MAX: usize = 32 << 10;
 const SOCKETS_PER_TABLE_MAX: usize = 16 << 10;
 
+/// The length of a container's id.
+const ID_DIGITS: usize = 64;
+
 /// The unit of times in `/proc/PID/stat` (`USER_HZ`).
 const TICK_MILLIS: u64 = 10;
 
@@ -27,6 +30,10 @@ const ENTER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The node's processes, without kernel threads.
 pub(super) struct ProcessTable {
     entries: BTreeMap<i32, Entry>,
+    /// Pids by the container ids in the paths of their cgroups.
+    by_container: BTreeMap<String, BTreeSet<i32>>,
+    /// Pids by mount namespace.
+    by_mounts: BTreeMap<PathBuf, BTreeSet<i32>>,
     /// The mount namespaces of init and of the agent.
     node_mounts: Vec<PathBuf>,
     boot_millis: i64,
@@ -47,8 +54,20 @@ impl ProcessTable {
         let directories = fs::read_dir(proc).into_iter().flatten().flatten();
         let entries = directories
             .filter_map(|one| Some((one.file_name().to_str()?.parse().ok()?, Entry::read(one.path())?)));
+        let entries: BTreeMap<i32, Entry> = entries.collect();
+        let mut by_container = BTreeMap::<String, BTreeSet<i32>>::new();
+        let mut by_mounts = BTreeMap::<PathBuf, BTreeSet<i32>>::new();
+        for (pid, entry) in &entries {
+            let words = entry.cgroups.split(|letter: char| !letter.is_ascii_hexdigit());
+            for id in words.filter(|word| word.len() == ID_DIGITS) {
+                by_container.entry(id.to_owned()).or_default().insert(*pid);
+            }
+            by_mounts.entry(entry.mounts.clone()).or_default().insert(*pid);
+        }
         Self {
-            entries: entries.collect(),
+            entries,
+            by_container,
+            by_mounts,
             node_mounts: ["1/ns/mnt", "self/ns/mnt"]
                 .iter()
                 .flat_map(|link| fs::read_link(proc.join(link)))
@@ -75,10 +94,14 @@ impl ProcessTable {
         }
         let started_millis = self.start_millis(first)?;
         let own_mounts = Some(&first.mounts).filter(|mounts| !self.node_mounts.contains(mounts));
-        let members = self
-            .entries
-            .values()
-            .filter(|one| one.cgroups.contains(id) || Some(&one.mounts) == own_mounts);
+        let mut pids = self.by_container.get(id).cloned().unwrap_or_default();
+        pids.extend(
+            own_mounts
+                .and_then(|mounts| self.by_mounts.get(mounts))
+                .into_iter()
+                .flatten(),
+        );
+        let members = pids.iter().filter_map(|pid| self.entries.get(pid));
         let mut descriptors_left = DESCRIPTORS_MAX;
         let processes = members
             .take(PROCESSES_MAX)

@@ -87,10 +87,7 @@ fn evaluate(monitor: &AlertMonitor, activity: &Activity) {
 /// The pod and the name of the container with these labels.
 fn identify(roster: &Roster, labels: &BTreeMap<String, String>) -> Option<(Arc<Pod>, String)> {
     let labels = ContainerLabels::parse(labels)?;
-    let pod = roster
-        .all()
-        .into_iter()
-        .find(|pod| pod.metadata.uid == labels.pod_uid)?;
+    let pod = roster.by_uid(&labels.pod_uid)?;
     Some((pod, labels.container_name))
 }
 
@@ -125,8 +122,9 @@ fn scan(monitor: &AlertMonitor) {
     let own = monitor.addresses.host_ip().parse::<std::net::IpAddr>().ok();
     cluster.extend(own.and_then(|own| Cidr::new(own, if own.is_ipv4() { 32 } else { 128 })));
     let table = ProcessTable::read(&monitor.config.system_root.join("proc"));
+    let pods = BTreeMap::from_iter(pods.iter().map(|pod| (&pod.metadata.uid, pod)));
     for run in monitor.inventory.runs() {
-        if let Some(pod) = pods.iter().find(|pod| pod.metadata.uid == run.pod_uid)
+        if let Some(pod) = pods.get(&run.pod_uid).copied()
             && let Some(container) = run.name.as_ref().and_then(|name| pod.spec.container(name))
             && let Some((processes, sockets)) = table.observe(&run.id, run.pid, container)
         {

@@ -1,13 +1,13 @@
 //! Follows the engine: container events, regular lists, and whether it answers.
 
 pub(crate) mod leftovers;
+mod resync;
 
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt;
 use skep_agent_node::{
-    Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, spec::node_labels,
-    volumes::Volumes,
+    Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes,
 };
 use skep_agent_runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError};
 use skep_api::Time;
@@ -105,12 +105,7 @@ pub(crate) async fn containers(
     identity: &NodeIdentity,
     runtime: &dyn Runtime,
 ) -> Result<Vec<Container>, RuntimeError> {
-    let mut all = Vec::new();
-    for name in identity.names() {
-        let labels = node_labels(identity.cluster(), &name);
-        all.extend(runtime.containers(&labels).await?);
-    }
-    Ok(all)
+    resync::LastList::default().refresh(identity, runtime).await
 }
 
 /// The engine, if it is the one on which this node's pods run. Another engine counts as unavailable: pods still running on
@@ -154,18 +149,20 @@ async fn follow_once(
     let mut resync = tokio::time::interval(engine.config.resync.max(Duration::from_secs(1)));
     resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut is_reported = false;
+    let mut last_list = resync::LastList::default();
     loop {
         tokio::select! {
             event = events.next() => match event {
                 Some(event) => {
                     engine.inventory.invalidate(&event.id);
+                    last_list.invalidate(&event.id);
                     drop(updates.send(EngineUpdate::Event(event)).await);
                 }
                 None => return Ok(()),
             },
             _ = resync.tick() => {
                 let requested_at = clock::now();
-                let containers = containers(&engine.identity, &*engine.runtime).await?;
+                let containers = last_list.refresh(&engine.identity, &*engine.runtime).await?;
                 engine.inventory.replace(&containers);
                 if !is_reported {
                     state.send_replace(EngineState { info: Some(info.clone()), away: None });

@@ -111,12 +111,7 @@ impl Readers<'_> {
         if container.state == RunState::Created || !self.started.insert(container.id.clone()) {
             return;
         }
-        let pod = self
-            .handles
-            .roster
-            .all()
-            .into_iter()
-            .find(|pod| pod.metadata.uid == labels.pod_uid);
+        let pod = self.handles.roster.by_uid(&labels.pod_uid);
         let earliest = self.settings.since_millis.saturating_mul(1_000_000);
         let reader = Reader {
             runtime: self.handles.runtime.clone(),

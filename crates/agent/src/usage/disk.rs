@@ -57,10 +57,11 @@ async fn round(handles: &Arc<Handles>, engine: &dyn EngineStats) -> DiskUsage {
             usage.containers.insert(run.id.clone(), bytes);
         }
     }
+    let running: BTreeSet<&String> = runs.iter().map(|run| &run.pod_uid).collect();
     for pod in handles.roster.all() {
         let uid = pod.metadata.uid.clone();
         let handles = Arc::clone(handles);
-        if pod.metadata.is_deleting() || runs.iter().all(|run| run.pod_uid != uid) {
+        if pod.metadata.is_deleting() || pod.spec.volumes.is_empty() || !running.contains(&uid) {
             continue;
         }
         claims.extend(pod.claims());

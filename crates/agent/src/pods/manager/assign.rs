@@ -170,6 +170,7 @@ impl Manager {
     pub(super) fn upsert(&mut self, pod: &Arc<Pod>, adopted: bool) -> bool {
         let uid = pod.metadata.uid.clone();
         self.unread.remove(&uid);
+        self.handles.roster.put(pod);
         if let Some(assigned) = self.pods.get_mut(&uid) {
             let before = &assigned.pod;
             if before.metadata.managed_fields != pod.metadata.managed_fields {
@@ -215,6 +216,7 @@ impl Manager {
         let Some(assigned) = self.pods.remove(&uid) else {
             return;
         };
+        self.handles.roster.remove(&uid);
         self.handles.outbox.forget(&uid);
         self.handles.checkpoint.remove_pod(&uid);
         if let Some(inbox) = self.workers.get(&uid) {

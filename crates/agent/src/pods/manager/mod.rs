@@ -219,33 +219,9 @@ impl Manager {
 
     /// Publishes the node's pods to the image collector and the local API.
     fn record_pods(&self) {
-        let pods = self.pods.values().map(|assigned| Arc::clone(&assigned.pod));
-        self.handles.roster.set(pods, self.source == Source::Checkpoint);
-        self.record_images();
-    }
-
-    fn record_images(&self) {
-        let containers = |pod: &Pod| {
-            pod.spec
-                .containers_with_ephemeral()
-                .map(|c| c.image.clone())
-                .chain(
-                    pod.spec
-                        .volumes
-                        .iter()
-                        .filter_map(|volume| Some(volume.image.as_ref()?.reference.clone())),
-                )
-                .collect::<Vec<_>>()
-        };
-        let images = self
-            .pods
-            .values()
-            .flat_map(|assigned| containers(&assigned.pod))
-            .collect();
-        self.images_in_use.send_if_modified(|known| {
-            let is_new = *known != images;
-            *known = images;
-            is_new
-        });
+        let roster = &self.handles.roster;
+        roster.complete(self.source == Source::Checkpoint);
+        self.images_in_use
+            .send_if_modified(|known| roster.update_images(known));
     }
 }

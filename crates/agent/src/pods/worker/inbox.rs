@@ -6,7 +6,7 @@ use std::{
 };
 
 use skep_agent_node::{Events, PodEvent};
-use skep_agent_runtime::{Container, ContainerId};
+use skep_agent_runtime::{Container, ContainerId, RunState};
 use skep_api::Time;
 use skep_sys::Locked;
 use tokio::sync::Notify;
@@ -44,6 +44,8 @@ pub(crate) struct Updates {
     pub(crate) evicted: Option<Evicted>,
     /// Work that failed for a missing dependency may succeed now.
     pub(crate) retry: bool,
+    /// While the pod is idle: its containers, and whether each has exited.
+    idle_with: Option<BTreeMap<ContainerId, bool>>,
 }
 
 impl Inbox {
@@ -65,9 +67,16 @@ impl Inbox {
         });
     }
 
-    /// The engine's list of the pod's containers as of `requested_at`.
+    /// The engine's list of the pod's containers as of `requested_at`. It wakes an idle pod only if it has news.
     pub(crate) fn list(&self, requested_at: Time, containers: Vec<Container>) {
-        self.update(|updates| updates.listed = Some((requested_at, containers)));
+        if self.lock().is_news(&containers) {
+            self.update(|updates| updates.listed = Some((requested_at, containers)));
+        }
+    }
+
+    /// Declares the pod idle until the next [`Inbox::take`], with its containers and whether each has exited.
+    pub(super) fn set_idle(&self, containers: BTreeMap<ContainerId, bool>) {
+        self.lock().idle_with = Some(containers);
     }
 
     /// Something happened to a container.
@@ -112,6 +121,19 @@ impl Inbox {
     }
 }
 
+impl Updates {
+    /// False if the engine's list only confirms what an idle pod knows.
+    fn is_news(&self, listed: &[Container]) -> bool {
+        let Some(known) = self.idle_with.as_ref().filter(|_| self.listed.is_none()) else {
+            return true;
+        };
+        let differs = |container: &Container| {
+            known.get(&container.id).copied() != Some(matches!(container.state, RunState::Exited { .. }))
+        };
+        known.len() != listed.len() || listed.iter().any(differs)
+    }
+}
+
 impl Listener for Inbox {
     fn probed(&self, id: &str, probed: &Probed) {
         self.update(|updates| {
@@ -122,5 +144,32 @@ impl Listener for Inbox {
     fn emit_event(&self, event: PodEvent) {
         let pod = Arc::clone(&self.pod.locked());
         self.events.pod(&pod, event);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_wakes_an_idle_pod_only_if_a_container_has_changed() {
+        let listed = |id: &str| {
+            [Container {
+                id: id.to_owned(),
+                ..Container::default()
+            }]
+        };
+        let idle = |has_exited| Updates {
+            idle_with: Some(BTreeMap::from([("a".to_owned(), has_exited)])),
+            ..Updates::default()
+        };
+        assert!(!idle(false).is_news(&listed("a")));
+        assert!(idle(true).is_news(&listed("a")));
+        assert!(idle(false).is_news(&listed("b")));
+        assert!(idle(false).is_news(&[]));
+        assert!(
+            Updates::default().is_news(&listed("a")),
+            "a busy pod gets every list"
+        );
     }
 }

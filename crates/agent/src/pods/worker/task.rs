@@ -144,6 +144,9 @@ impl Worker {
                 Advance::Gone => return self.leave().await,
                 Advance::Wait(again_in) => again_in,
             };
+            if again_in.is_none() && !is_limited {
+                self.declare_if_idle();
+            }
             tokio::select! {
                 () = self.inbox.arrived() => {}
                 Some(done) = self.tasks.join_next() => self.finish(done),
@@ -156,6 +159,19 @@ impl Worker {
                     self.measure_storage();
                 }
             }
+        }
+    }
+
+    /// Spares a pod that waits for nothing the wake-ups of the engine's regular lists.
+    fn declare_if_idle(&self) {
+        let is_idle = self.tasks.is_empty()
+            && self.observed.failed.is_empty()
+            && self.desired.ending.is_none()
+            && self.observed.status.phase != PodPhase::Pending;
+        if is_idle {
+            let runs = self.observed.all_runs();
+            self.inbox
+                .set_idle(runs.map(|(_, run)| (run.id.clone(), run.is_over())).collect());
         }
     }
 
