@@ -43,8 +43,8 @@ impl Part {
 
     /// Replaces the elements of `old` with those of `new`.
     pub(super) fn patch_elements(&mut self, old: &Self, new: Self) {
-        for (set, elements) in &old.elements {
-            let own = self.elements.entry(*set).or_default();
+        for (&set, elements) in &old.elements {
+            let own = self.elements.entry(set).or_default();
             for key in elements.keys() {
                 own.remove(key);
             }

@@ -38,6 +38,15 @@ fn nodes(out: &mut Exposition<'_>, state: &State) {
                 typed_condition(out, &format!("{:?}", condition.r#type), condition.status);
             }
         })
+        .samples(
+            "spec_additional_pod_cidr",
+            "Address blocks beside podCIDR.",
+            |node, out| {
+                for block in &node.spec.additional_pod_cidrs {
+                    out.put(&[("cidr", block)], 1);
+                }
+            },
+        )
         .samples("spec_taint", "Taints.", |node, out| {
             for taint in &node.spec.taints {
                 let effect = format!("{:?}", taint.effect);

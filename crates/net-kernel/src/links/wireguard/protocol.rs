@@ -18,8 +18,8 @@ const GET_DEVICE: [u8; 4] = [0, 1, 0, 0];
 const SET_DEVICE: [u8; 4] = [1, 1, 0, 0];
 /// Keeps the mappings of NAT open, and begins a handshake with a new peer at once. WireGuard's manual recommends this interval.
 const KEEPALIVE_SECONDS: u16 = 25;
-/// Peers in one message: their attribute has to be shorter than 64 KiB.
-const BATCH: usize = 200;
+/// Peers in one message: their attribute has to be shorter than 64 KiB, also with eight blocks of both families for each.
+const BATCH: usize = 64;
 
 mod device {
     pub(super) const INDEX: u16 = 1;
