@@ -242,7 +242,8 @@ impl ControlPlane {
         self.path(&self.agent_name(self.agents.len())).join("data")
     }
 
-    fn agent_name(&self, index: usize) -> String {
+    /// The node name of the agent with this index, also before it is added.
+    pub fn agent_name(&self, index: usize) -> String {
         format!("{}-n{index}", self.tag)
     }
 

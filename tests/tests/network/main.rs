@@ -1,5 +1,6 @@
 //! The network on real kernels: pods, Services, policies, Ingresses, certificates and mutual TLS.
 
+mod address_blocks;
 mod browser;
 mod certificates;
 mod gateway;

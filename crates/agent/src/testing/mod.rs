@@ -6,6 +6,7 @@ mod cluster;
 mod device_tests;
 mod eviction_tests;
 mod identity_tests;
+mod idle_tests;
 mod ingress_tests;
 mod limit_tests;
 mod membership_tests;
