@@ -5,6 +5,7 @@ use std::time::Duration;
 use bollard::{API_DEFAULT_VERSION, BollardRequest, ClientVersion, Docker as Client};
 use http::{HeaderValue, Uri};
 use skep_agent_runtime::RuntimeError;
+use skep_sys::Locked;
 
 use super::{Docker, error};
 
@@ -16,8 +17,20 @@ const REGISTRY_AUTH: &str = "x-registry-auth";
 
 impl Docker {
     /// The client, with the newest API version that both sides support.
-    pub(super) async fn client(&self) -> Result<&Client, RuntimeError> {
-        self.client.get_or_try_init(|| self.connect()).await
+    pub(super) async fn client(&self) -> Result<Client, RuntimeError> {
+        let known = self.client.locked().clone();
+        match known {
+            Some(client) => Ok(client),
+            None => Box::pin(self.negotiate()).await,
+        }
+    }
+
+    /// Agrees on the API version anew: another release of the engine may have taken over the socket.
+    pub(super) async fn negotiate(&self) -> Result<Client, RuntimeError> {
+        let new = self.connect().await?;
+        let mut known = self.client.locked();
+        known.take_if(|old| old.client_version() != new.client_version());
+        Ok(known.get_or_insert(new).clone())
     }
 
     async fn connect(&self) -> Result<Client, RuntimeError> {

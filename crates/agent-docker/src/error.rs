@@ -41,6 +41,8 @@ pub(super) fn classify(status: u16, message: String) -> RuntimeError {
     match status {
         404 => RuntimeError::NotFound(message),
         401 => RuntimeError::Unauthorized(message),
+        // The engine has been replaced, and the API version is about to be negotiated again.
+        400 if message.starts_with("client version ") => RuntimeError::Unavailable(message),
         // The engine answers 400 if the request is at fault, and 500 if it is itself.
         400 if !message.contains(NO_SOURCE) => match classify_text(message) {
             RuntimeError::Engine(message) => RuntimeError::Invalid(message),

@@ -32,7 +32,7 @@ struct SingleImage {
 #[async_trait]
 impl EngineImport for Docker {
     async fn import(&self, store: &Store, manifest: &Manifest, name: &Reference) -> Result<(), RuntimeError> {
-        let client = self.client().await?;
+        let client = &self.client().await?;
         let name = engine_name(name);
         match pull(client, store, manifest, &name).await {
             // A remote or rootless engine has another loopback.

@@ -24,21 +24,13 @@ mod stats;
 mod storage;
 mod usage;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
-    time::Duration,
-};
+use std::{collections::{BTreeMap, BTreeSet}, path::PathBuf, time::Duration};
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
-use skep_agent_runtime::{
-    Activity, AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials,
-    EngineInfo, EngineStats, Exec, ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Runtime,
-    RuntimeError, Usage,
-};
+use skep_agent_runtime::{Activity, AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials, EngineInfo, EngineStats, Exec, ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Runtime, RuntimeError, Usage};
 use skep_sys::Locked;
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::Mutex;
 
 /// The API of Docker 25.
 const RECURSIVE_READ_ONLY_SINCE: (usize, usize) = (1, 44);
@@ -46,7 +38,7 @@ const RECURSIVE_READ_ONLY_SINCE: (usize, usize) = (1, 44);
 /// A Docker engine. It need not be running yet: calls return [`RuntimeError::Unavailable`] until it is.
 pub struct Docker {
     host: String,
-    client: OnceCell<bollard::Docker>,
+    client: std::sync::Mutex<Option<bollard::Docker>>,
     /// Locked while the holder's image is created, so that this happens once.
     holder_image: Mutex<()>,
     /// Ids of the containers that were paused through this adapter.
@@ -69,7 +61,7 @@ impl Docker {
         };
         Self {
             host,
-            client: OnceCell::new(),
+            client: std::sync::Mutex::default(),
             holder_image: Mutex::new(()),
             paused: std::sync::Mutex::default(),
             root: std::sync::Mutex::default(),
@@ -86,16 +78,17 @@ impl Default for Docker {
 #[async_trait]
 impl Runtime for Docker {
     async fn info(&self) -> Result<EngineInfo, RuntimeError> {
-        let version = self.client().await?.version().await.map_err(error::from)?;
+        let client = self.negotiate().await?;
+        let version = client.version().await.map_err(error::from)?;
         flavour::check(&version)?;
         let version = version.version.unwrap_or_default();
-        let info = self.client().await?.info().await.map_err(error::from)?;
+        let info = client.info().await.map_err(error::from)?;
         let has_selinux = confinement::has(&info, "selinux");
         let image_root =
             flavour::image_root(&info, || std::fs::read_to_string(flavour::CONTAINERD_CONFIG).ok());
         let root = PathBuf::from(info.docker_root_dir.unwrap_or_default());
         *self.root.locked() = Some(root.clone());
-        let api = self.client().await?.client_version();
+        let api = client.client_version();
         let mut runtimes: Vec<String> = info.runtimes.unwrap_or_default().into_keys().collect();
         runtimes.sort_unstable();
         Ok(EngineInfo {
@@ -110,19 +103,19 @@ impl Runtime for Docker {
     }
 
     async fn ensure_network(&self, network: &Network) -> Result<bool, RuntimeError> {
-        network::ensure(self.client().await?, network).await
+        network::ensure(&self.client().await?, network).await
     }
 
     async fn networks_at(&self, cidr: &str) -> Result<Vec<NetworkInfo>, RuntimeError> {
-        network::at(self.client().await?, cidr).await
+        network::at(&self.client().await?, cidr).await
     }
 
     async fn leave_network(&self, network: &str, id: &str) -> Result<(), RuntimeError> {
-        network::leave(self.client().await?, network, id).await
+        network::leave(&self.client().await?, network, id).await
     }
 
     async fn remove_network(&self, name: &str) -> Result<(), RuntimeError> {
-        network::remove(self.client().await?, name).await
+        network::remove(&self.client().await?, name).await
     }
 
     fn storage(&self) -> Option<&dyn skep_agent_runtime::EngineStorage> {
@@ -134,50 +127,50 @@ impl Runtime for Docker {
     }
 
     async fn pull(&self, image: &str, credentials: Option<&Credentials>) -> Result<(), RuntimeError> {
-        images::pull(self.client().await?, image, credentials).await
+        images::pull(&self.client().await?, image, credentials).await
     }
 
     async fn image(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
-        let client = self.client().await?;
+        let client = &self.client().await?;
         images::find(client, &images::local_name(client, image).await?).await
     }
 
     async fn images(&self) -> Result<Vec<ImageInfo>, RuntimeError> {
-        images::list(self.client().await?).await
+        images::list(&self.client().await?).await
     }
 
     async fn remove_image(&self, id: &str) -> Result<(), RuntimeError> {
-        images::remove(self.client().await?, id).await
+        images::remove(&self.client().await?, id).await
     }
 
     async fn ensure_holder_image(&self) -> Result<(), RuntimeError> {
         let _making = self.holder_image.lock().await;
-        holder_image::ensure(self.client().await?).await
+        holder_image::ensure(&self.client().await?).await
     }
 
     async fn create(&self, spec: &ContainerSpec) -> Result<ContainerId, RuntimeError> {
-        confinement::check(self.client().await?, spec).await?;
-        create::create(self.client().await?, spec).await
+        confinement::check(&self.client().await?, spec).await?;
+        create::create(&self.client().await?, spec).await
     }
 
     async fn start(&self, id: &str) -> Result<(), RuntimeError> {
-        lifecycle::start(self.client().await?, id).await
+        lifecycle::start(&self.client().await?, id).await
     }
 
     async fn stop(&self, id: &str, grace: Duration) -> Result<(), RuntimeError> {
-        lifecycle::stop(self.client().await?, id, grace).await
+        lifecycle::stop(&self.client().await?, id, grace).await
     }
 
     async fn remove(&self, id: &str) -> Result<(), RuntimeError> {
-        lifecycle::remove(self.client().await?, id).await
+        lifecycle::remove(&self.client().await?, id).await
     }
 
     async fn set_cpus(&self, id: &str, cpus: &str) -> Result<(), RuntimeError> {
-        lifecycle::set_cpus(self.client().await?, id, cpus).await
+        lifecycle::set_cpus(&self.client().await?, id, cpus).await
     }
 
     async fn resize(&self, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
-        lifecycle::resize(self.client().await?, id, spec).await
+        lifecycle::resize(&self.client().await?, id, spec).await
     }
 
     fn log_file(&self, id: &str) -> Option<PathBuf> {
@@ -194,11 +187,11 @@ impl Runtime for Docker {
     }
 
     async fn usage(&self, id: &str, with_disk: bool) -> Result<Option<Usage>, RuntimeError> {
-        usage::of(self.client().await?, id, with_disk).await
+        usage::of(&self.client().await?, id, with_disk).await
     }
 
     async fn container(&self, id: &str) -> Result<Option<Container>, RuntimeError> {
-        lifecycle::find(self.client().await?, id).await
+        lifecycle::find(&self.client().await?, id).await
     }
 
     async fn containers(&self, labels: &BTreeMap<String, String>) -> Result<Vec<Container>, RuntimeError> {
@@ -210,12 +203,12 @@ impl Runtime for Docker {
         labels: &BTreeMap<String, String>,
         known: &BTreeMap<ContainerId, Container>,
     ) -> Result<Vec<Container>, RuntimeError> {
-        lifecycle::list(self.client().await?, &convert::label_filters(labels), known).await
+        lifecycle::list(&self.client().await?, &convert::label_filters(labels), known).await
     }
 
     async fn labelled(&self, label: &str) -> Result<Vec<Container>, RuntimeError> {
         lifecycle::list(
-            self.client().await?,
+            &self.client().await?,
             &convert::label_filter(label),
             &BTreeMap::new(),
         )
@@ -226,14 +219,14 @@ impl Runtime for Docker {
         &self,
         labels: &BTreeMap<String, String>,
     ) -> Result<BoxStream<'static, ContainerEvent>, RuntimeError> {
-        events::watch(self.client().await?, labels).await
+        events::watch(&self.client().await?, labels).await
     }
 
     async fn activity(
         &self,
         labels: &BTreeMap<String, String>,
     ) -> Result<BoxStream<'static, Activity>, RuntimeError> {
-        events::activity(self.client().await?, labels).await
+        events::activity(&self.client().await?, labels).await
     }
 
     async fn logs(
@@ -241,19 +234,19 @@ impl Runtime for Docker {
         id: &str,
         options: &LogOptions,
     ) -> Result<BoxStream<'static, Result<Output, RuntimeError>>, RuntimeError> {
-        logs::read(self.client().await?, &self.host, id, options).await
+        logs::read(&self.client().await?, &self.host, id, options).await
     }
 
     async fn exec(&self, id: &str, spec: &ExecSpec) -> Result<Exec, RuntimeError> {
-        exec::exec(self.client().await?, &self.host, id, spec).await
+        exec::exec(&self.client().await?, &self.host, id, spec).await
     }
 
     async fn attach(&self, id: &str, spec: AttachSpec) -> Result<Exec, RuntimeError> {
-        attach::attach(self.client().await?, &self.host, id, spec).await
+        attach::attach(&self.client().await?, &self.host, id, spec).await
     }
 
     async fn ensure_cgroup(&self, pod_uid: &str, spec: CgroupSpec) -> Result<String, RuntimeError> {
-        cgroup::ensure(self.client().await?, pod_uid, spec).await
+        cgroup::ensure(&self.client().await?, pod_uid, spec).await
     }
 
     async fn remove_cgroup(&self, pod_uid: &str) -> Result<(), RuntimeError> {

@@ -10,11 +10,11 @@ use super::{Docker, usage};
 #[async_trait]
 impl EngineStats for Docker {
     async fn read(&self, id: &str) -> Result<Option<Stats>, RuntimeError> {
-        Ok(usage::stats(self.client().await?, id).await?.and_then(convert))
+        Ok(usage::stats(&self.client().await?, id).await?.and_then(convert))
     }
 
     async fn disk_bytes(&self, id: &str) -> Result<u64, RuntimeError> {
-        usage::disk(self.client().await?, id).await
+        usage::disk(&self.client().await?, id).await
     }
 }
 

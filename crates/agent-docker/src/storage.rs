@@ -67,7 +67,7 @@ impl EngineStorage for Docker {
     }
 
     async fn remove_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError> {
-        let client = self.client().await?;
+        let client = &self.client().await?;
         let labels = match client.inspect_volume(&volume.name).await {
             Ok(found) => found.labels,
             Err(failure) => return lifecycle::unless_gone(Err(failure)),
@@ -106,11 +106,11 @@ impl EngineStorage for Docker {
             },
         );
         let id = self.create_idle(image, vec![mount]).await?;
-        lifecycle::remove(self.client().await?, &id).await
+        lifecycle::remove(&self.client().await?, &id).await
     }
 
     async fn unpack_image(&self, image: &str, directory: &Path) -> Result<(), RuntimeError> {
-        let client = self.client().await?;
+        let client = &self.client().await?;
         let directory = directory.to_owned();
         let id = self.create_idle(image, Vec::new()).await?;
         let export = client.export_container(&id).map_err(io::Error::other).boxed();
@@ -149,7 +149,7 @@ impl EngineStorage for Docker {
 impl Docker {
     /// Creates a container that is never started.
     async fn create_idle(&self, image: &str, mounts: Vec<Mount>) -> Result<String, RuntimeError> {
-        let client = self.client().await?;
+        let client = &self.client().await?;
         let body = ContainerCreateBody {
             image: Some(super::images::local_name(client, image).await?),
             entrypoint: Some(vec!["never-started".to_owned()]),

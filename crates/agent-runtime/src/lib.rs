@@ -39,7 +39,8 @@ pub type ContainerId = String;
 /// gone succeed.
 #[async_trait]
 pub trait Runtime: Send + Sync + 'static {
-    /// Version and identity of the engine; also serves as a health check.
+    /// Version and identity of the engine; also serves as a health check. After the engine was replaced, other calls may fail
+    /// until this one has succeeded.
     async fn info(&self) -> Result<EngineInfo, RuntimeError>;
 
     /// Creates the pod network, or checks that it is as specified; true if it was not.
