@@ -25,9 +25,13 @@ pub(super) async fn ensure(client: &Client, pod_uid: &str, spec: CgroupSpec) -> 
     let components = client.version().await.map_err(error::from)?.components;
     let mut components = components.iter().flatten();
     let is_curved = components.any(|one| has_weight_curve(&one.name, &one.version));
-    let limits = Limits::of(spec, is_curved);
+    let info = client.info().await.map_err(error::from)?;
+    let mut limits = Limits::of(spec, is_curved);
+    // As the engine does for containers, leaves out the limits that the kernel lacks.
+    limits.memory_bytes.take_if(|_| info.memory_limit == Some(false));
+    limits.quota.take_if(|_| info.cpu_cfs_quota == Some(false));
     let name = name(pod_uid);
-    let made = match client.info().await.map_err(error::from)?.cgroup_driver {
+    let made = match info.cgroup_driver {
         Some(Driver::SYSTEMD) => make_slice(&name, &limits).await,
         Some(Driver::CGROUPFS) => make_directories(Path::new(CGROUPS), &name, &limits),
         _ => Err(io::Error::other("the engine runs without cgroups")),
@@ -154,8 +158,8 @@ fn make_directories(root: &Path, name: &str, limits: &Limits) -> io::Result<Stri
 fn make_v1(root: &Path, name: &str, limits: &Limits) -> io::Result<()> {
     let cpu = make_directory(&root.join("cpu"), name)?;
     set(&cpu, "cpu.shares", limits.shares)?;
-    set(&cpu, "cpu.cfs_period_us", CPU_PERIOD)?;
-    set(&cpu, "cpu.cfs_quota_us", limits.quota.unwrap_or(-1))?;
+    unless_missing(set(&cpu, "cpu.cfs_period_us", CPU_PERIOD))?;
+    unless_missing(set(&cpu, "cpu.cfs_quota_us", limits.quota.unwrap_or(-1)))?;
     let Some(bytes) = limits.memory_bytes else {
         return Ok(());
     };
@@ -167,8 +171,13 @@ fn make_v1(root: &Path, name: &str, limits: &Limits) -> io::Result<()> {
 
 fn make_v2(root: &Path, name: &str, limits: &Limits) -> io::Result<()> {
     let directory = make_directory(root, name)?;
+    let controllers = if limits.memory_bytes.is_some() {
+        "+cpu +memory"
+    } else {
+        "+cpu"
+    };
     for parent in [root, &root.join("docker")] {
-        set(parent, "cgroup.subtree_control", "+cpu +memory")?;
+        set(parent, "cgroup.subtree_control", controllers)?;
     }
     set(&directory, "cpu.weight", limits.weight)?;
     if let Some(quota) = limits.quota {
@@ -209,7 +218,7 @@ fn set(directory: &Path, file: &str, value: impl std::fmt::Display) -> io::Resul
     written.map_err(|failure| io::Error::new(failure.kind(), format!("{}: {failure}", path.display())))
 }
 
-/// Kernels without swap accounting lack its files.
+/// Kernels without swap accounting or CPU quotas lack their files.
 fn unless_missing(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(failure) if failure.kind() == io::ErrorKind::NotFound => Ok(()),

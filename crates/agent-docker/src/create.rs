@@ -17,6 +17,7 @@ use super::{
     error, images,
     resources::{CPU_PERIOD, memory, quota},
     storage,
+    warnings::Warnings,
 };
 
 /// Number of log files, so that some log is left when a new one is begun.
@@ -25,12 +26,19 @@ const LOG_FILES: u64 = 2;
 const LOG_BYTES_MAX: u64 = 20 * 1024 * 1024;
 
 /// Creates the container, or finds the existing one with the same name and labels.
-pub(super) async fn create(client: &Client, spec: &ContainerSpec) -> Result<ContainerId, RuntimeError> {
+pub(super) async fn create(
+    client: &Client,
+    spec: &ContainerSpec,
+    warnings: &Warnings,
+) -> Result<ContainerId, RuntimeError> {
     let options = CreateContainerOptionsBuilder::new().name(&spec.name).build();
     let mut body = body(spec);
     body.image = Some(images::local_name(client, &spec.image).await?);
     match client.create_container(Some(options), body).await {
-        Ok(created) => Ok(created.id),
+        Ok(created) => {
+            warnings.add(Some(&created.id), created.warnings);
+            Ok(created.id)
+        }
         Err(failure) if error::status(&failure) == Some(409) => find_same(client, spec, failure).await,
         Err(failure) => Err(error::from(failure)),
     }

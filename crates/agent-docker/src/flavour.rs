@@ -4,6 +4,9 @@ use std::path::PathBuf;
 
 use bollard::models::{SystemInfo, SystemVersion};
 use skep_agent_runtime::RuntimeError;
+use skep_api::node_limits::Limit;
+
+use super::confinement;
 
 pub(super) const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
@@ -22,6 +25,45 @@ pub(super) fn check(version: &SystemVersion) -> Result<(), RuntimeError> {
         ))),
         None => Ok(()),
     }
+}
+
+/// Why pods cannot run on a Docker engine that is installed in this way, with the remedy.
+pub(super) fn unsupported(info: &SystemInfo) -> Option<&'static str> {
+    let root = info.docker_root_dir.as_deref().unwrap_or_default();
+    // A snap reports the system that it is built on, also if its data has been moved.
+    let system = info.operating_system.as_deref().unwrap_or_default();
+    if root.starts_with("/var/snap/") || system.starts_with("Ubuntu Core") {
+        Some(
+            "Docker's snap is not supported, as it cannot see the files of pods: replace it with the package docker.io or docker-ce",
+        )
+    } else if confinement::has(info, "rootless") {
+        Some(
+            "rootless Docker is not supported, as it cannot reach the files and the network of pods: \
+             start the machine's own engine, and name its socket with --docker-host",
+        )
+    } else if confinement::has(info, "userns") {
+        Some(
+            "Docker's userns-remap is not supported, as containers would not own their volumes: \
+             remove it from /etc/docker/daemon.json, and restart the engine",
+        )
+    } else {
+        None
+    }
+}
+
+/// The limits for which the engine has found no cgroup controller.
+pub(super) fn unenforced(info: &SystemInfo) -> Vec<Limit> {
+    let all = [
+        (Limit::Memory, info.memory_limit),
+        (Limit::CpuQuota, info.cpu_cfs_quota),
+        (Limit::CpuWeight, info.cpu_shares),
+        (Limit::Cpuset, info.cpu_set),
+        (Limit::Pids, info.pids_limit),
+    ];
+    let lacking = all
+        .into_iter()
+        .filter(|(_, is_enforced)| *is_enforced == Some(false));
+    lacking.map(|(limit, _)| limit).collect()
 }
 
 /// The directory of images and writable layers, if the engine leaves them to the machine's containerd, as new installations of
@@ -51,6 +93,18 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
+
+    #[test]
+    fn the_snap_rootless_and_remapped_engines_are_refused_by_name() {
+        let why = |root: &str, option: &str| {
+            let info = json!({ "DockerRootDir": root, "SecurityOptions": [option] });
+            unsupported(&from_value(info).unwrap()).unwrap_or_default()
+        };
+        assert_eq!(why("/var/lib/docker", "name=cgroupns"), "");
+        assert!(why("/var/snap/docker/common/var-lib-docker", "name=apparmor").contains("snap"));
+        assert!(why("/home/a/.local/share/docker", "name=rootless").contains("rootless"));
+        assert!(why("/var/lib/docker/100000.100000", "name=userns").contains("userns-remap"));
+    }
 
     #[test]
     fn podman_is_refused_by_name() {

@@ -22,7 +22,9 @@ mod network;
 mod resources;
 mod stats;
 mod storage;
+mod update;
 mod usage;
+mod warnings;
 
 use std::{collections::{BTreeMap, BTreeSet}, path::PathBuf, time::Duration};
 
@@ -45,6 +47,7 @@ pub struct Docker {
     paused: std::sync::Mutex<BTreeSet<String>>,
     /// The engine's data directory, as last reported.
     root: std::sync::Mutex<Option<PathBuf>>,
+    warnings: warnings::Warnings,
 }
 
 impl Docker {
@@ -65,6 +68,7 @@ impl Docker {
             holder_image: Mutex::new(()),
             paused: std::sync::Mutex::default(),
             root: std::sync::Mutex::default(),
+            warnings: warnings::Warnings::default(),
         }
     }
 }
@@ -84,6 +88,8 @@ impl Runtime for Docker {
         let version = version.version.unwrap_or_default();
         let info = client.info().await.map_err(error::from)?;
         let has_selinux = confinement::has(&info, "selinux");
+        let unenforced = flavour::unenforced(&info);
+        let unsupported = flavour::unsupported(&info).map(str::to_owned);
         let image_root =
             flavour::image_root(&info, || std::fs::read_to_string(flavour::CONTAINERD_CONFIG).ok());
         let root = PathBuf::from(info.docker_root_dir.unwrap_or_default());
@@ -99,11 +105,14 @@ impl Runtime for Docker {
             has_selinux,
             has_recursive_read_only: (api.major_version, api.minor_version) >= RECURSIVE_READ_ONLY_SINCE,
             runtimes,
+            unenforced,
+            warnings: info.warnings.unwrap_or_default(),
+            unsupported,
         })
     }
 
     async fn ensure_network(&self, network: &Network) -> Result<bool, RuntimeError> {
-        network::ensure(&self.client().await?, network).await
+        network::ensure(&self.client().await?, network, &self.warnings).await
     }
 
     async fn networks_at(&self, cidr: &str) -> Result<Vec<NetworkInfo>, RuntimeError> {
@@ -150,7 +159,7 @@ impl Runtime for Docker {
 
     async fn create(&self, spec: &ContainerSpec) -> Result<ContainerId, RuntimeError> {
         confinement::check(&self.client().await?, spec).await?;
-        create::create(&self.client().await?, spec).await
+        create::create(&self.client().await?, spec, &self.warnings).await
     }
 
     async fn start(&self, id: &str) -> Result<(), RuntimeError> {
@@ -166,11 +175,19 @@ impl Runtime for Docker {
     }
 
     async fn set_cpus(&self, id: &str, cpus: &str) -> Result<(), RuntimeError> {
-        lifecycle::set_cpus(&self.client().await?, id, cpus).await
+        let warnings = update::send(&self.client().await?, &self.host, id, &update::cpus(cpus)).await?;
+        self.warnings.add(None, warnings);
+        Ok(())
     }
 
     async fn resize(&self, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
-        lifecycle::resize(&self.client().await?, id, spec).await
+        let warnings = update::send(&self.client().await?, &self.host, id, &update::limits(spec)).await?;
+        self.warnings.add(Some(id), warnings);
+        Ok(())
+    }
+
+    fn take_warnings(&self, id: Option<&str>) -> Vec<String> {
+        self.warnings.take(id)
     }
 
     fn log_file(&self, id: &str) -> Option<PathBuf> {

@@ -1,23 +1,12 @@
 //! Starts, stops, removes and lists containers.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    time::Duration,
-};
+use std::{collections::{BTreeMap, HashMap}, time::Duration};
 
-use bollard::{
-    Docker as Client,
-    errors::Error,
-    models::{ContainerSummary, ContainerUpdateBody},
-    query_parameters::{
-        ListContainersOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions,
-        StopContainerOptionsBuilder, WaitContainerOptionsBuilder,
-    },
-};
+use bollard::{Docker as Client, errors::Error, models::ContainerSummary, query_parameters::{ListContainersOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions, StopContainerOptionsBuilder, WaitContainerOptionsBuilder}};
 use futures::{StreamExt, TryStreamExt, stream};
-use skep_agent_runtime::{CgroupSpec, Container, ContainerId, RunState, RuntimeError};
+use skep_agent_runtime::{Container, ContainerId, RunState, RuntimeError};
 
-use super::{convert, error, resources};
+use super::{convert, error};
 
 /// Additional time for the engine to notice and report an exit after the grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(60);
@@ -82,28 +71,6 @@ async fn removed_by_other(client: &Client, id: &str, failure: Error) -> Result<(
         (Ok(()), Err(gone)) if error::is_not_found(&gone) => Ok(()),
         _ => Err(error::from(failure)),
     }
-}
-
-pub(super) async fn set_cpus(client: &Client, id: &str, cpus: &str) -> Result<(), RuntimeError> {
-    let update = ContainerUpdateBody {
-        cpuset_cpus: Some(cpus.to_owned()),
-        ..ContainerUpdateBody::default()
-    };
-    unless_gone(client.update_container(id, update).await)
-}
-
-pub(super) async fn resize(client: &Client, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
-    let memory = resources::memory(spec.memory_limit_bytes);
-    let quota = resources::quota(spec.cpu_limit_millis);
-    let update = ContainerUpdateBody {
-        cpu_shares: Some(spec.cpu_shares),
-        cpu_period: quota.map(|_| resources::CPU_PERIOD),
-        cpu_quota: quota,
-        memory,
-        memory_swap: memory,
-        ..ContainerUpdateBody::default()
-    };
-    unless_gone(client.update_container(id, update).await)
 }
 
 pub(super) async fn find(client: &Client, id: &str) -> Result<Option<Container>, RuntimeError> {

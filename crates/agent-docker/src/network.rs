@@ -10,7 +10,7 @@ use bollard::{
 use sha2::{Digest, Sha256};
 use skep_agent_runtime::{Network, NetworkInfo, RuntimeError};
 
-use super::error;
+use super::{error, warnings::Warnings};
 
 /// The longest name of a network interface.
 const INTERFACE_NAME_MAX: usize = 15;
@@ -33,7 +33,11 @@ pub(super) async fn leave(client: &Client, network: &str, id: &str) -> Result<()
 }
 
 /// Creates the network; false if it exists. If it differs from the specification, it is recreated unless containers use it.
-pub(super) async fn ensure(client: &Client, wanted: &Network) -> Result<bool, RuntimeError> {
+pub(super) async fn ensure(
+    client: &Client,
+    wanted: &Network,
+    warnings: &Warnings,
+) -> Result<bool, RuntimeError> {
     match client
         .inspect_network(&wanted.name, None::<InspectNetworkOptions>)
         .await
@@ -44,7 +48,10 @@ pub(super) async fn ensure(client: &Client, wanted: &Network) -> Result<bool, Ru
         Err(failure) => return Err(error::from(failure)),
     }
     match client.create_network(request(wanted)).await {
-        Ok(_) => Ok(true),
+        Ok(created) => {
+            warnings.add(None, vec![created.warning]);
+            Ok(true)
+        }
         Err(failure) if error::status(&failure) == Some(409) => Ok(true),
         Err(failure) => Err(explain(client, wanted, error::from(failure)).await),
     }

@@ -163,7 +163,9 @@ impl Docker {
         let created = client
             .create_container(None::<CreateContainerOptions>, body)
             .await;
-        Ok(created.map_err(error::from)?.id)
+        let created = created.map_err(error::from)?;
+        self.warnings.add(None, created.warnings);
+        Ok(created.id)
     }
 
     fn paused(&self) -> MutexGuard<'_, BTreeSet<String>> {

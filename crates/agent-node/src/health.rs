@@ -1,7 +1,14 @@
 //! The inputs of the node's conditions: resource pressures, engine errors, reasons to start no pods.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
+use skep_agent_runtime::EngineInfo;
 use skep_api::{Ipv6Prefix, tunnels::Tunnels};
 use skep_sys::Locked;
 use tokio::sync::Notify;
@@ -15,6 +22,9 @@ pub type Pressures = BTreeMap<Pressure, String>;
 #[derive(Default)]
 pub struct NodeHealth {
     pressures: Mutex<Pressures>,
+    engine: Mutex<Arc<EngineInfo>>,
+    /// Set if the engine may not lower OOM scores; trying again costs a failed start each time.
+    pub oom_score_refused: AtomicBool,
     /// Engine errors by the uid of the waiting pod.
     engine_errors: Mutex<BTreeMap<String, String>>,
     /// Why no pod is started although the machine is healthy, by the reason of the node's condition.
@@ -75,6 +85,20 @@ impl NodeHealth {
             self.changed.notify_one();
         }
         has_changed
+    }
+
+    /// The engine as it last described itself; the default until it has answered.
+    pub fn engine(&self) -> Arc<EngineInfo> {
+        self.engine.locked().clone()
+    }
+
+    /// Sets the engine's description, and forgets what was learned from an engine with another one.
+    pub fn set_engine(&self, info: &EngineInfo) {
+        let mut known = self.engine.locked();
+        if **known != *info {
+            *known = Arc::new(info.clone());
+            self.oom_score_refused.store(false, Ordering::Relaxed);
+        }
     }
 
     /// Sets or clears the engine error for a pod.

@@ -6,6 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_api::node_limits::Limit;
+
 use super::ContainerId;
 
 /// Version and identity of the engine.
@@ -25,6 +27,12 @@ pub struct EngineInfo {
     pub has_selinux: bool,
     /// True if it honours [`super::ContainerSpec::recursive_read_only`].
     pub has_recursive_read_only: bool,
+    /// The limits that it accepts and drops.
+    pub unenforced: Vec<Limit>,
+    /// Its warnings about its configuration and its machine.
+    pub warnings: Vec<String>,
+    /// Why pods cannot run on this engine, with the remedy.
+    pub unsupported: Option<String>,
 }
 
 impl EngineInfo {

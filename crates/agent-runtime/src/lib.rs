@@ -109,6 +109,11 @@ pub trait Runtime: Send + Sync + 'static {
         ))
     }
 
+    /// Takes the warnings with which the engine has created or resized this container; for `None`, those of all other calls.
+    fn take_warnings(&self, _id: Option<&str>) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The file on the node to which a container's log is written; `None` if there is none.
     fn log_file(&self, _id: &str) -> Option<PathBuf> {
         None

@@ -35,6 +35,7 @@ mod meta;
 pub mod mtls;
 pub mod names;
 pub mod node_label;
+pub mod node_limits;
 mod object;
 mod open_enum;
 mod path;

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use skep_agent_runtime::{Container, RunState, Usage};
+use skep_agent_runtime::{Container, EngineInfo, RunState, Usage};
 use skep_sys::Locked;
 
 use crate::{
@@ -86,6 +86,13 @@ impl FakeRuntime {
     /// A container's address, by its id.
     pub fn address(&self, id: &str) -> Option<Ipv4Addr> {
         self.lock().endpoints.get(id).map(|(_, address)| *address)
+    }
+
+    /// Restarts the engine with these features and faults; its id, version, directory, runtimes and containers stay.
+    pub fn restart_with(&self, features: EngineInfo) {
+        let mut state = self.lock();
+        state.features = features;
+        state.outages.send_replace(());
     }
 
     /// Sets the engine's id.

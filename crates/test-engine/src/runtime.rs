@@ -28,7 +28,7 @@ impl Runtime for FakeRuntime {
             version: "1.2.3".to_owned(),
             root: "/".into(),
             runtimes: vec!["runc".to_owned()],
-            ..EngineInfo::default()
+            ..state.features.clone()
         })
         .await
     }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use skep_agent_runtime::{
-    Container, ContainerEvent, ContainerEventKind, ContainerNetwork, ContainerSpec, Network, NetworkInfo,
-    NetworkMode, RunState, RuntimeError, Usage,
+    Container, ContainerEvent, ContainerEventKind, ContainerNetwork, ContainerSpec, EngineInfo, Network,
+    NetworkInfo, NetworkMode, RunState, RuntimeError, Usage,
 };
 use skep_api::Time;
 use tokio::sync::{broadcast, watch};
@@ -31,6 +31,8 @@ pub(crate) struct State {
     pub(crate) images: BTreeSet<String>,
     /// The engine's id.
     pub(crate) id: String,
+    /// The features and faults that the engine reports.
+    pub(crate) features: EngineInfo,
     pub(crate) networks: BTreeMap<String, Network>,
     /// Network and address of each container, by its id.
     pub(crate) endpoints: BTreeMap<String, (String, Ipv4Addr)>,
@@ -56,6 +58,7 @@ impl State {
             usages: BTreeMap::new(),
             images: images.iter().map(|image| (*image).to_owned()).collect(),
             id: String::new(),
+            features: EngineInfo::default(),
             networks: BTreeMap::new(),
             endpoints: BTreeMap::new(),
             network_error: None,

@@ -10,6 +10,7 @@ mod images;
 mod lifecycle;
 mod network;
 mod pods;
+mod replaced;
 mod resources;
 mod security;
 mod streams;

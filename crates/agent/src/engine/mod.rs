@@ -6,16 +6,11 @@ mod resync;
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt;
-use skep_agent_node::{
-    Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes,
-};
+use skep_agent_node::{Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes, Events};
 use skep_agent_runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError};
 use skep_api::Time;
 use skep_sys::Backoff;
-use tokio::{
-    sync::{mpsc, watch},
-    time::{Instant, MissedTickBehavior},
-};
+use tokio::{sync::{mpsc, watch}, time::{Instant, MissedTickBehavior}};
 
 use self::leftovers::Leftovers;
 
@@ -25,11 +20,18 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// Condition reason of a node whose engine is not the expected one.
 const OTHER_ENGINE: &str = "OtherEngine";
 
+/// Condition reason of a node whose engine is installed in a way in which pods cannot run.
+const UNSUPPORTED_ENGINE: &str = "UnsupportedEngine";
+
+/// Event reason for a warning in the engine's own words.
+pub(crate) const ENGINE_WARNING: &str = "EngineWarning";
+
 /// Follows the container engine and its containers.
 pub(crate) struct EngineWatch {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) health: Arc<NodeHealth>,
+    pub(crate) events: Arc<Events>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) roster: Arc<Roster>,
     pub(crate) runtime: Arc<dyn Runtime>,
@@ -78,7 +80,7 @@ pub(crate) async fn follow(
             Err(error) => error,
         };
         let words = match engine.health.barred() {
-            Some((OTHER_ENGINE, why)) => why,
+            Some((OTHER_ENGINE | UNSUPPORTED_ENGINE, why)) => why,
             _ => format!("the engine is away: {error}"),
         };
         if reported.as_ref() != Some(&words) {
@@ -111,7 +113,7 @@ pub(crate) async fn containers(
 /// The engine, if it is the one on which this node's pods run. Another engine counts as unavailable: pods still running on
 /// the right one would run twice.
 pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeError> {
-    let info = engine.runtime.info().await?;
+    let info = supported(engine).await?;
     let accepted = engine.config.accept_engine.as_deref();
     let mut checked = engine
         .identity
@@ -124,7 +126,23 @@ pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeErro
     engine
         .health
         .bar(OTHER_ENGINE, checked.as_ref().err().map(String::as_str));
-    checked.map(|()| info).map_err(RuntimeError::Unavailable)
+    checked.map_err(RuntimeError::Unavailable)?;
+    if !info.warnings.is_empty() && info.warnings != engine.health.engine().warnings {
+        engine.events.node(true, ENGINE_WARNING, info.warnings.join("; "));
+    }
+    engine.health.set_engine(&info);
+    Ok(info)
+}
+
+/// The engine that answers, if pods can run on it.
+async fn supported(engine: &EngineWatch) -> Result<EngineInfo, RuntimeError> {
+    let info = engine.runtime.info().await;
+    let refusal = info.as_ref().ok().and_then(|info| info.unsupported.clone());
+    engine.health.bar(UNSUPPORTED_ENGINE, refusal.as_deref());
+    match refusal {
+        Some(why) => Err(RuntimeError::Unavailable(why)),
+        None => info,
+    }
 }
 
 /// True if the engine has a container in which a pod of this node ran last.
@@ -170,6 +188,9 @@ async fn follow_once(
                     is_reported = true;
                 }
                 let _ = updates.send(EngineUpdate::List(requested_at, containers)).await;
+                for warning in engine.runtime.take_warnings(None) {
+                    engine.events.node(true, ENGINE_WARNING, warning);
+                }
                 if engine.config.connects_pods() {
                     leftovers::forget_former_names(&engine.leftovers).await?;
                 }

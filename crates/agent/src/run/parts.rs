@@ -3,10 +3,7 @@
 use std::{
     net::SocketAddr,
     path::PathBuf,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicUsize},
-    },
+    sync::{Arc, atomic::AtomicUsize},
 };
 
 use skep_agent_node::{
@@ -166,7 +163,7 @@ impl Parts {
 
     pub(super) fn engine_watch(&self) -> Arc<EngineWatch> {
         handles!(self => EngineWatch {
-            config, identity, health, outbox, roster, runtime, inventory, volumes;
+            config, identity, health, events, outbox, roster, runtime, inventory, volumes;
             leftovers: self.leftovers(),
         })
     }
@@ -242,10 +239,9 @@ impl Parts {
     fn executor(&self) -> Arc<Executor> {
         handles!(self => Executor {
             config, identity, machine, addresses, events, link, objects, runtime, volumes, storage, images,
-            exchange, devices, network;
+            exchange, devices, network, health;
             connector: self.connector(),
             starts: Semaphore::new(self.config.parallel_starts.max(1)),
-            oom_score_refused: AtomicBool::new(false),
         })
     }
 

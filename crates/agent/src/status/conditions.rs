@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use skep_agent_node::{Bridge, Pressures, config::Pressure};
-use skep_api::{ConditionStatus, NodeCondition, NodeConditionType, Time};
+use skep_api::{ConditionStatus, NodeCondition, NodeConditionType, Time, node_limits::Limit};
 
 use crate::engine::EngineState;
 
@@ -22,6 +22,12 @@ pub(super) fn conditions(
     let (ready, reason, message) = readiness(engine, bridge, engine_error, now);
     let short = |pressure| pressures.get(&pressure).map(String::as_str);
     let mut all = network(bridge).into_iter().collect::<Vec<_>>();
+    all.extend(
+        engine
+            .info
+            .as_ref()
+            .and_then(|info| Limit::condition(&info.unenforced)),
+    );
     all.extend([
         pressure(
             MemoryPressure,

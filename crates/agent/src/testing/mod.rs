@@ -4,6 +4,7 @@ mod admission_tests;
 mod agent_tests;
 mod cluster;
 mod device_tests;
+mod engine_tests;
 mod eviction_tests;
 mod identity_tests;
 mod idle_tests;

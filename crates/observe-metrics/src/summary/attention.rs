@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use skep_api::{
     Application, BackupSchedule, ClaimPhase, Condition, ConditionStatus, DeliveryState, Exposure, Kind,
     NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Pod, Resource, Service,
-    TelemetryExport, Time, duration::human, health::Health, rollout,
+    TelemetryExport, Time, duration::human, health::Health, node_limits::Limit, rollout,
 };
 use skep_state::State;
 
@@ -120,6 +120,21 @@ impl Attention {
                     ),
                 );
                 continue;
+            }
+            for limit in Limit::unenforced_on(node) {
+                if let Some(pod) = state
+                    .pods_on(name)
+                    .find(|pod| !pod.is_terminal() && limit.is_stated_by(pod))
+                {
+                    self.add(
+                        format_args!(
+                            "node {name} does not enforce {}, such as those of pod {}",
+                            limit.plural(),
+                            pod.key()
+                        ),
+                        limit.remedy(),
+                    );
+                }
             }
             for (pressure, resource) in [
                 (NodeConditionType::DiskPressure, "disk space"),

@@ -4,7 +4,7 @@ use expect_test::expect;
 use serde_json::json;
 use skep_api::{
     Certificate, ImagePolicy, Ingress, NetworkPolicy, NodePool, Object, PersistentVolumeClaim, ScanReport,
-    ServiceType, well_known::POOL,
+    ServiceType, node_limits::Limit, well_known::POOL,
 };
 use skep_observe_metrics::{Summary, Window};
 use skep_test_kit::{at, deployment, namespace, node, pod, service};
@@ -191,4 +191,26 @@ fn the_verdict_comes_first_and_each_finding_has_its_remedy() {
         object::<PersistentVolumeClaim>("data", json!({"status": {"phase": "Lost"}})),
         deployment("web", 2).object(),
     ]));
+}
+
+#[test]
+fn a_limit_that_is_not_enforced_needs_attention_once_a_pod_states_it() {
+    let verdict = |resource: &str| {
+        let mut board = node("board").build();
+        board
+            .status
+            .conditions
+            .extend(Limit::condition(&[Limit::Memory, Limit::Pids]));
+        let mut web = pod("web").node("board").ready().build();
+        web.spec.containers[0]
+            .resources
+            .limits
+            .insert(resource.to_owned(), "8".parse().unwrap());
+        let state = state([Object::from(board), Object::from(web)]);
+        let mut summary = Summary::of(&state, &Window::default(), at(0));
+        summary.judge(&state, at(0));
+        summary.to_string()
+    };
+    assert!(verdict("cpu").contains("nothing needs attention"));
+    assert!(verdict("memory").contains("cgroup_enable=memory"));
 }

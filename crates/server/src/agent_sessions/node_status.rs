@@ -2,13 +2,14 @@
 
 use skep_api::{
     Kind, Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Resource, Time, csi,
+    node_limits,
 };
 use skep_state::{Change, State};
 
 use super::addresses;
 use crate::{agent_registry::Merge, clock};
 
-/// The first format with `status.runtimeHandlers` and `status.daemonEndpoints`.
+/// The first format with `status.runtimeHandlers`, `status.daemonEndpoints` and conditions of any type.
 const HANDLERS_SINCE: u32 = 8;
 
 /// `None` if the stored node is up to date.
@@ -38,6 +39,7 @@ pub(super) fn in_format(reported: &NodeStatus, format: u32) -> NodeStatus {
     let mut status = reported.clone();
     if format < HANDLERS_SINCE {
         status.runtime_handlers.clear();
+        status.conditions.retain(|one| !is_about_limits(one));
         status.daemon_endpoints = NodeDaemonEndpoints::default();
     }
     if format < csi::SINCE {
@@ -78,8 +80,16 @@ pub(crate) fn status_change(
             status.allocatable.insert(name.clone(), *amount);
         }
     }
-    let mut changed = false;
-    for condition in &reported.conditions {
+    // An agent reports this condition only while it holds.
+    if !reported.conditions.iter().any(is_about_limits) {
+        status.conditions.retain(|one| !is_about_limits(one));
+    }
+    let mut changed = status.conditions.len() != stored.conditions.len();
+    for condition in reported
+        .conditions
+        .iter()
+        .filter(|one| format >= HANDLERS_SINCE || !is_about_limits(one))
+    {
         let mut condition = condition.clone();
         let before = NodeCondition::find(&stored.conditions, &condition.r#type);
         if before.is_none_or(|before| before.status != condition.status) {
@@ -92,6 +102,10 @@ pub(crate) fn status_change(
         ..status.clone()
     } == *stored;
     (changed || !same).then_some(status)
+}
+
+fn is_about_limits(condition: &NodeCondition) -> bool {
+    condition.r#type.as_str() == node_limits::CONDITION
 }
 
 /// True for an extended resource that a client has written; without a field manager, it is a device that the agent has lost.
@@ -121,6 +135,22 @@ mod tests {
             conditions: vec![condition],
             ..NodeStatus::default()
         }
+    }
+
+    #[test]
+    fn the_condition_on_limits_goes_when_it_is_no_longer_reported() {
+        let healthy = ready(ConditionStatus::True, 0);
+        let mut lacking = healthy.clone();
+        lacking
+            .conditions
+            .extend(node_limits::Limit::condition(&[node_limits::Limit::Memory]));
+        let node = Node {
+            status: status_change(&Node::default(), &lacking, HANDLERS_SINCE, at(0)).unwrap(),
+            ..Node::default()
+        };
+        assert!(status_change(&node, &lacking, HANDLERS_SINCE, at(1)).is_none());
+        let mended = status_change(&node, &healthy, HANDLERS_SINCE, at(1)).unwrap();
+        assert_eq!(mended.conditions.len(), 1);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use skep_agent_storage::{self as storage, StorageError};
 use super::{
     image, image_volumes, in_use,
     job::Job,
-    logs,
+    limits, logs,
     outcome::{ActionResult, Observation, Outcome, Problem},
     start, stop,
     tokens::PodSources,
@@ -188,6 +188,8 @@ impl Job {
         resized
             .await
             .map_err(|error| (Vec::new(), Problem::engine("ResizeError", &error)))?;
+        self.emit_engine_warnings(name, &id);
+        limits::warn(self, name);
         self.emit_event(name, false, "Resized", format!("Resized container {name}"));
         Ok(vec![Observation::Resized(id, container.resources.clone())])
     }

@@ -1,13 +1,9 @@
 //! The context in which a pod's action runs: the node's handles and a snapshot of the pod.
 
-use std::{
-    collections::BTreeMap,
-    net::Ipv4Addr,
-    sync::{Arc, atomic::AtomicBool},
-};
+use std::{collections::BTreeMap, net::Ipv4Addr, sync::Arc};
 
 use skep_agent_node::{
-    Events, Link, Machine, NodeIdentity, Objects, PodAddresses, PodEvent,
+    Events, Link, Machine, NodeHealth, NodeIdentity, Objects, PodAddresses, PodEvent,
     config::AgentConfig,
     spec::{Facts, Sources},
     volumes::Volumes,
@@ -20,6 +16,7 @@ use tokio::sync::Semaphore;
 use super::{Connector, tokens::Tokens};
 use crate::{
     devices::Devices,
+    engine::ENGINE_WARNING,
     images::Images,
     network::Network,
     pods::{
@@ -32,6 +29,7 @@ use crate::{
 pub(crate) struct Executor {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) identity: Arc<NodeIdentity>,
+    pub(crate) health: Arc<NodeHealth>,
     pub(crate) machine: Arc<Machine>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) events: Arc<Events>,
@@ -47,8 +45,6 @@ pub(crate) struct Executor {
     pub(crate) connector: Arc<Connector>,
     /// Limits how many containers are created and started concurrently.
     pub(crate) starts: Semaphore,
-    /// Set if the engine may not lower OOM scores on this machine; trying again costs a failed start each time.
-    pub(crate) oom_score_refused: AtomicBool,
 }
 
 /// The context of an action.
@@ -89,6 +85,13 @@ impl Job {
             message,
         };
         self.executor.events.pod(&self.desired.pod, event);
+    }
+
+    /// Emits the warnings with which the engine has created or resized a run of the container.
+    pub(super) fn emit_engine_warnings(&self, container: &str, id: &str) {
+        for warning in self.executor.runtime.take_warnings(Some(id)) {
+            self.emit_event(container, true, ENGINE_WARNING, warning);
+        }
     }
 
     /// Facts about the node that pods can refer to.

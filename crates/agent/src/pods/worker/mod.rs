@@ -14,6 +14,7 @@ mod image_volumes;
 mod in_use;
 mod inbox;
 mod job;
+mod limits;
 mod logs;
 mod name_files;
 mod outcome;

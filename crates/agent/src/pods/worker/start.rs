@@ -14,7 +14,7 @@ use super::{
     examine::{examine, not_started},
     features,
     job::Job,
-    logs,
+    limits, logs,
     outcome::{ActionResult, Observation, Problem},
 };
 use crate::pods::lifecycle::{HOLDER, Run, VolumeState};
@@ -118,7 +118,7 @@ async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Observation>, Problem)> {
 
 async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> ActionResult {
     let _permit = job.executor.starts.acquire().await;
-    if job.executor.oom_score_refused.load(Ordering::Relaxed) {
+    if job.executor.health.oom_score_refused.load(Ordering::Relaxed) {
         spec.oom_score_adj = spec.oom_score_adj.max(0);
     }
     if let Some(cgroup) = spec::pod_cgroup(&job.desired.pod) {
@@ -149,6 +149,8 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
 async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (Vec<Observation>, Problem)> {
     match job.executor.runtime.create(spec).await {
         Ok(id) => {
+            job.emit_engine_warnings(name, &id);
+            limits::warn(job, name);
             if name != HOLDER {
                 job.emit_event(name, false, "Created", format!("Created container: {name}"));
             }
@@ -251,7 +253,12 @@ fn unsure_of_volumes(problem: &Problem) -> Vec<Observation> {
 }
 
 fn refuse_oom_score(job: &Job) {
-    if !job.executor.oom_score_refused.swap(true, Ordering::Relaxed) {
+    if !job
+        .executor
+        .health
+        .oom_score_refused
+        .swap(true, Ordering::Relaxed)
+    {
         let message =
             "The engine may not lower OOM scores on this node (no CAP_SYS_RESOURCE); containers run with 0";
         job.emit_event("", true, "OOMScoreRefused", message.to_owned());
