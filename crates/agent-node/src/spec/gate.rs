@@ -10,6 +10,9 @@ use skep_agent_runtime::{ContainerSpec, ImageInfo, Mount};
 /// Where containers see it. What is mounted below `/dev` leaves nothing in their own files.
 const GATE: &str = "/dev/skep-gate";
 
+/// Its place in a container with a volume at `/dev`, which may be read-only or the machine's own.
+const GATE_OUTSIDE_DEV: &str = "/.skep-gate";
+
 /// The prefix of the gate's message if it cannot execute the command.
 const REFUSAL: &str = "skep-gate: ";
 
@@ -20,11 +23,16 @@ pub(super) fn put_before(spec: &mut ContainerSpec, last_words: &str, gate: &Path
         // The engine refuses such a container with its own error.
         return;
     }
-    spec.entrypoint = vec![GATE.to_owned(), last_words.to_owned()];
+    let has_own_dev = spec
+        .mounts
+        .iter()
+        .any(|mount| Path::new(&mount.target) == Path::new("/dev"));
+    let target = if has_own_dev { GATE_OUTSIDE_DEV } else { GATE };
+    spec.entrypoint = vec![target.to_owned(), last_words.to_owned()];
     spec.command = command;
     spec.mounts.push(Mount {
         source: gate.to_owned(),
-        target: GATE.to_owned(),
+        target: target.to_owned(),
         read_only: true,
         propagation: "rprivate",
     });
@@ -43,4 +51,32 @@ fn command(spec: &ContainerSpec, image: &ImageInfo) -> Vec<String> {
         stated => stated,
     };
     [program, arguments].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gate_is_not_mounted_into_a_volume() {
+        for (volume, expected) in [
+            ("/dev", GATE_OUTSIDE_DEV),
+            ("/dev/", GATE_OUTSIDE_DEV),
+            ("/dev/shm", GATE),
+        ] {
+            let mut spec = ContainerSpec {
+                command: vec!["true".to_owned()],
+                mounts: vec![Mount {
+                    source: "/dev".into(),
+                    target: volume.to_owned(),
+                    read_only: true,
+                    propagation: "rprivate",
+                }],
+                ..ContainerSpec::default()
+            };
+            put_before(&mut spec, "", Path::new("/gate"), &ImageInfo::default());
+            assert_eq!(spec.entrypoint[0], expected);
+            assert_eq!(spec.mounts[1].target, expected);
+        }
+    }
 }

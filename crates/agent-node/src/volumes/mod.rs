@@ -94,7 +94,7 @@ impl Volumes {
             pod,
             container,
         ));
-        if !container.termination_message_path.is_empty() {
+        if termination::can_be_mounted(&absolute(&container.termination_message_path), &mounts) {
             mounts.push(Mount {
                 source: termination::prepare(&self.pod_paths, &pod.metadata.uid, &container.name, attempt)?,
                 target: absolute(&container.termination_message_path),

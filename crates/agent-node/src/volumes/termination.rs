@@ -4,13 +4,31 @@ use std::{
     fs::{self, File},
     io::{Read, Seek, SeekFrom},
     os::unix::fs::{OpenOptionsExt, PermissionsExt},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
+
+use skep_agent_runtime::Mount;
 
 use super::{VolumeError, pod_paths::PodPaths};
 
 /// Kubernetes' limit on termination messages.
 const BYTES_MAX: u64 = 4096;
+
+/// False without a path, and for one that a read-only volume at `/dev` lacks: the default path is there, and the container would
+/// never start.
+pub(super) fn can_be_mounted(target: &str, mounts: &[Mount]) -> bool {
+    let dev = Path::new("/dev");
+    let path = Path::new(target);
+    let blocks = |mount: &Mount| {
+        mount.read_only
+            && Path::new(&mount.target) == dev
+            && path.parent() == Some(dev)
+            && path
+                .file_name()
+                .is_some_and(|name| !mount.source.join(name).exists())
+    };
+    !target.is_empty() && !mounts.iter().any(blocks)
+}
 
 /// Creates an empty file that every user can write.
 pub(super) fn prepare(
@@ -50,7 +68,7 @@ pub(super) fn read(pod_paths: &PodPaths, uid: &str, container: &str, attempt: u3
 }
 
 /// Only this run's and the previous one's are ever requested.
-fn remove_older(path: &std::path::Path, attempt: u32) -> Result<(), VolumeError> {
+fn remove_older(path: &Path, attempt: u32) -> Result<(), VolumeError> {
     let dir = path.parent().expect("the file lies below the pod's directory");
     let entries = fs::read_dir(dir).map_err(|error| VolumeError::io("list", dir, &error))?;
     for entry in entries.flatten() {
