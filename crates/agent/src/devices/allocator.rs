@@ -76,6 +76,16 @@ impl Devices {
         self.lock().pool_mut(GPU).is_some()
     }
 
+    /// True if the node has exactly one GPU, in any number of shares.
+    pub(crate) fn has_one_gpu(&self) -> bool {
+        let mut ledger = self.lock();
+        let Some(Pool::Devices(devices)) = ledger.pool_mut(GPU) else {
+            return false;
+        };
+        let gpus: BTreeSet<&str> = devices.iter().map(|device| whole(&device.id)).collect();
+        gpus.len() == 1
+    }
+
     /// The devices and exclusive CPUs that a pod requests.
     pub(crate) fn wants(&self, pod: &skep_api::Pod) -> Wants {
         Wants::of(pod, self.cpus.kept().is_some()).only(|name| name == CPU || self.is_device(name))

@@ -13,7 +13,10 @@ use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
 use skep_net_plan::names::ResolvConf;
 
 use super::{image::lacks_tag, image_policy, job::Job, name_files};
-use crate::pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL};
+use crate::{
+    devices::gpu_runtime,
+    pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL},
+};
 
 pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {
     let image = ImageInfo::default();
@@ -56,7 +59,7 @@ pub(super) async fn container(
     };
     let env = spec::env::resolve(pod, container, &*job.executor.objects, &facts)
         .map_err(|error| error.to_string())?;
-    let grant = job.executor.devices.grant(&pod.metadata.uid, name);
+    let grant = grant(job, name);
     let mut vars = with_devices(env.vars, &grant.env);
     if job.executor.devices.has_gpus() {
         confine_gpus(&mut vars, container, &grant);
@@ -174,6 +177,19 @@ fn join_target(job: &Job, spec: &mut ContainerSpec) {
     if job.holder.is_none() && !job.desired.pod.spec.host_ipc {
         spec.ipc_mode.clear();
     }
+}
+
+/// The container's devices. NVIDIA's toolkit refuses the UUID of a Jetson's only GPU, and takes its index.
+fn grant(job: &Job, name: &str) -> Grant {
+    let devices = &job.executor.devices;
+    let mut grant = devices.grant(&job.desired.pod.metadata.uid, name);
+    if !grant.gpus.is_empty()
+        && devices.has_one_gpu()
+        && gpu_runtime(&job.executor.config.system_root).is_some()
+    {
+        grant.gpus = vec!["0".to_owned()];
+    }
+    grant
 }
 
 /// Adds the devices' variables; the container's own of the same name take precedence.
