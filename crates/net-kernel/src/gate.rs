@@ -13,12 +13,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use nix::{
-    mount::{MntFlags, MsFlags, mount, umount2},
-    sys::statvfs::{FsFlags, statvfs},
-};
 use sha2::{Digest, Sha256};
-use skep_sys::file::{Draft, Durability, Mode};
+use skep_sys::{
+    file::{Draft, Durability, Mode},
+    noexec,
+};
 
 /// The executable, for the target of this crate.
 pub const PROGRAM: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/gate"));
@@ -42,9 +41,8 @@ pub fn install(directory: &Path) -> io::Result<PathBuf> {
         draft.file().write_all(PROGRAM)?;
         draft.commit(&file, Durability::Cached)?;
     }
-    if !is_executable(&file)? {
-        make_executable(&file)?;
-    }
+    // Containers inherit the flags of the mount.
+    noexec::exempt(&file)?;
     Ok(file)
 }
 
@@ -61,24 +59,9 @@ pub fn remove(directory: &Path) -> io::Result<()> {
             .as_encoded_bytes()
             .starts_with(PREFIX.as_bytes())
         {
-            // Fails where the file is no mount of its own.
-            while umount2(&entry.path(), MntFlags::MNT_DETACH).is_ok() {}
+            noexec::unmount(&entry.path());
             fs::remove_file(entry.path())?;
         }
     }
-    Ok(())
-}
-
-fn is_executable(file: &Path) -> io::Result<bool> {
-    Ok(!statvfs(file)?.flags().contains(FsFlags::ST_NOEXEC))
-}
-
-/// Bind-mounts the file onto itself without `noexec`; containers inherit the flags of that mount.
-fn make_executable(file: &Path) -> io::Result<()> {
-    const NOTHING: Option<&str> = None;
-    mount(Some(file), file, NOTHING, MsFlags::MS_BIND, NOTHING)?;
-    let flags =
-        MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY | MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
-    mount(NOTHING, file, NOTHING, flags, NOTHING)?;
     Ok(())
 }

@@ -8,6 +8,7 @@ mod error;
 pub mod file;
 mod lock;
 pub mod mountinfo;
+pub mod noexec;
 pub mod terminal;
 mod token;
 

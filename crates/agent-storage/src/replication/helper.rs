@@ -11,6 +11,7 @@ use std::{
 use skep_sys::{
     Locked,
     file::{Durability, Mode, replace},
+    noexec,
 };
 
 use super::slot;
@@ -36,8 +37,10 @@ pub(super) fn install(data_dir: &Path) -> Result<()> {
         )));
     }
     if fs::read_to_string(&script).ok().as_deref() != Some(SCRIPT) {
+        noexec::unmount(&script);
         replace(&script, SCRIPT, Mode::Exact(0o700), Durability::Cached).at("write", &script)?;
     }
+    noexec::exempt(&script).at("allow the execution of", &script)?;
     let current = current()?;
     if !current.ends_with(NAME) {
         slot::create_directory()?;
@@ -48,6 +51,7 @@ pub(super) fn install(data_dir: &Path) -> Result<()> {
 
 /// Puts the earlier helper back, if this agent's is in its place.
 pub(super) fn uninstall(data_dir: &Path) -> Result<()> {
+    noexec::unmount(&script(data_dir));
     match (current(), fs::read(previous())) {
         (Ok(current), Ok(previous)) if current == script(data_dir) => set(&previous),
         _ => Ok(()),

@@ -311,7 +311,7 @@ fn entries(dir: &Path) -> Result<Vec<PathBuf>, ResetError> {
     Ok(found)
 }
 
-/// The mounts below the directory: skep's own, which are its pods' and the gate, and foreign ones.
+/// The mounts below the directory: skep's own, which are its pods', the gate and DRBD's helper, and foreign ones.
 fn mounts(data_dir: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), ResetError> {
     let all = skep_sys::mountinfo::read().map_err(|source| ResetError::Files {
         path: data_dir.to_owned(),
@@ -319,9 +319,10 @@ fn mounts(data_dir: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), ResetError> {
     })?;
     let pods = [data_dir.join("pods"), data_dir.join("agent/pods")];
     let is_pods = |pods: &PathBuf, point: &Path| point != pods && point.starts_with(pods);
+    let is_program = |point: &Path| is_gate(point) || point.ends_with("drbd-helper");
     let is_own = |point: &PathBuf| {
         pods.iter()
-            .any(|pods| is_pods(pods, point) || (point.parent() == pods.parent() && is_gate(point)))
+            .any(|pods| is_pods(pods, point) || (point.parent() == pods.parent() && is_program(point)))
     };
     let points = all.into_iter().map(|mount| mount.point);
     Ok(points
