@@ -24,6 +24,7 @@ mod populate;
 mod program;
 mod quota;
 mod reconciler;
+mod relabel;
 pub mod replication;
 mod restore;
 mod source;
@@ -53,6 +54,7 @@ pub use self::{
     mounts::clear as clear_mounts,
     pause::resume_paused,
     reconciler::reconcile,
+    relabel::may_relabel,
     restore::{Pieces, Upload, restore, restore_in_place},
     source::Source,
     strays::report_strays,

@@ -10,6 +10,7 @@ pub mod log_links;
 pub mod ownership;
 mod payload;
 mod pod_paths;
+pub mod selinux;
 pub mod service_account;
 mod sub_path;
 mod tear_down;

@@ -12,7 +12,7 @@ use skep_agent_storage::{self as storage, Held};
 use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
 use skep_net_plan::names::ResolvConf;
 
-use super::{image::lacks_tag, image_policy, job::Job, name_files};
+use super::{image::lacks_tag, image_policy, job::Job, name_files, selinux};
 use crate::{
     devices::gpu_runtime,
     pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL},
@@ -116,7 +116,9 @@ pub(super) async fn container(
         );
         job.emit_event(name, true, "UnknownCapability", message);
     }
-    with_name_files(job, spec, network_inputs, kind).await
+    let spec = with_name_files(job, spec, network_inputs, kind).await?;
+    selinux::label_mounts(job, container, &spec).await?;
+    Ok(spec)
 }
 
 /// The container that the pod's namespaces are made for has the files written. With a holder the engine keeps its network

@@ -19,6 +19,7 @@ mod logs;
 mod name_files;
 mod outcome;
 mod report;
+mod selinux;
 mod start;
 mod stop;
 mod storage;
