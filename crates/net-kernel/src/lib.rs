@@ -29,6 +29,7 @@ pub use connections::{Conntrack, Translated};
 pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, PrivateKey, Stale};
 pub use echo::Echoes;
 pub use error::Error;
+pub use filter::missing_features;
 pub use kernel::Kernel;
 pub use memory::Memory;
 pub use namespace::Namespace;

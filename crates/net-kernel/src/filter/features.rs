@@ -11,8 +11,8 @@ use skep_net_plan::{
 use super::batch::Batch;
 use crate::{Error, netlink::Socket};
 
-/// The first missing feature, found by transactions that are validated and not committed.
-pub(super) fn missing(socket: &mut Socket, family: IpFamily) -> Option<Error> {
+/// The missing features, found by transactions that are validated and not committed.
+pub(super) fn missing(socket: &mut Socket, family: IpFamily) -> Vec<Error> {
     let services = "reaching pods through Services";
     let (nothing, routes, refusals, loopback) = match family {
         IpFamily::IPv4 => (
@@ -72,8 +72,15 @@ pub(super) fn missing(socket: &mut Socket, family: IpFamily) -> Option<Error> {
         let checked = socket.execute(trial(family, step).only_check());
         checked.is_err_and(|error| error.errno != Errno::EPERM)
     };
-    let (_, feature, without) = needed.into_iter().find(|(step, ..)| lacks(step))?;
-    Some(Error::Missing { feature, without })
+    let mut missing = Vec::new();
+    for (step, feature, without) in needed.into_iter().filter(|(step, ..)| lacks(step)) {
+        missing.push(Error::Missing { feature, without });
+        // All later trials need a table and a NAT chain.
+        if matches!(step, None | Some(Step::Redirect(_))) {
+            break;
+        }
+    }
+    missing
 }
 
 fn trial(family: IpFamily, step: &Option<Step>) -> Batch<'static> {

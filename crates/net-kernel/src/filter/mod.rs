@@ -30,6 +30,14 @@ const PART: usize = 2000;
 /// How often a transaction is retried after a concurrent change by another program.
 const ATTEMPTS: usize = 20;
 
+/// The features of nftables that the pod network needs and this kernel lacks. Changes no rule, and finds none without root.
+pub fn missing_features() -> Vec<Error> {
+    match Socket::open(SockProtocol::NetlinkNetFilter).doing("open a netlink socket for nftables") {
+        Ok(mut socket) => features::missing(&mut socket, IpFamily::IPv4),
+        Err(error) => vec![error],
+    }
+}
+
 /// The table of one owner.
 pub(crate) struct Filter {
     socket: Socket,
@@ -66,6 +74,8 @@ impl Filter {
     /// The first feature that this kernel lacks.
     pub(crate) fn missing(&mut self) -> Option<Error> {
         features::missing(&mut self.socket, self.family)
+            .into_iter()
+            .next()
     }
 
     pub(crate) fn exists(&mut self) -> Result<bool, Error> {

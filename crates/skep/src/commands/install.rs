@@ -8,7 +8,7 @@ use std::{
     process::{Command, ExitCode},
 };
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_cli::output;
 use skep_sys::file::{Durability, Mode, replace};
@@ -43,11 +43,16 @@ pub(crate) struct InstallArgs {
 ///
 /// # Errors
 /// If the daemon would refuse its flags, the machine has no systemd, or the service does not start.
-pub(crate) fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
     let unit = Unit::new(&env::current_exe()?, &args.words)?;
     if args.print {
         output::write(&unit.to_string())?;
         return Ok(ExitCode::SUCCESS);
+    }
+    if let Some(requirements) = &unit.requirements {
+        for problem in requirements.missing().await {
+            output::write_error(&format!("warning: {problem}\n"));
+        }
     }
     check_machine(unit.role, args.force)?;
     let name = unit.role.service();
@@ -63,35 +68,32 @@ pub(crate) fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// The error lists all obstacles.
 fn check_machine(role: Role, force: bool) -> anyhow::Result<()> {
-    ensure!(
-        Path::new("/run/systemd/system").exists(),
-        "this machine does not run systemd: have its init system run the command without `install`, and restart it when it ends"
-    );
-    ensure!(
-        nix::unistd::geteuid().is_root(),
-        "installing a service needs root: use sudo"
-    );
+    let mut obstacles = Vec::new();
+    if !Path::new("/run/systemd/system").exists() {
+        let remedy = "have its init system run the command without `install`, and restart it when it ends";
+        obstacles.push(format!("this machine does not run systemd: {remedy}"));
+    }
+    if !nix::unistd::geteuid().is_root() {
+        obstacles.push("installing a service needs root: use sudo".to_owned());
+    }
     let path = Path::new(UNITS).join(role.service());
     if !force && fs::read_to_string(&path).is_ok_and(|text| !text.starts_with(unit::HEADER)) {
-        bail!(
+        obstacles.push(format!(
             "{} was not written by `skep install`: --force replaces it",
             path.display()
-        );
+        ));
     }
-    for conflicting in role
-        .conflicting_roles()
-        .iter()
-        .map(|conflicting| conflicting.service())
-    {
-        ensure!(
-            !Path::new(UNITS)
-                .join("multi-user.target.wants")
-                .join(conflicting)
-                .exists(),
-            "{conflicting} is enabled, and `skep up` is a server and an agent in one: `systemctl disable --now {conflicting}` first"
-        );
+    let enabled = Path::new(UNITS).join("multi-user.target.wants");
+    for conflicting in role.conflicting_roles().iter().copied().map(Role::service) {
+        if enabled.join(conflicting).exists() {
+            obstacles.push(format!(
+                "{conflicting} is enabled, and `skep up` is a server and an agent in one: `systemctl disable --now {conflicting}` first"
+            ));
+        }
     }
+    ensure!(obstacles.is_empty(), "{}", obstacles.join("\n"));
     Ok(())
 }
 

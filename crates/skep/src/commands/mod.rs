@@ -73,7 +73,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Completion(args) => completion::run(*args, ctx).await,
         Command::Ingress(args) => ingress::run(*args).await,
         Command::Netd(args) => netd::run(*args).await,
-        Command::Install(args) => install::run(&args),
+        Command::Install(args) => install::run(&args).await,
         Command::Invite(args) => invite::run(*args, ctx).await,
         Command::Reset(args) => reset::run(*args, ctx).await,
         Command::Server(args) => server::run(*args, ctx).await,

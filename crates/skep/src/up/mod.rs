@@ -71,7 +71,7 @@ pub(crate) async fn run(args: &UpArgs, config_path: &Path) -> anyhow::Result<()>
         };
     }
     if record.role != Some(Role::Witness) {
-        checks::warn_of_missing_rights(&args.docker_host);
+        checks::warn_of_missing(&agent);
         if line.is_some() {
             skep_agent::check_data_dir(&agent).context("this machine has not joined")?;
         }

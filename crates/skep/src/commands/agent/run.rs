@@ -22,7 +22,7 @@ pub(super) async fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
         host,
         ..config(args, &directory)?
     };
-    checks::warn_of_missing_rights(&args.docker_host);
+    checks::warn_of_missing(&config);
     tracing::info!(node = config.node_name, "skep agent starts");
     let parts = Parts::agent(config);
     notify::ready();

@@ -8,7 +8,7 @@ use std::{
 use anyhow::{anyhow, bail, ensure};
 use clap::{ArgMatches, parser::ValueSource};
 
-use crate::{cli::Cli, daemon::read_token};
+use crate::{cli::Cli, daemon::read_token, up::checks::Requirements};
 
 /// Marks the units that `skep install` may replace.
 pub(super) const HEADER: &str = "# Written by `skep install`; `systemctl edit` makes changes that last.\n";
@@ -27,6 +27,8 @@ pub(super) struct Unit {
     pub role: Role,
     /// To be stored in [`Role::token_file`]: every user can read units.
     pub token: Option<String>,
+    /// `None` for a server, which runs no pods.
+    pub requirements: Option<Requirements>,
     command: Vec<String>,
 }
 
@@ -79,7 +81,13 @@ impl Unit {
         if token.is_some() {
             command.push(format!("--token-file={}", role.token_file().display()));
         }
-        Ok(Self { role, token, command })
+        let requirements = (role != Role::Server).then(|| requirements(flags));
+        Ok(Self {
+            role,
+            token,
+            requirements,
+            command,
+        })
     }
 }
 
@@ -118,6 +126,24 @@ WantedBy=multi-user.target
 ",
             command.join(" ")
         )
+    }
+}
+
+fn requirements(flags: &ArgMatches) -> Requirements {
+    let value = |id: &str| {
+        Some(
+            flags
+                .try_get_raw(id)
+                .ok()??
+                .next()?
+                .to_string_lossy()
+                .into_owned(),
+        )
+    };
+    Requirements {
+        docker_host: value("docker_host"),
+        connects_pods: value("pod_network").as_deref() != Some("engine"),
+        data_dir: value("data_dir").unwrap_or_default().into(),
     }
 }
 
