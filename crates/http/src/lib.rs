@@ -4,6 +4,7 @@
 //! connection of the caller's. Each request has a connection of its own, and redirects are not followed. HTTP/2 is used only if the request states that version. Streaming clients
 //! use the steps: [`connect`], then [`send`]. [`serve`] answers requests on a listener.
 
+mod algorithms;
 mod client;
 mod connect;
 mod exchange;
@@ -15,6 +16,7 @@ mod tls;
 mod transport;
 pub mod url;
 
+pub use algorithms::crypto_provider;
 pub use client::{FetchError, Options, fetch, fetch_over};
 pub use connect::{ConnectError, connect};
 pub use exchange::{exchange, send};

@@ -13,7 +13,11 @@ use tokio::{
 };
 use tokio_rustls::{
     TlsAcceptor,
-    rustls::{ServerConfig, crypto::ring, pki_types::PrivateKeyDer},
+    rustls::{
+        ServerConfig,
+        crypto::ring,
+        pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
+    },
 };
 
 use crate::{connect::connect_by, proxy::Proxy, *};
@@ -196,4 +200,25 @@ async fn the_host_is_tried_directly_if_the_proxy_fails() {
             .is_ok()
     );
     assert!(seen.try_recv().is_ok());
+}
+
+/// The certificates are self-signed by `openssl req -x509`, and named after their curve and hash. The last is on secp256k1.
+#[test]
+fn p521_and_sha512_are_verified_and_other_curves_get_a_plain_error() {
+    let pem: &[u8] = include_bytes!("testdata/ecdsa.pem");
+    let verifier = Trust::of_bundle(pem).verifier().unwrap();
+    let name = ServerName::try_from("server").unwrap();
+    let time = UnixTime::since_unix_epoch(Duration::from_secs(2_000_000_000));
+    let verify = |der: &[u8]| verifier.verify_server_cert(&CertificateDer::from(der), &[], &name, &[], time);
+    let mut certificates: Vec<_> = CertificateDer::pem_slice_iter(pem)
+        .map(|one| one.unwrap().to_vec())
+        .collect();
+    let error = verify(&certificates.pop().unwrap()).unwrap_err().to_string();
+    assert!(error.contains("have it issued"), "{error}");
+    assert_eq!(certificates.len(), 5);
+    for mut certificate in certificates {
+        verify(&certificate).unwrap();
+        *certificate.last_mut().unwrap() ^= 1;
+        verify(&certificate).unwrap_err();
+    }
 }

@@ -9,8 +9,8 @@ use http::Version;
 use tokio_rustls::{
     TlsAcceptor, TlsConnector,
     rustls::{
-        CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, RootCertStore,
-        ServerConfig, SignatureScheme,
+        CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, OtherError,
+        RootCertStore, ServerConfig, SignatureScheme,
         client::{
             WantsClientCert, WebPkiServerVerifier,
             danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -22,7 +22,10 @@ use tokio_rustls::{
     },
 };
 
-use crate::Connection;
+use crate::{Connection, crypto_provider};
+
+const UNSUPPORTED_SIGNATURE: &str = "a certificate of the server is signed with an unsupported algorithm: have it issued with \
+                                     Ed25519, or with RSA, P-256, P-384 or P-521 and SHA-256, SHA-384 or SHA-512";
 
 /// Which certificates a server may present.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -77,13 +80,12 @@ impl Trust {
     /// # Errors
     /// If there is no CA to trust.
     pub fn verifier(&self) -> Result<Arc<dyn ServerCertVerifier>, TrustError> {
-        let algorithms = ring::default_provider().signature_verification_algorithms;
+        let algorithms = crypto_provider().signature_verification_algorithms;
         Ok(Arc::new(Verifier::new(self, algorithms)?))
     }
 
     fn builder(&self) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TrustError> {
-        let provider = Arc::new(ring::default_provider());
-        Ok(ClientConfig::builder_with_provider(provider)
+        Ok(ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("the provider has suites for TLS 1.2 and 1.3")
             .dangerous()
@@ -188,8 +190,7 @@ impl Verifier {
             .flat_map(|pem| CertificateDer::pem_slice_iter(pem).map_while(Result::ok));
         let bundle: Vec<_> = bundle.collect();
         let by = |roots, if_empty| {
-            let builder =
-                WebPkiServerVerifier::builder_with_provider(roots, Arc::new(ring::default_provider()));
+            let builder = WebPkiServerVerifier::builder_with_provider(roots, crypto_provider());
             builder.build().map(Some).map_err(|_| if_empty)
         };
         let usual = match trust {
@@ -237,6 +238,12 @@ impl ServerCertVerifier for Verifier {
                 verify_server_name(&ParsedCertificate::try_from(leaf)?, name)?;
                 Ok(ServerCertVerified::assertion())
             }
+            Err(Error::InvalidCertificate(
+                CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+                | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+            )) => Err(Error::Other(OtherError(Arc::new(io::Error::other(
+                UNSUPPORTED_SIGNATURE,
+            ))))),
             verdict => verdict,
         }
     }

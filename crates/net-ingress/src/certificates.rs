@@ -48,7 +48,12 @@ fn parse(chain: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, String> {
         .map_err(|error| format!("`tls.key` holds no private key in PEM: {error}"))?;
     CertifiedKey::from_der(chain, key, &ring::default_provider())
         .map(Arc::new)
-        .map_err(|error| format!("`tls.crt` and `tls.key` do not go together: {error}"))
+        .map_err(|error| match error {
+            rustls::Error::General(_) => {
+                "`tls.key` is not supported: use RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519".to_owned()
+            }
+            error => format!("`tls.crt` and `tls.key` do not go together: {error}"),
+        })
 }
 
 /// True if the certificate is valid for this host, or for names below it in the case of `*.example.com`.

@@ -9,7 +9,6 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
     client::danger::HandshakeSignatureValid,
-    crypto::ring,
     pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime, pem::PemObject},
     server::{
         WebPkiClientVerifier,
@@ -68,8 +67,7 @@ impl Authorities {
         let revoked = revoked
             .ok()
             .filter(|revoked| revoked.is_empty() == lists.is_empty());
-        let builder =
-            WebPkiClientVerifier::builder_with_provider(roots.into(), ring::default_provider().into());
+        let builder = WebPkiClientVerifier::builder_with_provider(roots.into(), skep_http::crypto_provider());
         let revoked = revoked.ok_or("`ca.crl` holds no revocation list in PEM")?;
         let verifier = builder.with_crls(revoked.clone()).build();
         let verifier = verifier.map_err(|error| format!("`ca.crl`: {error}"))?;

@@ -4,7 +4,6 @@
 use rustls::{
     CertificateError, DigitallySignedStruct, Error,
     client::danger::HandshakeSignatureValid,
-    crypto::ring,
     pki_types::{CertificateDer, CertificateRevocationListDer},
 };
 use x509_parser::{certificate::X509Certificate, parse_x509_certificate, parse_x509_crl, x509::X509Version};
@@ -50,7 +49,9 @@ pub(super) fn verify_handshake(
     message: &[u8],
     signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
-    let schemes = ring::default_provider().signature_verification_algorithms.mapping;
+    let schemes = skep_http::crypto_provider()
+        .signature_verification_algorithms
+        .mapping;
     let of_scheme = schemes.iter().filter(|(scheme, _)| *scheme == signed.scheme);
     let mut algorithms = of_scheme.flat_map(|(_, algorithms)| *algorithms);
     let key = &leaf.public_key().subject_public_key.data;

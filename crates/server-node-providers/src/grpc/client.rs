@@ -10,7 +10,6 @@ use tokio_rustls::{
     TlsConnector,
     rustls::{
         ClientConfig, RootCertStore,
-        crypto::ring,
         pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
     },
 };
@@ -111,7 +110,7 @@ fn connector(files: &MutualTls) -> Result<TlsConnector, AnyError> {
         roots.add(ca)?;
     }
     let key = pem::<PrivateKeyDer<'static>>(&files.key_file)?.remove(0);
-    let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ClientConfig::builder_with_provider(skep_http::crypto_provider())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_client_auth_cert(pem(&files.cert_file)?, key)?;

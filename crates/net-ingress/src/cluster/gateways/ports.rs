@@ -104,8 +104,7 @@ fn client_verifier(listener: &ListenerPlan) -> Result<Arc<dyn ClientCertVerifier
     };
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
-    let builder =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::new(ring::default_provider()));
+    let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), skep_http::crypto_provider());
     builder.build().map_err(|_| {
         "no `ca.crt` of the clients' authorities holds a certificate: nobody is let in".to_owned()
     })
