@@ -362,6 +362,15 @@ pub struct ContainerImage {
 }
 
 impl Node {
+    /// The reason of a node that is not ready because its machine goes down, and of the pods and containers that it stops for that.
+    pub const SHUTDOWN: &'static str = "NodeShutdown";
+
+    /// True from the start of an orderly shutdown until the node is back, or its lease expires.
+    pub fn is_shutting_down(&self) -> bool {
+        let ready = NodeCondition::find(&self.status.conditions, NodeConditionType::Ready);
+        ready.is_some_and(|ready| ready.reason == Self::SHUTDOWN)
+    }
+
     /// True if the condition Ready holds.
     pub fn is_ready(&self) -> bool {
         NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)

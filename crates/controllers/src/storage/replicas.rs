@@ -130,16 +130,24 @@ fn keep(
 }
 
 /// True if the pod's node cannot write to the volume, so that its successor need not wait for it to end. A pod that would not come back
-/// on another node is left to wait, unless it has run.
+/// on another node is left to wait, unless it was running when it lost the volume.
 fn has_lost_volume(state: &State, record: &VolumeReplication, pod: &Pod) -> bool {
     let name = &pod.spec.node_name;
     let template = controller_of(state, &pod.metadata).and_then(|owner| owner.pod_template());
     let can_move = template.is_some_and(|(template, _)| template.spec.node_name.is_empty());
+    let is_leaving = can_move && node(state, name).is_some_and(Node::is_shutting_down);
     match record.copy(name) {
         _ if *name == record.primary => false,
-        Some(copy) if copy.is_current() => pod.metadata.is_deleting() && !serves(state, name),
-        _ => can_move || pod.status.phase != PodPhase::Pending,
+        Some(copy) if copy.is_current() => is_leaving || pod.metadata.is_deleting() && !serves(state, name),
+        _ => can_move || pod.status.phase != PodPhase::Pending && !is_suspended(pod),
     }
+}
+
+/// True if a shutdown of its node has stopped the pod, which mounts its volumes anew before it runs again.
+fn is_suspended(pod: &Pod) -> bool {
+    let states = || pod.status.container_statuses.iter().map(|status| &status.state);
+    let mut waiting = states().filter_map(|state| state.waiting.as_ref());
+    waiting.any(|why| why.reason == Node::SHUTDOWN) && states().all(|state| state.running.is_none())
 }
 
 fn remove(ctx: &Context<'_>, pod: &Pod, record: &VolumeReplication, result: &mut Reconciled) {
@@ -182,6 +190,8 @@ fn handover(
     let waiting = on(&secondary.node);
     let primary = match node(ctx.state, &record.primary) {
         None => return Handover::Urgent,
+        // Its agent yields the volume once the pods have stopped.
+        Some(node) if node.is_shutting_down() => return Handover::Planned,
         Some(_) if staying.is_empty() && waiting.is_empty() => return Handover::None,
         Some(node) if node.serves_volumes() && staying.is_empty() => return Handover::Planned,
         Some(node) if node.serves_volumes() => return Handover::None,

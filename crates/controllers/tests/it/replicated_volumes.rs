@@ -270,6 +270,23 @@ fn both_copies_take_disk_space() {
 }
 
 #[test]
+fn a_node_that_shuts_down_hands_over_its_volume_and_the_pod_follows() {
+    let mut cluster = Cluster::with_database(&["a", "b"]);
+    cluster.change_node("a", |node| {
+        let mut conditions = node.status.conditions.iter_mut();
+        let ready = conditions
+            .find(|one| one.r#type == NodeConditionType::Ready)
+            .unwrap();
+        ready.status = ConditionStatus::False;
+        ready.reason = Node::SHUTDOWN.to_owned();
+    });
+    cluster.run(8);
+    assert_eq!(cluster.volume().replication().unwrap().primary, "b");
+    let pod = cluster.0.state.list::<Pod>(None).next().unwrap();
+    assert_eq!(pod.spec.node_name, "b");
+}
+
+#[test]
 fn a_pod_follows_a_takeover_before_its_node_is_known_to_be_lost() {
     let mut cluster = Cluster::with_database(&["a", "b"]);
     cluster.takes_over("b", "a");

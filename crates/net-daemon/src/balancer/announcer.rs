@@ -96,6 +96,14 @@ impl<'a> Announcer<'a> {
                     .retain(|candidate| candidate.node != self.node.name);
             });
         }
+        if self.is_shutting_down() {
+            // Only this node drops itself: the others still expect its heartbeats, and so take its release.
+            for watch in watches.values_mut().filter(|watch| watch.candidates.len() > 1) {
+                watch
+                    .candidates
+                    .retain(|candidate| candidate.node != self.node.name);
+            }
+        }
         self.election.watch(watches, Instant::now().into_std());
         self.read_links();
         self.addresses
@@ -103,6 +111,14 @@ impl<'a> Announcer<'a> {
         let watched = self.election.watched().flat_map(|(_, watch)| &watch.candidates);
         let peers = watched.map(|candidate| (candidate.address, candidate.node.clone()));
         self.heartbeats.expect_from(peers.collect());
+    }
+
+    fn is_shutting_down(&self) -> bool {
+        let known = self.node.known();
+        let own = known
+            .facts
+            .get::<skep_api::Node>(&ObjectKey::cluster(&self.node.name));
+        own.is_some_and(skep_api::Node::is_shutting_down)
     }
 
     /// Records in the election for which addresses the node is off-link; true if that has changed.

@@ -146,15 +146,23 @@ fn reduced_node(node: &Node) -> Node {
         },
         status: NodeStatus {
             addresses: node.status.addresses.clone(),
-            conditions: lost(&node.status.conditions),
+            conditions: absence(node),
             ..NodeStatus::default()
         },
     }
 }
 
-/// The condition of a node that the servers have had no contact with for long; other conditions matter to nobody.
-fn lost(conditions: &[NodeCondition]) -> Vec<NodeCondition> {
-    let ready = NodeCondition::find(conditions, NodeConditionType::Ready);
+/// The condition of a node that the servers have had no contact with for long, or that shuts down; other conditions matter to nobody.
+fn absence(node: &Node) -> Vec<NodeCondition> {
+    if node.is_shutting_down() {
+        return vec![NodeCondition {
+            r#type: NodeConditionType::Ready,
+            status: ConditionStatus::False,
+            reason: Node::SHUTDOWN.to_owned(),
+            ..NodeCondition::default()
+        }];
+    }
+    let ready = NodeCondition::find(&node.status.conditions, NodeConditionType::Ready);
     let lost = ready.filter(|ready| ready.status == ConditionStatus::Unknown);
     let lost = lost.map(|lost| NodeCondition {
         r#type: lost.r#type.clone(),
