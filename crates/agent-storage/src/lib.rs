@@ -11,6 +11,8 @@ mod backend;
 mod backup;
 mod changes;
 pub mod csi;
+mod departure;
+mod detach;
 mod directory;
 mod error;
 mod fs_group;
@@ -49,6 +51,7 @@ pub use self::{
     attach::attach,
     backup::{Form, back_up, read_base},
     changes::Listing,
+    detach::detach_all,
     error::StorageError,
     held::{Held, complete, hold, record_use},
     mounts::clear as clear_mounts,
@@ -72,6 +75,8 @@ pub struct Storage {
     locks: Mutex<BTreeMap<String, Weak<RwLock<()>>>>,
     /// The id of the latest volume that is to leave the node.
     handovers: watch::Sender<String>,
+    /// Set while the node shuts down, once its pods have stopped.
+    departure: watch::Sender<Option<departure::Departure>>,
     /// By id, for new loop files into which their data did not fit: the layout of the next attempt.
     layouts: Mutex<BTreeMap<String, loop_file::Layout>>,
     data_dir: PathBuf,
@@ -101,6 +106,7 @@ impl Storage {
             assigned: watch::Sender::default(),
             locks: Mutex::default(),
             handovers: watch::Sender::default(),
+            departure: watch::Sender::default(),
             layouts: Mutex::default(),
             data_dir: config.data_dir.clone(),
             volumes: Volumes::new(&config.data_dir),

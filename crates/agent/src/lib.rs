@@ -23,6 +23,7 @@ mod pods;
 pub mod reset;
 mod run;
 mod session;
+mod shutdown;
 mod status;
 mod streams;
 #[cfg(test)]

@@ -37,6 +37,8 @@ struct State {
     is_reported: bool,
     /// During a snapshot of the network facts: the keys received so far.
     facts: Option<BTreeSet<String>>,
+    /// Set while changes of the network facts are held back.
+    held_facts: Option<Changes>,
     /// See [`Saved::mesh`].
     mesh: Vec<u8>,
 }
@@ -155,6 +157,21 @@ impl Checkpoint {
         self.changed.notify_one();
     }
 
+    /// Keeps further changes of the network facts off the disk, until [`Checkpoint::release_facts`].
+    pub fn hold_facts(&self) {
+        self.change(|state| {
+            state.held_facts.get_or_insert_default();
+        });
+    }
+
+    /// Queues the changes that were held back.
+    pub fn release_facts(&self) {
+        self.change(|state| {
+            let held = state.held_facts.take();
+            state.pending.extend(held.unwrap_or_default());
+        });
+    }
+
     /// Updates a pod's status; ignored for pods that are not assigned to this node.
     pub fn status(&self, uid: &str, status: &PodStatus) {
         self.change(|state| {
@@ -210,12 +227,19 @@ impl Checkpoint {
 impl State {
     fn put(&mut self, name: String, bytes: Vec<u8>) {
         self.names.insert(name.clone());
-        self.pending.insert(name, Some(bytes));
+        self.queue_of(&name).insert(name, Some(bytes));
     }
 
     fn remove(&mut self, name: &str) {
         if self.names.remove(name) {
-            self.pending.insert(name.to_owned(), None);
+            self.queue_of(name).insert(name.to_owned(), None);
         }
+    }
+
+    fn queue_of(&mut self, name: &str) -> &mut Changes {
+        self.held_facts
+            .as_mut()
+            .filter(|_| is_fact(name))
+            .unwrap_or(&mut self.pending)
     }
 }

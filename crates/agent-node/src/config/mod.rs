@@ -59,6 +59,8 @@ pub struct AgentConfig {
     pub provider_id: String,
     /// A shell command with which the node autoscaler may power the machine off.
     pub power_off_command: Option<String>,
+    /// The time for an orderly shutdown of the node; with zero, the machine goes down without one.
+    pub shutdown_grace_period: Duration,
     /// The process that an upgrade restarts; without it, the agent takes no part in upgrades.
     pub host: Option<skep_upgrade::Host>,
     /// The name of a server in the same process that follows the orders of upgrades; empty if the agent does.
@@ -122,6 +124,7 @@ impl Default for AgentConfig {
             pods_max: 110,
             provider_id: String::new(),
             power_off_command: None,
+            shutdown_grace_period: Duration::from_secs(90),
             host: None,
             server_name: String::new(),
             checkpoint_check: Vec::new(),

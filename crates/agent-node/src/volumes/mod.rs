@@ -13,6 +13,7 @@ mod pod_paths;
 pub mod selinux;
 pub mod service_account;
 mod sub_path;
+mod suspended;
 mod tear_down;
 mod termination;
 pub mod tmpfs;
@@ -146,6 +147,19 @@ impl Volumes {
     pub fn tear_down(&self, pod_uid: &str) -> Result<(), VolumeError> {
         log_links::unlink_all(&self.pod_paths.logs(pod_uid)?)?;
         tear_down::tear_down(&self.pod_paths.pod(pod_uid)?)
+    }
+
+    /// Records durably that a shutdown of the node stops this run of a container.
+    pub fn mark_suspended(&self, pod_uid: &str, container: &str, id: &str) -> Result<(), VolumeError> {
+        self.pod_paths.prepare()?;
+        suspended::mark(&self.pod_paths.pod(pod_uid)?, container, id)
+    }
+
+    /// True if a shutdown of the node has stopped this run of a container.
+    pub fn was_suspended(&self, pod_uid: &str, container: &str, id: &str) -> bool {
+        self.pod_paths
+            .pod(pod_uid)
+            .is_ok_and(|pod| suspended::is_marked(&pod, container, id))
     }
 
     /// Unmounts one volume of a pod whose containers have ended, and all subPaths.

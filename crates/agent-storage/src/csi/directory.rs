@@ -27,12 +27,17 @@ const VOLUMES: &str = "plugins/kubernetes.io/csi";
 /// Beside a mount point; some drivers read it.
 const DESCRIPTION: &str = "vol_data.json";
 
-/// If the pod mounts the kubelet's directory or a part of it: creates it on a shared mount, and starts to register drivers.
-pub(crate) async fn prepare(storage: &Arc<Storage>, pod: &Pod) -> Result<()> {
+/// True if the pod mounts the kubelet's directory or a part of it, as the node plugin of a driver does.
+pub fn may_be_driver(storage: &Storage, pod: &Pod) -> bool {
     let mut paths = pod.spec.volumes.iter().flat_map(|volume| &volume.host_path);
+    let root = storage.config.kubelet_dir.as_ref();
+    root.is_some_and(|root| paths.any(|one| Path::new(&absolute(&one.path)).starts_with(root)))
+}
+
+/// If the pod may be a driver: creates the kubelet's directory on a shared mount, and starts to register drivers.
+pub(crate) async fn prepare(storage: &Arc<Storage>, pod: &Pod) -> Result<()> {
     let root = storage.config.kubelet_dir.clone();
-    let Some(root) = root.filter(|root| paths.any(|one| Path::new(&absolute(&one.path)).starts_with(root)))
-    else {
+    let Some(root) = root.filter(|_| may_be_driver(storage, pod)) else {
         return Ok(());
     };
     let _alone = storage.lock(REGISTRY).await;

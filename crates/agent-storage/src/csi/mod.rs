@@ -24,7 +24,10 @@ use skep_sys::Locked;
 use skep_volume_csi::Socket;
 use tokio::sync::{SetOnce, watch};
 
-pub use self::release::{release_pod, unmount_all};
+pub use self::{
+    directory::may_be_driver,
+    release::{release_pod, unmount_all},
+};
 pub(super) use self::{
     directory::prepare, publication::Publication, publish::publish, upkeep::usage, wanted::Wanted,
 };

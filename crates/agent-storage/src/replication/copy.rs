@@ -79,6 +79,7 @@ impl LocalCopy {
     /// Runs until the node has no copy and no device any more; returns the volume's uid.
     pub(super) async fn run(mut self, mut statuses: watch::Receiver<Statuses>) -> String {
         let mut assigned = self.handles.storage.assigned.subscribe();
+        let mut departure = self.handles.storage.departure.subscribe();
         let uid = self.volume.metadata.uid.clone();
         let find =
             |all: &Vec<Arc<PersistentVolume>>| all.iter().find(|volume| volume.metadata.uid == uid).cloned();
@@ -101,11 +102,18 @@ impl LocalCopy {
             let Next::After(pause) = next else {
                 return uid;
             };
+            // The waits of a departure end by the clock.
+            let pause = if departure.borrow().is_some() {
+                pause.min(RETRY_MIN)
+            } else {
+                pause
+            };
             let own = move |all: &Statuses| port.and_then(|port| all.get(&port).copied());
             let known = own(&polled);
             tokio::select! {
                 _ = assigned.wait_for(|all| find(all) != volume) => {}
                 _ = statuses.wait_for(|all| own(all) != known) => {}
+                _ = departure.changed() => {}
                 () = tokio::time::sleep(pause) => {}
             }
         }
@@ -129,6 +137,9 @@ impl LocalCopy {
             } else {
                 Next::After(RETRY_MAX)
             };
+        }
+        if let Some(pause) = self.depart(record, &target, &local).await {
+            return Next::After(pause);
         }
         let observed = self.observed(record, &local, &target).await;
         let step = self.replica.step(record, &observed);
@@ -159,6 +170,23 @@ impl LocalCopy {
         } else {
             RETRY_MIN
         })
+    }
+
+    /// Takes the device down for a shutdown of the node, and returns the pause before the next pass; `None` if the usual rules apply.
+    async fn depart(
+        &mut self,
+        record: Option<&VolumeReplication>,
+        target: &Target,
+        local: &Local,
+    ) -> Option<Duration> {
+        let departure = self.handles.storage.departure.borrow().clone()?;
+        let Some(status) = local.status else {
+            self.is_connected = false;
+            self.peer_lost_at = None;
+            return Some(RECHECK_EVERY);
+        };
+        let action = departure.action(record, status.device, Instant::now())?;
+        Some(self.act(action, target, local).await)
     }
 
     async fn observed(

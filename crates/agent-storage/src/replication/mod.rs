@@ -9,6 +9,7 @@ mod fence;
 mod files;
 mod helper;
 mod local;
+mod shutdown;
 mod slot;
 mod status;
 
@@ -19,8 +20,11 @@ use skep_agent_runtime::blocking::{blocking, joined};
 use skep_api::{PersistentVolume, VolumeData};
 use tokio::{sync::watch, task::JoinSet};
 
-pub use self::drbd::is_available;
 use self::{copy::LocalCopy, slot::Slot, status::Statuses};
+pub use self::{
+    drbd::is_available,
+    shutdown::{resume, shut_down},
+};
 pub(super) use self::{
     files::{Content, add_metadata},
     slot::{device, owner},

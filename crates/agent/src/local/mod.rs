@@ -1,4 +1,4 @@
-//! The local API: shows pods and logs to authorized users of the machine, also while no server can be reached.
+//! The local API: lets authorized users of the machine see pods and logs and shut the node down, also while no server can be reached.
 
 mod service;
 mod socket;
@@ -12,7 +12,7 @@ use skep_agent_node::{
 use skep_grpc::local_server::LocalServer;
 use tokio_stream::wrappers::UnixListenerStream;
 
-use crate::{alerts::AlertMonitor, streams::Streams};
+use crate::{alerts::AlertMonitor, shutdown::Shutdown, streams::Streams};
 
 /// The handles used by the local API.
 pub(crate) struct Handles {
@@ -22,6 +22,7 @@ pub(crate) struct Handles {
     pub(crate) link: Arc<Link>,
     pub(crate) roster: Arc<Roster>,
     pub(crate) alert_monitor: Arc<AlertMonitor>,
+    pub(crate) shutdown: Arc<Shutdown>,
     pub(crate) streams: Arc<Streams>,
 }
 

@@ -1,12 +1,15 @@
 //! Implementation of the service `skep.v1.Local`.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::BoxStream};
 use skep_agent_node::link::LinkState;
 use skep_api::{Object, ObjectKey, Pod, convert};
 use skep_grpc::local_server::Local;
-use skep_proto::{FalcoRequest, FalcoResponse, LocalPodsRequest, LocalPodsResponse, LogChunk, LogsRequest};
+use skep_proto::{
+    FalcoRequest, FalcoResponse, LocalPodsRequest, LocalPodsResponse, LogChunk, LogsRequest, ShutdownRequest,
+    ShutdownResponse,
+};
 use tonic::{Request, Response, Status};
 
 use super::Handles;
@@ -63,6 +66,28 @@ impl Local for LocalService {
     async fn falco(&self, request: Request<FalcoRequest>) -> Result<Response<FalcoResponse>, Status> {
         alerts::take_falco(&self.handles.alert_monitor, &request.get_ref().line).await?;
         Ok(Response::new(FalcoResponse {}))
+    }
+
+    async fn shutdown(
+        &self,
+        request: Request<ShutdownRequest>,
+    ) -> Result<Response<ShutdownResponse>, Status> {
+        let request = request.into_inner();
+        let grace_period = match request.grace_period_millis {
+            0 => self.handles.config.shutdown_grace_period,
+            millis => Duration::from_millis(millis),
+        };
+        if request.cancel {
+            self.handles.shutdown.cancel().await;
+        } else if grace_period.is_zero() {
+            return Err(Status::failed_precondition(
+                "the agent runs with --shutdown-grace-period 0: give the time with --grace-period",
+            ));
+        } else {
+            let outcome = self.handles.shutdown.request(grace_period).await;
+            outcome.map_err(Status::failed_precondition)?;
+        }
+        Ok(Response::new(ShutdownResponse {}))
     }
 
     async fn logs(&self, request: Request<LogsRequest>) -> Result<Response<Self::LogsStream>, Status> {

@@ -32,9 +32,10 @@ use crate::{
     pods::{
         manager,
         probe::Prober,
-        worker::{Connector, Executor, WorkerHandles},
+        worker::{Connector, Executor, Suspender, WorkerHandles},
     },
     session,
+    shutdown::{self, Shutdown},
     status::{self, MachineMonitor},
     streams::Streams,
     usage,
@@ -73,6 +74,8 @@ pub(super) struct Parts {
     pub(super) prober: Arc<Prober>,
     pub(super) alerts: Arc<Alerts>,
     pub(super) log_settings: LogSettings,
+    pub(super) shutdown: Arc<Shutdown>,
+    suspender: Arc<Suspender>,
     gate: PathBuf,
 }
 
@@ -127,6 +130,8 @@ impl Parts {
             prober: Arc::new(prober),
             alerts: Arc::default(),
             log_settings: LogSettings::default(),
+            shutdown: Arc::default(),
+            suspender: Arc::default(),
             config,
             identity,
             health,
@@ -197,9 +202,16 @@ impl Parts {
 
     pub(super) fn local(&self) -> Arc<local::Handles> {
         handles!(self => local::Handles {
-            config, identity, outbox, link, roster;
+            config, identity, outbox, link, roster, shutdown;
             alert_monitor: self.alert_monitor(),
             streams: self.streams(),
+        })
+    }
+
+    pub(super) fn shutdown_sequence(&self) -> Arc<shutdown::Sequence> {
+        handles!(self => shutdown::Sequence {
+            config, identity, health, addresses, events, link, roster, checkpoint, runtime, storage, network,
+            suspender
         })
     }
 
@@ -230,7 +242,7 @@ impl Parts {
     fn worker(&self) -> Arc<WorkerHandles> {
         handles!(self => WorkerHandles {
             config, health, addresses, events, outbox, link, checkpoint, runtime, volumes, devices, network,
-            prober;
+            prober, suspender;
             connector: self.connector(),
             executor: self.executor(),
         })

@@ -126,7 +126,7 @@ pub(super) async fn start(
     }
     spawn(tasks, "eviction", evictor.run(reclaim, evict));
     parts.spawn_observers(tasks, endpoint);
-    spawn(tasks, "local door", local::serve(parts.local()));
+    parts.spawn_local(tasks);
     if let Some(membership) = membership {
         parts.spawn_membership(tasks, membership);
     }
@@ -165,6 +165,16 @@ impl Parts {
         spawn(tasks, "csi", storage::csi::supervise(self.storage.clone()));
         let handles = handles!(self => replication::Handles { storage, addresses, health, link });
         spawn(tasks, "replication", replication::supervise(handles));
+    }
+
+    /// The local API, and the shutdowns that it requests.
+    fn spawn_local(&self, tasks: &mut Tasks) {
+        spawn(tasks, "local door", local::serve(self.local()));
+        spawn(
+            tasks,
+            "shutdown",
+            self.shutdown.clone().run(self.shutdown_sequence()),
+        );
     }
 
     /// Usage, alerts and logs.

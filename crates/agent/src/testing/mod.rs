@@ -15,6 +15,7 @@ mod network_tests;
 mod offline_tests;
 mod scene;
 mod server;
+mod shutdown_tests;
 mod token_tests;
 
 pub(crate) use cluster::FakeCluster;

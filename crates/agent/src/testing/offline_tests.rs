@@ -58,15 +58,20 @@ impl CutOff {
     }
 
     async fn local(&self) -> LocalClient<Channel> {
-        let path = local_socket(&self.dir.path().join("data"));
-        until("the door is open", || path.exists()).await;
-        let connector = tower::service_fn(move |_: Uri| {
-            let path = path.clone();
-            async move { UnixStream::connect(path).await.map(TokioIo::new) }
-        });
-        let endpoint = Endpoint::from_static("http://localhost");
-        LocalClient::new(endpoint.connect_with_connector(connector).await.unwrap())
+        local(&self.dir).await
     }
+}
+
+/// A client of the local API of the agent in this directory.
+pub(super) async fn local(dir: &TempDir) -> LocalClient<Channel> {
+    let path = local_socket(&dir.path().join("data"));
+    until("the door is open", || path.exists()).await;
+    let connector = tower::service_fn(move |_: Uri| {
+        let path = path.clone();
+        async move { UnixStream::connect(path).await.map(TokioIo::new) }
+    });
+    let endpoint = Endpoint::from_static("http://localhost");
+    LocalClient::new(endpoint.connect_with_connector(connector).await.unwrap())
 }
 
 fn settings(text: &str) -> Object {

@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{Condition, ConditionStatus, ContainerStatus, PodPhase, Time, stack::IMAGE_VOLUMES};
+use skep_api::{Condition, ConditionStatus, ContainerStatus, Node, PodPhase, Time, stack::IMAGE_VOLUMES};
 
 use super::{Desired, Observed, resize};
 
 /// Condition of a pod that ended because of its node, not by itself.
 const DISRUPTION: &str = "DisruptionTarget";
+
+const SHUTDOWN_MESSAGE: &str = "the pod is stopped for a shutdown of its node";
 
 /// Computes the conditions; a transition time is kept while the status is the same.
 pub(super) fn conditions(
@@ -54,21 +56,21 @@ pub(super) fn conditions(
             ..Condition::default()
         }
     };
-    let ready = readiness(phase, sidecars, apps);
+    let ready = match phase {
+        PodPhase::Pending | PodPhase::Running if desired.suspension.is_some() => {
+            (Node::SHUTDOWN, SHUTDOWN_MESSAGE.to_owned())
+        }
+        _ => readiness(phase, sidecars, apps),
+    };
     let mut conditions = vec![
         scheduled.unwrap_or_else(|| dated("PodScheduled", ("", String::new()))),
         dated("Initialized", initialized(phase, inits, sidecars, apps)),
         dated("Ready", ready.clone()),
         dated("ContainersReady", ready),
     ];
-    let evicted = observed.evicted.as_ref().map(|why| Condition {
+    let evicted = disruption(observed, phase).map(|why| Condition {
         last_transition_time: Some(now.whole_secs()),
-        ..Condition::new(
-            DISRUPTION,
-            ConditionStatus::True,
-            "TerminationByKubelet",
-            &*why.message,
-        )
+        ..Condition::new(DISRUPTION, ConditionStatus::True, "TerminationByKubelet", why)
     });
     conditions.extend(known(DISRUPTION).cloned().or(evicted));
     let reported = known(IMAGE_VOLUMES);
@@ -77,6 +79,14 @@ pub(super) fn conditions(
         conditions.extend(resize::conditions(desired, observed, now));
     }
     conditions
+}
+
+/// Why the node has ended the pod for good, if it has.
+fn disruption(observed: &Observed, phase: PodPhase) -> Option<&str> {
+    let mut latest = observed.runs.values().filter_map(|runs| runs.last());
+    let is_shut_down = phase == PodPhase::Failed && latest.any(|run| run.was_suspended);
+    let evicted = observed.evicted.as_ref().map(|why| why.message.as_str());
+    evicted.or(is_shut_down.then_some(SHUTDOWN_MESSAGE))
 }
 
 /// Reports which volumes of images need a claim.

@@ -3,7 +3,7 @@
 use skep_agent_runtime::RunState;
 use skep_api::{
     Container, ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
-    ContainerStatus, Time,
+    ContainerStatus, Node, Time,
 };
 use skep_proto::pod_messages;
 
@@ -121,6 +121,7 @@ fn state(
                 match blocked(observed, container, now, plan) {
                     Some(why) => waiting(why),
                     // A reported end would be final.
+                    None if run.was_suspended => waiting(reason(Node::SHUTDOWN, "")),
                     None if is_resumed(desired, container, run) => waiting(reason("ContainerCreating", "")),
                     None => terminated(run, now),
                 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skep_api::{Container, Pod};
+use skep_api::{Container, Pod, Time};
 
 use crate::devices::Wants;
 
@@ -48,6 +48,14 @@ pub(crate) struct Obstacle {
     pub(crate) message: String,
 }
 
+/// Stops a pod for a shutdown of its node. The pod keeps its address and its files, and runs again afterwards.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Suspension {
+    pub(crate) since: Time,
+    /// Caps the pod's own grace period.
+    pub(crate) grace_max: Duration,
+}
+
 /// The desired state of a pod.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Desired {
@@ -59,6 +67,8 @@ pub(crate) struct Desired {
     pub(crate) resize_pending: Option<Obstacle>,
     /// Set if the pod is to be terminated: its grace period.
     pub(crate) ending: Option<Duration>,
+    /// Set by the pod's worker while the node shuts down.
+    pub(crate) suspension: Option<Suspension>,
     /// A hash that changes with the config maps and secrets of the pod.
     pub(crate) sources: u64,
     /// The node's address.
@@ -90,7 +100,9 @@ impl Desired {
     /// The pod's grace period.
     pub(crate) fn grace(&self) -> Duration {
         let stated = self.pod.spec.termination_grace_period_seconds;
-        self.ending.unwrap_or(skep_agent_node::clock::seconds(stated))
+        let own = self.ending.unwrap_or(skep_agent_node::clock::seconds(stated));
+        self.suspension
+            .map_or(own, |suspension| own.min(suspension.grace_max))
     }
 
     /// The current hash of a container's definition.

@@ -36,6 +36,18 @@ pub(super) fn plan_ended(desired: &Desired, observed: &Observed, now: Time, plan
     free_devices(observed, plan);
 }
 
+/// For a suspended pod: stops running containers, and then removes the holder. Everything else stays for the next start.
+pub(super) fn plan_suspended(desired: &Desired, observed: &Observed, now: Time, plan: &mut Plan<'_>) {
+    if stop_all(desired, observed, now, plan) || is_starting(observed) {
+        return;
+    }
+    if let Some(holder) = &observed.holder {
+        plan.act(Action::Remove {
+            id: holder.id.clone(),
+        });
+    }
+}
+
 /// For a deleted pod: stops running containers, then removes containers, volumes and address. Also for evicted pods, whose
 /// resources the node needs; their status has been reported by then.
 pub(super) fn plan_gone(desired: &Desired, observed: &Observed, now: Time, plan: &mut Plan<'_>) {
@@ -143,6 +155,14 @@ fn stop_last_sidecar(
     };
     if let Some(until) = desired.pod.metadata.deletion_timestamp {
         ending.grace = ending.grace.min(until.since(now).max(SIDECAR_GRACE_MIN));
+    }
+    // Only for a new stop: a deadline that came out a millisecond earlier would cut the hook short.
+    if let Some(suspension) = desired
+        .suspension
+        .filter(|_| !observed.stopping.contains_key(&run.id))
+    {
+        let left = suspension.since.plus(desired.grace()).since(now);
+        ending.grace = ending.grace.min(left.max(SIDECAR_GRACE_MIN));
     }
     end_one(observed, now, &container.name, run, ending, plan);
     true

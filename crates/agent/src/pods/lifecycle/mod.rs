@@ -36,9 +36,11 @@ mod resize_tests;
 mod sidecar_tests;
 #[cfg(test)]
 mod step_tests;
+#[cfg(test)]
+mod suspension_tests;
 
 pub(crate) use action::{Action, Work};
-pub(crate) use desired::{Desired, Obstacle, Role};
+pub(crate) use desired::{Desired, Obstacle, Role, Suspension};
 pub(crate) use ephemeral::{Namespaces, namespaces};
 pub(crate) use observed::{Address, Failure, Hook, Image, Observed, Probed, VolumeState};
 pub(crate) use resize::adopted_resources;

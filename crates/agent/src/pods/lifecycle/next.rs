@@ -78,6 +78,10 @@ pub(super) fn next<'a>(
     if !(role == Role::Init && well) && is_changed(desired, run, container) {
         return Next::Start { attempt, crashes: 0 };
     }
+    // Whatever its exit code, a suspended run has neither finished its work nor crashed.
+    if run.was_suspended && is_restarted(desired.pod.spec.restart_policy, role, false) {
+        return Next::Start { attempt, crashes: 0 };
+    }
     if !is_restarted(desired.pod.spec.restart_policy, role, well) {
         return Next::Over { well };
     }

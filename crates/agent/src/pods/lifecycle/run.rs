@@ -51,6 +51,8 @@ pub(crate) struct Run {
     pub(crate) image_volumes: Vec<String>,
     /// True if it ended while no agent watched it, as in a reboot.
     pub(crate) ended_unseen: bool,
+    /// True if a shutdown of the node has stopped it.
+    pub(crate) was_suspended: bool,
 }
 
 impl Run {

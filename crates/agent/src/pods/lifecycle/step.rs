@@ -33,6 +33,9 @@ pub(crate) fn step(desired: &Desired, observed: &Observed, now: Time) -> Step {
     }
     if !observed.engine_away {
         match goal {
+            Goal::Run if desired.suspension.is_some() => {
+                end::plan_suspended(desired, observed, now, &mut plan);
+            }
             Goal::Run => start::plan(desired, observed, now, &mut plan),
             Goal::Ended(Cause::Own | Cause::Deadline | Cause::Refused) => {
                 end::plan_ended(desired, observed, now, &mut plan);

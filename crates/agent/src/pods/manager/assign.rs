@@ -245,6 +245,7 @@ impl Manager {
             rejection: assigned.and_then(|assigned| assigned.rejection.clone()),
             resize_pending: assigned.and_then(|assigned| assigned.resize_pending.clone()),
             ending: ending.or(requested),
+            suspension: None,
             sources: self.handles.objects.sources_of(pod),
             host_ip: self.handles.addresses.host_ip(),
             ipv6: self.handles.network.ipv6_of(pod, &self.handles.machine.facts()),

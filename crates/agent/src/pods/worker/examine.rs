@@ -56,6 +56,7 @@ pub(super) async fn examine(
             .containers()
             .map(|(container, _)| container)
             .find(|container| container.name == name);
+        run.was_suspended = was_suspended(volumes, &labels, &run).await;
         run.termination_message =
             termination_message(runtime, volumes, &labels.pod_uid, wanted, &name, &run).await;
         if let Some(words) = gate::refusal(&run.termination_message) {
@@ -75,6 +76,14 @@ pub(super) fn not_started(why: &str, at: Time) -> RunState {
         started: None,
         finished: at,
     }
+}
+
+async fn was_suspended(volumes: &Volumes, labels: &ContainerLabels, run: &Run) -> bool {
+    let volumes = volumes.clone();
+    let uid = labels.pod_uid.clone();
+    let name = labels.container_name.clone();
+    let id = run.id.clone();
+    blocking(move || volumes.was_suspended(&uid, &name, &id)).await
 }
 
 async fn termination_message(

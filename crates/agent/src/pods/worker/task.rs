@@ -1,37 +1,14 @@
 //! The task of one pod.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::{BTreeMap, BTreeSet}, sync::Arc, time::Duration};
 
-use skep_agent_node::{
-    Bridge, Events, Link, NodeHealth, Outbox, PodAddresses, PodEvent,
-    checkpoint::Checkpoint,
-    clock,
-    config::AgentConfig,
-    spec::{ContainerKind, ContainerLabels},
-    volumes::Volumes,
-};
+use skep_agent_node::{Bridge, Events, Link, NodeHealth, Outbox, PodAddresses, PodEvent, checkpoint::Checkpoint, clock, config::AgentConfig, spec::{ContainerKind, ContainerLabels}, volumes::Volumes};
 use skep_agent_runtime::{Container, ContainerId, RunState, Runtime, RuntimeError};
 use skep_api::{Pod, PodPhase, Time};
-use tokio::{
-    task::JoinSet,
-    time::{Instant, sleep_until},
-};
+use tokio::{task::JoinSet, time::{Instant, sleep_until}};
 
-use super::{
-    Connector, Executor, Inbox, connect, examine, job::Job, logs, outcome::Outcome, storage, tokens::Tokens,
-};
-use crate::{
-    devices::Devices,
-    network::Network,
-    pods::{
-        lifecycle::{self, Action, Address, Desired, Failure, HOLDER, Observed, VolumeState, Work},
-        probe::Prober,
-    },
-};
+use super::{Connector, Executor, Inbox, connect, examine, job::Job, logs, outcome::Outcome, storage, tokens::Tokens, Suspender};
+use crate::{devices::Devices, network::Network, pods::{lifecycle::{self, Action, Address, Desired, Failure, HOLDER, Observed, VolumeState, Work}, probe::Prober}};
 
 /// The handles used by a pod's worker.
 pub(crate) struct WorkerHandles {
@@ -47,6 +24,7 @@ pub(crate) struct WorkerHandles {
     pub(crate) devices: Arc<Devices>,
     pub(crate) network: Arc<Network>,
     pub(crate) prober: Arc<Prober>,
+    pub(crate) suspender: Arc<Suspender>,
     pub(crate) connector: Arc<Connector>,
     pub(crate) executor: Arc<Executor>,
 }
@@ -137,10 +115,17 @@ impl Worker {
     pub(crate) async fn run(mut self) {
         let mut measure_at = Instant::now() + storage::MEASURE_EVERY;
         let is_limited = storage::is_limited(&self.desired.pod);
+        let mut suspensions = self.handles.suspender.subscribe();
         loop {
+            let was_suspended = self.desired.suspension.is_some();
             let updates = self.inbox.take();
             self.apply_updates(updates);
-            let again_in = match self.advance().await {
+            self.follow_suspension(was_suspended);
+            let advanced = self.advance().await;
+            self.handles
+                .suspender
+                .report(&self.desired.pod.metadata.uid, &self.observed);
+            let again_in = match advanced {
                 Advance::Gone => return self.leave().await,
                 Advance::Wait(again_in) => again_in,
             };
@@ -149,6 +134,7 @@ impl Worker {
             }
             tokio::select! {
                 () = self.inbox.arrived() => {}
+                _ = suspensions.changed() => {}
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = sleep(again_in) => {}
                 () = self.tokens.due(&self.handles.link), if self.can_refresh_volumes() => {
@@ -172,6 +158,15 @@ impl Worker {
             let runs = self.observed.all_runs();
             self.inbox
                 .set_idle(runs.map(|(_, run)| (run.id.clone(), run.is_over())).collect());
+        }
+    }
+
+    /// A shutdown unmounts the persistent volumes of suspended pods, so they are set up anew afterwards.
+    fn follow_suspension(&mut self, was_suspended: bool) {
+        self.desired.suspension = self.handles.suspender.suspension(&self.desired.pod.metadata.uid);
+        let is_affected = was_suspended || self.desired.suspension.is_some();
+        if is_affected && self.observed.volumes != VolumeState::Absent {
+            self.observed.volumes = VolumeState::Unknown;
         }
     }
 
