@@ -9,6 +9,7 @@ mod cli;
 mod commands;
 mod daemon;
 mod passphrase;
+mod shutdown;
 mod up;
 
 use std::{pin::Pin, process::ExitCode, sync::Arc};

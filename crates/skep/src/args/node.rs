@@ -87,6 +87,9 @@ pub(crate) struct NodeArgs {
     /// Let a Wake-on-LAN pool power this machine off when it is idle, with a shell command such as 'systemctl poweroff'
     #[arg(long, value_name = "COMMAND", help_heading = NODE)]
     power_off_command: Option<String>,
+    /// Time to stop all pods and release their volumes when the machine goes down, up to 1h; 0 leaves the containers to Docker
+    #[arg(long, value_name = "DURATION", default_value = "90s", value_parser = crate::shutdown::parse_grace_period, help_heading = NODE)]
+    shutdown_grace_period: Duration,
     /// Who connects pods
     #[arg(long, value_name = "WHO", value_enum, default_value_t = Connector::Skep, help_heading = NODE)]
     pod_network: Connector,
@@ -192,6 +195,7 @@ impl NodeArgs {
         config.kubelet_dir = (self.kubelet_dir != "none").then(|| self.kubelet_dir.clone().into());
         config.provider_id = self.provider_id.clone().unwrap_or_default();
         config.power_off_command.clone_from(&self.power_off_command);
+        config.shutdown_grace_period = self.shutdown_grace_period;
         config.system_reserved.extend(self.reserved());
         config.devices.clone_from(&self.devices);
         config.gpus = GpuConfig {

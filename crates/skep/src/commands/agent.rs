@@ -1,8 +1,9 @@
-//! `skep agent`: runs this machine as a node, or shows its pods.
+//! `skep agent`: runs this machine as a node, shows its pods, or shuts it down.
 
 mod falco;
 mod local;
 mod run;
+mod shutdown;
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -48,6 +49,8 @@ enum Action {
     Pods(local::PodsArgs),
     /// Print the logs of a container on this node, from the local agent
     Logs(local::LogsArgs),
+    /// Stop this node's pods and release its addresses and volumes, before the machine goes down
+    Shutdown(shutdown::ShutdownArgs),
     /// Raise alerts for Falco's JSON output, read from standard input
     Falco(HereArgs),
     /// Read a checkpoint's store; the agent runs this before it opens the store itself
@@ -114,6 +117,7 @@ pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<Ex
         }
         Some(Action::Falco(here)) => falco::run(&here, ctx).await,
         Some(Action::CheckCheckpoint { directory }) => Ok(skep_agent::check_checkpoint(&directory)),
+        Some(Action::Shutdown(args)) => shutdown::run(&args).await,
         Some(Action::Pods(pods)) => local::pods(&pods, ctx).await,
         Some(Action::Logs(logs)) => local::logs(&logs, ctx).await,
     }

@@ -10,6 +10,7 @@ use std::{
             net::{SocketAddr, UnixDatagram},
         },
     },
+    time::Duration,
 };
 
 /// The service is ready.
@@ -25,6 +26,11 @@ pub(crate) fn locked() {
 /// The service is stopping.
 pub(crate) fn stopping() {
     sd_notify("STOPPING=1");
+}
+
+/// The service needs this long to stop, whatever its unit's `TimeoutStopSec` is.
+pub(crate) fn stopping_within(time: Duration) {
+    sd_notify(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={}", time.as_micros()));
 }
 
 fn sd_notify(message: &str) {

@@ -21,6 +21,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{join::certify_own_node, notify};
+use crate::shutdown::{LocalNode, is_machine_going_down};
 
 /// Timeout for the parts to end.
 const DRAIN: Duration = Duration::from_secs(20);
@@ -39,6 +40,8 @@ pub(crate) struct Parts {
     ready: Option<oneshot::Receiver<Ready>>,
     /// Started once the server answers.
     agent: Option<AgentConfig>,
+    /// The node, once its agent has started, unless it takes no part in shutdowns.
+    node: Option<LocalNode>,
     host: Option<Host>,
     shutdown: CancellationToken,
 }
@@ -86,6 +89,7 @@ impl Parts {
             tasks: JoinSet::new(),
             ready,
             agent: None,
+            node: None,
             host: None,
             shutdown: CancellationToken::new(),
         }
@@ -94,6 +98,10 @@ impl Parts {
     /// `socket` is that of the server in this process.
     fn start_agent(&mut self, socket: Option<PathBuf>) {
         let Some(agent) = self.agent.take() else { return };
+        self.node = LocalNode::of(&agent);
+        if let Some(node) = self.node.clone() {
+            tokio::spawn(node.follow_systemd());
+        }
         let shutdown = self.shutdown.clone();
         self.add("agent", async move {
             match (socket, &agent.server) {
@@ -119,6 +127,8 @@ impl Parts {
         let mut up = Some(up);
         let mut ready = self.ready.take();
         let host = self.host.take();
+        // A supervisor handles the second signal itself.
+        let is_supervised = host.as_ref().is_some_and(Host::is_supervised);
         let outcome = loop {
             tokio::select! {
                 Ok(server) = server_ready(&mut ready), if up.is_some() => {
@@ -128,8 +138,10 @@ impl Parts {
                     }
                 }
                 name = signals.next() => {
-                    tracing::info!("{name}: skep ends, its containers go on running; another signal ends it at once");
-                    break Ok(());
+                    tokio::select! {
+                        () = before_exit(self.node.as_ref(), name) => break Ok(()),
+                        name = signals.next(), if !is_supervised => return Err(interrupted(name)),
+                    }
                 }
                 host = restart_requested(host.as_ref()) => return self.restart(host, &mut signals).await,
                 Some(ended) = self.tasks.join_next() => break Err(unexpected(ended)),
@@ -139,8 +151,7 @@ impl Parts {
         self.shutdown.cancel();
         let drained = tokio::select! {
             drained = tokio::time::timeout(DRAIN, self.drain()) => drained.unwrap_or_else(|_| Err(too_slow())),
-            // A supervisor handles the second signal itself.
-            name = signals.next(), if !host.as_ref().is_some_and(Host::is_supervised) => Err(anyhow!("{name} again: ended before all was done")),
+            name = signals.next(), if !is_supervised => Err(interrupted(name)),
         };
         outcome.and(drained)
     }
@@ -171,6 +182,23 @@ impl Parts {
         }
         outcome
     }
+}
+
+/// Shuts the node down if the signal comes from the machine's shutdown. The server runs on meanwhile, for the node's last reports.
+async fn before_exit(node: Option<&LocalNode>, signal: &str) {
+    if let Some(node) = node
+        && is_machine_going_down().await
+    {
+        tracing::info!("{signal}: the machine goes down, so skep stops its pods before it ends");
+        notify::stopping_within(node.timeout() + DRAIN);
+        node.shut_down().await;
+    } else {
+        tracing::info!("{signal}: skep ends, its containers go on running; another signal ends it at once");
+    }
+}
+
+fn interrupted(signal: &str) -> anyhow::Error {
+    anyhow!("{signal} again: ended before all was done")
 }
 
 /// Runs the agent beside a server whose vote the quorum may need. A start that fails is repeated, and does not end the server.

@@ -1,6 +1,6 @@
 //! Queries the agent of this machine, which works without a connection to any server.
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::Context as _;
 use clap::Args;
@@ -91,8 +91,16 @@ pub(super) async fn client(
     data_dir: &std::path::Path,
     ctx: &Context,
 ) -> anyhow::Result<LocalClient<Channel>> {
+    connect(data_dir, ctx.options().request_timeout).await
+}
+
+/// With a `timeout` of zero, a request may take any time.
+pub(super) async fn connect(
+    data_dir: &std::path::Path,
+    timeout: Duration,
+) -> anyhow::Result<LocalClient<Channel>> {
     let target = Target::socket(data_dir.join("agent.sock"));
-    let channel = target.channel(ctx.options().request_timeout).await;
+    let channel = target.channel(timeout).await;
     let channel =
         channel.context("no agent runs on this machine, or it keeps its data elsewhere (--data-dir)")?;
     Ok(LocalClient::new(channel).max_decoding_message_size(usize::MAX))
