@@ -64,6 +64,7 @@ def machines() -> list[Slice]:
     return [
         *(story(f"machine-{name}", f"./dev machine {name}", estimate, "emulator") for name, estimate in minutes.items()),
         story("machine-power-cut", "./dev machine power-cut.cut renamed", 8, "emulator"),
+        story("machine-shutdown", "./dev machine shutdown shutdown shutdown", 10, "emulator"),
         story("machine-firewalls", "./dev machine firewalls", 20, "emulator-firewalls"),
         Slice("machine-install", "./dev machine install", 20, "scripts/install emulator && ./dev package amd64", 90),
         Slice("machine-arm64", "./dev machine arm64", 20, "scripts/install emulator-arm64 && ./dev package arm64", 90),
@@ -71,7 +72,7 @@ def machines() -> list[Slice]:
 
 
 def pairs() -> list[Slice]:
-    commands = {name: f"./dev pair {name}" for name in ("volumes", "last-copy", "speed", "memory")}
+    commands = {name: f"./dev pair {name}" for name in ("volumes", "last-copy", "shutdown", "speed", "memory")}
     commands |= {f"failover-{number}": f"FIRST_ROUND={2 * number - 1} ROUNDS=2 ./dev pair failover" for number in (1, 2, 3)}
     return [story(f"pair-{name}", command, 18, "emulator postgresql") for name, command in commands.items()]
 

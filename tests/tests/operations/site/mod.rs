@@ -6,6 +6,7 @@ mod lists;
 mod recovery;
 mod repositories;
 mod restores;
+mod shutdown;
 
 use skep_tests::Site;
 

@@ -39,7 +39,11 @@ impl Life {
         };
         match step.operation {
             Operation::Drain => self.drain(step, number),
-            Operation::CutPower => {
+            Operation::CutPower | Operation::Reboot => {
+                let shut_down = "skep agent shutdown --grace-period 30s";
+                if step.operation == Operation::Reboot && self.site.run(number, shut_down).code != 0 {
+                    self.violate(Promise::CommandsWork, format!("m{number} cannot shut down"));
+                }
                 self.site.cut_power(number);
                 self.site.boot(number);
                 self.site.ok(number, SERVE_GIT);

@@ -36,6 +36,7 @@ pub(super) enum Operation {
     AddServer,
     Drain,
     CutPower,
+    Reboot,
     Lose,
     Reinstall,
     RemoveDead,
@@ -43,7 +44,7 @@ pub(super) enum Operation {
 }
 
 impl Operation {
-    pub(super) const WEIGHTS: [(Self, usize); 22] = [
+    pub(super) const WEIGHTS: [(Self, usize); 23] = [
         (Self::Install, 3),
         (Self::Update, 4),
         (Self::BreakAndRollBack, 2),
@@ -62,6 +63,7 @@ impl Operation {
         (Self::AddServer, 2),
         (Self::Drain, 1),
         (Self::CutPower, 1),
+        (Self::Reboot, 2),
         (Self::Lose, 2),
         (Self::Reinstall, 1),
         (Self::RemoveDead, 3),
@@ -92,7 +94,9 @@ impl Life {
             Op::Damage => self.damage(step),
             Op::Restore => self.restore(step, None),
             Op::AddNode | Op::AddServer => self.add_machine(step.operation == Op::AddServer),
-            Op::Drain | Op::CutPower | Op::Lose | Op::Reinstall | Op::Leave => self.change_machine(step),
+            Op::Drain | Op::CutPower | Op::Reboot | Op::Lose | Op::Reinstall | Op::Leave => {
+                self.change_machine(step);
+            }
             Op::RemoveDead => self.remove_dead(step),
             operation => {
                 let names = self
