@@ -26,13 +26,15 @@ enum State {
 }
 
 impl Shutdown {
-    /// Begins a shutdown unless one has begun, and waits for its end.
+    /// Begins a shutdown unless one has begun, or repeats one that has failed, and waits for its end.
     ///
     /// # Errors
     /// In words, if a pod or a volume is left, or the shutdown was cancelled.
     pub(crate) async fn request(&self, grace_period: Duration) -> Result<(), String> {
         self.until(|state| *state != State::Resuming).await;
-        self.enter(State::Stopping(grace_period), |state| *state == State::Serving);
+        self.enter(State::Stopping(grace_period), |state| {
+            matches!(state, State::Serving | State::Down(Err(_)))
+        });
         match self.until(|state| !matches!(state, State::Stopping(_))).await {
             State::Down(outcome) => outcome,
             _ => Err("the shutdown was cancelled".to_owned()),
@@ -49,14 +51,15 @@ impl Shutdown {
     pub(crate) async fn run(self: Arc<Self>, sequence: Arc<Sequence>) {
         let is_cancelled = || *self.0.borrow() == State::Resuming;
         loop {
-            if let State::Stopping(grace_period) = self.until(|state| *state != State::Serving).await {
+            let has_work = |state: &State| matches!(state, State::Stopping(_) | State::Resuming);
+            if let State::Stopping(grace_period) = self.until(has_work).await {
                 // Boxed, so that an idle task stays small.
                 let outcome = Box::pin(sequence.shut_down(grace_period, &is_cancelled)).await;
                 self.enter(State::Down(outcome), |state| *state != State::Resuming);
-                self.until(|state| *state == State::Resuming).await;
+            } else {
                 sequence.resume();
+                self.0.send_replace(State::Serving);
             }
-            self.0.send_replace(State::Serving);
         }
     }
 

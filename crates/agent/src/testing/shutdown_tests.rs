@@ -85,4 +85,7 @@ async fn a_shutdown_fails_if_pods_may_still_run() {
     scene.runtime.set_away(true);
     let error = request(&scene.dir, false).await.unwrap_err();
     assert!(error.message().contains("pods may still run"), "{error}");
+    scene.runtime.set_away(false);
+    request(&scene.dir, false).await.unwrap();
+    assert!(scene.runtime.running().is_empty());
 }

@@ -64,7 +64,9 @@ fn of_runs(
         ready: if role.lasts() {
             up.ready
         } else {
-            role.is_init() && state.terminated.as_ref().is_some_and(|t| t.exit_code == 0)
+            role.is_init()
+                && !run.was_suspended
+                && state.terminated.as_ref().is_some_and(|t| t.exit_code == 0)
         },
         started: Some(up.started),
         state,

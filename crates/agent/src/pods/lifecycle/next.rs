@@ -70,7 +70,8 @@ pub(super) fn next<'a>(
             Next::Resume(run)
         };
     };
-    let well = *code == 0 && started.is_some();
+    // Whatever its exit code, a suspended run has neither finished its work nor crashed.
+    let well = *code == 0 && started.is_some() && !run.was_suspended;
     let attempt = next_attempt(observed, container).max(run.attempt + 1);
     if role == Role::Init && !is_present(desired, observed, run) {
         return Next::Start { attempt, crashes: 0 };
@@ -78,7 +79,6 @@ pub(super) fn next<'a>(
     if !(role == Role::Init && well) && is_changed(desired, run, container) {
         return Next::Start { attempt, crashes: 0 };
     }
-    // Whatever its exit code, a suspended run has neither finished its work nor crashed.
     if run.was_suspended && is_restarted(desired.pod.spec.restart_policy, role, false) {
         return Next::Start { attempt, crashes: 0 };
     }

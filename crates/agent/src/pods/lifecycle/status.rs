@@ -116,8 +116,14 @@ fn phase(
         _ => {}
     }
     let policy = desired.pod.spec.restart_policy;
-    let failed =
-        |status: &ContainerStatus| status.state.terminated.as_ref().is_some_and(|t| t.exit_code != 0);
+    let failed = |status: &ContainerStatus| {
+        let was_suspended = observed.latest(&status.name).is_some_and(|run| run.was_suspended);
+        status
+            .state
+            .terminated
+            .as_ref()
+            .is_some_and(|end| end.exit_code != 0 || was_suspended)
+    };
     let (sidecars, runs_to_end) = split(desired, inits);
     let initialized =
         runs_to_end.iter().all(|status| status.ready) && sidecars.iter().all(|s| s.started == Some(true));

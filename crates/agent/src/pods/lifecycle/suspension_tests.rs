@@ -52,7 +52,7 @@ fn a_job_that_exits_cleanly_at_a_shutdown_runs_again() {
 #[test]
 fn a_pod_that_must_not_restart_fails_as_disrupted() {
     let mut story = suspended("Never");
-    stop_with(&mut story, 143);
+    stop_with(&mut story, 0);
     assert_eq!(story.observed.status.phase, PodPhase::Failed);
     assert!(Condition::find(&story.observed.status.conditions, "DisruptionTarget").is_some());
 }
