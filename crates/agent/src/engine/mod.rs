@@ -6,11 +6,16 @@ mod resync;
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt;
-use skep_agent_node::{Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes, Events};
+use skep_agent_node::{
+    Events, Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes,
+};
 use skep_agent_runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError};
 use skep_api::Time;
 use skep_sys::Backoff;
-use tokio::{sync::{mpsc, watch}, time::{Instant, MissedTickBehavior}};
+use tokio::{
+    sync::{mpsc, watch},
+    time::{Instant, MissedTickBehavior},
+};
 
 use self::leftovers::Leftovers;
 
@@ -134,14 +139,17 @@ pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeErro
     Ok(info)
 }
 
-/// The engine that answers, if pods can run on it.
+/// The engine that answers, if pods can run on it. One that has run this node's pods only gets a warning: an upgrade stops no node.
 async fn supported(engine: &EngineWatch) -> Result<EngineInfo, RuntimeError> {
-    let info = engine.runtime.info().await;
-    let refusal = info.as_ref().ok().and_then(|info| info.unsupported.clone());
-    engine.health.bar(UNSUPPORTED_ENGINE, refusal.as_deref());
-    match refusal {
+    let answer = engine.runtime.info().await;
+    let mut info = answer.inspect_err(|_| engine.health.bar(UNSUPPORTED_ENGINE, None))?;
+    if info.unsupported.is_some() && has_last_containers(engine).await? {
+        info.warnings.extend(info.unsupported.take());
+    }
+    engine.health.bar(UNSUPPORTED_ENGINE, info.unsupported.as_deref());
+    match info.unsupported {
         Some(why) => Err(RuntimeError::Unavailable(why)),
-        None => info,
+        None => Ok(info),
     }
 }
 

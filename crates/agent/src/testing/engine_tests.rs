@@ -60,13 +60,29 @@ async fn a_limit_that_is_not_enforced_is_reported_and_not_claimed() {
     scene.agent.stop().await;
 }
 
-#[tokio::test]
-async fn a_node_is_not_ready_while_its_engine_is_unsupported() {
-    let scene = restarted_with(EngineInfo {
+fn snap() -> EngineInfo {
+    EngineInfo {
         unsupported: Some("it is a snap".to_owned()),
         ..EngineInfo::default()
-    })
-    .await;
+    }
+}
+
+#[tokio::test]
+async fn an_unsupported_engine_that_runs_the_nodes_pods_stays_in_use() {
+    let scene = restarted_with(snap()).await;
+    let server = &scene.server;
+    server
+        .until("it warns", |reports| has_event(reports, "n1", "it is a snap"))
+        .await;
+    server.upsert(&[pod("later").into()]).await;
+    server.status(&uid("later"), "it is ready", is_ready).await;
+    scene.agent.stop().await;
+}
+
+#[tokio::test]
+async fn a_node_is_not_ready_while_its_engine_is_unsupported() {
+    let scene = scene(&[]).await;
+    scene.runtime.restart_with(snap());
     let server = &scene.server;
     let is_node_ready = |reports: &Reports| reports.node.as_ref().is_some_and(Node::is_ready);
     let reports = server
@@ -75,7 +91,6 @@ async fn a_node_is_not_ready_while_its_engine_is_unsupported() {
         })
         .await;
     assert!(!is_node_ready(&reports));
-    assert_eq!(scene.runtime.running().len(), 1);
     scene.runtime.restart_with(EngineInfo::default());
     server.until("the node is ready", is_node_ready).await;
     scene.agent.stop().await;
