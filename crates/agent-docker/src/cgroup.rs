@@ -13,7 +13,7 @@ use skep_agent_runtime::{CgroupSpec, RuntimeError};
 use tokio::process::Command;
 
 use super::{
-    error,
+    error, flavour,
     resources::{CPU_PERIOD, memory, quota},
 };
 
@@ -21,11 +21,19 @@ const CGROUPS: &str = "/sys/fs/cgroup";
 /// Where systemd keeps properties that last until the next boot.
 const UNIT_PROPERTIES: &str = "/run/systemd/system.control";
 
-pub(super) async fn ensure(client: &Client, pod_uid: &str, spec: CgroupSpec) -> Result<String, RuntimeError> {
+pub(super) async fn ensure(
+    client: &Client,
+    pod_uid: &str,
+    spec: CgroupSpec,
+    runtime: &str,
+) -> Result<String, RuntimeError> {
     let components = client.version().await.map_err(error::from)?.components;
     let mut components = components.iter().flatten();
-    let is_curved = components.any(|one| has_weight_curve(&one.name, &one.version));
     let info = client.info().await.map_err(error::from)?;
+    let is_curved = match flavour::crun_version(&info, runtime) {
+        Some(version) => has_weight_curve("crun", &version),
+        None => components.any(|one| has_weight_curve(&one.name, &one.version)),
+    };
     let mut limits = Limits::of(spec, is_curved);
     // As the engine does for containers, leaves out the limits that the kernel lacks.
     limits.memory_bytes.take_if(|_| info.memory_limit == Some(false));
@@ -81,11 +89,15 @@ impl Limits {
     }
 }
 
-/// True for a component of the engine that converts shares by a curve: runc since 1.3.2.
+/// True for a component of the engine that converts shares by a curve: runc since 1.3.2, and crun since 1.23.
 fn has_weight_curve(name: &str, version: &str) -> bool {
     let numbers = version.split(|letter: char| !letter.is_ascii_digit());
     let numbers = numbers.filter_map(|number| number.parse::<u32>().ok());
-    name == "runc" && numbers.take(3).ge([1, 3, 2])
+    match name {
+        "runc" => numbers.take(3).ge([1, 3, 2]),
+        "crun" => numbers.take(2).ge([1, 23]),
+        _ => false,
+    }
 }
 
 /// The weight that the runtime gives a container with these shares. The curve maps the default shares to the default weight.

@@ -25,6 +25,9 @@ const LOG_FILES: u64 = 2;
 /// The default size limit of logs.
 const LOG_BYTES_MAX: u64 = 20 * 1024 * 1024;
 
+/// containerd derives the socket of a container's shim from this annotation.
+const SHIM_GROUP: &str = "io.containerd.runc.v2.group";
+
 /// Creates the container, or finds the existing one with the same name and labels.
 pub(super) async fn create(
     client: &Client,
@@ -139,6 +142,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         privileged: Some(spec.privileged),
         readonly_rootfs: Some(spec.read_only_root),
         runtime: text(&spec.runtime),
+        annotations: text(&spec.shim_group).map(|group| HashMap::from([(SHIM_GROUP.to_owned(), group)])),
         security_opt: list(&spec.security_opt),
         sysctls: (!spec.sysctls.is_empty()).then(|| spec.sysctls.clone().into_iter().collect()),
         ..HostConfig::default()

@@ -28,6 +28,20 @@ pub(super) fn is_not_found(error: &Error) -> bool {
     status(error) == Some(404)
 }
 
+/// True if a start has lost its shim before the container's process was created.
+pub(super) fn is_shim_gone(error: &Error) -> bool {
+    let Error::DockerResponseServerError { message, .. } = error else {
+        return false;
+    };
+    let causes = [
+        "ttrpc: closed",
+        "failed to start shim",
+        "connection reset by peer",
+        "broken pipe",
+    ];
+    message.contains("failed to create task") && causes.iter().any(|cause| message.contains(cause))
+}
+
 /// The HTTP status of the engine's answer.
 pub(super) fn status(error: &Error) -> Option<u16> {
     match error {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use bollard::models::{SystemInfo, SystemVersion};
+use serde_json::Value;
 use skep_agent_runtime::RuntimeError;
 use skep_api::node_limits::Limit;
 
@@ -25,6 +26,24 @@ pub(super) fn check(version: &SystemVersion) -> Result<(), RuntimeError> {
         ))),
         None => Ok(()),
     }
+}
+
+/// The version of a part of the engine, such as `containerd` or its default runtime.
+pub(super) fn component_version(version: &SystemVersion, name: &str) -> Option<String> {
+    let mut components = version.components.iter().flatten();
+    Some(components.find(|one| one.name == name)?.version.clone())
+}
+
+/// The version of the runtime with this name, if that is crun. Engines before Docker 25 do not report it.
+pub(super) fn crun_version(info: &SystemInfo, runtime: &str) -> Option<String> {
+    let status = info.runtimes.as_ref()?.get(runtime)?.status.as_ref()?;
+    let features: Value =
+        serde_json::from_str(status.get("org.opencontainers.runtime-spec.features")?).ok()?;
+    Some(
+        features["annotations"]["run.oci.crun.version"]
+            .as_str()?
+            .to_owned(),
+    )
 }
 
 /// Why pods cannot run on a Docker engine that is installed in this way, with the remedy.

@@ -26,13 +26,24 @@ mod update;
 mod usage;
 mod warnings;
 
-use std::{collections::{BTreeMap, BTreeSet}, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
-use skep_agent_runtime::{Activity, AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials, EngineInfo, EngineStats, Exec, ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Runtime, RuntimeError, Usage};
+use skep_agent_runtime::{
+    Activity, AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials,
+    EngineInfo, EngineStats, Exec, ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Runtime,
+    RuntimeError, Usage,
+};
 use skep_sys::Locked;
 use tokio::sync::Mutex;
+
+/// The API of Docker 24.
+const ANNOTATIONS_SINCE: (usize, usize) = (1, 43);
 
 /// The API of Docker 25.
 const RECURSIVE_READ_ONLY_SINCE: (usize, usize) = (1, 44);
@@ -85,6 +96,7 @@ impl Runtime for Docker {
         let client = self.negotiate().await?;
         let version = client.version().await.map_err(error::from)?;
         flavour::check(&version)?;
+        let containerd = flavour::component_version(&version, "containerd");
         let version = version.version.unwrap_or_default();
         let info = client.info().await.map_err(error::from)?;
         let has_selinux = confinement::has(&info, "selinux");
@@ -95,6 +107,7 @@ impl Runtime for Docker {
         let root = PathBuf::from(info.docker_root_dir.unwrap_or_default());
         *self.root.locked() = Some(root.clone());
         let api = client.client_version();
+        let api = (api.major_version, api.minor_version);
         let mut runtimes: Vec<String> = info.runtimes.unwrap_or_default().into_keys().collect();
         runtimes.sort_unstable();
         Ok(EngineInfo {
@@ -103,8 +116,10 @@ impl Runtime for Docker {
             root,
             image_root: image_root.filter(|directory| directory.is_dir()),
             has_selinux,
-            has_recursive_read_only: (api.major_version, api.minor_version) >= RECURSIVE_READ_ONLY_SINCE,
+            has_recursive_read_only: api >= RECURSIVE_READ_ONLY_SINCE,
             runtimes,
+            default_runtime: info.default_runtime.unwrap_or_default(),
+            shim_version: containerd.filter(|_| api >= ANNOTATIONS_SINCE),
             unenforced,
             warnings: info.warnings.unwrap_or_default(),
             unsupported,
@@ -262,8 +277,13 @@ impl Runtime for Docker {
         attach::attach(&self.client().await?, &self.host, id, spec).await
     }
 
-    async fn ensure_cgroup(&self, pod_uid: &str, spec: CgroupSpec) -> Result<String, RuntimeError> {
-        cgroup::ensure(&self.client().await?, pod_uid, spec).await
+    async fn ensure_cgroup(
+        &self,
+        pod_uid: &str,
+        spec: CgroupSpec,
+        runtime: &str,
+    ) -> Result<String, RuntimeError> {
+        cgroup::ensure(&self.client().await?, pod_uid, spec, runtime).await
     }
 
     async fn remove_cgroup(&self, pod_uid: &str) -> Result<(), RuntimeError> {

@@ -1,8 +1,19 @@
 //! Starts, stops, removes and lists containers.
 
-use std::{collections::{BTreeMap, HashMap}, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    time::Duration,
+};
 
-use bollard::{Docker as Client, errors::Error, models::ContainerSummary, query_parameters::{ListContainersOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions, StopContainerOptionsBuilder, WaitContainerOptionsBuilder}};
+use bollard::{
+    Docker as Client,
+    errors::Error,
+    models::ContainerSummary,
+    query_parameters::{
+        ListContainersOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions,
+        StopContainerOptionsBuilder, WaitContainerOptionsBuilder,
+    },
+};
 use futures::{StreamExt, TryStreamExt, stream};
 use skep_agent_runtime::{Container, ContainerId, RunState, RuntimeError};
 
@@ -21,10 +32,17 @@ const INSPECT_RUNNING_TIMEOUT: Duration = Duration::from_secs(10);
 /// runc's message if it may not set the OOM score, and for a few other early failures.
 const EARLY_FAILURE: &str = "can't get final child's PID from pipe";
 
+/// A shared shim exits with its last container, also while the next one is joining it. The next try gets a new shim.
+const SHIM_TRIES: u32 = 3;
+
 pub(super) async fn start(client: &Client, id: &str) -> Result<(), RuntimeError> {
-    match client.start_container(id, None::<StartContainerOptions>).await {
-        Ok(()) => Ok(()),
-        Err(failure) => Err(explain(client, id, error::from(failure)).await),
+    let mut tries = 1;
+    loop {
+        match client.start_container(id, None::<StartContainerOptions>).await {
+            Ok(()) => return Ok(()),
+            Err(failure) if tries < SHIM_TRIES && error::is_shim_gone(&failure) => tries += 1,
+            Err(failure) => return Err(explain(client, id, error::from(failure)).await),
+        }
     }
 }
 

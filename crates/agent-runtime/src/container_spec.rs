@@ -87,6 +87,8 @@ pub struct ContainerSpec {
     pub oom_score_adj: i64,
     /// One of [`super::EngineInfo::runtimes`]; empty: the engine's default.
     pub runtime: String,
+    /// The containers of a group share one shim, the engine's process that supervises them; empty: a shim of its own.
+    pub shim_group: String,
     /// Grace period when the engine itself is stopped, in seconds; `None`: the engine's default.
     pub grace_seconds: Option<i64>,
     /// Keeps standard input open.

@@ -23,6 +23,10 @@ pub struct EngineInfo {
     pub image_root: Option<PathBuf>,
     /// Names of its runtimes, such as `runc` and `nvidia`.
     pub runtimes: Vec<String>,
+    /// The runtime of containers that name none.
+    pub default_runtime: String,
+    /// The version of its shims, if it honours [`super::ContainerSpec::shim_group`].
+    pub shim_version: Option<String>,
     /// True if it gives containers SELinux labels.
     pub has_selinux: bool,
     /// True if it honours [`super::ContainerSpec::recursive_read_only`].

@@ -173,7 +173,12 @@ pub trait Runtime: Send + Sync + 'static {
     }
 
     /// Creates the cgroup of a pod; returns the parent for its containers.
-    async fn ensure_cgroup(&self, _pod_uid: &str, _spec: CgroupSpec) -> Result<String, RuntimeError> {
+    async fn ensure_cgroup(
+        &self,
+        _pod_uid: &str,
+        _spec: CgroupSpec,
+        _runtime: &str,
+    ) -> Result<String, RuntimeError> {
         Err(RuntimeError::Invalid(
             "this engine has no cgroups for pods".to_owned(),
         ))

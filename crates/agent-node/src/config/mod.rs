@@ -86,6 +86,10 @@ pub struct AgentConfig {
     pub image_gc: ImageGcThresholds,
     /// The most containers created and started concurrently, over all pods.
     pub parallel_starts: usize,
+    /// Lets containers share shims, on an engine that can.
+    pub shares_shims: bool,
+    /// Runs pods without a RuntimeClass with crun, on an engine that has it.
+    pub prefers_crun: bool,
     /// The most bytes of log that the engine keeps of a container.
     pub log_bytes_max: u64,
     /// The absolute path of the directory whose `pods` and `containers` get links to the logs of containers.
@@ -137,6 +141,8 @@ impl Default for AgentConfig {
             eviction: EvictionConfig::default(),
             image_gc: ImageGcThresholds::default(),
             parallel_starts: 8,
+            shares_shims: true,
+            prefers_crun: true,
             log_bytes_max: 20 << 20,
             log_dir: None,
             kubelet_dir: None,

@@ -38,6 +38,8 @@ pub mod label {
     pub const HEALTH_CHECK: &str = "skep.io/health-check";
     /// The paths of the image's volumes that outlast the container, as JSON; absent if there are none.
     pub const IMAGE_VOLUMES: &str = "skep.io/image-volumes";
+    /// The shim's number in the pod's namespace and the workload's uid, as `NUMBER/UID`; absent with a shim of its own.
+    pub const SHIM: &str = "skep.io/shim";
     /// On a network: the data directory of the agent that made it.
     pub const DATA_DIR: &str = "skep.io/data-dir";
 }

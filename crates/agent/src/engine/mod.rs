@@ -1,7 +1,9 @@
 //! Follows the engine: container events, regular lists, and whether it answers.
 
+pub(crate) mod crun;
 pub(crate) mod leftovers;
 mod resync;
+pub(crate) mod shims;
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,7 +11,7 @@ use futures::StreamExt;
 use skep_agent_node::{
     Events, Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes,
 };
-use skep_agent_runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError};
+use skep_agent_runtime::{Container, ContainerEvent, ContainerEventKind, EngineInfo, Runtime, RuntimeError};
 use skep_api::Time;
 use skep_sys::Backoff;
 use tokio::{
@@ -17,7 +19,7 @@ use tokio::{
     time::{Instant, MissedTickBehavior},
 };
 
-use self::leftovers::Leftovers;
+use self::{crun::Crun, leftovers::Leftovers, shims::Shims};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
@@ -41,6 +43,8 @@ pub(crate) struct EngineWatch {
     pub(crate) roster: Arc<Roster>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) inventory: Arc<Inventory>,
+    pub(crate) shims: Arc<Shims>,
+    pub(crate) crun: Arc<Crun>,
     pub(crate) volumes: Volumes,
     pub(crate) leftovers: Arc<Leftovers>,
 }
@@ -171,6 +175,7 @@ async fn follow_once(
 ) -> Result<(), RuntimeError> {
     let labels = engine.identity.labels();
     let info = find(engine).await?;
+    engine.crun.probe_again();
     let mut events = engine.runtime.events(&labels).await?;
     let mut resync = tokio::time::interval(engine.config.resync.max(Duration::from_secs(1)));
     resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -182,6 +187,9 @@ async fn follow_once(
                 Some(event) => {
                     engine.inventory.invalidate(&event.id);
                     last_list.invalidate(&event.id);
+                    if event.kind == ContainerEventKind::Died {
+                        engine.shims.remove(&event.labels);
+                    }
                     drop(updates.send(EngineUpdate::Event(event)).await);
                 }
                 None => return Ok(()),
@@ -190,6 +198,7 @@ async fn follow_once(
                 let requested_at = clock::now();
                 let containers = last_list.refresh(&engine.identity, &*engine.runtime).await?;
                 engine.inventory.replace(&containers);
+                engine.shims.resync(&containers);
                 if !is_reported {
                     state.send_replace(EngineState { info: Some(info.clone()), away: None });
                     let _ = updates.send(EngineUpdate::Up).await;

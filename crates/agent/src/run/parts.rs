@@ -21,7 +21,7 @@ use tokio::sync::Semaphore;
 use crate::{
     alerts::{AlertMonitor, Alerts},
     devices::{CpuPolicy, DeviceWatch, Devices},
-    engine::{EngineWatch, leftovers::Leftovers},
+    engine::{EngineWatch, crun::Crun, leftovers::Leftovers, shims::Shims},
     error::AgentError,
     eviction,
     images::Images,
@@ -76,6 +76,8 @@ pub(super) struct Parts {
     pub(super) log_settings: LogSettings,
     pub(super) shutdown: Arc<Shutdown>,
     suspender: Arc<Suspender>,
+    shims: Arc<Shims>,
+    crun: Arc<Crun>,
     gate: PathBuf,
 }
 
@@ -132,6 +134,13 @@ impl Parts {
             log_settings: LogSettings::default(),
             shutdown: Arc::default(),
             suspender: Arc::default(),
+            shims: Arc::default(),
+            crun: Arc::new(Crun::new(
+                config.clone(),
+                identity.clone(),
+                health.clone(),
+                runtime.clone(),
+            )),
             config,
             identity,
             health,
@@ -168,7 +177,7 @@ impl Parts {
 
     pub(super) fn engine_watch(&self) -> Arc<EngineWatch> {
         handles!(self => EngineWatch {
-            config, identity, health, events, outbox, roster, runtime, inventory, volumes;
+            config, identity, health, events, outbox, roster, runtime, inventory, shims, crun, volumes;
             leftovers: self.leftovers(),
         })
     }
@@ -188,7 +197,7 @@ impl Parts {
 
     pub(super) fn reporter(&self) -> Arc<status::Handles> {
         handles!(self => status::Handles {
-            config, health, machine, addresses, outbox, runtime, images, devices, ingress, storage;
+            config, health, machine, addresses, outbox, runtime, crun, images, devices, ingress, storage;
             machine_monitor: self.machine_monitor(),
         })
     }
@@ -251,7 +260,7 @@ impl Parts {
     fn executor(&self) -> Arc<Executor> {
         handles!(self => Executor {
             config, identity, machine, addresses, events, link, objects, runtime, volumes, storage, images,
-            exchange, devices, network, health;
+            exchange, devices, network, health, shims, crun;
             connector: self.connector(),
             starts: Semaphore::new(self.config.parallel_starts.max(1)),
         })

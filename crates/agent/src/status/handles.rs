@@ -7,7 +7,7 @@ use skep_agent_runtime::Runtime;
 use skep_agent_storage::Storage;
 
 use super::MachineMonitor;
-use crate::{devices::Devices, images::Images, network::ingress::Ingress};
+use crate::{devices::Devices, engine::crun::Crun, images::Images, network::ingress::Ingress};
 
 /// The handles used by the node's status report.
 pub(crate) struct Handles {
@@ -17,6 +17,7 @@ pub(crate) struct Handles {
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) crun: Arc<Crun>,
     pub(crate) images: Arc<Images>,
     pub(crate) devices: Arc<Devices>,
     pub(crate) ingress: Arc<Ingress>,

@@ -1,6 +1,7 @@
 //! The Node object: its conditions, and the loop that reports it.
 
 mod conditions;
+mod engine;
 mod handles;
 mod monitor;
 mod object;

@@ -5,8 +5,8 @@ use skep_agent_runtime::{EngineInfo, ImageInfo};
 use skep_agent_storage::{csi::Csi, replication};
 use skep_api::{
     ConditionStatus, ContainerImage, Node, NodeAddress, NodeAddressType, NodeCondition, NodeConditionType,
-    NodeIngress, NodeRuntimeHandler, NodeRuntimeHandlerFeatures, NodeStatus, StorageDriver, Struct, Time,
-    convert, node_label, tunnels::Tunnels, well_known::HOSTNAME,
+    NodeEngine, NodeIngress, NodeRuntimeHandler, NodeRuntimeHandlerFeatures, NodeStatus, StorageDriver,
+    Struct, Time, convert, node_label, tunnels::Tunnels, well_known::HOSTNAME,
 };
 
 use super::{conditions::conditions, handles::Handles};
@@ -28,6 +28,7 @@ pub(super) struct NodeView<'a> {
     /// The reason for which no pods are started although machine and engine are healthy.
     pub(super) barred: Option<(&'static str, String)>,
     pub(super) engine: &'a EngineState,
+    pub(super) starts_with: Option<NodeEngine>,
     pub(super) bridge: &'a Bridge,
     pub(super) pressures: &'a Pressures,
     pub(super) engine_error: Option<&'a str>,
@@ -51,6 +52,7 @@ pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
         host_ip: handles.addresses.host_ip(),
         barred: handles.health.barred(),
         engine,
+        starts_with: super::engine::describe(handles),
         bridge: &Bridge::Untried,
         pressures: &pressures,
         engine_error: None,
@@ -118,6 +120,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         addresses: addresses(view),
         node_info: info,
         images: images(view.images),
+        engine: view.starts_with.clone(),
         ingress: view.ingress.clone(),
         upgrade: view.config.host.as_ref().and_then(skep_upgrade::Host::report),
         load_balancer_ips: view.announced.clone(),

@@ -87,6 +87,7 @@ impl Reporter {
             host_ip: self.handles.addresses.host_ip(),
             barred: self.handles.health.barred(),
             engine: &engine,
+            starts_with: super::engine::describe(&self.handles),
             bridge: &bridge,
             pressures: &pressures,
             engine_error: engine_error.as_deref(),

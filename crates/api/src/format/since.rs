@@ -218,5 +218,5 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
             "BackupScheduleStatus.stalledSince",
         ],
     ),
-    (18, &["NodeSpec.additionalPodCIDRs"]),
+    (18, &["NodeSpec.additionalPodCIDRs", "NodeStatus.engine"]),
 ];

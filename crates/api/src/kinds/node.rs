@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cidr, ConditionStatus, MachineUpgrade, ObjectMeta, Quantity, Time, is_default, open_enum::open_enum,
-    well_known,
+    Cidr, ConditionStatus, MachineUpgrade, NodeEngine, ObjectMeta, Quantity, Time, is_default,
+    open_enum::open_enum, well_known,
 };
 
 /// Amounts of resources by name: `cpu`, `memory`, `ephemeral-storage`, `pods`, extended resources.
@@ -136,6 +136,9 @@ pub struct NodeStatus {
     /// The agent's part in the latest upgrade of skep.
     #[serde(skip_serializing_if = "is_default")]
     pub upgrade: Option<MachineUpgrade>,
+    /// How the node starts new containers.
+    #[serde(skip_serializing_if = "is_default")]
+    pub engine: Option<NodeEngine>,
     /// The ports of the node's daemons.
     #[serde(skip_serializing_if = "is_default")]
     pub daemon_endpoints: NodeDaemonEndpoints,

@@ -9,7 +9,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{Backups, Cost, Counts, Health, Policies, Security, Summary, Utilization};
+use super::{Backups, Cost, Counts, EngineGroup, Health, Policies, Security, Summary, Utilization};
 use crate::{Window, prometheus::float};
 
 const HOURS_PER_MONTH: f64 = 730.0;
@@ -78,6 +78,7 @@ impl Summary {
                     .unwrap_or_default()
             }),
             node_health: awake.iter().map(|node| (node.key(), is_ready(node))).collect(),
+            engines: EngineGroup::all(state),
             pods: counts(state, |pod: &Pod| format!("{:?}", pod.status.phase)),
             pods_not_ready: state.list::<Pod>(None).filter(is_unready).count() as u64,
             pods_of_other_schedulers: of_other_schedulers(state),

@@ -2,6 +2,7 @@
 
 mod attention;
 mod count;
+mod engines;
 mod plural;
 mod security;
 mod text;
@@ -13,6 +14,7 @@ use skep_api::Time;
 
 pub use self::{
     attention::{Attention, Finding},
+    engines::EngineGroup,
     security::Security,
 };
 
@@ -29,6 +31,9 @@ pub struct Summary {
     pub nodes: Counts,
     /// Without the nodes that are powered off on purpose.
     pub node_health: Health,
+    /// The nodes that report how they start containers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub engines: Vec<EngineGroup>,
     /// By phase.
     pub pods: Counts,
     /// Running pods that are not ready.

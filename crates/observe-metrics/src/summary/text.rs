@@ -18,6 +18,7 @@ impl Display for Summary {
             writeln!(f, "{attention}")?;
         }
         writeln!(f, "Nodes: {}", self.nodes_line())?;
+        self.engines.iter().try_for_each(|group| group.fmt(f))?;
         writeln!(f, "Pods: {}", self.pods_line())?;
         writeln!(
             f,

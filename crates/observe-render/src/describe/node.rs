@@ -129,6 +129,10 @@ fn system_info(page: &mut Page, node: &Node) {
     page.field(1, "Operating System", &info.operating_system);
     page.field(1, "Architecture", &info.architecture);
     page.field(1, "Container Runtime Version", &info.container_runtime_version);
+    if let Some(engine) = &node.status.engine {
+        page.field(1, "Starts Containers With", engine.to_string());
+        page.field_if(1, "Hints", engine.hints.join("; "));
+    }
     page.field(1, "Agent Version", &info.kubelet_version);
 }
 

@@ -111,7 +111,9 @@ fn only_the_fields_that_skep_adds_need_restoring() {
         Job.status.failuresInARow
         Job.status.lastFailureTime
         Job.status.retriedIndexes
+        Node.spec.additionalPodCIDRs
         Node.status.csiDrivers
+        Node.status.engine
         Node.status.ingress
         Node.status.loadBalancerIPs
         Node.status.nodeInfo.providerID

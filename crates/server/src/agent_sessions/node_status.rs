@@ -1,8 +1,8 @@
 //! Merges an agent's report into its Node; a heartbeat alone is no change.
 
 use skep_api::{
-    Kind, Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Resource, Time, csi,
-    node_limits,
+    Kind, Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeEngine, NodeStatus, Resource, Time,
+    csi, node_limits,
 };
 use skep_state::{Change, State};
 
@@ -41,6 +41,9 @@ pub(super) fn in_format(reported: &NodeStatus, format: u32) -> NodeStatus {
         status.runtime_handlers.clear();
         status.conditions.retain(|one| !is_about_limits(one));
         status.daemon_endpoints = NodeDaemonEndpoints::default();
+    }
+    if format < NodeEngine::SINCE {
+        status.engine = None;
     }
     if format < csi::SINCE {
         status.csi_drivers.clear();

@@ -90,6 +90,12 @@ pub(crate) struct NodeArgs {
     /// Time to stop all pods and release their volumes when the machine goes down, up to 1h; 0 leaves the containers to Docker
     #[arg(long, value_name = "DURATION", default_value = "90s", value_parser = crate::shutdown::parse_grace_period, help_heading = NODE)]
     shutdown_grace_period: Duration,
+    /// Give each new container a shim process of its own, for about 4 MiB each
+    #[arg(long, help_heading = NODE)]
+    no_shared_shims: bool,
+    /// Run pods with the engine's default runtime, even if the engine has crun
+    #[arg(long, help_heading = NODE)]
+    no_crun: bool,
     /// Who connects pods
     #[arg(long, value_name = "WHO", value_enum, default_value_t = Connector::Skep, help_heading = NODE)]
     pod_network: Connector,
@@ -195,6 +201,8 @@ impl NodeArgs {
         config.kubelet_dir = (self.kubelet_dir != "none").then(|| self.kubelet_dir.clone().into());
         config.provider_id = self.provider_id.clone().unwrap_or_default();
         config.power_off_command.clone_from(&self.power_off_command);
+        config.shares_shims = !self.no_shared_shims;
+        config.prefers_crun = !self.no_crun;
         config.shutdown_grace_period = self.shutdown_grace_period;
         config.system_reserved.extend(self.reserved());
         config.devices.clone_from(&self.devices);

@@ -71,6 +71,7 @@ fn a_plain_container_is_described_in_full() {
             cgroup_parent: "",
             oom_score_adj: 993,
             runtime: "",
+            shim_group: "",
             grace_seconds: Some(
                 30,
             ),

@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use super::{Connector, tokens::Tokens};
 use crate::{
     devices::Devices,
-    engine::ENGINE_WARNING,
+    engine::{ENGINE_WARNING, crun::Crun, shims::Shims},
     images::Images,
     network::Network,
     pods::{
@@ -36,6 +36,8 @@ pub(crate) struct Executor {
     pub(crate) link: Arc<Link>,
     pub(crate) objects: Arc<Objects>,
     pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) shims: Arc<Shims>,
+    pub(crate) crun: Arc<Crun>,
     pub(crate) volumes: Volumes,
     pub(crate) storage: Arc<Storage>,
     pub(crate) images: Arc<Images>,

@@ -20,6 +20,7 @@ mod name_files;
 mod outcome;
 mod report;
 mod selinux;
+mod shim;
 mod start;
 mod stop;
 mod storage;

@@ -16,8 +16,12 @@ use super::{
     job::Job,
     limits, logs,
     outcome::{ActionResult, Observation, Problem},
+    shim,
 };
-use crate::pods::lifecycle::{HOLDER, Run, VolumeState};
+use crate::{
+    engine::crun::CRUN,
+    pods::lifecycle::{HOLDER, Run, VolumeState},
+};
 
 /// Tries while another container that is ending still has the pod's address, and the wait between them.
 const ADDRESS_TRIES: u32 = 50;
@@ -117,6 +121,12 @@ async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Observation>, Problem)> {
 }
 
 async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> ActionResult {
+    shim::share(job, name, &mut spec).await;
+    // NVIDIA's hook is made for runc.
+    let prefers_crun = spec.runtime.is_empty() && spec.gpus.is_empty() && job.executor.crun.is_usable().await;
+    if prefers_crun {
+        CRUN.clone_into(&mut spec.runtime);
+    }
     let _permit = job.executor.starts.acquire().await;
     if job.executor.health.oom_score_refused.load(Ordering::Relaxed) {
         spec.oom_score_adj = spec.oom_score_adj.max(0);
@@ -125,29 +135,64 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
         let parent = job
             .executor
             .runtime
-            .ensure_cgroup(&job.desired.pod.metadata.uid, cgroup)
+            .ensure_cgroup(&job.desired.pod.metadata.uid, cgroup, &spec.runtime)
             .await;
         spec.cgroup_parent =
             parent.map_err(|error| (Vec::new(), Problem::engine("CreateContainerError", &error)))?;
     }
     let connects = spec.network == NetworkMode::None;
-    run.id = create(job, name, &spec).await?;
-    match start(job, &run.id, connects).await {
-        Err(RuntimeError::OomScore(_)) if spec.oom_score_adj < 0 => {
-            refuse_oom_score(job);
-            let removed = job.executor.runtime.remove(&run.id).await;
-            removed.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))?;
-            spec.oom_score_adj = 0;
-            run.id = create(job, name, &spec).await?;
-            let result = start(job, &run.id, connects).await;
-            started(job, name, run, result).await
+    loop {
+        let answer = job.executor.runtime.create(&spec).await;
+        if answer
+            .as_ref()
+            .is_err_and(|error| relax(job, name, &mut spec, prefers_crun, error))
+        {
+            continue;
         }
-        result => started(job, name, run, result).await,
+        run.id = created(job, name, answer).await?;
+        let result = start(job, &run.id, connects).await;
+        if !result
+            .as_ref()
+            .is_err_and(|error| relax(job, name, &mut spec, prefers_crun, error))
+        {
+            if prefers_crun && spec.runtime.is_empty() && result.is_ok() {
+                job.executor.crun.probe_again();
+            }
+            return started(job, name, run, result).await;
+        }
+        let removed = job.executor.runtime.remove(&run.id).await;
+        removed.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))?;
     }
 }
 
-async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (Vec<Observation>, Problem)> {
-    match job.executor.runtime.create(spec).await {
+/// Takes back a setting that the pod has not asked for, if it may have caused the error. True if another try is worthwhile.
+fn relax(job: &Job, name: &str, spec: &mut ContainerSpec, prefers_crun: bool, error: &RuntimeError) -> bool {
+    match error {
+        RuntimeError::OomScore(_) if spec.oom_score_adj < 0 => {
+            refuse_oom_score(job);
+            spec.oom_score_adj = 0;
+        }
+        RuntimeError::Invalid(why) | RuntimeError::Engine(why) if prefers_crun && spec.runtime == CRUN => {
+            job.emit_event(
+                name,
+                false,
+                "RetryingWithRunc",
+                format!("The container has not started with crun: {why}"),
+            );
+            spec.runtime.clear();
+        }
+        _ => return false,
+    }
+    true
+}
+
+/// Reports the engine's answer to a creation.
+async fn created(
+    job: &Job,
+    name: &str,
+    answer: Result<String, RuntimeError>,
+) -> Result<String, (Vec<Observation>, Problem)> {
+    match answer {
         Ok(id) => {
             job.emit_engine_warnings(name, &id);
             limits::warn(job, name);

@@ -1,14 +1,38 @@
 //! The task of one pod.
 
-use std::{collections::{BTreeMap, BTreeSet}, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use skep_agent_node::{Bridge, Events, Link, NodeHealth, Outbox, PodAddresses, PodEvent, checkpoint::Checkpoint, clock, config::AgentConfig, spec::{ContainerKind, ContainerLabels}, volumes::Volumes};
+use skep_agent_node::{
+    Bridge, Events, Link, NodeHealth, Outbox, PodAddresses, PodEvent,
+    checkpoint::Checkpoint,
+    clock,
+    config::AgentConfig,
+    spec::{ContainerKind, ContainerLabels},
+    volumes::Volumes,
+};
 use skep_agent_runtime::{Container, ContainerId, RunState, Runtime, RuntimeError};
 use skep_api::{Pod, PodPhase, Time};
-use tokio::{task::JoinSet, time::{Instant, sleep_until}};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep_until},
+};
 
-use super::{Connector, Executor, Inbox, connect, examine, job::Job, logs, outcome::Outcome, storage, tokens::Tokens, Suspender};
-use crate::{devices::Devices, network::Network, pods::{lifecycle::{self, Action, Address, Desired, Failure, HOLDER, Observed, VolumeState, Work}, probe::Prober}};
+use super::{
+    Connector, Executor, Inbox, Suspender, connect, examine, job::Job, logs, outcome::Outcome, storage,
+    tokens::Tokens,
+};
+use crate::{
+    devices::Devices,
+    network::Network,
+    pods::{
+        lifecycle::{self, Action, Address, Desired, Failure, HOLDER, Observed, VolumeState, Work},
+        probe::Prober,
+    },
+};
 
 /// The handles used by a pod's worker.
 pub(crate) struct WorkerHandles {
