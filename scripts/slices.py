@@ -52,6 +52,7 @@ def proofs() -> list[Slice]:
         tests("site-lives", "--test operations --run-ignored only site::life", 18, "SKEP_SEED=$SEED"),
         tests("policy-pairs", "-p skep-net-kernel --run-ignored only", 6),
         tests("policy-matrix", f"{ignored} policy::", 10),
+        tests("containerd-store", "--engine 28 --test docker", 3, "SKEP_IMAGE_STORE=containerd"),
         tests("many-pods", f"{ignored} single_node::", 5),
         tests("gateway-traefik", f"{ignored} gateway_api::", 3),
         Slice("beside", "./dev beside", 4, "./dev test --no-run --test kubernetes_api kube_apiserver"),
