@@ -1,13 +1,19 @@
 //! Writes an agent's report into an object that clients write too: read, merge, compare-and-set, and again after a conflict.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use skep_api::{Kind, Object, ObjectKey};
 use skep_state::{Change, Outcome, Refusal, State};
 
-/// After so many conflicts in a row, a merge is written without a revision. Or a user who edits one pod without a pause could hold
-/// up all reports of its node, until the node counts as lost.
-const CONFLICTS_MAX: u32 = 64;
+/// A merge is abandoned after so many conflicts on its object, and is reported anew at the node's next heartbeat. Otherwise a user who
+/// edits one pod without a pause could hold up all reports of its node, until the node counts as lost.
+const CONFLICTS_MAX: u32 = 16;
 
 type MakeChange = Box<dyn Fn(&State, &Object) -> Option<Change> + Send + Sync>;
 
@@ -17,14 +23,31 @@ pub(crate) struct Merge {
     key: ObjectKey,
     uid: String,
     make: MakeChange,
-    /// Its index in the entry that is being proposed.
-    position: Option<usize>,
+    /// The index of its object's change in the entry that is being proposed.
+    position: usize,
+    /// False while that change belongs to an earlier merge.
+    is_proposed: bool,
     conflicts: u32,
+    /// The size of a pod's report.
+    pub(super) bytes: usize,
+    resend: Option<Resend>,
 }
 
-/// The uids of the objects in one entry. A further merge for one of them waits for the next entry, which keeps their order.
+/// A session's flag: a pod's report was abandoned, so the agent has to send its statuses again. The server keeps no report for later,
+/// since the agent may give a newer one to another server meanwhile.
+#[derive(Clone, Default)]
+pub(crate) struct Resend(Arc<AtomicBool>);
+
+/// The positions of the objects in one entry, by uid. A further merge for one of them waits for the next entry, which keeps their order.
 #[derive(Default)]
-pub(super) struct Round(BTreeSet<String>);
+pub(super) struct Round(BTreeMap<String, usize>);
+
+impl Resend {
+    /// Reads and clears the flag.
+    pub(crate) fn take(&self) -> bool {
+        self.0.swap(false, Ordering::Relaxed)
+    }
+}
 
 impl Merge {
     /// `make` gets the stored object, and returns `None` if there is nothing to write.
@@ -37,19 +60,40 @@ impl Merge {
             key: object.key(),
             uid: object.meta().uid.clone(),
             make: Box::new(make),
-            position: None,
+            position: 0,
+            is_proposed: false,
             conflicts: 0,
+            bytes: 0,
+            resend: None,
         }
     }
 
-    /// True if it was not in the entry with these outcomes, or has met a conflict there.
+    /// For a pod's report of this size: sets `resend` if the merge is abandoned.
+    pub(crate) fn tracked(self, bytes: usize, resend: &Resend) -> Self {
+        Self {
+            bytes,
+            resend: Some(resend.clone()),
+            ..self
+        }
+    }
+
+    /// True if the merge needs another entry after the one with these outcomes. Conflicts count for waiting merges too, so that
+    /// their delays do not add up.
     pub(super) fn remains(&mut self, outcomes: &[Outcome]) -> bool {
-        let Some(position) = self.position.take() else {
+        if !matches!(outcomes.get(self.position), Some(Err(Refusal::Conflict { .. }))) {
+            return !self.is_proposed;
+        }
+        self.conflicts += 1;
+        if self.conflicts < CONFLICTS_MAX {
             return true;
-        };
-        let has_conflict = matches!(outcomes.get(position), Some(Err(Refusal::Conflict { .. })));
-        self.conflicts += u32::from(has_conflict);
-        has_conflict && self.conflicts <= CONFLICTS_MAX
+        }
+        if self.is_proposed {
+            tracing::warn!(kind = %self.kind, object = %self.key, "an object keeps changing: its status waits for the node's next heartbeat");
+        }
+        if let Some(resend) = &self.resend {
+            resend.0.store(true, Ordering::Relaxed);
+        }
+        false
     }
 
     fn change(&self, state: &State) -> Option<Change> {
@@ -57,11 +101,7 @@ impl Merge {
             .object(self.kind, &self.key)
             .filter(|stored| stored.meta().uid == self.uid)?;
         let mut change = (self.make)(state, stored)?;
-        if self.conflicts < CONFLICTS_MAX {
-            change.only_if.revision = Some(stored.meta().revision());
-        } else {
-            tracing::warn!(kind = %self.kind, object = %self.key, "an object keeps changing: the node's report is written unconditionally");
-        }
+        change.only_if.revision = Some(stored.meta().revision());
         Some(change)
     }
 }
@@ -70,14 +110,17 @@ impl Round {
     /// Adds the changes of the merges to the entry, and drops the merges that have none.
     pub(super) fn propose(&mut self, state: &State, merges: &mut Vec<Merge>, entry: &mut Vec<Change>) {
         merges.retain_mut(|merge| {
-            if self.0.contains(&merge.uid) {
+            if let Some(position) = self.0.get(&merge.uid) {
+                merge.position = *position;
+                merge.is_proposed = false;
                 return true;
             }
             let Some(change) = merge.change(state) else {
                 return false;
             };
-            self.0.insert(merge.uid.clone());
-            merge.position = Some(entry.len());
+            self.0.insert(merge.uid.clone(), entry.len());
+            merge.position = entry.len();
+            merge.is_proposed = true;
             entry.push(change);
             true
         });
@@ -112,10 +155,11 @@ mod tests {
     }
 
     /// Writes two reports while a client overtakes so many entries.
-    fn words_after(races: usize) -> Vec<String> {
+    fn words_after(races: usize, resend: &Resend) -> Vec<String> {
         let mut state = State::default();
         apply(&mut state, vec![Change::create(node("a").build())]);
-        let report = |word| Merge::new(stored(&state), move |_, stored| Some(append(stored, word)));
+        let report =
+            |word| Merge::new(stored(&state), move |_, stored| Some(append(stored, word))).tracked(0, resend);
         let mut merges = vec![report("first"), report("second")];
         let mut races = 0..races;
         while !merges.is_empty() {
@@ -135,11 +179,19 @@ mod tests {
 
     #[test]
     fn reports_keep_their_order_and_the_writes_that_overtake_them() {
-        assert_eq!(words_after(2), ["client", "client", "first", "second"]);
+        let resend = Resend::default();
+        assert_eq!(words_after(2, &resend), ["client", "client", "first", "second"]);
+        assert!(!resend.take());
     }
 
     #[test]
-    fn a_client_that_never_pauses_does_not_starve_the_reports() {
-        assert_eq!(words_after(usize::MAX).last().unwrap(), "second");
+    fn a_client_that_never_pauses_loses_no_write_and_the_reports_are_requested_again() {
+        let resend = Resend::default();
+        assert_eq!(
+            words_after(usize::MAX, &resend),
+            ["client"; CONFLICTS_MAX as usize]
+        );
+        assert!(resend.take());
+        assert!(!resend.take());
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 pub(crate) use self::{
     heartbeats::{PendingHeartbeats, flush_heartbeats, receive_heartbeats, report_heartbeats},
     leases::Leases,
-    merges::Merge,
+    merges::{Merge, Resend},
     registry::Registry,
     remove::remove as remove_node,
     reports::{ReportQueue, Reports, Writes, batch_reports},

@@ -73,7 +73,7 @@ impl Reports {
     }
 
     /// Hands in a report. What it returns resolves once everything in it is on the log; changes that were refused
-    /// are not an error: the state has moved on.
+    /// are not an error: the state has moved on. Nor are merges that were abandoned.
     pub(crate) async fn submit_report(
         &self,
         host: &str,
@@ -158,10 +158,12 @@ async fn write(replica: &Replica, batch: &mut Vec<Report>) {
     } else {
         replica.propose("", changes).await
     };
-    for Report { writes, .. } in batch.iter_mut() {
+    for Report { writes, bytes, .. } in batch.iter_mut() {
         writes
             .merges
             .retain_mut(|merge| written.as_ref().is_ok_and(|outcomes| merge.remains(outcomes)));
+        // The written part of a large report must not keep other reports out of the next entry.
+        *bytes = writes.merges.iter().map(|merge| merge.bytes).sum();
     }
     let written = written.map(|outcomes| {
         for refusal in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {

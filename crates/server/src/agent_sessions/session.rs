@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{
     agent_registry::{
-        self, Agents, SERVER_ANNOTATION, Writes,
+        self, Agents, Resend, SERVER_ANNOTATION, Writes,
         registry::{Down, LastContact, Registration, SessionConflict},
     },
     agent_sessions::Sessions,
@@ -112,6 +112,7 @@ pub(crate) async fn converse(
         follower,
         serves_ingresses: crate::network::serves_ingresses(&hello),
         checked_address: None,
+        resend: Resend::default(),
     };
     tokio::spawn(session.run(up, registration));
     Ok(ReceiverStream::new(messages))
@@ -147,6 +148,7 @@ struct Session {
     serves_ingresses: bool,
     /// The node's address when it was last compared with those of other nodes.
     checked_address: Option<String>,
+    resend: Resend,
 }
 
 impl Session {
@@ -253,8 +255,11 @@ impl Session {
                 self.check_count(reports.pods.len());
                 for report in reports.pods.into_iter().take(limits::REPORTS_MAX) {
                     let pod = format!("{}/{}", report.namespace, report.name);
+                    let before = bytes;
                     match pod_change(&state, node, report, &mut bytes) {
-                        Ok(merge) => writes.merges.extend(merge),
+                        Ok(merge) => writes
+                            .merges
+                            .extend(merge.map(|merge| merge.tracked(bytes - before, &self.resend))),
                         Err(why) => self.refuse(&format!("the status of pod {pod}"), &why),
                     }
                 }
@@ -295,7 +300,7 @@ impl Session {
     }
 
     async fn heartbeat(&self, state: &State) -> Result<Writes, Status> {
-        self.resync_lost_pods(state).await?;
+        self.resync_pods(state).await?;
         Ok(self.node_writes(state)?)
     }
 
@@ -313,10 +318,10 @@ impl Session {
     }
 
     /// A leader that was cut off may mark the node as lost after its agent has reconnected. The agent has reported everything
-    /// by then, so the server requests the statuses again.
-    async fn resync_lost_pods(&self, state: &State) -> Result<(), Status> {
+    /// by then, so the server requests the statuses again, as it does after it has abandoned a report.
+    async fn resync_pods(&self, state: &State) -> Result<(), Status> {
         let mut pods = state.pods_on(&self.node.metadata.name);
-        if !pods.any(is_taken_for_lost) {
+        if !self.resend.take() && !pods.any(is_taken_for_lost) {
             return Ok(());
         }
         send(&self.down, Message::TellAgain(TellAgain {})).await
