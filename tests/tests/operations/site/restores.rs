@@ -96,7 +96,13 @@ fn data_is_replaced_only_on_request_and_one_claim_can_have_another_name() {
         &site.ok(1, "skep backup restore nightly -A --replace --dry-run"),
         "replace  claim claim/data on node m1",
     );
-    site.ok(1, "skep backup restore nightly -A; skep backup restore nightly -n docker --claim docker-rows --to default/copy");
+    let kept = site.ok(1, "skep backup restore nightly -A 2>&1");
+    assert_contains(&kept, "claim claim/data is not filled");
+    assert_contains(&kept, "`-n path --path /srv/path/data --replace`");
+    site.ok(
+        1,
+        "skep backup restore nightly -n docker --claim docker-rows --to default/copy",
+    );
     assert_eq!(
         site.ok(1, "skep volume backup copy - | tar -xzO ./rows"),
         "saved\n"

@@ -81,15 +81,7 @@ pub(super) async fn claim(
         _ if waits => TargetState::Waiting,
         _ if !volume.is_usable() => TargetState::Empty(Lineage::New),
         _ => {
-            let is_continued = volume.metadata.uid == saved.metadata.uid
-                || volume.manager().is_none()
-                || volume.metadata.annotations.contains_key(FROM_BACKUP);
-            let lineage = if is_continued {
-                Lineage::Continued
-            } else {
-                Lineage::New
-            };
-            match data(restore, &Source::Claim(key.clone()), lineage).await {
+            match data(restore, &Source::Claim(key.clone()), lineage(&volume, saved)).await {
                 // The other copy may be whole.
                 TargetState::Gone if volume.replication().is_some() => {
                     TargetState::Unreachable("its primary's copy is missing".to_owned())
@@ -99,6 +91,23 @@ pub(super) async fn claim(
         }
     };
     Ok((found, home.filter(|node| nodes.is_ready(node)).map(str::to_owned)))
+}
+
+/// How a claim's present volume relates to its volume in the backup.
+pub(super) fn lineage(volume: &PersistentVolume, saved: &PersistentVolume) -> Lineage {
+    let is_same_storage = match (volume.external(), saved.external()) {
+        (Some(now), Some(then)) => now.driver == then.driver && now.volume_handle == then.volume_handle,
+        (None, None) => volume.manager().is_none(),
+        _ => false,
+    };
+    if is_same_storage
+        || volume.metadata.uid == saved.metadata.uid
+        || volume.metadata.annotations.contains_key(FROM_BACKUP)
+    {
+        Lineage::Continued
+    } else {
+        Lineage::New
+    }
 }
 
 /// Asks the node of a claim or path.
@@ -134,15 +143,9 @@ pub(super) async fn saved(
     // Changes begin with the unchanged paths, and an empty line.
     let archive = match restore.backup.base(source) {
         Some(_) => head
-            .strip_prefix(
-                b"./lost+found
-",
-            )
+            .strip_prefix(b"./lost+found\n")
             .unwrap_or(&head)
-            .strip_prefix(
-                b"
-",
-            ),
+            .strip_prefix(b"\n"),
         None => Some(&head[..]),
     };
     let Some(archive) = archive else {

@@ -12,6 +12,7 @@ mod plan;
 mod site;
 mod step;
 mod transfer;
+mod unfilled;
 
 use std::collections::BTreeMap;
 
@@ -136,13 +137,17 @@ pub async fn run(
     creator
         .run(&plan.objects, Stage::Prerequisites, &mut counts)
         .await;
-    Box::pin(transfer::run(restore, &plan, &mut counts)).await;
+    let kept = Box::pin(transfer::run(restore, &plan, &mut counts)).await;
     // A pull may have installed a release during the transfer.
     counts.keep(ctx, adapt::drop_pruned(ctx, &mut plan.objects).await);
     for stage in [Stage::Workloads, Stage::Applications, Stage::Guards] {
         creator.run(&plan.objects, stage, &mut counts).await;
     }
     creator.warn_of_differences();
+    // Last, so that the lines about objects do not bury these.
+    for unfilled in plan.unfilled.iter().chain(&kept) {
+        unfilled.report(ctx, &mut counts);
+    }
     Ok(counts)
 }
 

@@ -19,6 +19,7 @@ use super::{
     objects::{find, title},
     placement::Nodes,
     step::{Role, Step},
+    unfilled::Unfilled,
 };
 
 pub(super) struct Plan<'a> {
@@ -26,6 +27,8 @@ pub(super) struct Plan<'a> {
     pub objects: Vec<Restored<'a>>,
     /// Paths come before their homes.
     pub steps: Vec<Step<'a>>,
+    /// The claims that no step fills.
+    pub unfilled: Vec<Unfilled>,
 }
 
 impl<'a> Plan<'a> {
@@ -101,7 +104,12 @@ impl<'a> Plan<'a> {
         }
         all.extend(steps);
         adapt::to_cluster(restore, &mut objects, &all, &nodes).await?;
-        Ok(Self { objects, steps: all })
+        let unfilled = Unfilled::of_drivers(restore, inventory, &all).await?;
+        Ok(Self {
+            objects,
+            steps: all,
+            unfilled,
+        })
     }
 
     /// The dry run.
@@ -148,6 +156,9 @@ impl<'a> Plan<'a> {
                 ""
             };
             ctx.print(&format!("{verb:<8} {}{location}{pods}\n", step.target))?;
+        }
+        for unfilled in &self.unfilled {
+            unfilled.report(ctx, &mut counts);
         }
         Ok(counts)
     }

@@ -45,9 +45,7 @@ impl<'a> Step<'a> {
 
     /// With the node in the backup; `None` for a claim that had no data, or that finds it outside the cluster again.
     pub(super) fn of_claim(restore: Restore<'_>, key: &ObjectKey, claim: &Claim<'a>) -> Option<Self> {
-        let Restore {
-            ctx, backup, options, ..
-        } = restore;
+        let Restore { backup, options, .. } = restore;
         let source = Source::Claim(key.clone());
         let volume = claim
             .volume
@@ -60,10 +58,7 @@ impl<'a> Step<'a> {
             (_, driver) if options.is_renamed() || driver.is_some() && options.class.is_some() => {
                 Role::Provisioned(volume)
             }
-            (_, Some(_)) => {
-                ctx.warn(format_args!("{source} has a volume that skep did not provision: its data is left as it is; with --class, a deleted claim gets a new one with the backup's"));
-                return None;
-            }
+            (_, Some(_)) => return None,
             (_, None) => Role::HandMade(true),
         };
         let target = match &options.only {

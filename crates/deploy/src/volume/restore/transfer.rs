@@ -24,6 +24,7 @@ use super::{
     objects,
     plan::Plan,
     step::{Role, Step},
+    unfilled::Unfilled,
 };
 use crate::volume::{
     abandon::{replace_and_wait, unbind},
@@ -59,7 +60,8 @@ pub(super) async fn check_readable(restore: Restore<'_>, steps: &[Step<'_>]) -> 
     Ok(())
 }
 
-pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, counts: &mut RestoreCounts) {
+/// Returns the targets that have kept their files.
+pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, counts: &mut RestoreCounts) -> Vec<Unfilled> {
     let ctx = restore.ctx;
     let claims = plan
         .objects
@@ -86,8 +88,9 @@ pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, counts: &mut Rest
         )
         .is_none()
     {
-        return;
+        return Vec::new();
     }
+    let mut kept = Vec::new();
     for step in &plan.steps {
         let is_home = matches!(step.role, Role::Home(_));
         let lacks_path = is_home
@@ -102,13 +105,13 @@ pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, counts: &mut Rest
             None => drop(failed.insert(&step.target)),
             Some(_) if is_home => {}
             Some(true) => counts.count_filled(&step.target),
-            Some(false) if restore.backup.has(&step.source) => ctx.warn(format_args!(
-                "{} exists already: its data is left as it is; --replace goes back to the backup's",
-                step.target
-            )),
+            Some(false) if restore.backup.has(&step.source) => {
+                kept.push(Unfilled::kept(&step.target, restore.options));
+            }
             Some(false) => {}
         }
     }
+    kept
 }
 
 /// Has a claim give up its volume, which is kept, and wait for a new one. Returns the pods that still have the old one.
