@@ -14,7 +14,7 @@ use super::{
     backend::{Backend, check_docker},
     csi::{self, Wanted},
     error::At,
-    fs_group, id, replication, size_bytes,
+    fs_group, id, replication, size_bytes, stall,
     users::{self, Use},
 };
 
@@ -76,6 +76,7 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
             claim.metadata.name
         )));
     }
+    let _wanted = stall::want(storage, id(&volume));
     let _alone = storage.lock(id(&volume)).await;
     if let Backend::Docker(own) = &backend {
         check_docker(storage, &volume, own).await?;

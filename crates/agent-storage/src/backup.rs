@@ -21,7 +21,7 @@ use super::{
     error::At,
     in_place::SINGLE_FILE,
     mounts::Opened,
-    pause, program, space,
+    pause, program, space, stall,
 };
 
 /// A copy leaves this much of a disk in any case: a server on it needs its reserve.
@@ -131,6 +131,7 @@ async fn copy_and_send(
     scratches: &mut Vec<Scratch>,
     out: &mpsc::Sender<Piece>,
 ) -> Result<()> {
+    let ids = BTreeSet::from_iter(sources.iter().map(|(source, _)| source.id()));
     let mut writers = Vec::new();
     for (source, _) in &sources {
         writers.extend(source.writers(storage).await?);
@@ -167,7 +168,16 @@ async fn copy_and_send(
     if is_in_use {
         mounts.clear();
         start_locks.clear();
+        return send_all(staged, out).await;
     }
+    // The sources are read in place, under their locks. If the relay ends, so does tar, before they are unmounted.
+    let (inner, pieces) = mpsc::channel(1);
+    let sent = async move { send_all(staged, &inner).await };
+    let (relayed, sent) = tokio::join!(stall::relay(storage, &ids, pieces, out), sent);
+    relayed.and(sent)
+}
+
+async fn send_all(staged: Vec<Staged>, out: &mpsc::Sender<Piece>) -> Result<()> {
     send(out, Piece::Copied).await?;
     for one in staged {
         one.send(out).await?;

@@ -14,7 +14,7 @@ use tokio::sync::OwnedRwLockReadGuard;
 
 use super::{
     Result, Storage, StorageError, attach::DEVICE, attachment::attached, backend::engine, error::At,
-    source::path_id, users::Use,
+    source::path_id, stall, users::Use,
 };
 
 /// The persistent volumes of a pod by name. None is copied while this lives.
@@ -36,6 +36,7 @@ pub async fn hold(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<Held> {
     ids.extend(pod.spec.data_paths().map(|mounted| path_id(&mounted.path)));
     let mut locks = Vec::new();
     for id in ids {
+        let _wanted = stall::want(storage, &id);
         locks.push(storage.lock_shared(&id).await);
     }
     Ok(Held { uses, _locks: locks })

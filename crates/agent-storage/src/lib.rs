@@ -31,6 +31,7 @@ pub mod replication;
 mod restore;
 mod source;
 mod space;
+mod stall;
 mod strays;
 mod users;
 
