@@ -1,6 +1,7 @@
 //! One address that leads to any server, as that of a load balancer for the Service `kubernetes`.
 
 use std::{
+    collections::BTreeSet,
     io,
     net::{IpAddr, SocketAddr},
     time::Duration,
@@ -111,28 +112,46 @@ fn check_unused(address: IpAddr, nodes: &[Node], members: &[MemberInfo]) -> anyh
     Ok(())
 }
 
-/// Warns of the addresses of pools that are outside this machine's networks, as after the site was renumbered.
-pub async fn warn_of_stranded(ctx: &Context) {
-    const SHOWN_MAX: usize = 5;
-    let nodes = skep_client::reads::list::<Node>(ctx).await.unwrap_or_default();
-    let announced = nodes.iter().flat_map(|node| &node.status.load_balancer_ips);
-    let own = local_networks();
-    let addresses = announced.filter_map(|text| text.parse().ok());
-    for address in addresses
-        .filter(|address| own.iter().all(|network| !network.block.contains(*address)))
-        .take(SHOWN_MAX)
+/// The announced addresses of pools that are outside this machine's networks, as after the site was renumbered, each with the nodes'
+/// network. Empty if this machine is not in that network, or if the pools or nodes cannot be listed.
+pub async fn stranded(ctx: &Context) -> Vec<(IpAddr, Cidr)> {
+    if reads::list::<AddressPool>(ctx)
+        .await
+        .unwrap_or_default()
+        .is_empty()
     {
-        drop(check_link(ctx, address, &nodes, &own));
+        return Vec::new();
     }
+    let nodes = reads::list::<Node>(ctx).await.unwrap_or_default();
+    let own = local_networks();
+    let Some(link) = link_of(&nodes, &own) else {
+        return Vec::new();
+    };
+    let announced = nodes
+        .iter()
+        .filter(|node| node.is_ready())
+        .flat_map(|node| &node.status.load_balancer_ips);
+    let mut addresses = BTreeSet::from_iter(announced.filter_map(|text| text.parse::<IpAddr>().ok()));
+    addresses.retain(|address| is_outside(*address, &own));
+    addresses.into_iter().map(|address| (address, link)).collect()
+}
+
+/// The first of this machine's networks that has a node.
+fn link_of(nodes: &[Node], own: &[LocalNetwork]) -> Option<Cidr> {
+    let addresses = nodes.iter().flat_map(|node| &node.status.addresses);
+    let addresses = Vec::from_iter(addresses.filter_map(|one| one.address.parse::<IpAddr>().ok()));
+    let has_nodes = |block: &Cidr| block.prefix < 31 && addresses.iter().any(|one| block.contains(*one));
+    own.iter().map(|network| network.block).find(has_nodes)
+}
+
+/// Only this machine's IPv4 networks are known.
+fn is_outside(address: IpAddr, own: &[LocalNetwork]) -> bool {
+    address.is_ipv4() && !own.iter().any(|network| network.block.contains(address))
 }
 
 /// Judges the address by this machine's networks, if the nodes are in one of them.
 fn check_link(ctx: &Context, address: IpAddr, nodes: &[Node], own: &[LocalNetwork]) -> anyhow::Result<()> {
-    let addresses = nodes.iter().flat_map(|node| &node.status.addresses);
-    let addresses = Vec::from_iter(addresses.filter_map(|one| one.address.parse::<IpAddr>().ok()));
-    let mut blocks = own.iter().map(|network| network.block);
-    let has_nodes = |block: &Cidr| block.prefix < 31 && addresses.iter().any(|one| block.contains(*one));
-    let Some(link) = blocks.clone().find(has_nodes).filter(|_| address.is_ipv4()) else {
+    let Some(link) = link_of(nodes, own).filter(|_| address.is_ipv4()) else {
         return Ok(());
     };
     ensure!(
@@ -140,7 +159,7 @@ fn check_link(ctx: &Context, address: IpAddr, nodes: &[Node], own: &[LocalNetwor
             .is_none_or(|place| 0 < place && place < link.blocks(32) - 1),
         "{address} is the network or broadcast address of {link}: choose one between them that no machine has"
     );
-    if !blocks.any(|block| block.contains(address)) {
+    if is_outside(address, own) {
         ctx.warn(format!(
             "{address} is outside the nodes' network {link}: other machines need a route for it to that link"
         ));

@@ -309,12 +309,21 @@ fn a_single_machine_gets_its_config_back_and_stays_as_it_is_without_wireguard() 
     site.cluster.ok(&["api-address", "192.168.99.200"]);
     assert_eq!(server(), "https://192.168.99.200:443");
     site.cluster.ok(&["member", "list"]);
+    assert!(!site.cluster.ok(&["status"]).contains("is outside"));
     site.cluster.ok(&["api-address", "none"]);
     assert_eq!(server(), "https://127.0.0.1:7443");
 
     let outside = site.cluster.skep(&["api-address", "192.0.2.10"]).stderr;
     assert_contains(&outside, "outside the nodes' network 192.168.99.0/24");
     assert_contains(&outside, "does not reach the address");
+    let status = eventually("the verdict names the address", Duration::from_secs(60), || {
+        let status = site.cluster.skep(&["status", "--check", "-o", "json"]);
+        status
+            .stdout
+            .contains("address 192.0.2.10 is outside")
+            .then_some(status)
+    });
+    assert_eq!(status.code, 2);
     assert_eq!(server(), "https://127.0.0.1:7443");
 
     let mut probe = site.machines[0].engine.command("ip");

@@ -42,8 +42,6 @@ pub(crate) async fn run(args: StatusArgs, ctx: &Context) -> anyhow::Result<ExitC
         if let Ok(listed) = skep_client::members::list(ctx).await {
             member::warn_of_disagreements(ctx, &listed.members);
         }
-        // Without a quorum, its request would wait.
-        drop(tokio::time::timeout(REFRESH, skep_deploy::api_address::warn_of_stranded(ctx)).await);
         return Ok(ExitCode::from(if args.check && !is_ok { 2 } else { 0 }));
     }
     output::end_with_reader();
@@ -76,19 +74,21 @@ async fn refresh(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> 
 /// With true if nothing needs attention.
 async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<(String, bool)> {
     let answer = ctx.metrics().await?.summary(SummaryRequest {}).await?;
-    let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
-    let summary: Summary = serde_json::from_value(document.clone())?;
+    let mut document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
+    let mut summary: Summary = serde_json::from_value(document.clone())?;
+    // Without a quorum, its requests would wait.
+    let stranded = tokio::time::timeout(REFRESH, skep_deploy::api_address::stranded(ctx)).await;
+    for (address, link) in stranded.unwrap_or_default() {
+        summary.attention.get_or_insert_default().add(
+            format_args!("address {address} is outside the nodes' network {link}"),
+            "change its AddressPool, or run `skep api-address`; if a router leads there, give this machine a route for it",
+        );
+        document["attention"] = serde_json::to_value(&summary.attention)?;
+    }
     let text = match format {
         Some("yaml") => output::yaml(&document)?,
         Some(_) => output::json(&document)?,
-        None => format!(
-            "{}
-{}
-
-{summary}",
-            title(ctx),
-            "═".repeat(39)
-        ),
+        None => format!("{}\n{}\n\n{summary}", title(ctx), "═".repeat(39)),
     };
     Ok((
         text,

@@ -58,8 +58,8 @@ impl Summary {
 }
 
 impl Attention {
-    /// Messages come from pods and other programs too, and must not pass for further lines.
-    fn add(&mut self, problem: impl fmt::Display, remedy: impl fmt::Display) {
+    /// Adds a finding. Messages come from pods and other programs too, and must not pass for further lines.
+    pub fn add(&mut self, problem: impl fmt::Display, remedy: impl fmt::Display) {
         self.total += 1;
         if self.findings.len() < FINDINGS_MAX {
             let problem = problem
