@@ -24,7 +24,7 @@ use crate::{redact::Redactor, release::is_transient};
 /// the methods then do nothing.
 pub(crate) struct Record<'a> {
     pub(super) ctx: &'a Context,
-    origin: Origin,
+    pub(super) origin: Origin,
     /// As last read or written; without a uid until it exists.
     pub(super) app: Application,
     /// The other applications that the user can see.

@@ -2,11 +2,11 @@
 
 use futures::future::try_join_all;
 use skep_api::{
-    Kind, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, StorageClass,
-    stack::{DOCKER_VOLUME, HOME_VOLUME},
+    Kind, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, StorageClass, stack::DOCKER_VOLUME,
     well_known::IN_EVERY_NAMESPACE,
 };
 use skep_client::{Context, ResourceId, discovery, errors, live, reads};
+use skep_volume_backup::inventory::is_home_volume;
 
 use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
 
@@ -44,6 +44,7 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
         for kind in [Kind::PersistentVolume, Kind::StorageClass] {
             delete(options, ctx, &own, &[kind]).await?;
         }
+        name_forbidden(ctx, stack, &own).await?;
     }
     let mut remaining = errors::if_permitted(remaining(ctx, stack).await)?.unwrap_or_else(|| {
         // A user who cannot see all that the namespace holds leaves it alone.
@@ -73,6 +74,34 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
         None if remaining.is_empty() => delete(options, ctx, &own, &[Kind::Namespace]).await,
         None => Ok(()),
     }
+}
+
+/// Names the stack's classes and volumes that stay because the user may not list them. Their claims have their names.
+async fn name_forbidden(ctx: &Context, stack: &str, own: &[Item]) -> anyhow::Result<()> {
+    for item in own {
+        let Some(claim) = item.get::<PersistentVolumeClaim>() else {
+            continue;
+        };
+        let name = format!("{stack}.{}", claim.metadata.name);
+        let kind = if claim.spec.class() == name {
+            Kind::StorageClass
+        } else if claim.spec.volume_name == name {
+            Kind::PersistentVolume
+        } else {
+            continue;
+        };
+        let id = ResourceId::new(kind, "", &name);
+        if own.iter().any(|listed| listed.id == id) {
+            continue;
+        }
+        let listed = inventory::list(ctx, &[kind], "", &inventory::selector(stack)).await;
+        if errors::if_permitted(listed)?.is_none() {
+            ctx.print(&format!(
+                "{id} kept: an administrator's `skep stack rm --volumes {stack}` removes it\n"
+            ))?;
+        }
+    }
+    Ok(())
 }
 
 /// The objects that stand for adopted Docker volumes. Deleting them leaves the data.
@@ -146,18 +175,11 @@ async fn erases_data(ctx: &Context, item: &Item, own: &[Item]) -> anyhow::Result
 /// True for the empty claim that only keeps a workload on the node of its paths.
 fn is_home(claim: &Item, own: &[Item]) -> bool {
     own.iter().filter_map(Item::template).any(|template| {
-        let mut mounts = template
-            .spec
-            .all_containers()
-            .flat_map(|container| &container.volume_mounts);
-        let volume = template
-            .spec
-            .volumes
-            .iter()
-            .find(|volume| volume.name == HOME_VOLUME);
-        let source = volume.and_then(|volume| volume.persistent_volume_claim.as_ref());
-        source.is_some_and(|source| source.claim_name == claim.id.name)
-            && mounts.all(|mount| mount.name != HOME_VOLUME)
+        template.spec.volumes.iter().any(|volume| {
+            let source = volume.persistent_volume_claim.as_ref();
+            source.is_some_and(|source| source.claim_name == claim.id.name)
+                && is_home_volume(&template.metadata, &template.spec, &volume.name)
+        })
     })
 }
 

@@ -169,3 +169,32 @@ fn a_user_of_one_namespace_finds_the_stack_and_its_application() {
     assert_eq!(list(&cluster, "stack ls -n shop --as dev")[0]["name"], "shop");
     assert_eq!(list(&cluster, "app history shop --as dev").len(), 1);
 }
+
+#[test]
+fn a_timeout_without_waiting_gets_a_warning() {
+    let cluster = with_shop();
+    let warns = |flags: &str| {
+        let outcome = cluster.skep(&format!("stack deploy -c compose.yaml shop {flags}"));
+        outcome.err.contains("--timeout has no effect")
+    };
+    assert_eq!(
+        ["--timeout 1s", "", "--wait --timeout 1s"].map(warns),
+        [true, false, false]
+    );
+}
+
+#[test]
+fn a_user_of_one_namespace_leaves_the_classes_of_a_stack_to_the_administrator() {
+    let cluster = with_shop();
+    cluster.ok("create rolebinding dev --clusterrole=edit --user=dev -n shop");
+    cluster.ok("stack deploy -c compose.yaml shop --as dev");
+    let diff = cluster.ok("app diff shop -n shop");
+    assert!(!diff.contains("is deleted"), "{diff}");
+    let removed = cluster.ok("stack rm shop --volumes --as dev");
+    assert!(
+        removed.contains("shop.data kept: an administrator's"),
+        "{removed}"
+    );
+    cluster.ok("stack rm shop --volumes");
+    cluster.fails("get storageclass shop.data");
+}

@@ -193,13 +193,7 @@ impl<'a> Inventory<'a> {
                 continue;
             };
             let key = ObjectKey::new(&namespace.name, &claim.claim_name);
-            let mut mounts = spec
-                .all_containers()
-                .flat_map(|container| &container.volume_mounts);
-            if volume.name == HOME_VOLUME
-                && stays_with.is_some()
-                && mounts.all(|mount| mount.name != HOME_VOLUME)
-            {
+            if is_home_volume(meta, spec, &volume.name) {
                 home = Some(key);
             } else {
                 mounted.insert(key);
@@ -284,6 +278,16 @@ impl<'a> Inventory<'a> {
             !is_ephemeral && (!meta.is_deleting() || used.contains(&Source::Claim(key.clone())))
         });
     }
+}
+
+/// True if the volume of this name in a pod or template is a stack's home: an empty claim that only keeps it on the node of its paths.
+pub fn is_home_volume(meta: &ObjectMeta, spec: &PodSpec, volume: &str) -> bool {
+    let mut mounts = spec
+        .all_containers()
+        .flat_map(|container| &container.volume_mounts);
+    volume == HOME_VOLUME
+        && meta.annotations.contains_key(STAYS_WITH)
+        && mounts.all(|mount| mount.name != HOME_VOLUME)
 }
 
 /// The node of a volume that people manage, if its affinity names exactly one.

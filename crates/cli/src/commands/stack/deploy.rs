@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args};
+use skep_api::duration;
 use skep_client::{Context, text::read_text};
 use skep_deploy::{
     app::{self, Origin},
@@ -13,11 +14,13 @@ use skep_deploy_compose::{Options, Site};
 use super::{FileArgs, registry_auth, stack_name, upload};
 use crate::args::{wait::WaitArgs, write::DryRunArgs};
 
+const DEFAULT_TIMEOUT: &str = "15m";
+
 /// Arguments of `skep stack deploy`.
 #[derive(Args, Debug)]
 #[command(mut_arg("dry_run", |arg| arg.help("Print what would be created, changed, restarted or deleted, and change nothing")))]
 #[command(mut_arg("wait", |arg| arg.help("Wait until all services are healthy [default: false]")))]
-#[command(mut_arg("timeout", |arg| arg.default_value("15m").help("With --wait: how long to wait; 0 for no limit")))]
+#[command(mut_arg("timeout", |arg| arg.default_value(DEFAULT_TIMEOUT).help("With --wait: how long to wait; 0 for no limit")))]
 pub(super) struct DeployArgs {
     /// Name of the stack and its namespace [default: the file's `name`, or its directory]
     #[arg(value_name = "STACK", value_parser = stack_name)]
@@ -118,6 +121,9 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
             .then_some(args.wait.timeout.duration()),
         roll_back: args.rollback_on_failure,
     };
+    if how.wait.is_none() && duration::parse(DEFAULT_TIMEOUT).ok() != Some(args.wait.timeout.duration()) {
+        ctx.warn("--timeout has no effect, as the command does not wait: add --wait");
+    }
     let builds = loaded.project.builds();
     if !builds.is_empty() {
         if loaded.convert_silently(&options).is_none() {

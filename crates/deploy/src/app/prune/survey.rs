@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use serde_json::Value;
-use skep_api::{ApplicationObject, Kind};
+use skep_api::{ApplicationObject, Kind, ReleaseMethod};
 use skep_client::{ResourceId, discovery, errors::if_permitted, reads};
 
 use super::Pruning;
@@ -134,7 +134,16 @@ impl Dropped {
         match if_permitted(reads::find(record.ctx, &id).await)? {
             None => dropped.action = PruneAction::Keep("you may not read it".to_owned()),
             Some(Some(live)) if record.sharer(object).is_none() && is_prunable(&id, &live, listed) => {
-                dropped.action = PruneAction::Delete;
+                // A stack's release never deletes storage. That of a restricted user omits it, although it is in use.
+                let is_storage = matches!(
+                    id.kind,
+                    Kind::StorageClass | Kind::PersistentVolume | Kind::PersistentVolumeClaim
+                );
+                dropped.action = if is_storage && record.origin.method == ReleaseMethod::Stack {
+                    PruneAction::Keep("only `skep stack rm --volumes` deletes it".to_owned())
+                } else {
+                    PruneAction::Delete
+                };
                 dropped.objects.push((id, live));
             }
             Some(_) => {}
