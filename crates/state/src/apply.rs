@@ -85,7 +85,7 @@ impl State {
     /// the objects are the current ones; if an object has been removed since, its outcome is a refusal with that reason.
     pub fn answered(&self, request_id: &str) -> Option<Vec<Outcome>> {
         Some(match self.requests.get(request_id)? {
-            CachedResult::Answer(outcomes) => outcomes.to_vec(),
+            CachedResult::Answer(outcomes) => outcomes.into_owned(),
             CachedResult::Facts(facts) => facts.iter().map(|fact| fact.outcome(self)).collect(),
         })
     }

@@ -74,7 +74,7 @@ impl History {
                 weight,
             },
         );
-        self.trim(HISTORY_EVENTS_MAX, HISTORY_WEIGHT_MAX);
+        self.trim(HISTORY_EVENTS_MAX, HISTORY_WEIGHT_MAX, u64::MAX);
     }
 
     pub(crate) fn since(&self, revision: u64) -> Result<impl Iterator<Item = &Arc<StateEvent>>, Compacted> {
@@ -87,9 +87,15 @@ impl History {
             .map(|(_, kept)| &kept.event))
     }
 
-    fn trim(&mut self, events_max: usize, weight_max: u64) {
+    /// Drops the oldest events beyond these limits, but none after the revision `up_to`.
+    pub(crate) fn trim(&mut self, events_max: usize, weight_max: u64, up_to: u64) {
         while self.events.len() > events_max || (self.weight > weight_max && self.events.len() > 1) {
-            let Some(first) = self.events.get_min().map(|(revision, _)| *revision) else {
+            let Some(first) = self
+                .events
+                .get_min()
+                .map(|(revision, _)| *revision)
+                .filter(|first| *first <= up_to)
+            else {
                 return;
             };
             if let Some(kept) = self.events.remove(&first) {

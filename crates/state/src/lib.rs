@@ -21,6 +21,7 @@ mod requests;
 mod rules;
 mod selection;
 mod senders;
+mod shrink;
 mod snapshot;
 mod state;
 mod storage;

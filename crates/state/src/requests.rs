@@ -1,12 +1,12 @@
 //! Remembers recent requests and their outcomes, which makes retries idempotent.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use skep_api::{Kind, ObjectKey};
 
-use crate::{Effect, Outcome, Refusal};
+use crate::{Effect, Outcome, Refusal, msgpack};
 
 /// The most requests that are remembered.
 pub const REQUESTS_MAX: usize = 65_536;
@@ -30,8 +30,16 @@ pub(crate) struct Requests {
 
 #[derive(Clone, Debug, PartialEq)]
 enum Remembered {
-    Answer { outcomes: Arc<[Outcome]>, weight: u32 },
+    Answer { outcomes: Outcomes, weight: u32 },
     Facts(Arc<[OutcomeSummary]>),
+}
+
+/// Full outcomes. Their form is each replica's own affair: both give the same answers and snapshots.
+#[derive(Clone, Debug)]
+enum Outcomes {
+    Shared(Arc<[Outcome]>),
+    /// MessagePack, which takes a fraction of the memory.
+    Packed(Arc<[u8]>),
 }
 
 /// The summary of an outcome that is kept for older requests.
@@ -49,14 +57,14 @@ pub(crate) enum OutcomeSummary {
 
 /// The cached result of a request: full outcomes or their summaries.
 pub(crate) enum CachedResult<'a> {
-    Answer(&'a [Outcome]),
+    Answer(Cow<'a, [Outcome]>),
     Facts(&'a [OutcomeSummary]),
 }
 
 impl Requests {
     pub(crate) fn get(&self, id: &str) -> Option<CachedResult<'_>> {
         self.by_id.get(id).map(|remembered| match remembered {
-            Remembered::Answer { outcomes, .. } => CachedResult::Answer(outcomes),
+            Remembered::Answer { outcomes, .. } => CachedResult::Answer(outcomes.get()),
             Remembered::Facts(facts) => CachedResult::Facts(facts),
         })
     }
@@ -74,7 +82,7 @@ impl Requests {
 
     /// Ignores empty ids and ids that are remembered already.
     pub(crate) fn remember(&mut self, id: &str, outcomes: &[Outcome], weight: u32) {
-        let outcomes = outcomes.into();
+        let outcomes = Outcomes::Shared(outcomes.into());
         if self.insert(id, Remembered::Answer { outcomes, weight }) {
             self.weight += u64::from(weight);
             self.trim();
@@ -87,6 +95,26 @@ impl Requests {
             self.whole_from = self.next;
             self.trim();
         }
+    }
+
+    /// Packs the answers whose outcomes are all stale; returns how many.
+    pub(crate) fn pack(&mut self, is_stale: impl Fn(&Outcome) -> bool) -> usize {
+        let mut count = 0;
+        for (_, id) in self.order.range(self.whole_from..) {
+            if let Some(Remembered::Answer {
+                outcomes: Outcomes::Shared(shared),
+                weight,
+            }) = self.by_id.get(id)
+                && shared.iter().all(&is_stale)
+                && let Some(outcomes) = Outcomes::packed(shared)
+            {
+                let weight = *weight;
+                self.by_id
+                    .insert(id.clone(), Remembered::Answer { outcomes, weight });
+                count += 1;
+            }
+        }
+        count
     }
 
     fn insert(&mut self, id: &str, remembered: Remembered) -> bool {
@@ -123,9 +151,36 @@ impl Requests {
         };
         if let Remembered::Answer { outcomes, weight } = remembered {
             self.weight -= u64::from(*weight);
-            let facts = outcomes.iter().map(OutcomeSummary::of).collect();
+            let facts = outcomes.get().iter().map(OutcomeSummary::of).collect();
             *remembered = Remembered::Facts(facts);
         }
+    }
+}
+
+impl Outcomes {
+    /// `None` unless the bytes decode to equal outcomes.
+    fn packed(outcomes: &[Outcome]) -> Option<Self> {
+        let mut bytes = Vec::new();
+        let mut out = rmp_serde::Serializer::new(&mut bytes).with_struct_map();
+        outcomes.serialize(&mut out).ok()?;
+        let decoded: Vec<Outcome> = msgpack::from_slice(&bytes).ok()?;
+        (decoded == outcomes).then(|| Self::Packed(bytes.into()))
+    }
+
+    fn get(&self) -> Cow<'_, [Outcome]> {
+        match self {
+            Self::Shared(outcomes) => Cow::Borrowed(&outcomes[..]),
+            Self::Packed(bytes) => Cow::Owned(
+                msgpack::from_slice::<Vec<Outcome>>(bytes)
+                    .expect("the bytes were decoded when they were packed"),
+            ),
+        }
+    }
+}
+
+impl PartialEq for Outcomes {
+    fn eq(&self, other: &Self) -> bool {
+        self.get() == other.get()
     }
 }
 

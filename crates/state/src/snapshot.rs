@@ -5,7 +5,7 @@
 //! history is not included. MessagePack states the length of a list before its items, so that decoding allocates exactly
 //! what is needed.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use skep_api::Object;
@@ -56,7 +56,7 @@ enum Written<'a> {
     Object(&'a Object),
     Request {
         id: &'a str,
-        outcomes: &'a [Outcome],
+        outcomes: Cow<'a, [Outcome]>,
     },
     Present {
         id: &'a str,
@@ -103,7 +103,7 @@ impl State {
     /// Serializes the state, one record at a time.
     pub fn records(&self) -> impl Iterator<Item = Vec<u8>> {
         let requests = self.requests.iter().map(|(id, memory)| match memory {
-            CachedResult::Answer(outcomes) => match self.as_they_are(outcomes) {
+            CachedResult::Answer(outcomes) => match self.as_they_are(&outcomes) {
                 Some(facts) => Written::Present { id, facts },
                 None => Written::Request { id, outcomes },
             },

@@ -34,6 +34,7 @@ mod rediscovery;
 mod rekey;
 mod reseal;
 mod sequence;
+mod shrink;
 mod snapshot;
 mod space;
 mod store;

@@ -80,6 +80,17 @@ impl Shared {
         self.revision.subscribe()
     }
 
+    /// Publishes an equal state that takes less memory. A write that overlaps wins, and only the saving is lost.
+    pub(crate) fn shrink(&self, shrink: impl FnOnce(&mut State)) {
+        let before = self.view();
+        let mut state = State::clone(&before);
+        shrink(&mut state);
+        let mut present = self.state.write_locked();
+        if Arc::ptr_eq(&present, &before) {
+            *present = Arc::new(state);
+        }
+    }
+
     fn replace(&self, state: State) {
         let revision = state.revision();
         let before = {
@@ -97,7 +108,7 @@ fn ids_of(membership: &Membership) -> impl Iterator<Item = u64> {
     membership.nodes().map(|(id, _)| *id)
 }
 
-/// Applies entries in order; the only writer of [`Shared`].
+/// Applies entries in order; nothing else changes the objects of [`Shared`].
 pub(crate) struct Machine {
     identity: Arc<StoreIdentity>,
     shared: Arc<Shared>,

@@ -118,3 +118,19 @@ fn the_history_is_bounded_by_weight() {
         "{kept} large events are kept"
     );
 }
+
+#[test]
+fn shrinking_spares_recent_changes_and_the_history_of_a_large_cluster() {
+    let mut state = state();
+    let text = "x".repeat(300_000);
+    for number in 0..20 {
+        state.accepted(Change::create(config_map(&format!("m{number}")).data("k", &text)));
+    }
+    state.shrink_history(3);
+    assert_eq!(state.changes_since(0).err().unwrap().oldest, 3);
+    for number in 0..2000 {
+        state.accepted(Change::create(config_map(&format!("small{number}"))));
+    }
+    state.shrink_history(u64::MAX);
+    assert_eq!(state.changes_since(0).err().unwrap().oldest, 3);
+}

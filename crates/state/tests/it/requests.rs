@@ -175,3 +175,24 @@ fn senders_are_bounded_and_the_one_that_is_silent_the_longest_is_forgotten() {
     );
     assert!(state.apply(&proposal(1, 0, 0, "z"))[0].is_err());
 }
+
+#[test]
+fn a_replica_that_packs_its_answers_stays_equal_to_one_that_does_not() {
+    let mut plain = state();
+    let first = plain.apply(&request("r1", "gone"));
+    plain.apply(&request("r2", "stays"));
+    plain.accepted(Change::delete(
+        &first[0].as_ref().unwrap().object,
+        Default::default(),
+    ));
+    let mut packed = plain.clone();
+    assert_eq!(packed.pack_answers(), 1);
+    assert_eq!(packed.apply(&request("r1", "gone")), first);
+    assert!(packed == plain && packed.records().eq(plain.records()));
+    for number in 0..ANSWERS_MAX {
+        let name = format!("m{number}");
+        let entry = request(&name, &name);
+        assert_eq!(packed.apply(&entry), plain.apply(&entry));
+    }
+    assert!(packed == plain);
+}

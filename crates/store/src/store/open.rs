@@ -36,6 +36,7 @@ use crate::{
     reads,
     reseal::{finish_exchange, reseal},
     sequence::Sequencer,
+    shrink::shrink_after_writes,
     snapshot::{Head, Snapshots},
     vault::Seal,
     witness,
@@ -165,6 +166,7 @@ impl Store {
             bytes_max: config.snapshot_bytes,
         };
         tasks.spawn(compactor.run());
+        tasks.spawn(shrink_after_writes(shared.clone()));
         let inner = Arc::new(Inner {
             config,
             identity,
