@@ -12,6 +12,9 @@ const CACHED_FOR: Duration = Duration::from_secs(60);
 
 const CACHED_MAX: usize = 4096;
 
+/// Expired tokens, such as those of deleted pods, are dropped whenever the cache has grown to a multiple of this.
+const SWEEP_EVERY: usize = 64;
+
 /// The token's fingerprint, and the revision of the CAs.
 type CacheKey = (String, u64);
 
@@ -29,6 +32,9 @@ impl TokenCache {
 
     pub(super) fn insert(&self, key: CacheKey, caller: Caller) {
         let mut cached = self.0.locked();
+        if cached.len().is_multiple_of(SWEEP_EVERY) {
+            cached.retain(|_, (verified, _)| verified.elapsed() < CACHED_FOR);
+        }
         if cached.len() >= CACHED_MAX {
             cached.clear();
         }
