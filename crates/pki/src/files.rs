@@ -1,14 +1,12 @@
-//! Files with secrets: mode 0600, replaced atomically.
+//! Files with secrets: mode 0600, replaced atomically, and sealed to the TPM if their data directory is.
 
 use std::{fs, io, path::Path};
 
-use skep_sys::file::{Durability, Mode, replace};
-
-use crate::TrustError;
+use crate::{TrustError, tpm};
 
 /// Replaces a file atomically, with mode 0600: after a power cut it has either the old or the new content.
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), TrustError> {
-    replace(path, bytes, Mode::PRIVATE, Durability::Synced).map_err(|source| TrustError::File {
+    tpm::write(path, bytes).map_err(|source| TrustError::File {
         path: path.to_owned(),
         source,
     })
@@ -31,7 +29,7 @@ fn gone(removed: io::Result<()>) -> io::Result<()> {
 
 /// The file's bytes; `None` if the file does not exist.
 pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, TrustError> {
-    match fs::read(path) {
+    match tpm::read(path) {
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(source) => Err(TrustError::File {

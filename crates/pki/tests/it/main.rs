@@ -6,4 +6,5 @@ mod join;
 mod seal;
 mod sealed_directory;
 mod tls;
+mod tpm;
 mod workload;

@@ -17,8 +17,12 @@ use ring::{
 };
 use skep_sys::Locked;
 
-use super::{Key, SealError};
-use crate::random;
+use crate::{error::SealError, random};
+
+pub(crate) const KEY_BYTES: usize = 32;
+
+/// The key of a [`Sealer`].
+pub(crate) type Key = [u8; KEY_BYTES];
 
 const VERSION: u8 = 1;
 const ID_BYTES: usize = 4;
@@ -75,7 +79,7 @@ impl Sealer {
     }
 
     /// Encrypts with `key`, and decrypts with it or an older one.
-    pub(super) fn with_old<'a>(key: &Key, old: impl Iterator<Item = &'a Key>) -> Self {
+    pub(crate) fn with_old<'a>(key: &Key, old: impl Iterator<Item = &'a Key>) -> Self {
         let root = Root::new(key);
         let session = Mutex::new(root.session());
         let keys = std::iter::once(root).chain(old.map(Root::new)).collect();
