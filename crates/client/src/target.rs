@@ -119,7 +119,7 @@ impl Target {
             .up_socket
             .as_ref()
             .filter(|_| matches!(self.servers, Servers::Tls(..)))?;
-        let token = std::fs::read_to_string(socket.with_file_name("token")).ok()?;
+        let token = skep_pki::tpm::read_to_string(&socket.with_file_name("token")).ok()?;
         (token.trim() == self.token).then_some(socket)
     }
 

@@ -8,7 +8,10 @@ use nix::sys::{
     prctl,
     resource::{Resource, getrlimit, setrlimit},
 };
-use skep_pki::KeyFile;
+use skep_pki::{
+    KeyFile,
+    tpm::{self, KeyFiles, Scope, Seal},
+};
 use skep_upgrade::Host;
 
 use crate::up::notify;
@@ -19,6 +22,9 @@ pub(crate) struct DaemonArgs {
     /// Allow core dumps after a crash; they contain keys and secrets in plaintext
     #[arg(long)]
     core_dumps: bool,
+    /// Refuse to start unless the keys are sealed to the TPM; `skep install --tpm` passes it
+    #[arg(long, hide = true)]
+    sealed_keys: bool,
 }
 
 impl DaemonArgs {
@@ -31,6 +37,31 @@ impl DaemonArgs {
         if let Some(warning) = open_directory(data_dir) {
             eprintln!("warning: {warning}");
         }
+    }
+
+    /// Unseals the keys, before any part of the daemon could take one for lost.
+    ///
+    /// # Errors
+    /// If a key cannot be unsealed, or a required seal is missing.
+    pub(crate) fn unseal(&self, data_dir: &Path, scope: Scope) -> anyhow::Result<()> {
+        let seal = Seal::new(data_dir, scope);
+        let files = KeyFiles::of(&seal);
+        if seal.exists() {
+            seal.unseal()?;
+            for path in files.plain() {
+                eprintln!(
+                    "warning: {} is not sealed: repeat `skep install --tpm`",
+                    path.display()
+                );
+            }
+        }
+        files.check()?;
+        anyhow::ensure!(
+            seal.exists() || !self.sealed_keys,
+            "{} is missing, so new keys would not be sealed: repeat `skep install` with --tpm or --no-tpm",
+            seal.path().display()
+        );
+        Ok(())
     }
 }
 
@@ -63,7 +94,7 @@ pub(crate) async fn launch(data_dir: &Path) -> anyhow::Result<Host> {
 /// # Errors
 /// If it cannot be read and the machine has not joined.
 pub(crate) fn read_token(file: &Path, has_joined: bool) -> anyhow::Result<Option<String>> {
-    match fs::read_to_string(file) {
+    match tpm::read_to_string(file) {
         Ok(text) => Ok(Some(text.trim().to_owned())),
         Err(_) if has_joined => Ok(None),
         Err(error) => Err(error).with_context(|| format!("--token-file {}", file.display())),

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
 use skep_client::text::read_text;
-use skep_pki::{KeyFile, Keys};
+use skep_pki::{KeyFile, Keys, tpm::MachineKey};
 
 /// The source of a passphrase.
 #[derive(Args, Clone, Debug, Default)]
@@ -57,6 +57,21 @@ pub(crate) fn read(file: Option<&Path>, prompt: &str) -> anyhow::Result<String> 
         bail!("the passphrase is empty: type it, or name a file with --passphrase-file");
     }
     Ok(passphrase.to_owned())
+}
+
+/// Reads the recovery key of `skep install --tpm` from a file, or with `-` from standard input.
+///
+/// # Errors
+/// If there is none, or it is malformed.
+pub(crate) fn recovery_key(file: &Path) -> anyhow::Result<MachineKey> {
+    let text = if file != Path::new("-") {
+        read_text(file)?
+    } else if io::stdin().is_terminal() {
+        typed("Recovery key: ")?
+    } else {
+        line()?
+    };
+    Ok(text.parse()?)
 }
 
 fn line() -> anyhow::Result<String> {

@@ -10,6 +10,7 @@ use std::{path::PathBuf, process::ExitCode};
 use clap::{Args, Subcommand};
 use skep_agent::TlsFiles;
 use skep_client::Context;
+use skep_pki::tpm::Scope;
 
 use crate::{
     args::{address::server_address, node::NodeArgs},
@@ -109,6 +110,7 @@ pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<Ex
     match args.action {
         None => {
             args.run.daemon.prepare(&args.run.data_dir);
+            args.run.daemon.unseal(&args.run.data_dir, Scope::Agent)?;
             if let Some(file) = &args.run.token_file {
                 let has_joined = TlsFiles::in_data_dir(&args.run.data_dir).has_joined();
                 args.run.token = daemon::read_token(file, has_joined)?;

@@ -1,32 +1,32 @@
 //! `skep install`: makes a systemd service of a daemon's command line.
 
+mod service;
+mod tpm;
 mod unit;
 
-use std::{
-    env, fs,
-    path::Path,
-    process::{Command, ExitCode},
-};
+use std::{env, fs, path::Path, process::ExitCode};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_cli::output;
-use skep_sys::file::{Durability, Mode, replace};
 
-use self::unit::{Role, Unit};
-
-const UNITS: &str = "/etc/systemd/system";
+use self::{
+    service::UNITS,
+    tpm::TpmArgs,
+    unit::{Role, Unit},
+};
 
 /// Arguments of `skep install`.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
   sudo skep install up
+  sudo skep install --tpm up
   sudo skep install server --init --advertise 10.0.0.1
   sudo skep install agent --join 10.0.0.1:7443 --token-file /media/stick/token
 
 The service is enabled and started, or restarted with the new flags; containers keep running. A join token is copied to
-/etc/skep, where only root can read it.")]
+/etc/skep, where only root can read it; with --tpm it is sealed in the data directory.")]
 pub(crate) struct InstallArgs {
     /// Print the unit and change nothing
     #[arg(long)]
@@ -34,6 +34,8 @@ pub(crate) struct InstallArgs {
     /// Replace a unit that this command has not written
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    keys: TpmArgs,
     /// `up`, `server` or `agent`, with its flags
     #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
     words: Vec<String>,
@@ -44,7 +46,8 @@ pub(crate) struct InstallArgs {
 /// # Errors
 /// If the daemon would refuse its flags, the machine has no systemd, or the service does not start.
 pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
-    let unit = Unit::new(&env::current_exe()?, &args.words)?;
+    let mut unit = Unit::new(&env::current_exe()?, &args.words)?;
+    unit.is_sealed = args.keys.wants_seal(&unit);
     if args.print {
         output::write(&unit.to_string())?;
         return Ok(ExitCode::SUCCESS);
@@ -55,16 +58,24 @@ pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
         }
     }
     check_machine(unit.role, args.force)?;
-    let name = unit.role.service();
-    if let Some(token) = &unit.token {
-        write(&unit.role.token_file(), token, 0o600)?;
+    // Two commands at once could seal the files with different keys.
+    let lock = fs::File::open(UNITS).with_context(|| format!("cannot open {UNITS}"))?;
+    ensure!(
+        lock.try_lock().is_ok(),
+        "another `skep install` runs: wait for it"
+    );
+    if let Some(change) = args.keys.prepare(&unit)? {
+        service::stop(unit.role)?;
+        let applied = change.apply(&unit);
+        // The daemon works with half-converted keys too.
+        let started = service::start(unit.role);
+        applied.context("the keys are not all converted; mend this, and run the command again")?;
+        started?;
+        change.verify(&unit)?;
+    } else {
+        service::write(&unit)?;
+        service::start(unit.role)?;
     }
-    write(&Path::new(UNITS).join(name), &unit.to_string(), 0o644)?;
-    systemctl(&["daemon-reload"])?;
-    systemctl(&["enable", name])?;
-    output::write(&format!("starting {name}; its log: journalctl -fu {name}\n"))?;
-    systemctl(&["restart", name])?;
-    output::write(&format!("{name} runs, and starts with the machine\n"))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -78,7 +89,7 @@ fn check_machine(role: Role, force: bool) -> anyhow::Result<()> {
     if !nix::unistd::geteuid().is_root() {
         obstacles.push("installing a service needs root: use sudo".to_owned());
     }
-    let path = Path::new(UNITS).join(role.service());
+    let path = service::path(role);
     if !force && fs::read_to_string(&path).is_ok_and(|text| !text.starts_with(unit::HEADER)) {
         obstacles.push(format!(
             "{} was not written by `skep install`: --force replaces it",
@@ -94,23 +105,5 @@ fn check_machine(role: Role, force: bool) -> anyhow::Result<()> {
         }
     }
     ensure!(obstacles.is_empty(), "{}", obstacles.join("\n"));
-    Ok(())
-}
-
-/// Replaces a file atomically.
-fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
-    path.parent()
-        .map_or(Ok(()), fs::create_dir_all)
-        .and_then(|()| replace(path, text, Mode::Exact(mode), Durability::Synced))
-        .with_context(|| format!("cannot write {}", path.display()))
-}
-
-fn systemctl(args: &[&str]) -> anyhow::Result<()> {
-    let status = Command::new("systemctl").arg("--quiet").args(args).status();
-    ensure!(
-        status.context("cannot run systemctl")?.success(),
-        "`systemctl {}` failed: the log says why",
-        args.join(" ")
-    );
     Ok(())
 }

@@ -12,6 +12,7 @@ use std::{net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
 use clap::{Args, Subcommand};
 use skep_api::duration;
 use skep_client::Context;
+use skep_pki::tpm::Scope;
 
 use crate::{
     args::{
@@ -141,6 +142,7 @@ pub(crate) async fn run(mut args: ServerArgs, ctx: &Context) -> anyhow::Result<E
     match args.action {
         None => {
             args.run.daemon.prepare(&args.run.data_dir);
+            args.run.daemon.unseal(&args.run.data_dir, Scope::Server)?;
             let has_joined = args.run.data_dir.join(MEMBER_FILE).exists();
             if let Some(file) = &args.run.token_file {
                 args.run.token = daemon::read_token(file, has_joined)?;

@@ -67,6 +67,9 @@ struct OpenArgs {
     /// Encryption key of the server that wrote the backup [default: the seal.key above the directory of backups]
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
+    /// File with the recovery key, if the server's key is sealed to a TPM that is not at hand; - for standard input
+    #[arg(long, value_name = "FILE")]
+    recovery_key_file: Option<PathBuf>,
 }
 
 /// Saves, inspects or restores a snapshot.
@@ -155,6 +158,9 @@ async fn opening(file: &Path, opens: &OpenArgs) -> anyhow::Result<Opener> {
             path.display()
         )
     };
+    if let Some(file) = &opens.recovery_key_file {
+        passphrase::recovery_key(file)?.remember();
+    }
     let found = KeyFile::find(&path)?.with_context(missing)?;
     Ok(Opener::from(&passphrase::unlock(found, &opens.passphrase).await?))
 }

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use skep_client::Context;
+use skep_pki::tpm::Scope;
 
 use crate::up::{self, args::UpArgs};
 
@@ -12,6 +13,7 @@ use crate::up::{self, args::UpArgs};
 /// If the cluster cannot be started, or a part of it fails.
 pub(crate) async fn run(args: UpArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     args.daemon.prepare(&args.data_dir);
+    args.daemon.unseal(&args.data_dir, Scope::Up)?;
     up::run(&args, ctx.config_path()).await?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,19 +1,17 @@
 //! The bearer token for clients on TCP: generated once, and stored in a file that only its owner can read.
 
-use std::{fs, io, path::Path};
+use std::{io, path::Path};
 
 use anyhow::{Context, bail};
-use skep_sys::{
-    file::{Durability, Mode, replace},
-    random_token,
-};
+use skep_pki::tpm;
+use skep_sys::random_token;
 
 /// The token in the file, or a new one of 256 random bits.
 ///
 /// # Errors
 /// If the file cannot be read or written, or holds no token.
 pub(super) fn load_or_make(path: &Path) -> anyhow::Result<String> {
-    match fs::read_to_string(path) {
+    match tpm::read_to_string(path) {
         Ok(text) if text.trim().len() >= 32 => Ok(text.trim().to_owned()),
         Ok(_) => bail!(
             "{} holds no token; delete the file to get a new one",
@@ -30,12 +28,12 @@ pub(super) fn load_or_make(path: &Path) -> anyhow::Result<String> {
 
 /// Writes the file atomically.
 fn write(path: &Path, token: &str) -> io::Result<()> {
-    replace(path, format!("{token}\n"), Mode::PRIVATE, Durability::Synced)
+    tpm::write(path, format!("{token}\n").as_bytes())
 }
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt;
+    use std::{fs, os::unix::fs::PermissionsExt};
 
     use super::*;
 

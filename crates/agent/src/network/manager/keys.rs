@@ -8,7 +8,7 @@ use std::{
 use skep_api::tunnels::Generation;
 use skep_net_kernel::PrivateKey;
 use skep_net_plan::links::Slot;
-use skep_sys::file::{self, Durability, Mode};
+use skep_pki::tpm;
 
 /// A private key. Its file has the key's 32 bytes, then the generation.
 #[derive(Clone)]
@@ -25,9 +25,9 @@ impl Key {
         }
     }
 
-    /// `None` if the file is missing or damaged: a new key replaces it.
+    /// `None` if the file is missing or damaged: a new key replaces it. A daemon that cannot unseal the file does not start.
     pub(super) fn load(data_dir: &Path, slot: Slot) -> Option<Self> {
-        let bytes = fs::read(path(data_dir, slot)).ok()?;
+        let bytes = tpm::read(&path(data_dir, slot)).ok()?;
         let (private, generation) = bytes.split_first_chunk()?;
         Some(Self {
             generation: String::from_utf8(generation.to_vec()).ok()?,
@@ -37,12 +37,7 @@ impl Key {
 
     pub(super) fn save(&self, data_dir: &Path, slot: Slot) -> io::Result<()> {
         let bytes = [&self.private.0, self.generation.as_bytes()].concat();
-        file::replace(
-            &path(data_dir, slot),
-            bytes,
-            Mode::Exact(0o600),
-            Durability::Synced,
-        )
+        tpm::write(&path(data_dir, slot), &bytes)
     }
 
     pub(super) fn erase(data_dir: &Path, slot: Slot) -> io::Result<()> {

@@ -7,11 +7,15 @@ use std::{
 
 use anyhow::{anyhow, bail, ensure};
 use clap::{ArgMatches, parser::ValueSource};
+use skep_pki::tpm::{Scope, Seal};
 
 use crate::{cli::Cli, daemon::read_token, up::checks::Requirements};
 
 /// Marks the units that `skep install` may replace.
 pub(super) const HEADER: &str = "# Written by `skep install`; `systemctl edit` makes changes that last.\n";
+
+/// Releases that cannot unseal keys do not know this flag, so they end before they could replace a key.
+pub(super) const SEALED_FLAG: &str = "--sealed-keys";
 
 const TOKEN_FLAGS: [&str; 2] = ["--token", "--token-file"];
 
@@ -25,10 +29,15 @@ pub(super) enum Role {
 /// A checked command line, displayed as a unit file.
 pub(super) struct Unit {
     pub role: Role,
-    /// To be stored in [`Role::token_file`]: every user can read units.
+    /// To be stored in [`Unit::token_file`]: every user can read units.
     pub token: Option<String>,
     /// `None` for a server, which runs no pods.
     pub requirements: Option<Requirements>,
+    pub data_dir: PathBuf,
+    /// The administrator's config of the service.
+    pub config: PathBuf,
+    /// True if the daemon's keys are to be sealed to the TPM.
+    pub is_sealed: bool,
     command: Vec<String>,
 }
 
@@ -78,22 +87,49 @@ impl Unit {
         refuse_relative_paths(flags)?;
         let token = token(flags)?;
         command.extend(without_token(words));
-        if token.is_some() {
-            command.push(format!("--token-file={}", role.token_file().display()));
-        }
+        command.retain(|word| word != SEALED_FLAG);
+        let path = |id: &str| flags.try_get_one::<PathBuf>(id).ok().flatten().cloned();
+        let config =
+            path("config").filter(|_| flags.value_source("config") == Some(ValueSource::CommandLine));
         let requirements = (role != Role::Server).then(|| requirements(flags));
         Ok(Self {
             role,
             token,
             requirements,
+            data_dir: path("data_dir").unwrap_or_default(),
+            config: config.unwrap_or_else(|| "/root/.skep/config".into()),
+            is_sealed: false,
             command,
         })
+    }
+
+    pub(super) fn seal(&self) -> Seal {
+        let scope = match self.role {
+            Role::Up => Scope::Up,
+            Role::Server => Scope::Server,
+            Role::Agent => Scope::Agent,
+        };
+        Seal::new(&self.data_dir, scope)
+    }
+
+    pub(super) fn token_file(&self) -> PathBuf {
+        if self.is_sealed {
+            self.seal().token_file()
+        } else {
+            self.role.token_file()
+        }
     }
 }
 
 impl fmt::Display for Unit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let command: Vec<_> = self.command.iter().map(|word| quote(word)).collect();
+        let mut command: Vec<_> = self.command.iter().map(|word| quote(word)).collect();
+        if self.token.is_some() {
+            command.push(quote(&format!("--token-file={}", self.token_file().display())));
+        }
+        if self.is_sealed {
+            command.push(SEALED_FLAG.to_owned());
+        }
         let (description, engine) = match self.role {
             Role::Up => ("skep server and agent", "Wants=docker.service\n"),
             Role::Server => ("skep server", ""),
@@ -216,6 +252,14 @@ mod tests {
                 "\nExecStart=/usr/bin/skep agent --join a:7443 --token-file=/etc/skep/skep-agent.token\n";
             assert!(unit.to_string().contains(line), "{unit}");
         }
+    }
+
+    #[test]
+    fn a_sealed_unit_keeps_its_token_among_the_keys() {
+        let mut unit = unit("agent --sealed-keys --token secret").unwrap();
+        unit.is_sealed = true;
+        let end = "skep agent --token-file=/var/lib/skep/agent/node.token --sealed-keys\n";
+        assert!(unit.to_string().contains(end), "{unit}");
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::{process::ExitCode, time::Duration};
 use skep_cli::output;
 use skep_client::target::Target;
 use skep_grpc::seal_client::SealClient;
+use skep_pki::tpm::Seal;
 use skep_proto::{SealStatus, SealStatusRequest};
 
 use super::HereArgs;
@@ -27,7 +28,8 @@ pub(super) async fn run(here: &HereArgs) -> anyhow::Result<ExitCode> {
         .status(SealStatusRequest {})
         .await?
         .into_inner();
-    output::write(&shown(&status))?;
+    let seal = Seal::of(&skep_server::key_file(&here.data_dir.join("server")));
+    output::write(&shown(&status, seal.is_some()))?;
     Ok(if status.waits {
         ExitCode::FAILURE
     } else {
@@ -35,14 +37,15 @@ pub(super) async fn run(here: &HereArgs) -> anyhow::Result<ExitCode> {
     })
 }
 
-fn shown(status: &SealStatus) -> String {
+fn shown(status: &SealStatus, has_tpm: bool) -> String {
     if status.waits {
         return "This machine's server waits for its passphrase: run `skep server unlock`.\n".to_owned();
     }
-    let guarded = if status.guarded {
-        "by a passphrase"
-    } else {
-        "by nothing but its file's mode"
+    let guarded = match (status.guarded, has_tpm) {
+        (true, true) => "by a passphrase and the TPM",
+        (true, false) => "by a passphrase",
+        (false, true) => "by the TPM",
+        (false, false) => "by nothing but its file's mode",
     };
     format!(
         "This machine's server runs. Its data is sealed with key {}, guarded {guarded}.\n",
@@ -61,12 +64,12 @@ mod tests {
             guarded: true,
             key_id: String::new(),
         };
-        assert!(shown(&waits).contains("`skep server unlock`"));
+        assert!(shown(&waits, false).contains("`skep server unlock`"));
         let runs = SealStatus {
             waits: false,
             guarded: false,
             key_id: "0123abcd".to_owned(),
         };
-        assert!(shown(&runs).contains("key 0123abcd, guarded by nothing"));
+        assert!(shown(&runs, false).contains("key 0123abcd, guarded by nothing"));
     }
 }

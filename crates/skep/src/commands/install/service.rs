@@ -1,0 +1,64 @@
+//! A unit's files, and its service in systemd.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context as _, ensure};
+use skep_cli::output;
+use skep_sys::file::{Durability, Mode, replace};
+
+use super::unit::{Role, Unit};
+
+pub(super) const UNITS: &str = "/etc/systemd/system";
+
+pub(super) fn path(role: Role) -> PathBuf {
+    Path::new(UNITS).join(role.service())
+}
+
+/// Writes the join token and the unit, each atomically.
+pub(super) fn write(unit: &Unit) -> anyhow::Result<()> {
+    if let Some(token) = &unit.token {
+        let file = unit.token_file();
+        file.parent()
+            .map_or(Ok(()), fs::create_dir_all)
+            .and_then(|()| skep_pki::tpm::write(&file, token.as_bytes()))
+            .with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    let file = path(unit.role);
+    replace(&file, unit.to_string(), Mode::Exact(0o644), Durability::Synced)
+        .with_context(|| format!("cannot write {}", file.display()))
+}
+
+/// Stops the service, if there is one.
+pub(super) fn stop(role: Role) -> anyhow::Result<()> {
+    if path(role).exists() {
+        systemctl(&["stop", role.service()])?;
+    }
+    Ok(())
+}
+
+/// Enables the service, and starts or restarts it.
+pub(super) fn start(role: Role) -> anyhow::Result<()> {
+    let name = role.service();
+    systemctl(&["daemon-reload"])?;
+    systemctl(&["enable", name])?;
+    // A failing output must not leave the service stopped.
+    drop(output::write(&format!(
+        "starting {name}; its log: journalctl -fu {name}\n"
+    )));
+    systemctl(&["restart", name])?;
+    output::write(&format!("{name} runs, and starts with the machine\n"))
+}
+
+fn systemctl(args: &[&str]) -> anyhow::Result<()> {
+    let status = Command::new("systemctl").arg("--quiet").args(args).status();
+    ensure!(
+        status.context("cannot run systemctl")?.success(),
+        "`systemctl {}` failed: the log says why",
+        args.join(" ")
+    );
+    Ok(())
+}
