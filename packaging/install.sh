@@ -1,12 +1,13 @@
 #!/bin/sh
 # Installs skep from a bundle, without a network; and the container engine, if the machine has none and the bundle has one.
+# A bundle's crun is installed too, and registered with the engine.
 set -eu
 
 usage() {
   cat <<'TEXT'
-usage: sh install.sh BUNDLE [up|server|agent [FLAG...]]
+usage: sh install.sh BUNDLE [[--tpm] up|server|agent [FLAG...]]
 
-  sh install.sh shop.bundle                  only the program, and the engine
+  sh install.sh shop.bundle                  only the program, the engine and crun
   sh install.sh shop.bundle up               a cluster of this machine, as a service
   sh install.sh shop.bundle server --init    the first server; `agent --join ...` for a node
 
@@ -95,6 +96,21 @@ install_engine() {
   if [ -d /run/systemd/system ]; then systemctl enable --quiet --now docker; else say "start the engine: dockerd"; fi
 }
 
+# Pods run without crun too, so only a damaged bundle ends the installation.
+install_crun() {
+  unpack "bin/crun-$arch.gz" "$work/runtime"
+  gzip -dc "$work/runtime/crun-$arch.gz" >"$work/crun"
+  chmod 755 "$work/crun"
+  if ! "$work/crun" --version >/dev/null; then
+    say "the bundle's crun does not run on this machine, and is left out: bundle a static one"
+    return
+  fi
+  sync "$work/crun"
+  mv -f "$work/crun" "$bin/crun"
+  say "installed $bin/crun"
+  "$bin/skep" install --crun || say "crun is not registered: pods run with the engine's default runtime"
+}
+
 case ${1:-} in
   -h | --help) usage; exit ;;
   '') usage >&2; exit 2 ;;
@@ -112,13 +128,25 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 tar -xOf "$bundle" SHA256SUMS >"$work/SHA256SUMS" || fail "$bundle is not a bundle, or is cut short: copy it again"
 
+role=
+wants_crun=true
+for word; do
+  case $word in
+    up | server | agent) role=${role:-$word} ;;
+    --no-crun | --docker-host | --docker-host=*) wants_crun=false ;;
+  esac
+done
+
 install_program
-if [ "${1:-}" != server ] && ! has dockerd && [ -z "${DOCKER_HOST:-}" ] && [ ! -S /run/docker.sock ]; then
+if [ "$role" != server ] && ! has dockerd && [ -z "${DOCKER_HOST:-}" ] && [ ! -S /run/docker.sock ]; then
   if members "engine/$arch/" >/dev/null; then
     install_engine
   else
     say "neither this machine nor the bundle has a container engine: install the package docker.io (Debian, Ubuntu),"
     say "moby-engine (Fedora), docker-ce (RHEL) or docker (SUSE, Alpine, Arch); skep waits for it"
   fi
+fi
+if [ "$role" != server ] && "$wants_crun" && [ -z "${DOCKER_HOST:-}" ] && members "bin/crun-$arch.gz" >/dev/null; then
+  install_crun
 fi
 [ $# -eq 0 ] || "$bin/skep" install "$@"

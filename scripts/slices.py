@@ -66,6 +66,7 @@ def machines() -> list[Slice]:
         *(story(f"machine-{name}", f"./dev machine {name}", estimate, "emulator") for name, estimate in minutes.items()),
         story("machine-power-cut", "./dev machine power-cut.cut renamed", 8, "emulator"),
         story("machine-shutdown", "./dev machine shutdown shutdown shutdown", 10, "emulator"),
+        story("machine-crun-register", "./dev machine crun-register", 6, "emulator"),
         story("machine-tpm", "./dev machine tpm-seal tpm-boot tpm-lost", 10, "emulator tpm"),
         story("machine-firewalls", "./dev machine firewalls", 20, "emulator-firewalls"),
         Slice("machine-install", "./dev machine install", 20, "scripts/install emulator && ./dev package amd64", 90),

@@ -17,6 +17,8 @@ pub enum Tool {
     Skep,
     /// Installs the charts.
     Helm,
+    /// The OCI runtime, for `install.sh`.
+    Crun,
     /// A package or static archive of Docker, for `install.sh`.
     Engine,
 }
@@ -39,6 +41,7 @@ impl Tool {
         match self {
             Self::Skep => format!("bin/skep-{architecture}.gz"),
             Self::Helm => format!("bin/helm-{architecture}.gz"),
+            Self::Crun => format!("bin/crun-{architecture}.gz"),
             Self::Engine => format!("engine/{architecture}/"),
         }
     }
@@ -133,6 +136,7 @@ mod tests {
     fn architecture_is_stated_or_detected() {
         let elf = [&b"\x7fELF"[..], &[0; 14], &[183, 0]].concat();
         assert_eq!(name(Tool::Skep, "", "a=b", &elf).unwrap(), "bin/skep-arm64.gz");
+        assert_eq!(name(Tool::Crun, "", "crun", &elf).unwrap(), "bin/crun-arm64.gz");
         assert_eq!(
             name(Tool::Helm, "x86_64=", "helm", b"#!").unwrap(),
             "bin/helm-amd64.gz"

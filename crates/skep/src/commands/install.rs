@@ -1,5 +1,7 @@
 //! `skep install`: makes a systemd service of a daemon's command line.
 
+mod crun;
+mod daemon_json;
 mod service;
 mod tpm;
 mod unit;
@@ -8,6 +10,7 @@ use std::{env, fs, path::Path, process::ExitCode};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use skep_agent_docker::Docker;
 use skep_cli::output;
 
 use self::{
@@ -29,15 +32,22 @@ The service is enabled and started, or restarted with the new flags; containers 
 /etc/skep, where only root can read it; with --tpm it is sealed in the data directory.")]
 pub(crate) struct InstallArgs {
     /// Print the unit and change nothing
-    #[arg(long)]
+    #[arg(long, requires = "words")]
     print: bool,
     /// Replace a unit that this command has not written
     #[arg(long)]
     force: bool,
+    /// Register the installed crun with the engine, without asking; without a COMMAND, do only that
+    #[arg(long)]
+    crun: bool,
     #[command(flatten)]
     keys: TpmArgs,
     /// `up`, `server` or `agent`, with its flags
-    #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
+    #[arg(
+        value_name = "COMMAND",
+        required_unless_present = "crun",
+        trailing_var_arg = true
+    )]
     words: Vec<String>,
 }
 
@@ -46,6 +56,10 @@ pub(crate) struct InstallArgs {
 /// # Errors
 /// If the daemon would refuse its flags, the machine has no systemd, or the service does not start.
 pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
+    if args.words.is_empty() {
+        crun::register(Docker::DEFAULT_HOST).await?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let mut unit = Unit::new(&env::current_exe()?, &args.words)?;
     unit.is_sealed = args.keys.wants_seal(&unit);
     if args.print {
@@ -64,6 +78,7 @@ pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
         lock.try_lock().is_ok(),
         "another `skep install` runs: wait for it"
     );
+    set_up_crun(args, &unit).await?;
     if let Some(change) = args.keys.prepare(&unit)? {
         service::stop(unit.role)?;
         let applied = change.apply(&unit);
@@ -77,6 +92,25 @@ pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
         service::start(unit.role)?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Has to precede the start of the agent, which reads the engine's runtimes then.
+async fn set_up_crun(args: &InstallArgs, unit: &Unit) -> anyhow::Result<()> {
+    let Some(requirements) = &unit.requirements else {
+        ensure!(!args.crun, "a server runs no containers: leave out --crun");
+        return Ok(());
+    };
+    let host = requirements
+        .docker_host
+        .as_deref()
+        .filter(|host| !host.is_empty());
+    let host = host.unwrap_or(Docker::DEFAULT_HOST);
+    if args.crun {
+        crun::register(host).await?;
+    } else if !args.words.iter().any(|word| word == "--no-crun") {
+        crun::offer(host).await;
+    }
+    Ok(())
 }
 
 /// The error lists all obstacles.

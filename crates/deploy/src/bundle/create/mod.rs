@@ -43,6 +43,8 @@ pub struct Options {
     pub no_programs: bool,
     /// Docker's packages, for machines without it.
     pub engine: Vec<ToolFile>,
+    /// The crun of each architecture.
+    pub crun: Vec<ToolFile>,
 }
 
 /// Writes one bundle, by options that have been checked.
@@ -111,7 +113,7 @@ impl Packer {
             .try_for_each(|release| release.add_to(&mut builder))?;
         images::add(images, &mut builder, ctx).await?;
         ctx.note(format_args!("Packing {}", output.display()));
-        for tools in [&programs, &helms, &options.engine] {
+        for tools in [&programs, &helms, &options.engine, &options.crun] {
             builder.add_tools(tools).await?;
         }
         builder.finish(&key).await?;

@@ -47,6 +47,9 @@ pub(crate) struct CreateArgs {
     /// Docker for machines without it: .deb or .rpm packages, or its static .tgz
     #[arg(long, value_name = "[ARCH=]FILE", num_args = 1.., value_parser = |text: &str| Tool::Engine.parse(text))]
     pub(super) engine: Vec<ToolFile>,
+    /// A static crun, which install.sh registers with the engine; once for each architecture
+    #[arg(long, value_name = "[ARCH=]FILE", value_parser = |text: &str| Tool::Crun.parse(text))]
+    pub(super) crun: Vec<ToolFile>,
     /// The private key to sign with [default: bundle.key beside the config, created at first use]
     #[arg(long, value_name = "FILE")]
     pub(super) key: Option<PathBuf>,

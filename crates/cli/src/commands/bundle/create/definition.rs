@@ -86,6 +86,7 @@ impl Definition {
         args.program.splice(..0, self.tools("programs", Tool::Skep)?);
         args.helm.splice(..0, self.tools("helm", Tool::Helm)?);
         args.engine.splice(..0, self.tools("engine", Tool::Engine)?);
+        args.crun.splice(..0, self.tools("crun", Tool::Crun)?);
         args.no_programs |= self.take::<bool>("noPrograms")?;
         Ok(())
     }

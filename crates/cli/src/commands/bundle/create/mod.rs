@@ -30,6 +30,7 @@ pub(super) async fn run(mut args: CreateArgs, ctx: &Context) -> anyhow::Result<(
         helm: args.helm,
         no_programs: args.no_programs,
         engine: args.engine,
+        crun: args.crun,
     })?;
     let objects = [
         objects::read(&args.files, ctx)?,
