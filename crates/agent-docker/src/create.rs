@@ -120,7 +120,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         mounts: Some(
             spec.mounts
                 .iter()
-                .map(|one| mount(one, spec.recursive_read_only.contains(&one.target)))
+                .map(|one| mount(one, spec))
                 .chain(spec.volumes.iter().map(storage::mount))
                 .collect(),
         ),
@@ -211,7 +211,7 @@ fn port_bindings(ports: &[PortMapping]) -> HashMap<String, Option<Vec<PortBindin
     bindings
 }
 
-fn mount(mount: &Mount, recursive_read_only: bool) -> EngineMount {
+fn mount(mount: &Mount, spec: &ContainerSpec) -> EngineMount {
     let propagation = match mount.propagation {
         "rshared" => Some(MountBindOptionsPropagationEnum::RSHARED),
         "rslave" => Some(MountBindOptionsPropagationEnum::RSLAVE),
@@ -225,7 +225,8 @@ fn mount(mount: &Mount, recursive_read_only: bool) -> EngineMount {
         read_only: Some(mount.read_only),
         bind_options: Some(MountBindOptions {
             propagation,
-            read_only_force_recursive: recursive_read_only.then_some(true),
+            read_only_force_recursive: spec.recursive_read_only.contains(&mount.target).then_some(true),
+            read_only_non_recursive: spec.flat_mounts.contains(&mount.target).then_some(true),
             ..MountBindOptions::default()
         }),
         ..EngineMount::default()

@@ -49,6 +49,9 @@ pub struct ContainerSpec {
     pub mounts: Vec<Mount>,
     /// Targets of the read-only mounts whose submounts have to be read-only too.
     pub recursive_read_only: Vec<String>,
+    /// Targets of the read-only mounts that cannot have submounts. Docker 25 and later ask the runtime to make all others
+    /// recursively read-only, which a crun that was built for older kernels refuses.
+    pub flat_mounts: Vec<String>,
     /// Mounted volumes of the engine.
     pub volumes: Vec<EngineMount>,
     /// Device files of the node, mounted at the same paths; a directory stands for the devices in it.

@@ -52,6 +52,7 @@ fn a_plain_container_is_described_in_full() {
             extra_hosts: [],
             mounts: [],
             recursive_read_only: [],
+            flat_mounts: [],
             volumes: [],
             devices: [],
             block_devices: [],

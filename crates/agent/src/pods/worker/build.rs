@@ -116,7 +116,8 @@ pub(super) async fn container(
         );
         job.emit_event(name, true, "UnknownCapability", message);
     }
-    let spec = with_name_files(job, spec, network_inputs, kind).await?;
+    let mut spec = with_name_files(job, spec, network_inputs, kind).await?;
+    spec.flat_mounts = flat_mounts(job, container, &spec);
     selinux::label_mounts(job, container, &spec).await?;
     Ok(spec)
 }
@@ -255,6 +256,25 @@ async fn recursive_read_only(
         }
     }
     Ok(targets)
+}
+
+/// The targets of the read-only mounts whose files only the agent writes.
+fn flat_mounts(job: &Job, container: &skep_api::Container, spec: &ContainerSpec) -> Vec<String> {
+    let volumes = job.desired.pod.spec.volumes.iter();
+    let others =
+        volumes.filter(|one| one.host_path.is_some() || one.empty_dir.is_some() || one.needs_driver());
+    let uses = others.flat_map(|volume| {
+        container
+            .volume_mounts
+            .iter()
+            .filter(|mount| mount.name == volume.name)
+    });
+    let excluded = Vec::from_iter(uses.map(|mount| spec::absolute(&mount.mount_path)));
+    let read_only = spec.mounts.iter().filter(|mount| mount.read_only);
+    read_only
+        .map(|mount| mount.target.clone())
+        .filter(|target| !excluded.contains(target) && !spec.recursive_read_only.contains(target))
+        .collect()
 }
 
 async fn seccomp_profile(job: &Job, container: &skep_api::Container) -> Result<Option<String>, String> {
