@@ -4,6 +4,7 @@ pub(crate) mod crun;
 pub(crate) mod leftovers;
 mod resync;
 pub(crate) mod shims;
+mod vanished;
 
 use std::{sync::Arc, time::Duration};
 
@@ -199,6 +200,7 @@ async fn follow_once(
                 let containers = last_list.refresh(&engine.identity, &*engine.runtime).await?;
                 engine.inventory.replace(&containers);
                 engine.shims.resync(&containers);
+                vanished::stop_all(&engine.runtime, &containers);
                 if !is_reported {
                     state.send_replace(EngineState { info: Some(info.clone()), away: None });
                     let _ = updates.send(EngineUpdate::Up).await;

@@ -110,3 +110,18 @@ fn runc_takes_over_when_crun_breaks() {
     site.ok(1, "[ $(skep get pods | grep -Ec '1/1 +Running +0') = 2 ]");
     site.until(1, "skep status | grep 'crun fails its probe'");
 }
+
+#[test]
+fn a_container_whose_end_docker_has_missed_is_restarted() {
+    let site = on_docker_28();
+    deploy(&site, "default", "first", 1, "");
+    // As containerd does when a shim is slow to accept a connection.
+    site.ok(1, "rm /run/containerd/s/*");
+    deploy(&site, "default", "second", 1, "");
+    site.ok(1, "pkill -9 -x containerd");
+    site.until(1, "skep get pods | grep -E '^first.* 1/1 +Running +1'");
+    site.ok(
+        1,
+        "skep exec deployment/first -- id; skep get pods | grep -E '^second.* 1/1 +Running +0'",
+    );
+}
