@@ -112,6 +112,13 @@ impl Attention {
     fn add_nodes(&mut self, state: &State) {
         for node in awake_nodes(state) {
             let name = &node.metadata.name;
+            if node.is_shutting_down() {
+                self.add(
+                    format_args!("node {name} is shut down"),
+                    "boot it, or run `skep agent shutdown --cancel` there; its pods and volumes then come back",
+                );
+                continue;
+            }
             if !node.is_ready() {
                 self.add(
                     format_args!("node {name} is not ready"),

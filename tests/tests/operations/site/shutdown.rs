@@ -60,6 +60,7 @@ fn no_request_is_lost_while_the_leader_reboots() {
     );
     site.until(3, "grep m1 answers");
     shut_down(&site, 1);
+    site.until(3, "skep status | grep 'node m1 is shut down'");
     site.ok(1, "skep member list | grep -w m1 | grep -w voter");
     site.cut_power(1);
     site.boot(1);

@@ -54,5 +54,7 @@ fn a_pod_that_must_not_restart_fails_as_disrupted() {
     let mut story = suspended("Never");
     stop_with(&mut story, 0);
     assert_eq!(story.observed.status.phase, PodPhase::Failed);
+    let state = &story.observed.status.container_statuses[0].state;
+    assert_eq!(state.terminated.as_ref().unwrap().reason, "NodeShutdown");
     assert!(Condition::find(&story.observed.status.conditions, "DisruptionTarget").is_some());
 }

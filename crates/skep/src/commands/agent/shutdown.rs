@@ -57,7 +57,7 @@ pub(super) async fn run(args: &ShutdownArgs) -> anyhow::Result<ExitCode> {
         eprintln!("warning: this machine's server may still lead: {error:#}");
     }
     output::write(match answer {
-        Ok(_) if args.cancel => "The node is back in service, and starts its pods.\n",
+        Ok(_) if args.cancel => "The node is in service; pods that a shutdown has stopped start again.\n",
         Ok(_) => "The node has shut down. `skep agent shutdown --cancel` puts it back into service.\n",
         Err(status) if status.code() == Code::Unimplemented => {
             bail!("the running agent is too old for this: upgrade it, or use `skep drain`")
