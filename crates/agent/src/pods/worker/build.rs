@@ -9,10 +9,10 @@ use skep_agent_node::{
 };
 use skep_agent_runtime::{ContainerSpec, ImageInfo, Mount, NetworkMode, blocking::blocking};
 use skep_agent_storage::{self as storage, Held};
-use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
+use skep_api::{RecursiveReadOnly, Volume, stack::ContainerOptions};
 use skep_net_plan::names::ResolvConf;
 
-use super::{image::lacks_tag, image_policy, job::Job, name_files, selinux};
+use super::{image::lacks_tag, image_policy, job::Job, mounts, name_files, selinux};
 use crate::{
     devices::gpu_runtime,
     pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL},
@@ -260,20 +260,12 @@ async fn recursive_read_only(
 
 /// The targets of the read-only mounts whose files only the agent writes.
 fn flat_mounts(job: &Job, container: &skep_api::Container, spec: &ContainerSpec) -> Vec<String> {
-    let volumes = job.desired.pod.spec.volumes.iter();
-    let others =
-        volumes.filter(|one| one.host_path.is_some() || one.empty_dir.is_some() || one.needs_driver());
-    let uses = others.flat_map(|volume| {
-        container
-            .volume_mounts
-            .iter()
-            .filter(|mount| mount.name == volume.name)
-    });
-    let excluded = Vec::from_iter(uses.map(|mount| spec::absolute(&mount.mount_path)));
-    let read_only = spec.mounts.iter().filter(|mount| mount.read_only);
-    read_only
+    let has_other_writers =
+        |one: &Volume| one.host_path.is_some() || one.empty_dir.is_some() || one.needs_driver();
+    mounts::except(&job.desired.pod, container, spec, has_other_writers)
+        .into_iter()
+        .filter(|mount| mount.read_only && !spec.recursive_read_only.contains(&mount.target))
         .map(|mount| mount.target.clone())
-        .filter(|target| !excluded.contains(target) && !spec.recursive_read_only.contains(target))
         .collect()
 }
 

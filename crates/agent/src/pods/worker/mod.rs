@@ -16,6 +16,7 @@ mod inbox;
 mod job;
 mod limits;
 mod logs;
+mod mounts;
 mod name_files;
 mod outcome;
 mod report;

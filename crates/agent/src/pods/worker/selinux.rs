@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use skep_agent_node::{spec::absolute, volumes::selinux::relabel};
+use skep_agent_node::volumes::selinux::relabel;
 use skep_agent_runtime::{ContainerSpec, blocking::blocking};
 use skep_agent_storage::may_relabel;
 use skep_api::{Container, Volume};
 
-use super::job::Job;
+use super::{job::Job, mounts};
 
 /// Runs before each run of a container: a restore, or the run before, may have left other labels.
 pub(super) async fn label_mounts(
@@ -30,22 +30,9 @@ fn own_sources(job: &Job, container: &Container, spec: &ContainerSpec) -> Vec<Pa
         volume.host_path.is_some()
             || (volume.needs_driver() && !may_relabel(&job.executor.storage, pod, volume))
     };
-    let foreign: Vec<String> = container
-        .volume_mounts
-        .iter()
-        .filter(|mount| {
-            pod.spec
-                .volumes
-                .iter()
-                .any(|volume| volume.name == mount.name && is_foreign(volume))
-        })
-        .map(|mount| absolute(&mount.mount_path))
-        .collect();
-    spec.mounts
-        .iter()
-        .filter(|mount| {
-            mount.source.starts_with(&job.executor.config.data_dir) && !foreign.contains(&mount.target)
-        })
+    mounts::except(pod, container, spec, is_foreign)
+        .into_iter()
+        .filter(|mount| mount.source.starts_with(&job.executor.config.data_dir))
         .map(|mount| mount.source.clone())
         .collect()
 }
