@@ -1,6 +1,10 @@
 //! Applies the server's assignments for this node, and their changes.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use skep_agent_node::{
     PodEvent,
@@ -8,11 +12,14 @@ use skep_agent_node::{
     documents::{Documents, Unread, read},
     spec::container_hash,
 };
-use skep_api::{Object, ObjectKey, Pod};
+use skep_api::{Object, ObjectKey, Pod, Volume};
 use skep_proto::Assignments;
 
 use super::{Assigned, Manager, Source};
 use crate::pods::lifecycle::Desired;
+
+/// The names of changed objects, of any kind but pods and nodes, by namespace.
+type ChangedObjects = BTreeMap<String, BTreeSet<String>>;
 
 impl Manager {
     pub(super) async fn assign(&mut self, update: Assignments) {
@@ -25,18 +32,13 @@ impl Manager {
                 self.node = Some(node.clone());
             }
         }
-        let mut changed_namespaces = BTreeSet::new();
+        let mut changed = ChangedObjects::new();
         let policy_inputs = self.handles.objects.policy_inputs();
         if update.snapshot {
             self.saved = None;
             self.unread.clear();
             self.handles.objects.keep_only(&objects, &unread);
             self.handles.checkpoint.replace(&objects, &unread);
-            changed_namespaces.extend(
-                self.pods
-                    .values()
-                    .map(|assigned| assigned.pod.metadata.namespace.clone()),
-            );
         } else {
             objects
                 .iter()
@@ -49,7 +51,7 @@ impl Manager {
             .filter(|object| !matches!(object, Object::Pod(_)))
             .map(|object| (object.kind().as_str(), object.key()))
             .collect();
-        let mut pods = self.take_objects(objects, &mut changed_namespaces).await;
+        let mut pods = self.take_objects(objects, &mut changed).await;
         // A new pod has to fit beside those that were admitted, or are older.
         pods.sort_by_key(|pod| (pod.status.start_time.is_none(), pod.metadata.creation_timestamp));
         for removal in update.removals {
@@ -59,7 +61,7 @@ impl Manager {
             }
             if self.handles.objects.remove(&removal.kind, &key) {
                 self.handles.checkpoint.remove(&removal.kind, &key);
-                changed_namespaces.insert(removal.namespace);
+                changed.entry(key.namespace).or_default().insert(key.name);
             } else if removal.kind == "Pod" {
                 self.remove(&removal.uid, &key);
             }
@@ -86,7 +88,11 @@ impl Manager {
             .map(|pod| pod.metadata.uid.clone())
             .collect();
         self.grant_resizes();
-        self.desire_again(&changed_namespaces, &desired);
+        if update.snapshot {
+            self.desire_again(&desired);
+        } else if !changed.is_empty() {
+            self.follow_objects(&changed);
+        }
         if adopts {
             self.adopt(before);
         }
@@ -100,7 +106,7 @@ impl Manager {
     pub(super) async fn take_objects(
         &mut self,
         objects: Vec<Object>,
-        changed_namespaces: &mut BTreeSet<String>,
+        changed: &mut ChangedObjects,
     ) -> Vec<Arc<Pod>> {
         let mut pods = Vec::new();
         for object in objects {
@@ -108,9 +114,9 @@ impl Manager {
                 Object::Pod(pod) => pods.push(Arc::from(pod)),
                 Object::Node(node) => self.take_node(&node).await,
                 object => {
-                    let namespace = object.meta().namespace.clone();
+                    let key = object.key();
                     if self.handles.objects.put(object) {
-                        changed_namespaces.insert(namespace);
+                        changed.entry(key.namespace).or_default().insert(key.name);
                     }
                 }
             }
@@ -118,14 +124,29 @@ impl Manager {
         pods
     }
 
-    /// Config maps and secrets have changed: pods of their namespaces are requeued.
-    pub(super) fn desire_again(&self, namespaces: &BTreeSet<String>, but: &BTreeSet<String>) {
+    /// Computes the desired state of all pods again, except for those with these uids.
+    pub(super) fn desire_again(&self, except: &BTreeSet<String>) {
         for (uid, assigned) in &self.pods {
-            if namespaces.contains(&assigned.pod.metadata.namespace)
-                && !but.contains(uid)
+            if !except.contains(uid)
                 && let Some(inbox) = self.workers.get(uid)
             {
                 inbox.desire(self.desired(&assigned.pod, None));
+            }
+        }
+    }
+
+    /// Pods that mount a changed object get a new desired state. The others of its namespace only retry their failed work.
+    fn follow_objects(&self, changed: &ChangedObjects) {
+        for (uid, assigned) in &self.pods {
+            if let Some(names) = changed.get(&assigned.pod.metadata.namespace)
+                && let Some(inbox) = self.workers.get(uid)
+            {
+                let mut mounted = assigned.pod.spec.volumes.iter().flat_map(Volume::config_sources);
+                if mounted.any(|(_, name)| names.contains(name)) {
+                    inbox.desire(self.desired(&assigned.pod, None));
+                } else {
+                    inbox.retry();
+                }
             }
         }
     }

@@ -194,11 +194,7 @@ impl Manager {
 
     /// The status and the downward API of pods contain facts of the machine.
     fn follow_machine(&self) {
-        let namespaces = self
-            .pods
-            .values()
-            .map(|assigned| assigned.pod.metadata.namespace.clone());
-        self.desire_again(&namespaces.collect(), &BTreeSet::new());
+        self.desire_again(&BTreeSet::new());
     }
 
     fn evict(&self, eviction: Eviction) {

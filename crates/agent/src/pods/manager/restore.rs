@@ -1,6 +1,6 @@
 //! A start without a server: what was to run when the agent ended goes on.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use skep_agent_node::link::ServerResponse;
 
@@ -32,7 +32,7 @@ impl Manager {
             return;
         }
         self.handles.network.remember(saved.facts, saved.settings).await;
-        let pods = self.take_objects(saved.objects, &mut BTreeSet::new()).await;
+        let pods = self.take_objects(saved.objects, &mut BTreeMap::new()).await;
         tracing::info!(
             pods = pods.len(),
             "no server is reachable: starting pods from the checkpoint"

@@ -91,9 +91,13 @@ impl Inbox {
         self.update(|updates| updates.engine_away = Some(away));
     }
 
-    /// Work that failed for a missing dependency may succeed now.
+    /// Work that failed for a missing dependency may succeed now. An idle pod has no such work, and is not woken.
     pub(crate) fn retry(&self) {
-        self.update(|updates| updates.retry = true);
+        let mut updates = self.lock();
+        updates.retry = true;
+        if updates.idle_with.is_none() {
+            self.arrived.notify_one();
+        }
     }
 
     /// The pod is to go for what the node is short of.
@@ -149,7 +153,20 @@ impl Listener for Inbox {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt;
+
     use super::*;
+
+    #[test]
+    fn a_retry_wakes_only_a_busy_pod() {
+        let inbox = Inbox::new(Arc::new(Events::new("a", Arc::default())), Arc::default());
+        inbox.set_idle(BTreeMap::new());
+        inbox.retry();
+        assert!(inbox.arrived().now_or_never().is_none());
+        assert!(inbox.take().retry);
+        inbox.retry();
+        assert!(inbox.arrived().now_or_never().is_some());
+    }
 
     #[test]
     fn a_list_wakes_an_idle_pod_only_if_a_container_has_changed() {
