@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use skep_agent_node::volumes::tmpfs::mounts_below;
+use skep_agent_node::volumes::tmpfs::has_mounts;
 use skep_agent_runtime::blocking::blocking;
 use skep_api::{Pod, Volume};
 
@@ -19,7 +19,7 @@ pub(super) async fn attached(
     let source = source.clone();
     blocking(move || {
         let path = storage.volumes.mount_point(&pod, &source)?;
-        let is_mounted = !mounts_below(&path)?.is_empty();
+        let is_mounted = has_mounts(&path)?;
         let found = Use::read(&storage.data_dir, &pod.metadata.uid, &source.name)?;
         Ok(found
             .filter(|found| found.is_docker || is_mounted)

@@ -7,6 +7,7 @@ mod empty_dir;
 mod error;
 pub mod host_path;
 pub mod log_links;
+mod mount_points;
 pub mod ownership;
 mod payload;
 mod pod_paths;

@@ -9,7 +9,7 @@ use std::{
 use nix::mount::{MntFlags, MsFlags, mount as mount_at, umount2};
 use skep_sys::mountinfo;
 
-use super::VolumeError;
+use super::{VolumeError, mount_points};
 
 pub(super) struct Options {
     /// Permission bits of the root directory.
@@ -33,11 +33,18 @@ pub(super) fn mount(path: &Path, options: &Options) -> Result<bool, VolumeError>
     Ok(true)
 }
 
-/// Unmounts everything at or below a path, the last mount first.
+/// Unmounts everything at or below a path.
 ///
 /// Mounts shared with the node (`mountPropagation: Bidirectional`) are made private first: otherwise the unmount would
 /// propagate to the node's own mounts.
 pub(super) fn unmount_all(path: &Path) -> Result<(), VolumeError> {
+    if let Some(points) = mount_points::outermost(&resolved(path)?) {
+        // A lazy unmount takes the mounts within along, but may uncover others.
+        unmount_points(&points)?;
+        if points.is_empty() || !has_mounts(path)? {
+            return Ok(());
+        }
+    }
     unmount_points(&mounts_below(path)?)?;
     match mounts_below(path)?.first() {
         Some(point) => Err(VolumeError::StillMounted(point.display().to_string())),
@@ -52,7 +59,7 @@ pub(super) fn unmount_points(points: &[PathBuf]) -> Result<(), VolumeError> {
             None::<&str>,
             point,
             None::<&str>,
-            MsFlags::MS_PRIVATE,
+            MsFlags::MS_PRIVATE | MsFlags::MS_REC,
             None::<&str>,
         ) {
             // Not mounted any more, or gone.
@@ -70,6 +77,12 @@ fn unmount(path: &Path) -> Result<(), VolumeError> {
         Ok(()) | Err(nix::errno::Errno::EINVAL | nix::errno::Errno::ENOENT) => Ok(()),
         Err(error) => Err(VolumeError::errno("unmount", path, error)),
     }
+}
+
+/// True if something is mounted at or below the path.
+pub fn has_mounts(path: &Path) -> Result<bool, VolumeError> {
+    let points = mount_points::outermost(&resolved(path)?).map_or_else(|| mounts_below(path), Ok)?;
+    Ok(!points.is_empty())
 }
 
 /// The mount points at or below a path, in the order of mounting.
@@ -105,7 +118,10 @@ pub fn is_mount_point(path: &Path) -> Result<bool, VolumeError> {
         return Ok(false);
     };
     let path = resolved(parent)?.join(name);
-    Ok(table()?.iter().any(|row| row.point == path))
+    match mount_points::is_one(&path) {
+        Some(is_one) => Ok(is_one),
+        None => Ok(table()?.iter().any(|row| row.point == path)),
+    }
 }
 
 /// True if mounts below the directory propagate to its copies in other namespaces, and back.

@@ -1,13 +1,13 @@
 //! Removing a pod's directory.
 
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 
 use serde_json::json;
 
 use super::{Node, UID, text};
 use crate::{
     spec::Facts,
-    volumes::{VolumeError, tmpfs},
+    volumes::{VolumeError, mount_points, tmpfs},
 };
 
 #[test]
@@ -35,6 +35,37 @@ fn a_mount_within_an_empty_dir_is_unmounted_not_emptied() {
         .expect("a container's mount");
     node.volumes.tear_down(UID).expect("it goes");
     assert_eq!(text(&other.path().join("note")), "kept");
+}
+
+#[test]
+fn stacked_mounts_and_mounted_files_are_unmounted_in_small_and_large_directories() {
+    let bind = |from: &Path, to: &Path| {
+        let flags = nix::mount::MsFlags::MS_BIND;
+        nix::mount::mount(Some(from), to, None::<&str>, flags, None::<&str>).expect("a mount");
+        let flags = nix::mount::MsFlags::MS_PRIVATE;
+        nix::mount::mount(None::<&str>, to, None::<&str>, flags, None::<&str>).expect("it is private");
+    };
+    for (files, found) in [(1, Some(2)), (mount_points::ENTRIES_MAX, None)] {
+        let node = Node::with(json!({ "emptyDir": {} }));
+        let volume = node.path();
+        let other = tempfile::tempdir().expect("a directory");
+        let note = other.path().join("note");
+        fs::write(&note, "kept").expect("a file");
+        for number in 0..files {
+            fs::write(volume.join(number.to_string()), "").expect("a file");
+        }
+        let inner = volume.join("deep/inner");
+        fs::create_dir_all(&inner).expect("a directory");
+        assert_eq!(tmpfs::has_mounts(&volume), Ok(false));
+        bind(&note, &volume.join("0"));
+        bind(other.path(), &inner);
+        bind(other.path(), &inner);
+        assert_eq!(mount_points::outermost(&volume).as_ref().map(Vec::len), found);
+        assert_eq!(tmpfs::has_mounts(&volume), Ok(true));
+        node.volumes.tear_down(UID).expect("it goes");
+        assert!(!volume.exists());
+        assert_eq!(text(&note), "kept");
+    }
 }
 
 #[test]
