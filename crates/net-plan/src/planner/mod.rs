@@ -76,8 +76,10 @@ pub struct Planner {
     tables: Vec<Table>,
     /// The routes of the last plan.
     peers: Option<Vec<Peer>>,
-    /// Namespaces whose policies or local pods may have changed since the last plan.
+    /// Namespaces whose policies have to be planned again for all their local pods.
     namespaces: BTreeSet<String>,
+    /// Namespaces in which local pods were added, replaced or removed since the last plan.
+    pod_namespaces: BTreeSet<String>,
     /// True if a node may have changed since the last plan.
     has_new_nodes: bool,
     meshed: Meshed,
@@ -112,6 +114,7 @@ impl Planner {
             pods: BTreeMap::new(),
             changed_pods: None,
             namespaces: BTreeSet::new(),
+            pod_namespaces: BTreeSet::new(),
             has_new_nodes: true,
             meshed: Meshed::default(),
         }
@@ -223,6 +226,7 @@ impl Planner {
         }
         self.tables = tables;
         self.namespaces.clear();
+        self.pod_namespaces.clear();
         self.changed_pods = Some(BTreeMap::new());
         if let Some(underlay) = self.underlay.filter(|_| self.has_new_nodes) {
             let guard = underlay::guard(self, underlay);

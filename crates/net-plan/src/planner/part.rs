@@ -41,17 +41,18 @@ impl Part {
         *self.shared.entry(shared).or_default() += 1;
     }
 
-    /// Replaces the elements of `old` with those of `new`.
-    pub(super) fn patch_elements(&mut self, old: &Self, new: Self) {
-        for (&set, elements) in &old.elements {
-            let own = self.elements.entry(set).or_default();
-            for key in elements.keys() {
-                own.remove(key);
-            }
+    /// Applies the difference between two versions of some of the part's sets, chains and elements.
+    pub(super) fn patch(&mut self, old: &Self, mut new: Self) {
+        patch_map(&mut self.sets, &old.sets, new.sets);
+        patch_map(&mut self.chains, &old.chains, new.chains);
+        for (&set, before) in &old.elements {
+            let after = new.elements.remove(set).unwrap_or_default();
+            patch_map(self.elements.entry(set).or_default(), before, after);
         }
         for (set, elements) in new.elements {
             self.elements.entry(set).or_default().extend(elements);
         }
+        self.elements.retain(|_, elements| !elements.is_empty());
     }
 
     pub(super) fn has_element(&self, set: &str, key: &Key) -> bool {
@@ -166,4 +167,11 @@ fn push(all: &mut BTreeMap<Name, Vec<Element>>, set: &str, element: Element) {
         Some(elements) => elements.push(element),
         None => drop(all.insert(set.into(), vec![element])),
     }
+}
+
+fn patch_map<K: Ord, V: PartialEq>(all: &mut BTreeMap<K, V>, old: &BTreeMap<K, V>, new: BTreeMap<K, V>) {
+    for key in old.keys().filter(|key| !new.contains_key(*key)) {
+        all.remove(key);
+    }
+    all.extend(new.into_iter().filter(|(key, value)| old.get(key) != Some(value)));
 }

@@ -65,8 +65,10 @@ impl LocalPod {
 }
 
 impl LocalPod {
-    pub(super) fn has_host_ports(&self) -> bool {
-        !self.host_ports.is_empty()
+    /// True if both pods may want the same element of a set: they share their address or a host port.
+    pub(super) fn competes_with(&self, other: &Self) -> bool {
+        let is_shared = |own: &HostPort| other.host_ports.iter().any(|theirs| theirs.port == own.port);
+        self.address == other.address || self.host_ports.iter().any(is_shared)
     }
 
     /// True if a host port leads to this port of the pod, whose address is given as that of IPv4.

@@ -1,8 +1,12 @@
 //! The rules of the policies of one namespace, for the node's pods.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
 
-use skep_api::{Cidr, PolicyType};
+use skep_api::{Cidr, EgressPolicy, NetworkPolicy, PolicyType};
 
 use super::{
     base::{EGRESS, INGRESS, rule, verdict},
@@ -47,6 +51,25 @@ pub(super) fn part(
         }
     }
     (policies.part, policies.groups)
+}
+
+/// One pod for each policy that selects any. Their [`part`] has the same chains and sets of policies as that of all `pods`.
+pub(super) fn representatives<'a>(
+    facts: &Facts,
+    namespace: &str,
+    pods: &[&'a LocalPod],
+) -> Vec<&'a LocalPod> {
+    let network = facts
+        .list::<NetworkPolicy>(Some(namespace))
+        .map(|(_, policy)| &policy.spec.pod_selector);
+    let egress = facts
+        .list::<EgressPolicy>(Some(namespace))
+        .map(|(_, policy)| &policy.spec.pod_selector);
+    let indexes: BTreeSet<usize> = network
+        .chain(egress)
+        .filter_map(|selector| pods.iter().position(|pod| selector.matches(&pod.labels)))
+        .collect();
+    indexes.into_iter().map(|index| pods[index]).collect()
 }
 
 struct Policies<'a> {

@@ -56,7 +56,7 @@ impl Table {
         }
         self.shared.settle(&shared, batch);
         self.plan_pods(planner, batch);
-        for namespace in &planner.namespaces {
+        for namespace in planner.namespaces.union(&planner.pod_namespaces) {
             self.plan_policies(planner, namespace, batch);
         }
         if planner.has_new_nodes {
@@ -83,17 +83,41 @@ impl Table {
             changed.keys().filter_map(|uid| planner.pods.get(uid)),
         );
         batch.change(&old, &new);
-        self.pods.patch_elements(&old, new);
+        self.pods.patch(&old, new);
     }
 
     fn plan_policies(&mut self, planner: &Planner, namespace: &str, batch: &mut Batch) {
-        let pods = Vec::from_iter(planner.pods.values().filter(|pod| pod.key.namespace == namespace));
-        let (new, groups) = policies::part(&planner.facts, self.stack, namespace, &pods);
-        let old = self.policies.remove(namespace).unwrap_or_default();
-        batch.change(&old, &new);
-        self.groups.keep(&planner.facts, namespace, groups);
-        if new != Part::default() {
-            self.policies.insert(namespace.to_owned(), new);
+        let facts = &planner.facts;
+        let is_inside = |pod: &&LocalPod| pod.key.namespace == namespace;
+        let mut planned = self.policies.remove(namespace).unwrap_or_default();
+        let groups = if let Some(changed) = &planner.changed_pods
+            && !planner.namespaces.contains(namespace)
+        {
+            let unchanged = planner.pods.iter().filter(|(uid, _)| !changed.contains_key(*uid));
+            let unchanged = Vec::from_iter(unchanged.map(|(_, pod)| pod).filter(is_inside));
+            let mut before = policies::representatives(facts, namespace, &unchanged);
+            let mut after = before.clone();
+            before.extend(changed.values().flatten().filter(is_inside));
+            after.extend(
+                changed
+                    .keys()
+                    .filter_map(|uid| planner.pods.get(uid))
+                    .filter(is_inside),
+            );
+            let (old, _) = policies::part(facts, self.stack, namespace, &before);
+            let (new, groups) = policies::part(facts, self.stack, namespace, &after);
+            batch.change(&old, &new);
+            planned.patch(&old, new);
+            groups
+        } else {
+            let pods = Vec::from_iter(planner.pods.values().filter(is_inside));
+            let (new, groups) = policies::part(facts, self.stack, namespace, &pods);
+            batch.replace(&mut planned, new);
+            groups
+        };
+        self.groups.keep(facts, namespace, groups);
+        if planned != Part::default() {
+            self.policies.insert(namespace.to_owned(), planned);
         }
     }
 }
@@ -104,7 +128,7 @@ impl Planner {
         let old = self.pods.get(uid);
         let may_compete = |pod: &LocalPod| {
             let mut all = self.pods.iter();
-            pod.has_host_ports() || all.any(|(id, other)| other.address == pod.address && id != uid)
+            all.any(|(id, other)| pod.competes_with(other) && id != uid)
         };
         if old.into_iter().chain(new).any(may_compete) {
             self.changed_pods = None;

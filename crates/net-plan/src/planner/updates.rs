@@ -83,7 +83,7 @@ impl Planner {
         let local = LocalPod::new(pod, address);
         let fact = pods::fact(pod, Some(address));
         self.touch_pod(&pod.metadata.uid, Some(&local));
-        self.namespaces.insert(pod.metadata.namespace.clone());
+        self.pod_namespaces.insert(pod.metadata.namespace.clone());
         self.pods.insert(pod.metadata.uid.clone(), local);
         self.change_pod(&pod.key(), |facts| facts.set(&fact));
     }
@@ -94,7 +94,7 @@ impl Planner {
         let Some(pod) = self.pods.remove(uid) else {
             return;
         };
-        self.namespaces.insert(pod.key.namespace.clone());
+        self.pod_namespaces.insert(pod.key.namespace.clone());
         if !self.pods.values().any(|other| other.key == pod.key) {
             self.change_pod(&pod.key, |facts| facts.remove(Kind::Pod, &pod.key));
         }

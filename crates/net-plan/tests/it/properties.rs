@@ -18,10 +18,12 @@ use crate::{
 
 const NAMESPACES: [&str; 2] = ["shop", "other"];
 
-/// Where the pods are: the first two are on node `a`.
-const PODS: [(&str, &str, &str); 4] = [
+/// Where the pods are: the first four are on node `a`.
+const PODS: [(&str, &str, &str); 6] = [
     ("shop", "a", "10.64.1.2"),
     ("other", "a", "10.64.1.3"),
+    ("shop", "a", "10.64.1.4"),
+    ("shop", "a", "10.64.1.5"),
     ("shop", "b", "10.64.2.2"),
     ("other", "b", "10.64.2.3"),
 ];
@@ -283,5 +285,29 @@ proptest! {
         prop_assert_eq!(&story.node.kernel, &whole);
         prop_assert!(story.node.planner.plan().changes.is_empty(), "there is nothing left to do");
         story.check_connections()?;
+    }
+}
+
+#[test]
+fn changes_add_up_to_the_whole_while_pods_share_and_free_host_ports() {
+    let mut node = NodeA::new(&[]);
+    let check = |node: &NodeA| assert_eq!(node.kernel, Kernel::of(&node.planner.clone().whole().changes));
+    let pods = [
+        ("one", "10.64.1.2", 80),
+        ("two", "10.64.1.3", 81),
+        ("three", "10.64.1.4", 80),
+    ];
+    for (name, address, port) in pods {
+        node.set(&object(json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "shop", "uid": name},
+            "spec": {"nodeName": "a", "containers": [{"name": "c", "ports": [{"containerPort": 8080, "hostPort": port}]}]},
+            "status": {"podIP": address},
+        })));
+        check(&node);
+    }
+    for (name, ..) in pods {
+        node.planner.remove_pod(name);
+        node.follow();
+        check(&node);
     }
 }
