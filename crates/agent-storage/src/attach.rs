@@ -194,7 +194,12 @@ fn record(
 /// A pod that was deleted by force may still run. Its successor of the same name waits for it, and with ReadWriteOncePod every pod.
 fn check_alone(storage: &Storage, record: &Use, claim: &PersistentVolumeClaim) -> Result<()> {
     let is_exclusive = claim.spec.access_modes == [AccessMode::ReadWriteOncePod];
-    let mut others = users::of(&storage.data_dir, &record.volume_id)?
+    let may_conflict = |uid: &str| {
+        storage.roster.by_uid(uid).is_none_or(|other| {
+            other.metadata.name == record.pod_name || (is_exclusive && other.claims().next().is_some())
+        })
+    };
+    let mut others = users::among(&storage.data_dir, &record.volume_id, may_conflict)?
         .into_iter()
         .filter(|other| other.pod_uid != record.pod_uid && !storage.has_ended(&other.pod_uid));
     others

@@ -59,16 +59,25 @@ impl Use {
 
 /// The uses of the volume with this id.
 pub(super) fn of(data_dir: &Path, id: &str) -> Result<Vec<Use>> {
-    let uses = all(data_dir)?.into_iter().map(|(_, found)| found);
+    among(data_dir, id, |_| true)
+}
+
+/// As [`of`], but reads only the records of the pods whose uid is wanted.
+pub(super) fn among(data_dir: &Path, id: &str, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Use>> {
+    let uses = of_pods(data_dir, is_wanted)?.into_iter().map(|(_, found)| found);
     Ok(uses.filter(|found| found.volume_id == id).collect())
 }
 
 /// All uses, each with the name of the volume in its pod.
 pub(super) fn all(data_dir: &Path) -> Result<Vec<(String, Use)>> {
+    of_pods(data_dir, |_| true)
+}
+
+fn of_pods(data_dir: &Path, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<(String, Use)>> {
     let mut uses = Vec::new();
     for uid in Volumes::new(data_dir).known()? {
         let directory = directory(data_dir, &uid);
-        if !data_dir.join("pods").join(&uid).is_dir() {
+        if !is_wanted(&uid) || !data_dir.join("pods").join(&uid).is_dir() {
             continue;
         }
         for entry in there(fs::read_dir(&directory))
