@@ -1,16 +1,28 @@
 //! Decides whether pods run with crun, which starts containers faster than runc but refuses some machines and engines.
 
 use std::{
+    collections::BTreeSet,
+    path::Path,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
-use skep_agent_node::{NodeHealth, NodeIdentity, config::AgentConfig};
+use skep_agent_node::{NodeHealth, NodeIdentity, Roster, config::AgentConfig};
 use skep_agent_runtime::{ContainerSpec, HOLDER_COMMAND, HOLDER_IMAGE, RunState, Runtime, RuntimeError};
 use skep_sys::Locked;
 
 /// The name under which the engine has to know the runtime.
 pub(crate) const CRUN: &str = "crun";
+
+/// The `PATH` of systemd's services, below the machine's root.
+const PROGRAM_DIRECTORIES: [&str; 6] = [
+    "usr/local/sbin",
+    "usr/local/bin",
+    "usr/sbin",
+    "usr/bin",
+    "sbin",
+    "bin",
+];
 
 /// Starts of containers wait for the probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -24,9 +36,11 @@ pub(crate) struct Crun {
     /// `None` until crun has been probed on the present engine.
     verdict: Mutex<Option<Result<(), String>>>,
     probing: tokio::sync::Mutex<()>,
+    /// The uids of the pods with a container that only runc could start.
+    refused: Mutex<BTreeSet<String>>,
 }
 
-/// Whether a node uses crun, or why not.
+/// The state of crun on a node: in use, or the reason against it.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum CrunState {
     /// By a flag, or because the administrator has given the engine another default than runc.
@@ -51,6 +65,7 @@ impl Crun {
             runtime,
             verdict: Mutex::default(),
             probing: tokio::sync::Mutex::default(),
+            refused: Mutex::default(),
         }
     }
 
@@ -89,6 +104,19 @@ impl Crun {
         }
     }
 
+    /// Records that runc has started a container after crun had failed to, and checks whether crun still works at all.
+    pub(crate) fn note_refusal(self: &Arc<Self>, pod_uid: &str) {
+        self.refused.locked().insert(pod_uid.to_owned());
+        self.probe_again();
+    }
+
+    /// True while the node has a pod that crun has refused. Forgets the pods that are gone.
+    pub(crate) fn has_refused_pods(&self, roster: &Roster) -> bool {
+        let mut refused = self.refused.locked();
+        refused.retain(|uid| roster.by_uid(uid).is_some());
+        !refused.is_empty()
+    }
+
     /// Starts and stops a container with limits.
     async fn probe(&self) -> Result<(), RuntimeError> {
         let spec = ContainerSpec {
@@ -120,4 +148,11 @@ impl Crun {
             _ => Err(RuntimeError::Engine("its container has ended at once".to_owned())),
         }
     }
+}
+
+/// True if the machine with this root directory has the program, whether its engine knows that or not.
+pub(crate) fn is_installed(root: &Path) -> bool {
+    PROGRAM_DIRECTORIES
+        .iter()
+        .any(|directory| root.join(directory).join(CRUN).is_file())
 }

@@ -197,7 +197,8 @@ impl Parts {
 
     pub(super) fn reporter(&self) -> Arc<status::Handles> {
         handles!(self => status::Handles {
-            config, health, machine, addresses, outbox, runtime, crun, images, devices, ingress, storage;
+            config, health, machine, addresses, outbox, roster, runtime, crun, images, devices, ingress,
+            storage;
             machine_monitor: self.machine_monitor(),
         })
     }

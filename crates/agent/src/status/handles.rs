@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skep_agent_node::{Machine, NodeHealth, Outbox, PodAddresses, config::AgentConfig};
+use skep_agent_node::{Machine, NodeHealth, Outbox, PodAddresses, Roster, config::AgentConfig};
 use skep_agent_runtime::Runtime;
 use skep_agent_storage::Storage;
 
@@ -16,6 +16,7 @@ pub(crate) struct Handles {
     pub(crate) machine: Arc<Machine>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) outbox: Arc<Outbox>,
+    pub(crate) roster: Arc<Roster>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) crun: Arc<Crun>,
     pub(crate) images: Arc<Images>,

@@ -9,7 +9,7 @@ use super::founded;
 /// crun refuses cgroups of both versions, and this machine's mounts are its own.
 const REPLACE_ENGINE: &str = r#"kill "$(cat /run/docker.pid)"; while [ -e /run/docker.pid ]; do sleep 0.1; done
 ! mountpoint -q /sys/fs/cgroup/unified || umount /sys/fs/cgroup/unified
-printf '#!/bin/sh\ncase "$*" in *" create "*) [ ! -e /srv/broken ] || exit 1; esac\nexec /mnt/crun/bin/crun "$@"\n' >crun; chmod +x crun
+printf '#!/bin/sh\ncase "$*" in *" create "*) [ ! -e /srv/broken ] || exit 1\nfor word; do ! grep -qs ONLY_RUNC "$word/config.json" || exit 1; done; esac\nexec /mnt/crun/bin/crun "$@"\n' >crun; chmod +x crun
 PATH=/mnt/bin:$PATH DOCKER_MIN_API_VERSION=1.44 setsid dockerd --add-runtime crun=/srv/crun >>dockerd.log 2>&1 &"#;
 
 fn on_docker_28() -> Site {
@@ -100,8 +100,17 @@ fn a_killed_shim_takes_one_replica_and_no_other_namespace() {
 }
 
 #[test]
-fn runc_takes_over_when_crun_breaks() {
+fn runc_takes_over_when_crun_refuses_a_pod_or_breaks() {
     let site = on_docker_28();
+    deploy(&site, "default", "odd", 1, "env: [{name: ONLY_RUNC, value: x}]");
+    assert_eq!(site.ok(1, &inspect("odd", ".HostConfig.Runtime")), "runc\n");
+    site.until(
+        1,
+        "skep status | grep -A 1 ', crun or runc,' | grep 'crun has refused'",
+    );
+    site.ok(1, "skep delete deployment odd");
+    site.until(1, "skep status | grep ', crun, shared shims'");
+
     deploy(&site, "default", "first", 1, "");
     assert_eq!(site.ok(1, &inspect("first", ".HostConfig.Runtime")), "crun\n");
     site.ok(1, "skep exec deployment/first -- id; touch broken");

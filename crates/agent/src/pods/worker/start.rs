@@ -156,7 +156,7 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
             .is_err_and(|error| relax(job, name, &mut spec, prefers_crun, error))
         {
             if prefers_crun && spec.runtime.is_empty() && result.is_ok() {
-                job.executor.crun.probe_again();
+                job.executor.crun.note_refusal(&job.desired.pod.metadata.uid);
             }
             return started(job, name, run, result).await;
         }
