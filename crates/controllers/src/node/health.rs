@@ -32,6 +32,12 @@ pub(super) fn check(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled)
     if is_lost(node) {
         return;
     }
+    // `skep status` looks for this prefix. As the reason, it would keep the cluster waiting for a handover by the silent agent.
+    let message = if node.is_shutting_down() {
+        format!("{}: the node's agent has stopped reporting.", Node::SHUTDOWN)
+    } else {
+        "The node's agent has stopped reporting.".to_owned()
+    };
     for r#type in CONDITIONS {
         let old = NodeCondition::find(&node.status.conditions, &r#type);
         let condition = NodeCondition {
@@ -40,7 +46,7 @@ pub(super) fn check(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled)
             last_heartbeat_time: old.and_then(|old| old.last_heartbeat_time),
             last_transition_time: Some(ctx.now),
             reason: UNKNOWN.to_owned(),
-            message: "The node's agent has stopped reporting.".to_owned(),
+            message: message.clone(),
         };
         NodeCondition::set(&mut node.status.conditions, condition);
     }

@@ -13,6 +13,7 @@ use skep_state::State;
 use super::{
     Summary,
     count::{awake_nodes, is_failing},
+    shutdown::{is_shut_down, shut_down_node_of},
 };
 
 const FINDINGS_MAX: usize = 20;
@@ -50,7 +51,9 @@ impl Summary {
         state
             .list(None)
             .for_each(|schedule| attention.add_backups(schedule, now));
-        state.list(None).for_each(|claim| attention.add_claim(claim));
+        state
+            .list(None)
+            .for_each(|claim| attention.add_claim(state, claim));
         attention.add_workloads(state);
         attention.add_conditions(state);
         self.attention = Some(attention);
@@ -116,6 +119,13 @@ impl Attention {
                 self.add(
                     format_args!("node {name} is shut down"),
                     "boot it, or run `skep agent shutdown --cancel` there; its pods and volumes then come back",
+                );
+                continue;
+            }
+            if is_shut_down(node) {
+                self.add(
+                    format_args!("node {name} is shut down"),
+                    format_args!("boot it; if it is gone for good: skep node remove {name}"),
                 );
                 continue;
             }
@@ -205,7 +215,7 @@ impl Attention {
         self.add(format_args!("BackupSchedule {name}: {problem}"), remedy);
     }
 
-    fn add_claim(&mut self, claim: &PersistentVolumeClaim) {
+    fn add_claim(&mut self, state: &State, claim: &PersistentVolumeClaim) {
         let key = claim.key();
         let ObjectKey { namespace, name } = &key;
         let waiting = Condition::find(&claim.status.conditions, PersistentVolumeClaim::WAITING);
@@ -221,7 +231,13 @@ impl Attention {
                 "it waits for its data",
                 "let the move or restore end, or repeat that command".to_owned(),
             ),
-            Some("NodeLost") => (message, format!("bring the node back, or: {restore}")),
+            Some("NodeLost") => match shut_down_node_of(state, claim) {
+                Some(node) => (
+                    "its data is on a node that is shut down",
+                    format!("bring node {node} back"),
+                ),
+                None => (message, format!("bring the node back, or: {restore}")),
+            },
             Some("VolumeFailed" | "VolumeResizeFailed" | "FailedBinding" | "Degraded") => {
                 (message, describe("pvc", &key))
             }

@@ -9,7 +9,10 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{Backups, Cost, Counts, EngineGroup, Health, Policies, Security, Summary, Utilization};
+use super::{
+    Backups, Cost, Counts, EngineGroup, Health, Policies, Security, Summary, Utilization,
+    shutdown::is_suspended,
+};
 use crate::{Window, prometheus::float};
 
 const HOURS_PER_MONTH: f64 = 730.0;
@@ -67,7 +70,10 @@ impl Summary {
         let is_ready =
             |node: &Node| NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready);
         let is_unready = |pod: &&Pod| {
-            pod.status.phase == PodPhase::Running && !pod.is_ready() && !pod.metadata.is_deleting()
+            pod.status.phase == PodPhase::Running
+                && !pod.is_ready()
+                && !pod.metadata.is_deleting()
+                && !is_suspended(pod)
         };
         let mut summary = Self {
             nodes: counts(state, |node: &Node| {
@@ -79,7 +85,7 @@ impl Summary {
             }),
             node_health: awake.iter().map(|node| (node.key(), is_ready(node))).collect(),
             engines: EngineGroup::all(state),
-            pods: counts(state, |pod: &Pod| format!("{:?}", pod.status.phase)),
+            pods: counts(state, pod_group),
             pods_not_ready: state.list::<Pod>(None).filter(is_unready).count() as u64,
             pods_of_other_schedulers: of_other_schedulers(state),
             namespaces: counts(state, environment),
@@ -148,6 +154,14 @@ fn health<K: Resource>(state: &State, is_healthy: impl Fn(&K) -> bool) -> Health
         .list::<K>(None)
         .map(|object| (object.key(), is_healthy(object)))
         .collect()
+}
+
+fn pod_group(pod: &Pod) -> String {
+    if is_suspended(pod) {
+        Node::SHUTDOWN.to_owned()
+    } else {
+        format!("{:?}", pod.status.phase)
+    }
 }
 
 fn environment(namespace: &Namespace) -> String {

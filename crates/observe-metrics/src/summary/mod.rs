@@ -5,6 +5,7 @@ mod count;
 mod engines;
 mod plural;
 mod security;
+mod shutdown;
 mod text;
 
 use std::collections::BTreeMap;
@@ -34,7 +35,7 @@ pub struct Summary {
     /// The nodes that report how they start containers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub engines: Vec<EngineGroup>,
-    /// By phase.
+    /// By phase; pods that wait for the end of a shutdown count as `NodeShutdown` instead.
     pub pods: Counts,
     /// Running pods that are not ready.
     pub pods_not_ready: u64,

@@ -137,6 +137,10 @@ impl Summary {
         if self.pods_not_ready > 0 {
             line += &format!(" ({} not ready)", self.pods_not_ready);
         }
+        let suspended = count(skep_api::Node::SHUTDOWN);
+        if suspended > 0 {
+            line += &format!(", {suspended} stopped by a shutdown");
+        }
         line += &format!(", {} pending", count("Pending"));
         for (scheduler, count) in self.pods_of_other_schedulers.iter().take(3) {
             line += &format!(" ({count} for the scheduler {scheduler:?})");

@@ -4,6 +4,7 @@
 mod advice;
 mod kernel;
 mod prometheus;
+mod shutdown;
 mod summary;
 mod window;
 
