@@ -1,6 +1,8 @@
 //! The pods of a job, by what is to be done with them.
 
-use skep_api::{Container, ContainerStatus, Job, Kind, Pod, PodReplacementPolicy, RestartPolicy, well_known};
+use skep_api::{
+    Container, ContainerStatus, Job, Kind, Node, Pod, PodReplacementPolicy, RestartPolicy, well_known,
+};
 use skep_state::{Change, DeleteOptions, PodCounts, State, Verb};
 
 use crate::pods::{counts_differently, dependents, total};
@@ -83,6 +85,8 @@ pub(super) fn differ(before: Option<&Pod>, after: Option<&Pod>) -> bool {
 }
 
 /// How often containers of the pod have failed: their restarts, and the failed runs that await one.
+///
+/// A run that a shutdown has stopped is no failure, but a status shows that only for the last run.
 pub(super) fn container_failures(pod: &Pod) -> i32 {
     let status = &pod.status;
     let statuses = status
@@ -90,9 +94,10 @@ pub(super) fn container_failures(pod: &Pod) -> i32 {
         .iter()
         .chain(&status.container_statuses);
     total(statuses.map(|status| {
-        status
-            .restart_count
-            .saturating_add(awaits_restart(pod, status).into())
+        let last = status.last_state.terminated.as_ref();
+        let was_shut_down = status.restart_count > 0 && last.is_some_and(|run| run.reason == Node::SHUTDOWN);
+        let restarts = status.restart_count - i32::from(was_shut_down);
+        restarts.saturating_add(awaits_restart(pod, status).into())
     }))
 }
 
@@ -105,7 +110,7 @@ fn awaits_restart(pod: &Pod, status: &ContainerStatus) -> bool {
         .as_ref()
         .filter(|_| state.waiting.is_some());
     let latest = state.terminated.as_ref().or(last);
-    latest.is_some_and(|run| run.exit_code != 0)
+    latest.is_some_and(|run| run.exit_code != 0 && run.reason != Node::SHUTDOWN)
         && !pod
             .spec
             .container(&status.name)

@@ -17,6 +17,7 @@ mod gateways;
 mod huge_counts;
 mod invariants;
 mod job_counts;
+mod job_shutdowns;
 mod jobs;
 mod load_balancers;
 mod many;
