@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC1091
 # Two bare pods stop in order when the machine powers off, under a unit without any ordering. Runs in three boots: the first ends through
-# logind, whose delay the hooks outlast, the second without logind, and the third only checks.
+# logind, whose delay the hooks outlast, the second without logind, and in the third logind calls a reboot off.
 . /story/lib.sh
 echo >>/root/boots
 boot=$(wc -l </root/boots)
@@ -56,4 +56,17 @@ if [ "$boot" = 2 ]; then
   logged 'logind announces' || fail "skep has missed logind's signal"
   eventually inhibits
   systemctl mask --quiet --runtime --now systemd-logind
+  exit
 fi
+
+# logind announces the reboot, and takes that back when systemd refuses to start its target.
+mkdir -p /run/systemd/system/reboot.target.d
+printf '[Unit]\nRefuseManualStart=yes\n' >/run/systemd/system/reboot.target.d/refuse.conf
+systemctl daemon-reload
+eventually inhibits
+systemctl reboot
+eventually grep db-term /srv/notes/order
+eventually both_run
+eventually skep wait --for=condition=Ready nodes --all --timeout=60s
+eventually inhibits
+say "after a reboot that was called off, the pods are back, and skep holds a new inhibitor"

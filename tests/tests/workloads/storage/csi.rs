@@ -237,6 +237,23 @@ fn a_pod_past_its_deadline_keeps_its_volume_until_its_containers_have_stopped() 
 }
 
 #[test]
+fn a_shutdown_releases_volumes_before_their_driver_stops_and_its_cancellation_mounts_them_again() {
+    let csi_cluster = CsiCluster::with_claim();
+    let cluster = &csi_cluster.0;
+    cluster.apply(&user("db", &["data"]));
+    assert_eq!(sh(cluster, "db", "echo kept >/data/file").code, 0);
+    let agent = csi_cluster.path("data/agent");
+    cluster.ok(&["agent", "shutdown", "--data-dir", &agent, "--grace-period=40s"]);
+    assert_eq!(csi_cluster.calls("NodeUnpublishVolume"), 1);
+    assert_eq!(csi_cluster.calls("NodeUnstageVolume"), 1);
+    assert_eq!(csi_cluster.mounts(), 0);
+
+    cluster.ok(&["agent", "shutdown", "--data-dir", &agent, "--cancel"]);
+    assert_eq!(sh(cluster, "db", "cat /data/file").stdout, "kept\n");
+    assert_eq!(csi_cluster.mounts(), 2, "staged and published");
+}
+
+#[test]
 fn a_reset_unmounts_the_volumes_of_a_driver_and_erases_none() {
     let mut csi_cluster = CsiCluster::with_claim();
     csi_cluster.0.apply(&user("db", &["data"]));
