@@ -10,11 +10,11 @@ use std::{
 
 use bollard::{Docker as Client, models::SystemInfoCgroupDriverEnum as Driver};
 use skep_agent_runtime::{CgroupSpec, RuntimeError};
-use tokio::process::Command;
 
 use super::{
     error, flavour,
     resources::{CPU_PERIOD, memory, quota},
+    systemctl,
 };
 
 const CGROUPS: &str = "/sys/fs/cgroup";
@@ -129,7 +129,9 @@ async fn make_slice(name: &str, limits: &Limits) -> io::Result<String> {
     // Rounded up, as runc does for the containers, whose quota may not exceed their parent's.
     let percent = limits.quota.map(|quota| (quota - 1) / (CPU_PERIOD / 100) + 1);
     properties.extend(percent.map(|percent| format!("CPUQuota={percent}%")));
-    systemctl(&["set-property", "--runtime", &slice], &properties).await?;
+    let mut args = vec!["set-property", "--runtime", slice.as_str()];
+    args.extend(properties.iter().map(String::as_str));
+    systemctl::run(&args).await?;
     Ok(slice)
 }
 
@@ -139,23 +141,9 @@ async fn remove_slice(name: &str) -> io::Result<()> {
     if !properties.exists() {
         return Ok(());
     }
-    systemctl(&["stop"], &[slice]).await?;
+    systemctl::run(&["stop", &slice]).await?;
     // `systemctl revert` would reload all units.
     fs::remove_dir_all(properties)
-}
-
-async fn systemctl(verb: &[&str], arguments: &[String]) -> io::Result<()> {
-    let failed = |why: &str| io::Error::other(format!("systemctl {}: {}", verb.join(" "), why.trim()));
-    match Command::new("systemctl")
-        .args(verb)
-        .args(arguments)
-        .output()
-        .await
-    {
-        Ok(output) if output.status.success() => Ok(()),
-        Ok(output) => Err(failed(&String::from_utf8_lossy(&output.stderr))),
-        Err(failure) => Err(failed(&failure.to_string())),
-    }
 }
 
 fn make_directories(root: &Path, name: &str, limits: &Limits) -> io::Result<String> {

@@ -22,6 +22,7 @@ mod network;
 mod resources;
 mod stats;
 mod storage;
+pub mod systemctl;
 mod update;
 mod usage;
 mod warnings;

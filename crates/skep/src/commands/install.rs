@@ -80,16 +80,16 @@ pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
     );
     set_up_crun(args, &unit).await?;
     if let Some(change) = args.keys.prepare(&unit)? {
-        service::stop(unit.role)?;
+        service::stop(unit.role).await?;
         let applied = change.apply(&unit);
         // The daemon works with half-converted keys too.
-        let started = service::start(unit.role);
+        let started = service::start(unit.role).await;
         applied.context("the keys are not all converted; mend this, and run the command again")?;
         started?;
         change.verify(&unit)?;
     } else {
         service::write(&unit)?;
-        service::start(unit.role)?;
+        service::start(unit.role).await?;
     }
     Ok(ExitCode::SUCCESS)
 }

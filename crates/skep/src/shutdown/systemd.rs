@@ -1,19 +1,10 @@
 //! Tells a shutdown of the machine from a stop of the service, and has the service stop before everything that its pods need.
 
-use std::{
-    fs,
-    os::unix::process::parent_id,
-    path::Path,
-    process::{self, Output},
-    time::Duration,
-};
+use std::{fs, os::unix::process::parent_id, path::Path, process};
 
-use anyhow::{Context as _, ensure};
-use skep_sys::{
-    child::{self, Capture, Options},
-    file::{Durability, Mode, replace},
-};
-use tokio::process::Command;
+use anyhow::Context as _;
+use skep_agent_docker::systemctl;
+use skep_sys::file::{Durability, Mode, replace};
 
 /// Exists on a machine that systemd has booted. Its drop-ins are gone at the next boot, whose order they therefore do not change.
 const RUNTIME_UNITS: &str = "/run/systemd/system";
@@ -22,8 +13,6 @@ const RUNTIME_UNITS: &str = "/run/systemd/system";
 const NEEDED: &str = "docker.service containerd.service dbus.service network.target network-online.target remote-fs.target \
                       skep-server.service";
 
-const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// True while systemd stops all units, for a reboot or to power off.
 pub(crate) async fn is_machine_going_down() -> bool {
     if !Path::new(RUNTIME_UNITS).exists() {
@@ -31,7 +20,7 @@ pub(crate) async fn is_machine_going_down() -> bool {
     }
     // A SIGTERM for the service's whole cgroup may hit the first child too.
     for _ in 0..2 {
-        if let Some(state) = query(&["is-system-running"]).await {
+        if let Some(state) = systemctl::query(&["is-system-running"]).await {
             return state == "stopping";
         }
     }
@@ -42,21 +31,15 @@ pub(crate) async fn is_machine_going_down() -> bool {
 pub(super) async fn own_service(is_supervised: bool) -> Option<String> {
     let cgroups = fs::read_to_string("/proc/self/cgroup").ok()?;
     let service = service_of(&cgroups).filter(|_| Path::new(RUNTIME_UNITS).exists())?;
-    let main = query(&["show", "--value", "--property=MainPID", service]).await?;
+    let main = systemctl::main_pid(service).await?;
     let own = if is_supervised { parent_id() } else { process::id() };
-    (main == own.to_string()).then(|| service.to_owned())
+    (main == own).then(|| service.to_owned())
 }
 
 /// Writes drop-ins, so that the order holds for any unit file. systemd is reloaded only if they are new: once in a boot.
 pub(super) async fn order_stop(service: &str) -> anyhow::Result<()> {
     if write_drop_ins(Path::new(RUNTIME_UNITS), service)? {
-        let output = systemctl(&["daemon-reload"])
-            .await
-            .context("cannot run `systemctl daemon-reload`")?;
-        ensure!(
-            output.status.success(),
-            "`systemctl daemon-reload` has failed: run it again"
-        );
+        systemctl::run(&["daemon-reload"]).await?;
     }
     Ok(())
 }
@@ -86,26 +69,6 @@ fn write_drop_ins(units: &Path, service: &str) -> anyhow::Result<bool> {
 fn service_of(cgroups: &str) -> Option<&str> {
     let mut names = cgroups.lines().filter_map(|line| line.rsplit('/').next());
     names.find(|name| name.ends_with(".service"))
-}
-
-/// The output of a query, whose exit code is part of its answer.
-async fn query(args: &[&str]) -> Option<String> {
-    let output = systemctl(args).await.ok()?;
-    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned()).filter(|text| !text.is_empty())
-}
-
-async fn systemctl(args: &[&str]) -> Result<Output, child::Error> {
-    let options = Options {
-        timeout: Some(SYSTEMCTL_TIMEOUT),
-        stdout: Capture::Head(256),
-        ..Options::default()
-    };
-    // systemctl would report its own exit as that of the service.
-    child::run(
-        Command::new("systemctl").args(args).env_remove("NOTIFY_SOCKET"),
-        options,
-    )
-    .await
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::{Pid, geteuid},
 };
-use skep_agent_docker::Docker;
+use skep_agent_docker::{Docker, systemctl};
 use skep_agent_runtime::Runtime;
 use skep_cli::output;
 use tokio::time::{sleep, timeout};
@@ -67,7 +67,9 @@ pub(super) async fn register(host: &str) -> anyhow::Result<()> {
     ensure!(geteuid().is_root(), "registering crun needs root: use sudo");
     let program =
         find().context("there is no crun on PATH that only root can change: install the package crun")?;
-    let pid = engine_pid().with_context(|| format!("dockerd does not run as docker.service: {BY_HAND}"))?;
+    let pid = engine_pid()
+        .await
+        .with_context(|| format!("dockerd does not run as docker.service: {BY_HAND}"))?;
     let path = config_file(&fs::read_to_string(format!("/proc/{pid}/cmdline"))?)?;
     let shown = path.display();
     let unusable = || format!("cannot add crun to {shown}; mend the file, or leave out --crun");
@@ -129,10 +131,8 @@ fn find() -> Option<PathBuf> {
 }
 
 /// `None` also for a wrapper around dockerd, which SIGHUP could end.
-fn engine_pid() -> Option<Pid> {
-    let args = ["show", "--value", "--property=MainPID", "docker.service"];
-    let shown = Command::new("systemctl").args(args).output().ok()?;
-    let pid = Pid::from_raw(str::from_utf8(&shown.stdout).ok()?.trim().parse().ok()?);
+async fn engine_pid() -> Option<Pid> {
+    let pid = Pid::from_raw(i32::try_from(systemctl::main_pid("docker.service").await?).ok()?);
     let name = fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
     (name.trim() == "dockerd").then_some(pid)
 }

@@ -3,10 +3,10 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
+use skep_agent_docker::systemctl;
 use skep_cli::output;
 use skep_sys::file::{Durability, Mode, replace};
 
@@ -33,32 +33,22 @@ pub(super) fn write(unit: &Unit) -> anyhow::Result<()> {
 }
 
 /// Stops the service, if there is one.
-pub(super) fn stop(role: Role) -> anyhow::Result<()> {
+pub(super) async fn stop(role: Role) -> anyhow::Result<()> {
     if path(role).exists() {
-        systemctl(&["stop", role.service()])?;
+        systemctl::run(&["stop", role.service()]).await?;
     }
     Ok(())
 }
 
 /// Enables the service, and starts or restarts it.
-pub(super) fn start(role: Role) -> anyhow::Result<()> {
+pub(super) async fn start(role: Role) -> anyhow::Result<()> {
     let name = role.service();
-    systemctl(&["daemon-reload"])?;
-    systemctl(&["enable", name])?;
+    systemctl::run(&["daemon-reload"]).await?;
+    systemctl::run(&["enable", name]).await?;
     // A failing output must not leave the service stopped.
     drop(output::write(&format!(
         "starting {name}; its log: journalctl -fu {name}\n"
     )));
-    systemctl(&["restart", name])?;
+    systemctl::run(&["restart", name]).await?;
     output::write(&format!("{name} runs, and starts with the machine\n"))
-}
-
-fn systemctl(args: &[&str]) -> anyhow::Result<()> {
-    let status = Command::new("systemctl").arg("--quiet").args(args).status();
-    ensure!(
-        status.context("cannot run systemctl")?.success(),
-        "`systemctl {}` failed: the log says why",
-        args.join(" ")
-    );
-    Ok(())
 }
