@@ -115,7 +115,7 @@ impl NodeNetwork {
         Some(self.ipv6?.block(self.pods))
     }
 
-    /// All blocks of the node's pods, of both families.
+    /// The node's address blocks for pods, IPv4 and IPv6.
     pub(crate) fn blocks(&self) -> Vec<Cidr> {
         let ipv4 = || [self.pods].into_iter().chain(self.additional.iter().copied());
         let ipv6 = ipv4().filter_map(|block| Some(self.ipv6?.block(block)));

@@ -14,7 +14,7 @@ const HEADROOM: u64 = 16;
 /// The network address, the gateway and the broadcast address.
 const RESERVED: u64 = 3;
 
-/// How urgently a node needs another block.
+/// A node's need for another address block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Demand {
     None,

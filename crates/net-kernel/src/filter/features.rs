@@ -75,7 +75,7 @@ pub(super) fn missing(socket: &mut Socket, family: IpFamily) -> Vec<Error> {
     let mut missing = Vec::new();
     for (step, feature, without) in needed.into_iter().filter(|(step, ..)| lacks(step)) {
         missing.push(Error::Missing { feature, without });
-        // All later trials need a table and a NAT chain.
+        // Without a table or a NAT chain, the remaining features cannot be tested.
         if matches!(step, None | Some(Step::Redirect(_))) {
             break;
         }
