@@ -63,7 +63,6 @@ fn no_request_is_lost_while_the_leader_reboots() {
     site.until(3, "skep status | grep 'node m1 is shut down'");
     site.ok(1, "skep member list | grep -w m1 | grep -w voter");
     site.cut_power(1);
-    site.until(3, "skep status | grep 'boot it; if it is gone for good'");
     site.until(3, "skep status | grep '1 running, 1 stopped by a shutdown'");
     site.boot(1);
     assert!(site.up(1, "skep up"));

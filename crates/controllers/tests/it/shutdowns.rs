@@ -1,7 +1,9 @@
-//! Jobs whose pod is interrupted by a shutdown of its node.
+//! Nodes that shut down in order, and the Jobs that this interrupts.
 
 use serde_json::{Value, from_value, json};
-use skep_api::{Condition, ConditionStatus, Job, Pod, PodPhase, RestartPolicy};
+use skep_api::{
+    Condition, ConditionStatus, Job, Node, NodeCondition, NodeConditionType, Pod, PodPhase, RestartPolicy,
+};
 use skep_test_kit::job;
 
 use crate::sim::Sim;
@@ -64,5 +66,22 @@ fn a_container_that_a_shutdown_has_stopped_runs_again_without_a_retry() {
             status.last_state = from_value(stopped).unwrap();
         });
         assert_eq!(fails(&mut sim), is_failure, "{state}");
+    }
+}
+
+#[test]
+fn a_node_still_names_its_shutdown_after_its_lease_has_expired() {
+    let mut sim = Sim::new();
+    let conditions = json!([{"type": "Ready", "status": "False", "reason": Node::SHUTDOWN}]);
+    sim.status::<Node>("a", |node| {
+        node.status.conditions = from_value(conditions).unwrap();
+    });
+    sim.kubelet.dead.extend(["a", "b"].map(str::to_owned));
+    sim.advance(60);
+    for (name, was_orderly) in [("a", true), ("b", false)] {
+        let node = sim.get::<Node>(name);
+        let ready = NodeCondition::find(&node.status.conditions, NodeConditionType::Ready).unwrap();
+        assert!(!node.is_shutting_down());
+        assert_eq!(ready.message.starts_with(Node::SHUTDOWN), was_orderly);
     }
 }
