@@ -289,6 +289,18 @@ fn a_backup_schedule_of_format_17_keeps_its_paths() {
     );
 }
 
+/// The node is not ready, so its unused block is not taken back.
+#[test]
+fn a_node_of_format_18_keeps_its_blocks_and_its_engine() {
+    let node = opened(18).object("node/large");
+    assert_eq!(node["spec"]["additionalPodCIDRs"][0], "10.244.255.0/24");
+    let hint = "crun would start containers faster: install it, and run `skep install` with --crun";
+    assert_eq!(
+        node["status"]["engine"],
+        serde_json::json!({"runtime": "runc", "sharesShims": true, "hints": [hint]})
+    );
+}
+
 #[test]
 fn an_application_of_format_12_goes_back_to_its_stored_release() {
     let cluster = opened(12);
