@@ -1,9 +1,6 @@
 //! Finds out, before a conversion, where a stack's data is: in the cluster, and on the client's machine if that is a node.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, UdpSocket},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
@@ -19,6 +16,7 @@ use super::{
     docker,
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
+    local_node::{is_this_machine, settled_nodes, visible_nodes},
 };
 
 /// The state of the cluster and the engine before a deployment.
@@ -45,7 +43,8 @@ impl Survey {
         project: &Project,
         copy_to: Option<&str>,
     ) -> anyhow::Result<Self> {
-        Self::take(ctx, stack, project, copy_to, is_this_machine).await
+        let nodes = settled_nodes(ctx).await?;
+        Self::take(ctx, stack, project, copy_to, &nodes, is_this_machine).await
     }
 
     /// For files that will not stay: their directory is not mounted, also if this machine is a node.
@@ -53,7 +52,8 @@ impl Survey {
     /// # Errors
     /// If the server fails.
     pub async fn of_cluster(ctx: &Context, stack: &str, project: &Project) -> anyhow::Result<Self> {
-        let mut survey = Self::take(ctx, stack, project, None, |_| false).await?;
+        let nodes = visible_nodes(ctx).await?;
+        let mut survey = Self::take(ctx, stack, project, None, &nodes, |_| false).await?;
         survey.earlier.clear();
         Ok(survey)
     }
@@ -63,21 +63,20 @@ impl Survey {
         stack: &str,
         project: &Project,
         copy_to: Option<&str>,
+        nodes: &[Node],
         is_here: fn(&Node) -> bool,
     ) -> anyhow::Result<Self> {
         let selector = format!("{},{SERVICE}", inventory::selector(stack));
         let id = ResourceId::new(Kind::Namespace, "", stack);
         let everywhere = json!({"resourceAttributes": {"verb": "create", "resource": "services"}});
-        let (access, nodes, volumes, claims, pods, workloads, namespace) = tokio::join!(
+        let (access, volumes, claims, pods, workloads, namespace) = tokio::join!(
             reads::review(ctx, "SelfSubjectAccessReview", everywhere),
-            reads::list::<Node>(ctx),
             reads::list::<PersistentVolume>(ctx),
             live::list_as::<PersistentVolumeClaim>(ctx, stack, ""),
             live::list_as::<Pod>(ctx, stack, &selector),
             inventory::list(ctx, &WORKLOADS, stack, &selector),
             reads::find(ctx, &id),
         );
-        let nodes = if_permitted(nodes)?.unwrap_or_default();
         let volumes = if_permitted(volumes)?;
         let pods = pods?;
         let node = nodes
@@ -100,7 +99,7 @@ impl Survey {
                 "--copy-files copies nothing new: the stack mounts the project's directory {path} on node {node}"
             ));
         }
-        site.copy_to = copy_to.map(|name| target(name, &site, &nodes)).transpose()?;
+        site.copy_to = copy_to.map(|name| target(name, &site, nodes)).transpose()?;
         let mut survey = Self {
             site,
             former: Vec::new(),
@@ -108,7 +107,7 @@ impl Survey {
             is_deployed: !pods.is_empty(),
         };
         if survey.site.node.is_some() {
-            survey.query_engine(ctx, project, &nodes).await?;
+            survey.query_engine(ctx, project, nodes).await?;
         }
         Ok(survey)
     }
@@ -174,18 +173,6 @@ async fn warn_of_local_images(ctx: &Context, project: &Project) {
             ctx.warn(format_args!("the image {image} is from no registry: if other nodes lack it, run `skep image push {image}` first"));
         }
     }
-}
-
-/// A container has the boot id of its machine, but not its addresses.
-fn is_this_machine(node: &Node) -> bool {
-    let mut addresses = node
-        .status
-        .addresses
-        .iter()
-        .filter_map(|known| known.address.parse::<IpAddr>().ok());
-    !skep_sys::boot_id().is_empty()
-        && node.status.node_info.boot_id == skep_sys::boot_id()
-        && addresses.any(|address| UdpSocket::bind((address, 0)).is_ok())
 }
 
 /// A stack keeps the directory that it mounts, also when it is deployed from another machine.

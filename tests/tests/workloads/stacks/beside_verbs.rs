@@ -93,6 +93,7 @@ fn observe(project: Project<'_>) -> Vec<(&'static str, String)> {
     };
     let mut seen = vec![
         ("first build", built("", "1")),
+        ("writes into the directory", started(1)),
         ("no new build", built("", "2")),
         ("new build", built("--build", "2")),
         ("tmpfs", project.shell("db", "stat -c %a /scratch")),
