@@ -21,7 +21,7 @@ use super::{Services, inventory::Item, run_state::STOPPED};
 use crate::untyped::items;
 
 /// Pod label, instead of [`SERVICE`]: the random end of a one-off pod's name.
-const ONE_OFF: &str = "skep.io/one-off";
+pub(super) const ONE_OFF: &str = "skep.io/one-off";
 
 /// How a one-off pod differs from those of its service.
 #[derive(Clone, Debug, Default)]

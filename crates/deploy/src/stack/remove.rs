@@ -8,7 +8,10 @@ use skep_api::{
 use skep_client::{Context, ResourceId, discovery, errors, live, reads};
 use skep_volume_backup::inventory::is_home_volume;
 
-use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
+use super::{
+    inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
+    one_off::ONE_OFF,
+};
 
 /// How [`remove`] works.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,7 +32,11 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     let kinds = [&[Kind::Namespace][..], &WORKLOADS, &NETWORK, &CONTENT, &STORAGE].concat();
     let mut own = inventory::of_stack(ctx, &kinds, stack).await?;
     own.retain(|item| item.id.kind != Kind::Namespace || item.id.name == stack);
-    delete(options, ctx, &own, &WORKLOADS).await?;
+    let one_offs = format!("{},{ONE_OFF}", inventory::selector(stack));
+    let pods = inventory::list(ctx, &[Kind::Pod], stack, &one_offs).await;
+    // The pods that a user may not list still go with their workloads.
+    own.extend(errors::if_permitted(pods)?.unwrap_or_default());
+    delete(options, ctx, &own, &[&WORKLOADS[..], &[Kind::Pod]].concat()).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
     let record = crate::app::forget(ctx, stack, options.dry_run).await?;
     if record.is_none() && own.is_empty() {

@@ -77,7 +77,9 @@ fn a_project_is_built_planned_and_operated_by_the_names_of_its_services() {
     stops_and_starts(&project);
 
     let kept = project.edit("run -d --no-deps shop my_db");
-    project.edit("rm shop");
+    let deleted = format!("pod/{} deleted", kept.trim());
+    assert_contains(&project.edit("rm --dry-run shop"), &deleted);
+    assert_contains(&project.edit("rm shop"), &deleted);
     assert!(project.0.object("namespace/shop").is_object());
     assert_refused(
         &project.0.skep(&["get", "pod", kept.trim(), "-n", "shop"]),
