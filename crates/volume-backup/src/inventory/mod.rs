@@ -61,7 +61,7 @@ impl<'a> Inventory<'a> {
         Kind::CronJob,
     ];
 
-    /// A stopped service has its paths too.
+    /// A stopped service has its paths too. A namespace that is being deleted has no data.
     pub fn of(objects: &[&'a Object]) -> Self {
         let mut volumes = BTreeMap::new();
         let mut namespaces = BTreeMap::new();
@@ -72,12 +72,12 @@ impl<'a> Inventory<'a> {
                 namespaces.insert(&namespace.metadata.name, &namespace.metadata);
             }
         }
+        let lasting = objects.iter().copied().filter(|object| {
+            let namespace = namespaces.get(&object.meta().namespace);
+            namespace.is_none_or(|meta| !meta.is_deleting())
+        });
         let mut inventory = Self::default();
-        for object in objects
-            .iter()
-            .copied()
-            .filter_map(PersistentVolumeClaim::from_object)
-        {
+        for object in lasting.clone().filter_map(PersistentVolumeClaim::from_object) {
             let volume = volumes.get(&object.spec.volume_name).copied();
             let volume = volume.filter(|volume| volume.belongs_to(&object.metadata));
             inventory.claims.insert(
@@ -90,7 +90,7 @@ impl<'a> Inventory<'a> {
             );
         }
         let mut mounted = BTreeSet::new();
-        for object in objects.iter().copied() {
+        for object in lasting {
             if let Some(namespace) = namespaces.get(&object.meta().namespace) {
                 inventory.add_workload(namespace, object, &mut mounted);
             }

@@ -87,3 +87,16 @@ fn a_schedule_that_cannot_be_obeyed_is_an_error() {
 fn a_template_that_could_start_no_pod_names_no_path() {
     assert!(!account(json!({}), "baseline").contains("/shop/a"));
 }
+
+#[test]
+fn a_namespace_that_is_being_deleted_has_no_data() {
+    for (deleted, count) in [(None, 2), (Some("2027-01-01T00:00:00Z"), 0)] {
+        let others = [
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "deletionTimestamp": deleted}}),
+            json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "db"}, "spec": pod_spec(&["data", "/logs"])}),
+        ];
+        let documents = claim("data").into_iter().chain(others);
+        let objects = Vec::from_iter(documents.map(|document| Object::from_value(document).unwrap()));
+        assert_eq!(Inventory::of(&Vec::from_iter(&objects)).only_on("a").len(), count);
+    }
+}

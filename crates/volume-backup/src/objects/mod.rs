@@ -115,7 +115,7 @@ impl Restored<'_> {
 }
 
 /// The objects of one namespace with the definitions and classes that they name, or else all. The volumes in `renewed` are left out:
-/// their claims get new ones.
+/// their claims get new ones. A namespace or definition that was being deleted counts as gone, with all its objects.
 pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<&str>) -> Vec<Restored<'a>> {
     let is_inside = |object: &Value| namespace.is_none_or(|name| object["metadata"]["namespace"] == name);
     let inside = || saved.iter().filter(|object| is_inside(object));
@@ -125,14 +125,14 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
     let classes: BTreeSet<(&str, &str)> = inside().flat_map(classes).collect();
     let is_needed = |object: &Value| match own_kind(object) {
         "Namespace" => Some(name(object)) == namespace,
-        "CustomResourceDefinition" => used.contains(&(
-            text(&object["spec"]["group"]),
-            text(&object["spec"]["names"]["kind"]),
-        )),
+        "CustomResourceDefinition" => used.contains(&defined_kind(object)),
         "PersistentVolume" => object["spec"]["claimRef"]["namespace"].as_str() == namespace,
         kind => classes.contains(&(kind, name(object))),
     };
     let index = Index::of(saved, renewed);
+    if namespace.is_some_and(|name| index.deleted_namespaces.contains(name)) {
+        return Vec::new();
+    }
     let wanted = saved
         .iter()
         .filter(|object| (is_inside(object) || is_needed(object)) && index.lasts(object));
@@ -151,6 +151,12 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
     }
     plan.sort_by_key(|object| rank(own_kind(&object.document)));
     plan
+}
+
+/// The group and kind that a CustomResourceDefinition defines.
+fn defined_kind(definition: &Value) -> (&str, &str) {
+    let spec = &definition["spec"];
+    (text(&spec["group"]), text(&spec["names"]["kind"]))
 }
 
 /// The kinds and names of the classes that a claim, a pod or a workload names.
@@ -183,22 +189,25 @@ struct Index<'a> {
     selecting: BTreeSet<(&'a str, &'a str)>,
     /// Namespaces and names of the claims that pods go on with, also after their deletion.
     mounted: BTreeSet<(&'a str, &'a str)>,
+    deleted_namespaces: BTreeSet<&'a str>,
+    /// Groups and kinds whose definition was being deleted.
+    deleted_kinds: BTreeSet<(&'a str, &'a str)>,
 }
 
 impl<'a> Index<'a> {
     fn of(saved: &'a [Value], renewed: &'a BTreeSet<&'a str>) -> Self {
         let of_kind = |kind| saved.iter().filter(move |object| own_kind(object) == kind);
         let selecting = of_kind("Service").filter(|service| service["spec"]["selector"].is_object());
-        let goes_on = |pod: &&Value| {
-            pod["metadata"]["deletionTimestamp"].is_null()
-                && pod["spec"]["nodeName"].is_string()
-                && !has_ended(pod)
-        };
+        let goes_on =
+            |pod: &&Value| !is_deleting(pod) && pod["spec"]["nodeName"].is_string() && !has_ended(pod);
         let mounted = of_kind("Pod").filter(goes_on).flat_map(|pod| {
             let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
             volumes.map(|volume| (key(pod).0, text(&volume["persistentVolumeClaim"]["claimName"])))
         });
+        let deleted = |kind| of_kind(kind).filter(|object| is_deleting(object));
         Self {
+            deleted_namespaces: deleted("Namespace").map(name).collect(),
+            deleted_kinds: deleted("CustomResourceDefinition").map(defined_kind).collect(),
             mounted: mounted.collect(),
             renewed,
             selecting: selecting.map(key).collect(),
@@ -207,11 +216,17 @@ impl<'a> Index<'a> {
 
     fn lasts(&self, object: &Value) -> bool {
         let kind = own_kind(object);
-        let meta = &object["metadata"];
         let controller = owners(object).find(|owner| owner["controller"] == true);
         let is_left_out = match kind {
+            _ if self.deleted_namespaces.contains(key(object).0) => true,
+            _ if self
+                .deleted_kinds
+                .contains(&(group(object), text(&object["kind"]))) =>
+            {
+                true
+            }
             "PersistentVolumeClaim" if self.mounted.contains(&key(object)) => false,
-            _ if TRANSIENT.contains(&kind) || !meta["deletionTimestamp"].is_null() => true,
+            _ if TRANSIENT.contains(&kind) || is_deleting(object) => true,
             _ if DERIVED.contains(&kind) && controller.is_some() => true,
             // The object would run again.
             "Pod" => has_ended(object),
@@ -305,6 +320,10 @@ fn forget_assignments(document: &mut Value, gets_new_volume: bool) {
         }
         _ => {}
     }
+}
+
+fn is_deleting(object: &Value) -> bool {
+    !object["metadata"]["deletionTimestamp"].is_null()
 }
 
 fn has_ended(pod: &Value) -> bool {

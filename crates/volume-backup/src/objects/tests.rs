@@ -86,3 +86,37 @@ fn a_namespace_comes_back_without_what_its_cluster_had_made_or_chosen() {
         {"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"done","namespace":"shop"},"spec":{"suspend":true}}
     "#]].assert_eq(&String::from_iter(lines));
 }
+
+#[test]
+fn the_contents_of_a_deleted_namespace_or_definition_stay_deleted() {
+    let deleted = json!({"deletionTimestamp": "2027-01-01T00:00:00Z"});
+    let definition =
+        json!({"metadata": deleted, "spec": {"group": "example.com", "names": {"kind": "Till"}}});
+    let saved = [
+        object("v1", "Namespace", "old", json!({"metadata": deleted})),
+        object("v1", "Secret", "old/key", json!({})),
+        object(
+            "v1",
+            "PersistentVolume",
+            "nas",
+            json!({"spec": {"claimRef": {"namespace": "old"}}}),
+        ),
+        object("v1", "Namespace", "shop", json!({})),
+        object(
+            "apiextensions.k8s.io/v1",
+            "CustomResourceDefinition",
+            "tills.example.com",
+            definition,
+        ),
+        object("example.com/v1", "Till", "shop/till", json!({})),
+    ];
+    let names = |namespace| {
+        Vec::from_iter(
+            plan(&saved, namespace, &BTreeSet::new())
+                .iter()
+                .map(|one| name(one.saved)),
+        )
+    };
+    assert_eq!(names(None), ["shop", "nas"]);
+    assert!(names(Some("old")).is_empty());
+}
