@@ -6,8 +6,11 @@ use anyhow::Context as _;
 use futures::future::try_join_all;
 use serde_json::Value;
 use skep_api::{
-    Condition, ConditionStatus, Container, Kind, Object, PodTemplateSpec, Resource, health::Progress,
-    rollout::RolloutStatus, stack::STACK,
+    Condition, ConditionStatus, Container, Kind, Node, Object, PersistentVolume, Pod, PodTemplateSpec,
+    Resource,
+    health::Progress,
+    rollout::RolloutStatus,
+    stack::{SERVICE, STACK},
 };
 use skep_client::{
     Context, Header, ResourceId,
@@ -40,7 +43,7 @@ const DECODED: [Kind; 6] = [
 
 /// The interval of checks whether a deleted object is gone.
 pub(super) const POLL: Duration = Duration::from_millis(100);
-/// After this time, a wait for a deletion is announced.
+/// After this time, a wait for a deletion is announced, and its reason is looked up again.
 const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
 /// An object with its id.
@@ -173,14 +176,45 @@ impl Item {
     pub(super) async fn gone(&self, ctx: &Context) -> anyhow::Result<()> {
         let is_same = |object: Value| Header::of(&object).uid() == self.header().uid();
         let mut waited = Duration::ZERO;
+        let mut announced = String::new();
         while reads::find(ctx, &self.id).await?.is_some_and(is_same) {
             if waited == NOTICE_DELAY {
-                ctx.note(format_args!("waiting for {} to end", self.id));
+                let reason = self.lost_node(ctx).await?.map(|node| {
+                    format!(": node {node} does not answer; bring it back, or if it is gone for good: skep node remove {node}")
+                });
+                let notice = format!("waiting for {} to end{}", self.id, reason.unwrap_or_default());
+                if notice != announced {
+                    ctx.note(format_args!("{notice}"));
+                }
+                announced = notice;
+                waited = Duration::ZERO;
             }
             tokio::time::sleep(POLL).await;
             waited += POLL;
         }
         Ok(())
+    }
+
+    /// A lost node that holds up the object's deletion, as far as the user may know: that of a volume, or of one of its pods.
+    async fn lost_node(&self, ctx: &Context) -> anyhow::Result<Option<String>> {
+        if let Some(name) = self.get::<PersistentVolume>().and_then(PersistentVolume::manager) {
+            let nodes = errors::if_permitted(reads::list::<Node>(ctx).await)?.unwrap_or_default();
+            let is_lost = nodes
+                .iter()
+                .any(|node| node.metadata.name == name && !node.is_ready());
+            return Ok(is_lost.then(|| name.to_owned()));
+        }
+        let Some(stack) = self.label(STACK) else {
+            return Ok(None);
+        };
+        let pods = errors::if_permitted(list(ctx, &[Kind::Pod], stack, &selector(stack)).await)?;
+        let overdue = pods.iter().flatten().find(|pod| {
+            pod.label(SERVICE) == self.label(SERVICE)
+                && pod.condition(Pod::OVERDUE, ConditionStatus::True).is_some()
+        });
+        Ok(overdue
+            .and_then(Item::get::<Pod>)
+            .map(|pod| pod.spec.node_name.clone()))
     }
 }
 

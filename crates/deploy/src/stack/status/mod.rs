@@ -1,10 +1,10 @@
 //! The state of a stack's services, from their workloads, pods and Services.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use skep_api::{
     Condition, ConditionStatus, Container, ContainerState, ContainerStatus, Job, Kind, Pod, Protocol,
-    ServiceType,
+    ServiceType, Time,
     health::Rule,
     rollout::{ROLLED_BACK, RolloutPhase},
     stack::{
@@ -18,6 +18,9 @@ use super::{
     inventory::{self, Item, WORKLOADS},
     run_state,
 };
+
+/// A node that works reports on a new pod within this time.
+const FIRST_REPORT_DELAY: Duration = Duration::from_secs(30);
 
 /// The services of a stack, by name.
 pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
@@ -324,6 +327,9 @@ pub fn obstacle(pod: &Item, container: Option<&ContainerStatus>) -> Option<Strin
         return (unscheduled.reason != "SchedulingGated")
             .then(|| format!("pending: {}", message(unscheduled)));
     }
+    if let Some(node) = silent_node(pod) {
+        return Some(format!("node {node} does not answer: see `skep status`"));
+    }
     let container = container?;
     let state = &container.state;
     if let Some(failure) = failure(state) {
@@ -335,6 +341,19 @@ pub fn obstacle(pod: &Item, container: Option<&ContainerStatus>) -> Option<Strin
         return Some(format!("{}: {}", waiting.reason, waiting.message));
     }
     (state.running.is_some() && !container.ready).then(|| "waiting for its health check".to_owned())
+}
+
+/// The pod's node, if that has stopped reporting, or is late with its first report on the pod.
+fn silent_node(pod: &Item) -> Option<&str> {
+    let Pod { spec, status, .. } = pod.get::<Pod>()?;
+    let unready = pod.condition("Ready", ConditionStatus::False);
+    let scheduled = pod
+        .condition("PodScheduled", ConditionStatus::True)
+        .and_then(|condition| condition.last_transition_time);
+    let is_late = status.start_time.is_none()
+        && status.container_statuses.is_empty()
+        && scheduled.is_some_and(|time| time.plus(FIRST_REPORT_DELAY) < Time::from(jiff::Timestamp::now()));
+    (is_late || unready.is_some_and(|ready| ready.reason == "NodeNotReady")).then_some(&spec.node_name)
 }
 
 /// The data that keeps a pod's successors on its node; empty if they may run anywhere.

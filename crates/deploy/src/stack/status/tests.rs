@@ -91,3 +91,28 @@ fn unknown_fields_stay_in_the_document() {
     assert_eq!(item.containers().len(), 1);
     assert_eq!(item.object, document);
 }
+
+#[test]
+fn a_pod_on_a_silent_node_names_that_node() {
+    let with = |condition: Condition| {
+        let mut pod = replica().node("b").build();
+        pod.status.conditions = vec![condition];
+        obstacle(&Item::new(pod.into_object().to_value()).unwrap(), None)
+    };
+    let scheduled = |time| Condition {
+        last_transition_time: Some(time),
+        ..Condition::new("PodScheduled", ConditionStatus::True, "", "")
+    };
+    let silent = Some("node b does not answer: see `skep status`".to_owned());
+    assert_eq!(with(scheduled(Time::from(jiff::Timestamp::now()))), None);
+    assert_eq!(with(scheduled("2020-01-01T00:00:00Z".parse().unwrap())), silent);
+    assert_eq!(
+        with(Condition::new(
+            "Ready",
+            ConditionStatus::False,
+            "NodeNotReady",
+            ""
+        )),
+        silent
+    );
+}

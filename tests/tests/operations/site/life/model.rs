@@ -165,7 +165,7 @@ impl Life {
     pub(super) fn remove(&mut self, name: &str) {
         let Some(app) = self.apps.remove(name) else { return };
         if app.flavour.is_stack() && app.state == AppState::Serving {
-            self.run(&format!("skep stack rm --volumes {name}"));
+            self.run(&format!("timeout 40 skep stack rm --volumes {name}"));
         }
         self.run(&format!(
             "skep delete namespace {name} --ignore-not-found --timeout 20s"
