@@ -85,7 +85,12 @@ fn live(steps: &[Step]) -> (Vec<Violation>, String) {
     let mut takes_writes = true;
     for step in steps {
         life.site.note(&format!("{step:?}"));
+        let before = life.site.script();
         life.perform(*step);
+        if life.site.script() == before {
+            // The operation has found no target.
+            continue;
+        }
         takes_writes = life.check();
         if !takes_writes {
             break;
