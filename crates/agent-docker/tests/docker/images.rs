@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE};
 use skep_agent_docker::Docker;
-use skep_agent_runtime::{Credentials, HOLDER_IMAGE, Runtime, RuntimeError};
+use skep_agent_runtime::{Credentials, HOLDER_IMAGE, ImageInfo, Runtime, RuntimeError};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::TcpListener,
@@ -10,6 +10,11 @@ use tokio::{
 };
 
 use crate::engine::{Engine, docker};
+
+/// The containerd store also names each image by its digest, even one that is from no registry.
+fn tags(image: &ImageInfo) -> Vec<String> {
+    Vec::from_iter(image.names.iter().filter(|name| !name.contains('@')).cloned())
+}
 
 #[tokio::test]
 async fn an_image_is_known_by_name_and_id() {
@@ -20,12 +25,16 @@ async fn an_image_is_known_by_name_and_id() {
         .await
         .expect("an answer")
         .expect("it is there");
-    assert_eq!(image.names, [engine.image()]);
+    assert_eq!(tags(&image), [engine.image()]);
     assert_eq!(image.user, "");
     assert!(image.size_bytes > 500_000, "{}", image.size_bytes);
     assert_eq!(engine.docker.image(&image.id).await, Ok(Some(image.clone())));
     let all = engine.docker.images().await.expect("a list");
-    assert!(all.contains(&image), "{all:?}");
+    assert!(
+        all.iter()
+            .any(|one| one.id == image.id && one.names == image.names && one.size_bytes > 500_000),
+        "{all:?}"
+    );
 }
 
 #[tokio::test]
@@ -74,7 +83,7 @@ async fn an_image_that_stays_keeps_all_its_names() {
     }
     let find = async || engine.docker.image(&engine.image()).await.expect("an answer");
     let before = find().await.expect("it is there");
-    assert_eq!(before.names.len(), 3);
+    assert_eq!(tags(&before).len(), 3);
     let container = engine
         .docker
         .create(&engine.script("true"))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_api::{
     ConditionStatus, Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
     stack::{CONTAINER_OPTIONS, DIRECTORY, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
@@ -168,11 +168,18 @@ async fn warn_of_local_images(ctx: &Context, project: &Project) {
     let mut images: BTreeSet<&str> = project.images().collect();
     images.retain(|image| builds.iter().all(|build| build.image != *image));
     for image in images {
-        let digests = docker::run(&["image", "inspect", "--format={{len .RepoDigests}}", "--", image]).await;
-        if digests.is_ok_and(|count| count.trim() == "0") {
+        let inspected = docker::run(&["image", "inspect", "--", image]).await.ok();
+        let found = inspected.and_then(|text| serde_json::from_str::<Value>(&text).ok());
+        if found.is_some_and(|found| is_from_no_registry(&found[0])) {
             ctx.warn(format_args!("the image {image} is from no registry: if other nodes lack it, run `skep image push {image}` first"));
         }
     }
+}
+
+/// The containerd store has a digest for every image. There, only a recent Docker 29 tells, and only of images that it has built.
+fn is_from_no_registry(image: &Value) -> bool {
+    let identity = &image["Identity"];
+    image["RepoDigests"][0].is_null() || (identity.is_object() && identity["Pull"][0].is_null())
 }
 
 /// A stack keeps the directory that it mounts, also when it is deployed from another machine.
@@ -324,4 +331,19 @@ fn is_earlier(workload: &Item) -> bool {
         .is_none_or(|template| !template.metadata.annotations.contains_key(CONTAINER_OPTIONS))
         && !workload.is_deleting()
         && workload.condition("Failed", ConditionStatus::True).is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_digest_proves_a_registry_unless_the_engine_knows_better() {
+        let with =
+            |identity| is_from_no_registry(&json!({"RepoDigests": ["web@sha256:1"], "Identity": identity}));
+        assert!(is_from_no_registry(&json!({"RepoDigests": []})));
+        assert!(with(json!({"Build": [{}]})));
+        assert!(!with(json!({"Build": [{}], "Pull": [{}]})));
+        assert!(!with(Value::Null));
+    }
 }
