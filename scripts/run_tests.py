@@ -9,11 +9,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from common import call, fail, git, run, say
+from common import ROOT, call, fail, git, run, say
 from nextest import ONE_BUILD, OPERATOR, Build, Workspace
 from tiers import FILE, Test, Tiers, part
 
-ON_DOCKER_28 = ("tests/engine", "target/engine-28")
 CLUSTER_PACKAGES = ("skep-tests", "skep-bench")
 # The tools that are built, not installed.
 OWN_TOOLS = {"operator": [f"--package={OPERATOR}", f"--bin={OPERATOR}"], "writer": ["--package=skep-store", "--example=writer"]}
@@ -46,7 +45,7 @@ def parse(words: Sequence[str], tiers: Tiers) -> argparse.Namespace:
     parser.add_argument("-E", "--filterset", action="append", default=[], help="only tests that match this expression of nextest")
     parser.add_argument("--run-ignored", choices=["only", "all"], help="the long proofs that are marked as ignored")
     parser.add_argument("--shard", type=fraction, metavar="K/N", help="only the Kth of N shares")
-    parser.add_argument("--engine", choices=["28"], help="on the Docker of Debian's unstable suite")
+    parser.add_argument("--engine", metavar="N", help="on the Docker in target/engine-N/bin; 28 is fetched from Debian's unstable suite")
     parser.add_argument("-j", "--test-threads", help="so many tests at a time")
     parser.add_argument("--no-run", action="store_true", help="only build and install")
     parser.add_argument("--list", action="store_true", help="only build, and print the tests with their tools")
@@ -57,6 +56,8 @@ def parse(words: Sequence[str], tiers: Tiers) -> argparse.Namespace:
         parser.error("--all and --ci are whole tiers: leave them out to select tests or an engine")
     if args.part and not args.ci:
         parser.error("--part belongs to --ci")
+    if args.engine not in (None, "28") and not (ROOT / f"target/engine-{args.engine}/bin/dockerd").exists():
+        parser.error(f"--engine {args.engine}: put dockerd, containerd and its shim into target/engine-{args.engine}/bin")
     args.is_selection = any(narrowing) or args.long or args.workspace or bool(args.engine)
     return args
 
@@ -159,10 +160,10 @@ class Run:
             tests = set(sorted(tests)[args.shard[0] - 1 :: args.shard[1]])
         if not tests:
             fail("no test matches; `./dev test --workspace --list` prints their names")
-        self.test(build, "selection", tests, retry=False, inside=ON_DOCKER_28 if args.engine else ())
+        self.test(build, "selection", tests, retry=False, engine=args.engine)
 
     def other_platforms(self, build: Build) -> None:
-        self.test(build, "docker-28", self.tiers.named("docker-adapter", build.list()), inside=ON_DOCKER_28)
+        self.test(build, "docker-28", self.tiers.named("docker-adapter", build.list()), engine="28")
         if self.is_dry:
             return
         story = ["./dev", "machine", "out-of-memory"]
@@ -189,14 +190,15 @@ class Run:
         for tool in OWN_TOOLS.keys() & tools:
             run("cargo", "build", *ONE_BUILD, *OWN_TOOLS[tool])
 
-    def test(self, build: Build, label: str, tests: set[Test], retry: bool = True, inside: Sequence[str] = ()) -> None:
+    def test(self, build: Build, label: str, tests: set[Test], retry: bool = True, engine: str | None = None) -> None:
         if self.args.list:
             for test in sorted(tests):
                 print(test, *self.tiers.tools({test}))
             return
-        self.provide(self.tiers.tools(tests) + (["engine-28"] if inside else []), tests)
+        self.provide(self.tiers.tools(tests) + (["engine-28"] if engine == "28" else []), tests)
         if self.is_dry:
             return
+        inside = ("tests/engine", f"target/engine-{engine}") if engine else ()
         whole = self.tiers.named("clusters", tests) | self.tiers.named("docker-adapter", tests)
         failed: set[Test] = set()
         # One test more than there are cores, as many wait for timers.
@@ -213,8 +215,8 @@ class Run:
             self.flaky += map(str, sorted(flaky))
             failed -= flaky
         self.passed += len(tests - failed)
-        engine = " --engine 28" if inside else ""
-        self.failed += [f"./dev test{engine} -p {test.program.split('::')[0]} {test.name}" for test in sorted(failed)]
+        flag = f" --engine {engine}" if engine else ""
+        self.failed += [f"./dev test{flag} -p {test.program.split('::')[0]} {test.name}" for test in sorted(failed)]
 
     def report(self) -> None:
         say(f"{self.passed} tests passed, {len(self.failed)} failed; their times are in target/test-times")
