@@ -7,8 +7,8 @@ use skep_agent_runtime::{Container, RunState};
 use skep_sys::Locked;
 use tokio::time::Instant;
 
-/// The shims of a namespace that take new containers. Each starts one container at a time.
-const OPEN_MAX: usize = 4;
+/// The fewest shims of a namespace that take new containers. Each starts one container at a time.
+const OPEN_MIN: u32 = 4;
 
 /// Bounds the containers that end with one shim, and keeps it below 1,024 open files.
 const MEMBERS_MAX: usize = 64;
@@ -45,10 +45,14 @@ impl Shims {
         let (namespace, run) = identify(labels)?;
         let mut shims = self.0.locked();
         let none = Members::new();
-        let (number, _) = (0..=u32::MAX)
+        let open = (0..=u32::MAX)
             .map(|number| (number, shims.get(&(namespace.clone(), number)).unwrap_or(&none)))
-            .filter(|(_, members)| members.len() < MEMBERS_MAX || members.contains_key(&run))
-            .take(OPEN_MAX)
+            .filter(|(_, members)| members.len() < MEMBERS_MAX || members.contains_key(&run));
+        // Further shims open several at once: a single empty one would get all new containers.
+        let (last, _) = open.clone().nth(OPEN_MIN as usize - 1)?;
+        let end = (last + 1).next_multiple_of(OPEN_MIN);
+        let (number, _) = open
+            .take_while(|(number, _)| *number < end)
             .min_by_key(|(_, members)| cost(members, &run, workload))?;
         shims
             .entry((namespace, number))
@@ -156,8 +160,10 @@ mod tests {
     #[test]
     fn replicas_are_spread_and_no_shim_is_overfilled() {
         let shims = Shims::default();
-        let numbers = Vec::from_iter((0..260).map(|replica| place(&shims, "web", replica, "main").0));
+        let numbers = Vec::from_iter((0..1000).map(|replica| place(&shims, "web", replica, "main").0));
         assert_eq!(numbers[..5], [0, 1, 2, 3, 0]);
+        assert!(numbers.windows(2).all(|pair| pair[0] != pair[1]), "{numbers:?}");
+        assert_eq!(sizes(&shims).len(), 16);
         assert_eq!(sizes(&shims).iter().max(), Some(&MEMBERS_MAX));
     }
 
