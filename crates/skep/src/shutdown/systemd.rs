@@ -47,10 +47,11 @@ pub(super) async fn order_stop(service: &str) -> anyhow::Result<()> {
 /// True if a file has changed.
 fn write_drop_ins(units: &Path, service: &str) -> anyhow::Result<bool> {
     let mut has_changed = false;
-    // `docker-.scope` stands for the scopes of all containers, which would otherwise stop as soon as their slices do.
+    // `docker-.scope` stands for the scopes of all containers, which would otherwise stop as soon as their slices do. They do not name the
+    // service itself: that would keep a transient one loaded, and `systemd-run` could not start it again.
     for (unit, order) in [
         (service, format!("After={NEEDED}")),
-        ("docker-.scope", format!("Before={service}")),
+        ("docker-.scope", "Before=docker.service".to_owned()),
     ] {
         let directory = units.join(format!("{unit}.d"));
         let path = directory.join(format!("shutdown-{service}.conf"));
