@@ -136,7 +136,7 @@ pub struct NodeStatus {
     /// The agent's part in the latest upgrade of skep.
     #[serde(skip_serializing_if = "is_default")]
     pub upgrade: Option<MachineUpgrade>,
-    /// How the node starts new containers.
+    /// The runtime and shim sharing of the node's new containers.
     #[serde(skip_serializing_if = "is_default")]
     pub engine: Option<NodeEngine>,
     /// The ports of the node's daemons.
