@@ -10,11 +10,11 @@ use std::{
 
 use bollard::{Docker as Client, models::SystemInfoCgroupDriverEnum as Driver};
 use skep_agent_runtime::{CgroupSpec, RuntimeError};
+use skep_sys::systemctl;
 
 use super::{
     error, flavour,
     resources::{CPU_PERIOD, memory, quota},
-    systemctl,
 };
 
 const CGROUPS: &str = "/sys/fs/cgroup";

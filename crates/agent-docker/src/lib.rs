@@ -22,7 +22,6 @@ mod network;
 mod resources;
 mod stats;
 mod storage;
-pub mod systemctl;
 mod update;
 mod usage;
 mod warnings;

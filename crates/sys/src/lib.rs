@@ -9,6 +9,7 @@ pub mod file;
 mod lock;
 pub mod mountinfo;
 pub mod noexec;
+pub mod systemctl;
 pub mod terminal;
 mod token;
 

@@ -44,19 +44,9 @@ pub(crate) fn gpu_runtime(root: &Path) -> Option<&'static str> {
 /// The hook with which the engine adds GPUs to containers, with or without the runtime `nvidia`.
 const HOOK: &str = "nvidia-container-runtime-hook";
 
-/// The directories in which the engine searches for programs when it runs as a service.
-const PROGRAMS: [&str; 6] = [
-    "usr/local/sbin",
-    "usr/local/bin",
-    "usr/sbin",
-    "usr/bin",
-    "sbin",
-    "bin",
-];
-
 /// True if the engine can add GPUs to containers without the runtime `nvidia`.
 pub(crate) fn has_hook(root: &Path) -> bool {
-    PROGRAMS.iter().any(|dir| root.join(dir).join(HOOK).is_file())
+    skep_sys::systemctl::services_find(root, HOOK)
 }
 
 /// Reads the driver's files; false if they, or an id in them, are missing.

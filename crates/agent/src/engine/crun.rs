@@ -9,20 +9,10 @@ use std::{
 
 use skep_agent_node::{NodeHealth, NodeIdentity, Roster, config::AgentConfig};
 use skep_agent_runtime::{ContainerSpec, HOLDER_COMMAND, HOLDER_IMAGE, RunState, Runtime, RuntimeError};
-use skep_sys::Locked;
+use skep_sys::{Locked, systemctl};
 
 /// The name under which the engine has to know the runtime.
 pub(crate) const CRUN: &str = "crun";
-
-/// The `PATH` of systemd's services, below the machine's root.
-const PROGRAM_DIRECTORIES: [&str; 6] = [
-    "usr/local/sbin",
-    "usr/local/bin",
-    "usr/sbin",
-    "usr/bin",
-    "sbin",
-    "bin",
-];
 
 /// Starts of containers wait for the probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -152,7 +142,5 @@ impl Crun {
 
 /// True if the machine with this root directory has the program, whether its engine knows that or not.
 pub(crate) fn is_installed(root: &Path) -> bool {
-    PROGRAM_DIRECTORIES
-        .iter()
-        .any(|directory| root.join(directory).join(CRUN).is_file())
+    systemctl::services_find(root, CRUN)
 }

@@ -3,8 +3,10 @@
 use std::{fs, os::unix::process::parent_id, path::Path, process};
 
 use anyhow::Context as _;
-use skep_agent_docker::systemctl;
-use skep_sys::file::{Durability, Mode, replace};
+use skep_sys::{
+    file::{Durability, Mode, replace},
+    systemctl,
+};
 
 /// Exists on a machine that systemd has booted. Its drop-ins are gone at the next boot, whose order they therefore do not change.
 const RUNTIME_UNITS: &str = "/run/systemd/system";

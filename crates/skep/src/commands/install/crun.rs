@@ -14,9 +14,10 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::{Pid, geteuid},
 };
-use skep_agent_docker::{Docker, systemctl};
+use skep_agent_docker::Docker;
 use skep_agent_runtime::Runtime;
 use skep_cli::output;
+use skep_sys::systemctl;
 use tokio::time::{sleep, timeout};
 
 use super::daemon_json::DaemonJson;

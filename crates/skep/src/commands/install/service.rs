@@ -6,9 +6,11 @@ use std::{
 };
 
 use anyhow::Context as _;
-use skep_agent_docker::systemctl;
 use skep_cli::output;
-use skep_sys::file::{Durability, Mode, replace};
+use skep_sys::{
+    file::{Durability, Mode, replace},
+    systemctl,
+};
 
 use super::unit::{Role, Unit};
 

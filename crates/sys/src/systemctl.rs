@@ -1,13 +1,31 @@
 //! Runs `systemctl`: for the slices of pods, the engine's service and skep's own.
 
-use std::{io, process::Output, time::Duration};
+use std::{io, path::Path, process::Output, time::Duration};
 
-use skep_sys::child::{self, Capture, Options};
 use tokio::process::Command;
+
+use crate::child::{self, Capture, Options};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 const OUTPUT_BYTES_MAX: usize = 1024;
+
+/// The `PATH` of systemd's services, below the machine's root.
+const PROGRAM_DIRECTORIES: [&str; 6] = [
+    "usr/local/sbin",
+    "usr/local/bin",
+    "usr/sbin",
+    "usr/bin",
+    "sbin",
+    "bin",
+];
+
+/// True if a service, such as the engine, finds this program on the machine at `root`.
+pub fn services_find(root: &Path, program: &str) -> bool {
+    PROGRAM_DIRECTORIES
+        .iter()
+        .any(|directory| root.join(directory).join(program).is_file())
+}
 
 /// Makes a change, and waits for it as long as systemd's own timeouts allow.
 ///
