@@ -9,7 +9,7 @@ use super::founded;
 /// crun refuses cgroups of both versions, and this machine's mounts are its own.
 const REPLACE_ENGINE: &str = r#"kill "$(cat /run/docker.pid)"; while [ -e /run/docker.pid ]; do sleep 0.1; done
 ! mountpoint -q /sys/fs/cgroup/unified || umount /sys/fs/cgroup/unified
-printf '#!/bin/sh\ncase "$*" in *" create "*) [ ! -e /srv/broken ] || exit 1\nfor word; do ! grep -qs ONLY_RUNC "$word/config.json" || exit 1; done; esac\nexec /mnt/crun/bin/crun "$@"\n' >crun; chmod +x crun
+printf '#!/bin/sh\ncase "$*" in *" create "*) [ ! -e /srv/broken ] || exit 1\nfor word; do ! grep -qs ONLY_RUNC "$word/config.json" || exit 1; done; esac\nLD_LIBRARY_PATH=/mnt/crun/lib exec /mnt/crun/bin/crun "$@"\n' >crun; chmod +x crun
 PATH=/mnt/bin:$PATH DOCKER_MIN_API_VERSION=1.44 setsid dockerd --add-runtime crun=/srv/crun >>dockerd.log 2>&1 &"#;
 
 fn on_docker_28() -> Site {
