@@ -1,6 +1,6 @@
 //! The states of services, from built objects.
 
-use skep_api::{Deployment, Object, Resource};
+use skep_api::{Deployment, Object, Resource, Time};
 use skep_test_kit::{PodBuilder, daemon_set, deployment, job, pod};
 
 use super::*;
