@@ -1,9 +1,14 @@
 //! Which saved objects a restore creates, in which order, and without which fields. Pure.
 
+mod document;
+
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use skep_api::{BackupSchedule, Exposure, FromValue, Service, well_known};
+use skep_api::{BackupSchedule, Exposure, FromValue, Kind, Service, well_known};
+
+use self::document::{group, has_ended, is_deleting, key, name, owners, text};
+pub use self::document::{own_kind, remove};
 
 /// Kinds that describe machines, a moment, or data that the backup lacks.
 const TRANSIENT: [&str; 13] = [
@@ -130,9 +135,6 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
         kind => classes.contains(&(kind, name(object))),
     };
     let index = Index::of(saved, renewed);
-    if namespace.is_some_and(|name| index.deleted_namespaces.contains(name)) {
-        return Vec::new();
-    }
     let wanted = saved
         .iter()
         .filter(|object| (is_inside(object) || is_needed(object)) && index.lasts(object));
@@ -151,6 +153,21 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
     }
     plan.sort_by_key(|object| rank(own_kind(&object.document)));
     plan
+}
+
+/// The namespaces that were being deleted.
+pub fn deleted_namespaces(saved: &[Value]) -> BTreeSet<&str> {
+    let is_deleted = |object: &&Value| own_kind(object) == "Namespace" && is_deleting(object);
+    saved.iter().filter(is_deleted).map(name).collect()
+}
+
+/// Undoes the deletion of a namespace, and of the objects that were left in it.
+pub fn undelete(saved: &mut [Value], namespace: &str) {
+    for object in saved {
+        if key(object).0 == namespace || own_kind(object) == "Namespace" && name(object) == namespace {
+            remove(object, "/metadata", &["deletionTimestamp"]);
+        }
+    }
 }
 
 /// The group and kind that a CustomResourceDefinition defines.
@@ -204,10 +221,14 @@ impl<'a> Index<'a> {
             let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
             volumes.map(|volume| (key(pod).0, text(&volume["persistentVolumeClaim"]["claimName"])))
         });
-        let deleted = |kind| of_kind(kind).filter(|object| is_deleting(object));
+        // The objects of a built-in kind outlive a definition of it.
+        let deleted_kinds = of_kind("CustomResourceDefinition")
+            .filter(|definition| is_deleting(definition))
+            .map(defined_kind)
+            .filter(|(group, kind)| Kind::from_name(kind).is_none_or(|own| own.group() != *group));
         Self {
-            deleted_namespaces: deleted("Namespace").map(name).collect(),
-            deleted_kinds: deleted("CustomResourceDefinition").map(defined_kind).collect(),
+            deleted_namespaces: deleted_namespaces(saved),
+            deleted_kinds: deleted_kinds.collect(),
             mounted: mounted.collect(),
             renewed,
             selecting: selecting.map(key).collect(),
@@ -322,14 +343,6 @@ fn forget_assignments(document: &mut Value, gets_new_volume: bool) {
     }
 }
 
-fn is_deleting(object: &Value) -> bool {
-    !object["metadata"]["deletionTimestamp"].is_null()
-}
-
-fn has_ended(pod: &Value) -> bool {
-    ["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]))
-}
-
 /// Services come before pods, which get their addresses as variables.
 fn rank(kind: &str) -> usize {
     let order = || {
@@ -342,45 +355,6 @@ fn rank(kind: &str) -> usize {
     };
     let position = |kind: &str| order().position(|one| *one == kind);
     position(kind).or(position("*")).unwrap_or_default()
-}
-
-/// The kind; empty for one of another program, which may have the same name as one of Kubernetes or skep.
-pub fn own_kind(object: &Value) -> &str {
-    let group = group(object);
-    let is_own = !group.contains('.') || group.ends_with(".k8s.io") || group == "skep.io";
-    if is_own { text(&object["kind"]) } else { "" }
-}
-
-fn group(object: &Value) -> &str {
-    text(&object["apiVersion"])
-        .split_once('/')
-        .map_or("", |(group, _)| group)
-}
-
-fn owners(object: &Value) -> impl Iterator<Item = &Value> {
-    object["metadata"]["ownerReferences"]
-        .as_array()
-        .into_iter()
-        .flatten()
-}
-
-fn key(object: &Value) -> (&str, &str) {
-    (text(&object["metadata"]["namespace"]), name(object))
-}
-
-fn name(object: &Value) -> &str {
-    text(&object["metadata"]["name"])
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// Removes fields of the mapping at this JSON pointer.
-pub fn remove(document: &mut Value, pointer: &str, names: &[&str]) {
-    if let Some(fields) = document.pointer_mut(pointer).and_then(Value::as_object_mut) {
-        fields.retain(|name, _| !names.contains(&name.as_str()));
-    }
 }
 
 #[cfg(test)]

@@ -92,7 +92,7 @@ fn the_contents_of_a_deleted_namespace_or_definition_stay_deleted() {
     let deleted = json!({"deletionTimestamp": "2027-01-01T00:00:00Z"});
     let definition =
         json!({"metadata": deleted, "spec": {"group": "example.com", "names": {"kind": "Till"}}});
-    let saved = [
+    let mut saved = [
         object("v1", "Namespace", "old", json!({"metadata": deleted})),
         object("v1", "Secret", "old/key", json!({})),
         object(
@@ -110,13 +110,30 @@ fn the_contents_of_a_deleted_namespace_or_definition_stay_deleted() {
         ),
         object("example.com/v1", "Till", "shop/till", json!({})),
     ];
-    let names = |namespace| {
-        Vec::from_iter(
-            plan(&saved, namespace, &BTreeSet::new())
-                .iter()
-                .map(|one| name(one.saved)),
-        )
-    };
-    assert_eq!(names(None), ["shop", "nas"]);
-    assert!(names(Some("old")).is_empty());
+    assert_eq!(names(&saved, None), ["shop", "nas"]);
+    undelete(&mut saved, "old");
+    assert_eq!(names(&saved, Some("old")), ["old", "key", "nas"]);
+}
+
+#[test]
+fn the_objects_of_a_built_in_kind_outlive_its_definition() {
+    let definition = json!({
+        "metadata": {"deletionTimestamp": "2027-01-01T00:00:00Z"},
+        "spec": {"group": "cert-manager.io", "names": {"kind": "Certificate"}},
+    });
+    let saved = [
+        object(
+            "apiextensions.k8s.io/v1",
+            "CustomResourceDefinition",
+            "certificates.cert-manager.io",
+            definition,
+        ),
+        object("cert-manager.io/v1", "Certificate", "shop/web", json!({})),
+    ];
+    assert_eq!(names(&saved, None), ["web"]);
+}
+
+fn names<'a>(saved: &'a [Value], namespace: Option<&str>) -> Vec<&'a str> {
+    let plan = plan(saved, namespace, &BTreeSet::new());
+    plan.iter().map(|one| name(one.saved)).collect()
 }

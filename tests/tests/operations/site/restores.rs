@@ -275,3 +275,40 @@ fn a_backup_of_format_16_is_restored() {
         "kept",
     );
 }
+
+#[test]
+fn the_data_of_a_namespace_that_was_being_deleted_comes_back_on_request() {
+    // Marks the namespace as deleted among the saved objects, which gives a backup as an earlier version would have made it.
+    const AS_DELETED: &str = r#"export RESTIC_REPOSITORY=/mnt/backup
+        latest='latest --path /objects.jsonl'
+        field() { restic snapshots --json $latest | grep -oP "$1\K[^\"]*"; }
+        uid=$(skep get namespace shop -o 'jsonpath={.metadata.uid}')
+        restic dump $latest /objects.jsonl | sed "s/\"$uid\"/&,\"deletionTimestamp\":\"2026-01-01T00:00:00Z\"/" >objects
+        old=$(field '"id":"')
+        restic backup --stdin --stdin-filename /objects.jsonl --host $(field 'hostname":"') --tag skep,schedule=nightly,backup=$(field backup=) <objects
+        restic forget $old"#;
+    let site = founded();
+    site.ok(1, &Flavour::Manifest.install("shop", Release::default()));
+    site.until(1, &exec("shop", "echo saved >/data/rows"));
+    site.ok(1, "skep create namespace stuck
+        skep apply -n stuck -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {name: held, finalizers: [example.com/held]}}'
+        skep delete namespace stuck --wait=false");
+    site.ok(1, &(schedule("") + "skep backup now nightly"));
+    assert_fails(
+        &site.run(1, "skep backup restore nightly -n stuck"),
+        "pass --backup with an older one",
+    );
+
+    site.ok(1, AS_DELETED);
+    let skipped = site.ok(
+        1,
+        "skep delete namespace shop; skep backup restore nightly -A 2>&1",
+    );
+    assert_contains(
+        &skipped,
+        "claim shop/data is not filled, as its namespace was being deleted",
+    );
+    assert_fails(&site.run(1, "skep get namespace shop"), "not found");
+    site.ok(1, "skep backup restore nightly -n shop");
+    assert_eq!(site.until(1, &exec("shop", "cat /data/rows")), "saved\n");
+}

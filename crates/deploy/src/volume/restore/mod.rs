@@ -28,7 +28,7 @@ use skep_proto::ExistingFiles;
 use skep_volume_backup::{
     Backup, Part, Repository, Source,
     inventory::Inventory,
-    objects::{Stage, own_kind},
+    objects::{Stage, deleted_namespaces, own_kind, undelete},
 };
 
 pub use self::{
@@ -116,7 +116,8 @@ pub async fn run(
         "backup {} needs all servers at format {needed}: upgrade them",
         backup.label.name
     );
-    let saved = restore.saved_objects().await?;
+    let mut saved = restore.saved_objects().await?;
+    restore.undelete_namespace(&mut saved)?;
     let is_wanted = |document: &&Value| {
         Inventory::KINDS
             .iter()
@@ -210,6 +211,27 @@ impl Restore<'_> {
             .map(format)
             .max()
             .unwrap_or(0)
+    }
+
+    /// A backup of an earlier version may have the data of a namespace that was being deleted. It is restored if the user names it.
+    fn undelete_namespace(self, saved: &mut [Value]) -> anyhow::Result<()> {
+        let named = self.options.namespace.as_deref();
+        let Some(name) = named.filter(|name| deleted_namespaces(saved).contains(name)) else {
+            return Ok(());
+        };
+        let fact = format!(
+            "namespace {name} was being deleted during backup {}",
+            self.backup.label.name
+        );
+        ensure!(
+            self.backup.sources().any(|source| self.options.covers(source)),
+            "{fact}: pass --backup with an older one of `skep backup ls`"
+        );
+        self.ctx.warn(format_args!(
+            "{fact}: the objects that were gone by then are only in older backups"
+        ));
+        undelete(saved, name);
+        Ok(())
     }
 
     fn read(self, part: &Part) -> anyhow::Result<impl Stream<Item = anyhow::Result<Vec<u8>>> + use<>> {

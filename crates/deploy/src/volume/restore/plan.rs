@@ -104,7 +104,8 @@ impl<'a> Plan<'a> {
         }
         all.extend(steps);
         adapt::to_cluster(restore, &mut objects, &all, &nodes).await?;
-        let unfilled = Unfilled::of_drivers(restore, inventory, &all).await?;
+        let mut unfilled = Unfilled::of_drivers(restore, inventory, &all).await?;
+        unfilled.extend(Unfilled::of_deleted_namespaces(restore, saved));
         Ok(Self {
             objects,
             steps: all,

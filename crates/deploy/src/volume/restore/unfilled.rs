@@ -1,10 +1,11 @@
 //! Names the claims and paths that a restore does not fill, each with its remedy.
 
 use anyhow::anyhow;
+use serde_json::Value;
 use skep_api::{ObjectKey, PersistentVolume, PersistentVolumeClaim};
 use skep_client::Context;
 use skep_proto::ExistingFiles;
-use skep_volume_backup::{Source, inventory::Inventory};
+use skep_volume_backup::{Source, inventory::Inventory, objects::deleted_namespaces};
 
 use super::{Options, Restore, RestoreCounts, decision::Lineage, existing, step::Step};
 use crate::volume::{find, volume_id};
@@ -32,6 +33,21 @@ impl Unfilled {
             ),
             is_failure: is_failure(options, Lineage::Continued),
         }
+    }
+
+    /// The saved data of the namespaces that were being deleted.
+    pub(super) fn of_deleted_namespaces(restore: Restore<'_>, saved: &[Value]) -> Vec<Self> {
+        let deleted = deleted_namespaces(saved);
+        let is_skipped =
+            |source: &&Source| restore.options.covers(source) && deleted.contains(source.namespace());
+        let skipped = |source: &Source| Self {
+            message: format!(
+                "{source} is not filled, as its namespace was being deleted: to get it back, restore with `-n {}`",
+                source.namespace()
+            ),
+            is_failure: false,
+        };
+        restore.backup.sources().filter(is_skipped).map(skipped).collect()
     }
 
     /// The claims of CSI drivers that have no step: skep cannot write to their volumes.
