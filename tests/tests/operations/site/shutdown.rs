@@ -2,7 +2,10 @@
 
 use skep_tests::Site;
 
-use super::{founded, join};
+use super::{
+    apps::{Flavour, Release},
+    founded, join,
+};
 
 /// The bare pods `web-m1` and `web-m2` behind a Service. Their hooks leave a file in `/mnt`.
 const WEB: &str = r#"for node in m1 m2; do skep apply -f - <<END
@@ -84,4 +87,23 @@ fn a_site_goes_down_without_a_quorum_and_one_machine_serves_again_alone() {
     site.boot(1);
     assert!(site.up(1, "skep up"));
     site.until(2, &format!("{REQUEST} | grep m1"));
+}
+
+#[test]
+fn the_removal_of_a_stack_names_the_machine_that_is_off_and_ends_after_its_boot() {
+    let mut site = founded();
+    assert!(join(&mut site, 1, 2, "node"));
+    site.ok(1, "skep cordon m1");
+    site.ok(1, &Flavour::StackJob.install("shop", Release::default()));
+    site.ok(2, "skep agent shutdown");
+    site.cut_power(2);
+    site.ok(
+        1,
+        "setsid sh -c 'skep stack rm --volumes shop && touch removed' >removal 2>&1 &",
+    );
+    site.until(1, "grep 'node m2 does not answer' removal");
+    site.boot(2);
+    assert!(site.up(2, "skep up"));
+    site.until(1, "[ -e removed ]");
+    assert_eq!(site.ok(1, "skep get pods,pv -A -o name"), "");
 }
