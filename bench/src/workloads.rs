@@ -6,7 +6,10 @@ use serde_json::{Map, Value, json};
 use skep_tests::{Cluster, SLEEPER, WEB_V1, WEB_V2, as_soon_as, manifest};
 
 use crate::{
-    deploy::{LIMIT, PARALLEL, Runtime, beside_swarm, docker, shell, wait_for_containers, wait_until_empty},
+    deploy::{
+        LIMIT, PARALLEL, Runtime, beside_swarm, docker, shell, timed_until, wait_for_containers,
+        wait_until_empty,
+    },
     report::{Report, Row},
     rounds::{interleaved, timed},
 };
@@ -77,9 +80,12 @@ fn compare<const N: usize>(
     times.map(|[seconds]| seconds)
 }
 
-fn wait_until_replaced(cluster: &Cluster, replicas: usize) {
-    wait_for_containers(&cluster.engine, &format!("--filter ancestor={WEB_V2}"), replicas);
-    wait_for_containers(&cluster.engine, &format!("--filter ancestor={WEB_V1}"), 0);
+/// The seconds until all old containers have ended. Each successor has started before.
+fn timed_replacement(cluster: &Cluster, replicas: usize, update: impl FnOnce()) -> f64 {
+    let seconds = timed_until(&cluster.engine, "die", replicas, update);
+    let successors = docker(cluster, &format!("ps -q --filter ancestor={WEB_V2}"));
+    assert_eq!(successors.len(), replicas);
+    seconds
 }
 
 fn skep_rollout(cluster: &Cluster, replicas: usize) -> f64 {
@@ -95,10 +101,7 @@ fn skep_rollout(cluster: &Cluster, replicas: usize) -> f64 {
     };
     apply(WEB_V1);
     cluster.ok(&["rollout", "status", "deployment/bench", "--timeout=600s"]);
-    let seconds = timed(|| {
-        apply(WEB_V2);
-        wait_until_replaced(cluster, replicas);
-    });
+    let seconds = timed_replacement(cluster, replicas, || apply(WEB_V2));
     cluster.ok(&["delete", "deployment", "bench"]);
     seconds
 }
@@ -112,12 +115,11 @@ fn swarm_rollout(cluster: &Cluster, replicas: usize) -> f64 {
         &format!("service create {options} --name bench --replicas {replicas} {WEB_V1}"),
     );
     wait_for_containers(&cluster.engine, "--filter status=running", replicas);
-    let seconds = timed(|| {
+    let seconds = timed_replacement(cluster, replicas, || {
         docker(
             cluster,
             &format!("service update {options} --image {WEB_V2} bench"),
         );
-        wait_until_replaced(cluster, replicas);
     });
     docker(cluster, "service rm bench");
     seconds
