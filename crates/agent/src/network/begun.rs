@@ -8,6 +8,9 @@ use skep_sys::Backoff;
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
+/// The kernel's flag of a process that has forked, and not called `execve` since.
+const PF_FORKNOEXEC: u32 = 0x40;
+
 /// Waits until a process has gone on from the program at this path, the gate, to another one. False where it has ended before.
 ///
 /// The kernel has no notification for an `execve`, so this polls: it takes the process a fraction of a millisecond once its
@@ -20,18 +23,54 @@ pub(crate) async fn has_begun(program: &Path, pid: i32) -> bool {
     let runs = format!("/proc/{pid}/exe");
     let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     loop {
+        // First, or the runtime could execute the gate between the two reads.
+        let is_runtime = is_before_exec(pid);
         match file(Path::new(&runs)) {
-            Some(found) if found == program => tokio::time::sleep(backoff.next_delay()).await,
+            Some(found) if is_runtime || found == program => tokio::time::sleep(backoff.next_delay()).await,
             found => return found.is_some(),
         }
     }
 }
 
+/// The engine reports a start once the runtime has released its child, which may not have executed the gate by then.
+fn is_before_exec(pid: i32) -> bool {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    // The ninth field. The second is a name in parentheses, which may contain anything.
+    let flags = stat
+        .rsplit_once(") ")
+        .and_then(|(_, rest)| rest.split(' ').nth(6)?.parse::<u32>().ok());
+    flags.is_some_and(|flags| flags & PF_FORKNOEXEC != 0)
+}
+
 #[cfg(test)]
 mod tests {
-    use std::process::{Command, Stdio};
+    use std::{
+        io::{BufRead, BufReader, Write},
+        process::{Command, Stdio},
+    };
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_child_of_the_runtime_has_not_begun_before_its_exec() {
+        let mut runtime = Command::new("sh")
+            .args(["-c", "exec 3<&0; (read line; exec cat) <&3 & echo $!; wait"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut pid = String::new();
+        BufReader::new(runtime.stdout.as_mut().unwrap())
+            .read_line(&mut pid)
+            .unwrap();
+        let gate = std::env::current_exe().unwrap();
+        let wait = has_begun(&gate, pid.trim().parse().unwrap());
+        tokio::pin!(wait);
+        assert!(tokio::time::timeout(PAUSE_MAX, &mut wait).await.is_err());
+        writeln!(runtime.stdin.as_mut().unwrap()).unwrap();
+        assert!(wait.await);
+        runtime.wait().unwrap();
+    }
 
     #[tokio::test]
     async fn a_process_is_waited_for_until_it_runs_something_else_or_ends() {
