@@ -2,9 +2,8 @@
 
 /** @import { ApiObject, Reference } from "./types.js" */
 import { may, pathOf, referenceTo, send } from "./api.js";
-import { h, update } from "./dom.js";
-import { messageOf } from "./format.js";
-import { failure } from "./widgets.js";
+import { h } from "./dom.js";
+import { dialog, field } from "./forms.js";
 
 /** @typedef {ApiObject & {spec?: {replicas?: number, paused?: boolean, unschedulable?: boolean}}} Target */
 /**
@@ -80,26 +79,7 @@ export function actionButtons(actions, object) {
 function confirmAction({ label, consequence, method, subresource, body }, object) {
   const title = `${label} ${object.kind.toLowerCase()}/${object.metadata.name}`;
   const replicas = h("input", { type: "number", min: 0, required: true, value: object.spec?.replicas });
-  const outcome = h("div");
-  const submit = h("button", { class: "primary" }, label);
-  const cancel = h("button", { type: "button", onclick: () => dialog.close() }, "Cancel");
-  const field = subresource === "scale" && h("label", {}, "Replicas", replicas);
-  const buttons = h("div", { class: "row" }, cancel, submit);
-  const form = h("form", { class: "stack" }, h("h1", {}, title), consequence, field, outcome, buttons);
-  /** @type {HTMLDialogElement} */
-  const dialog = h("dialog", { "aria-label": title }, form);
-  dialog.onclose = () => dialog.remove();
-  form.onsubmit = async (event) => {
-    event.preventDefault();
-    submit.disabled = true;
-    try {
-      await send(method, pathOf(referenceTo(object), subresource), body(object, replicas.valueAsNumber));
-      dialog.close();
-    } catch (error) {
-      update(outcome, failure(messageOf(error)));
-      submit.disabled = false;
-    }
-  };
-  document.querySelector("main")?.append(dialog);
-  dialog.showModal();
+  const content = [consequence, subresource === "scale" && field("Replicas", replicas)];
+  const submit = () => send(method, pathOf(referenceTo(object), subresource), body(object, replicas.valueAsNumber));
+  return dialog({ title, content, action: label, submit });
 }

@@ -11,10 +11,11 @@ const TIMEOUT_MS = 30_000;
 export const resources = [];
 
 export class ApiError extends Error {
-  /** @param {number} status 0 if there was no answer @param {string} message */
-  constructor(status, message) {
+  /** @param {number} status 0 if there was no answer @param {string} message @param {{field?: string, message: string}[]} causes */
+  constructor(status, message, causes = []) {
     super(message);
     this.status = status;
+    this.causes = causes;
   }
 }
 
@@ -44,7 +45,11 @@ export async function request(url, options = {}, token = localStorage.getItem(TO
   if (response.ok) return response;
   if (response.status === 401 && token === localStorage.getItem(TOKEN_KEY)) signOut();
   const status = await response.json().catch(() => ({}));
-  throw new ApiError(response.status, status.message ?? `The server answers with status ${response.status}.`);
+  throw new ApiError(
+    response.status,
+    status.message ?? `The server answers with status ${response.status}.`,
+    status.details?.causes,
+  );
 }
 
 /** @param {string} path @param {Parameters} parameters */

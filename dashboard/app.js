@@ -4,26 +4,8 @@ import { discover, ifForbidden, isSignedIn, list, signIn, signOut, userName } fr
 import { h, update } from "./dom.js";
 import { messageOf } from "./format.js";
 import { followCluster } from "./live.js";
-import { applicationsView } from "./views/applications.js";
-import { changesView } from "./views/changes.js";
-import { eventsView } from "./views/events.js";
-import { nodesView } from "./views/nodes.js";
-import { objectView } from "./views/object.js";
-import { overviewView } from "./views/overview.js";
-import { resourcesView } from "./views/resources.js";
-import { podsView, workloadsView } from "./views/workloads.js";
+import { VIEWS } from "./menu.js";
 import { badge, card, currentRoute, empty, failure, href, muted, select } from "./widgets.js";
-
-const MENU = [
-  { name: "overview", title: "Overview", render: overviewView },
-  { name: "nodes", title: "Nodes", render: nodesView },
-  { name: "workloads", title: "Workloads", render: workloadsView },
-  { name: "pods", title: "Pods", render: podsView },
-  { name: "events", title: "Events", render: eventsView },
-  { name: "changes", title: "Changes", render: changesView },
-  { name: "resources", title: "Resources", render: resourcesView },
-  { name: "applications", title: "Applications", render: applicationsView },
-];
 
 const main = h("main", { class: "stack", tabindex: -1 });
 const menu = h("nav", { "aria-label": "Views" });
@@ -41,7 +23,11 @@ async function start() {
   const [user] = await Promise.all([userName(), discover()]);
   const connection = h("span", { role: "status" });
   const footer = h("footer", {}, connection, muted(user), h("button", { onclick: signOut }, "Sign out"));
-  document.body.replaceChildren(h("aside", {}, brand(), scope, menu, footer), main);
+  document.body.replaceChildren(
+    h("aside", {}, brand(), scope, menu, footer),
+    main,
+    h("div", { class: "notices", role: "status" }),
+  );
   navigate();
   await followCluster((connected) => {
     update(connection, badge(connected ? { text: "Live", tone: "good" } : { text: "Offline", tone: "bad" }));
@@ -65,17 +51,14 @@ async function navigate() {
   visit.abort();
   visit = new AbortController();
   const { signal } = visit;
-  const { view, parameters } = currentRoute();
+  const { view, path, parameters } = currentRoute();
   const namespace = parameters.namespace ?? "";
-  const page =
-    view === "object"
-      ? { title: parameters.name, render: objectView }
-      : (MENU.find(({ name }) => name === view) ?? MENU[0]);
+  const page = VIEWS.find(({ name }) => name === view) ?? VIEWS[0];
   document.title = `${page.title} · skep`;
-  const links = MENU.map((entry, index) =>
+  const links = VIEWS.filter(({ group }) => group).map((entry) =>
     h(
       "a",
-      { href: href(entry.name), "aria-current": entry === page && "page", "aria-keyshortcuts": index + 1 },
+      { href: href(entry.name), "aria-current": entry === page && "page", "aria-keyshortcuts": entry.key },
       entry.title,
     ),
   );
@@ -84,7 +67,7 @@ async function navigate() {
   main.focus({ preventScroll: true });
   try {
     const [content, picker] = await Promise.all([
-      page.render({ namespace, parameters, signal }),
+      page.render({ namespace, path, parameters, signal }),
       namespacePicker(namespace),
     ]);
     if (signal.aborted) return;

@@ -171,6 +171,18 @@ export interface Queries {
 /** What a view is shown for. An empty namespace stands for all; `signal` aborts when the user leaves. */
 export interface Visit {
   namespace: string;
+  /** The segments after the view's name, as in `#/applications/NAMESPACE/NAME`. */
+  path: string[];
   parameters: Parameters;
   signal: AbortSignal;
+}
+
+export interface View {
+  name: string;
+  title: string;
+  group?: "Site" | "Details";
+  key?: string;
+  /** A kind: the menu has the view only for users who may list it in the whole cluster. */
+  needs?: string;
+  render(visit: Visit): Node[] | Promise<Node[]>;
 }

@@ -5,16 +5,22 @@
 import { LIST_LIMIT } from "./api.js";
 import { h } from "./dom.js";
 
-/** The view and the parameters in the address: `#/view?name=value`. */
+/** The parts of the address: `#/view/path?name=value`. */
 export function currentRoute() {
-  const [view, search] = location.hash.slice(2).split("?");
-  return { view, parameters: Object.fromEntries(new URLSearchParams(search)) };
+  const [route, search] = location.hash.slice(2).split("?");
+  const [view, ...path] = route.split("/");
+  return { view, path, parameters: Object.fromEntries(new URLSearchParams(search)) };
 }
 
 /** The address of a view, in the chosen namespace. @param {string} view @param {Parameters} parameters */
 export function href(view, parameters = {}) {
   const all = Object.entries({ namespace: currentRoute().parameters.namespace, ...parameters });
   return `#/${view}?${new URLSearchParams(all.filter(([, value]) => value))}`;
+}
+
+/** @param {string} namespace @param {string} name */
+export function applicationHref(namespace, name, tab = "") {
+  return href(`applications/${encodeURIComponent(namespace)}/${encodeURIComponent(name)}`, { tab });
 }
 
 /** @param {Reference} object */
@@ -59,7 +65,7 @@ export function empty(text) {
 
 /** @param {string} text */
 export function failure(text) {
-  return h("p", { class: "callout bad", role: "alert" }, text);
+  return h("p", { class: "callout bad", role: "alert" }, prose(text));
 }
 
 /** @param {boolean} more */
@@ -73,7 +79,11 @@ export function table(columns, rows, ifEmpty) {
   const head = columns.map((name) => h("th", { scope: "col" }, name));
   const cells = rows.map((row) => row.map((cell, index) => h("td", { "data-label": columns[index] }, cell)));
   const body = cells.map((row) => h("tr", {}, row));
-  return h("div", { class: "scroll" }, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
+  return h(
+    "div",
+    { class: "scroll", tabindex: 0 },
+    h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)),
+  );
 }
 
 /** @param {string} label @param {[value: string, text: string][]} options */
@@ -100,4 +110,23 @@ export function matches(search, ...texts) {
 /** A search with `=` is a label selector, which the server applies. @param {string} search */
 export function parseSearch(search) {
   return search.includes("=") ? { text: "", labelSelector: search } : { text: search, labelSelector: "" };
+}
+
+/** @param {string[]} titles @param {string} chosen @param {(title: string) => string} hrefOf */
+export function tabs(titles, chosen, hrefOf) {
+  const links = titles.map((title) =>
+    h("a", { href: hrefOf(title), "aria-current": title === chosen && "page" }, title),
+  );
+  return h("nav", { class: "tabs", "aria-label": "Tabs" }, links);
+}
+
+/** A bar beside the text that states the same. @param {number} share from 0 to 1 @param {Tone} tone @param {string} text */
+export function meter(share, tone, text) {
+  const fill = h("span", { style: `width: ${Math.min(100, 100 * share)}%` });
+  return h("div", { class: "progress" }, h("div", { class: `bar ${tone}` }, fill), text);
+}
+
+/** A server's message, with its `quoted commands` as code. @param {string} text */
+export function prose(text) {
+  return text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? h("code", {}, part) : part));
 }
