@@ -1,7 +1,9 @@
 //! Conventions for stacks, the objects made from Compose files: labels, names, and the scheduling gates that order starts.
 
+mod obstacle;
 mod options;
 
+pub use obstacle::{container_failure, obstacle};
 pub use options::{CONTAINER_OPTIONS, ContainerOptions, HealthCheck, Lifetime, Restart};
 
 use crate::hash::{fnv, word};

@@ -2,6 +2,7 @@
 
 mod pod;
 
+use skep_api::stack::container_failure;
 use skep_api::{
     Condition, ConditionStatus, Container, ContainerStatus, Job, Kind, Pod, Protocol, ServiceType,
     health::Rule,
@@ -11,7 +12,6 @@ use skep_api::{
 use skep_client::Context;
 use skep_deploy_compose::RUNS_ONCE;
 
-use self::pod::failure;
 pub use self::pod::{obstacle, stays_with};
 use super::{
     inventory::{self, Item, WORKLOADS},
@@ -122,7 +122,7 @@ impl Service {
                 .filter_map(|pod| self.status_in(pod))
                 .map(|status| &status.state)
         };
-        if let Some(failure) = states().find_map(failure) {
+        if let Some(failure) = states().find_map(container_failure) {
             return Some((
                 Phase::Failed,
                 format!("{failure}, and its `restart` leaves it so"),
