@@ -63,6 +63,9 @@ pub enum Capture {
     AtMost(usize),
 }
 
+/// Takes each piece of an output.
+pub type Observer<'a> = dyn Fn(&[u8]) + Sync + 'a;
+
 /// Why a child has no exit status.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -85,6 +88,18 @@ struct Group(Child);
 /// # Errors
 /// If the child cannot be run, or exceeds a limit. An exit status other than 0 is no error.
 pub async fn run(command: &mut Command, options: Options<'_>) -> Result<Output, Error> {
+    run_observed(command, options, &|_| {}).await
+}
+
+/// As [`run`], and shows `observer` the captured standard error as it arrives.
+///
+/// # Errors
+/// As [`run`].
+pub async fn run_observed(
+    command: &mut Command,
+    options: Options<'_>,
+    observer: &Observer<'_>,
+) -> Result<Output, Error> {
     let stdin = match options.stdin {
         Input::Null => Stdio::null(),
         Input::Bytes(_) | Input::KeptOpen(_) => Stdio::piped(),
@@ -95,18 +110,22 @@ pub async fn run(command: &mut Command, options: Options<'_>) -> Result<Output, 
         .stderr(options.stderr.stdio());
     let mut group = Group(command.process_group(0).spawn()?);
     let limit = options.timeout.unwrap_or(Duration::MAX);
-    let ended = timeout(limit, communicate(&mut group.0, options)).await;
+    let ended = timeout(limit, communicate(&mut group.0, options, observer)).await;
     ended.map_err(|_| Error::TimedOut)?
 }
 
-async fn communicate(child: &mut Child, options: Options<'_>) -> Result<Output, Error> {
+async fn communicate(
+    child: &mut Child,
+    options: Options<'_>,
+    observer: &Observer<'_>,
+) -> Result<Output, Error> {
     let mut stdin = child.stdin.take();
     let mut stdout = Vec::new();
     let mut stderr = Vec::new();
     let status = {
         let input = options.stdin.write(&mut stdin);
-        let output = options.stdout.read(child.stdout.take(), &mut stdout);
-        let errors = options.stderr.read(child.stderr.take(), &mut stderr);
+        let output = options.stdout.read(child.stdout.take(), &mut stdout, &|_| {});
+        let errors = options.stderr.read(child.stderr.take(), &mut stderr, observer);
         let mut streams = pin!(async { tokio::try_join!(input, output, errors).map(drop) });
         tokio::select! {
             result = &mut streams => {
@@ -147,10 +166,16 @@ impl Capture {
         }
     }
 
-    async fn read(self, pipe: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) -> Result<(), Error> {
+    async fn read(
+        self,
+        pipe: Option<impl AsyncRead + Unpin>,
+        kept: &mut Vec<u8>,
+        observer: &Observer<'_>,
+    ) -> Result<(), Error> {
         let Some(mut pipe) = pipe else { return Ok(()) };
         let mut buffer = vec![0; 8192];
         while let length @ 1.. = pipe.read(&mut buffer).await? {
+            observer(&buffer[..length]);
             kept.extend_from_slice(&buffer[..length]);
             match self {
                 Self::Head(max) => kept.truncate(max),
