@@ -5,18 +5,19 @@ use crate::{
     Condition, DaemonSet, DaemonSetUpdateStrategyType, Deployment, DeploymentStatus, Job, Object,
     StatefulSet, StatefulSetUpdateStrategyType,
     rollout::{ROLLED_BACK, RolloutPhase},
+    stack::{Ending, RUNS_ONCE},
 };
 
 /// From the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
-    /// The rollout is complete, and all wanted pods are available.
+    /// The rollout is complete, and all wanted pods are available or have completed.
     Healthy,
     /// A rollout with enough available pods, or a Job that runs.
     Updating,
     /// The workload has fewer available pods than it wants.
     Unavailable,
-    /// A Job has failed, or a rollout was given up.
+    /// A Job has failed, a rollout was given up, or a service of a stack has failed and is not restarted.
     Failed,
 }
 
@@ -186,6 +187,8 @@ impl Object {
     pub fn health(&self) -> Health {
         if has_failed(self) {
             Health::Failed
+        } else if self.ending() == Some(Ending::Completed) {
+            Health::Healthy
         } else if self
             .availability()
             .is_some_and(|(available, wanted)| available < wanted)
@@ -224,6 +227,8 @@ fn has_failed(object: &Object) -> bool {
     is_given_up
         || match object {
             Object::Job(job) => Condition::is_true(&job.status.conditions, Job::FAILED),
+            // Pods that have completed never become available, so their rollout passes its deadline.
+            _ if object.ending().is_some() => object.ending() != Some(Ending::Completed),
             Object::Deployment(deployment) => Condition::find(&deployment.status.conditions, "Progressing")
                 .is_some_and(|condition| condition.reason == "ProgressDeadlineExceeded"),
             _ => false,
@@ -233,11 +238,17 @@ fn has_failed(object: &Object) -> bool {
 /// A Job is judged as by `helm --wait-for-jobs`. Kinds other than workloads are ready when they exist.
 fn is_ready(object: &Object) -> bool {
     match object {
-        Object::Job(job) => job.end().is_some() || job.spec.is_suspended(),
+        Object::Job(job) => job.end().is_some() || job.spec.is_suspended() || is_running_service(job),
         _ => object
             .progress()
             .is_none_or(|progress| progress.is_complete(Rule::Health)),
     }
+}
+
+/// A service with `restart: "no"` is a Job that need not end.
+fn is_running_service(job: &Job) -> bool {
+    job.metadata.annotations.contains_key(RUNS_ONCE)
+        && job.status.ready.saturating_add(job.status.succeeded) >= job.spec.completions.unwrap_or(1)
 }
 
 #[cfg(test)]

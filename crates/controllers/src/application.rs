@@ -2,7 +2,7 @@
 
 use skep_api::{
     Application, ApplicationObject, Condition, ConditionStatus, Kind, Object, ObjectKey, ReleasePhase,
-    Resource, health::Health,
+    Resource, health::Health, stack::Ending,
 };
 use skep_state::{State, StateEvent};
 
@@ -108,9 +108,12 @@ fn health(state: &State, app: &Application) -> (&'static str, String) {
         ReleasePhase::Deployed | ReleasePhase::Superseded => {}
     }
     let kinds = Vec::from_iter(state.kinds());
-    let judged = |entry: &ApplicationObject| {
+    let find = |entry: &ApplicationObject| {
         let kind = kinds.iter().find(|kind| entry.is_of(**kind));
-        let object = kind.and_then(|kind| state.object(*kind, &entry.key()));
+        kind.and_then(|kind| state.object(*kind, &entry.key()))
+    };
+    let judged = |entry: &ApplicationObject| {
+        let object = find(entry);
         // A finished Job may delete itself.
         problem(object.map(AsRef::as_ref)).filter(|_| object.is_some() || !entry.is_of(Kind::Job))
     };
@@ -122,7 +125,10 @@ fn health(state: &State, app: &Application) -> (&'static str, String) {
     match worst {
         None => ("Healthy", String::new()),
         Some((Problem::Unready, entry)) => ("Progressing", format!("{entry} is not ready")),
-        Some((Problem::Failed, entry)) => ("Degraded", format!("{entry} has failed")),
+        Some((Problem::Failed, entry)) => match find(entry).and_then(|object| object.ending()) {
+            Some(Ending::Failed(how)) => ("Degraded", format!("{entry} has failed: {how}")),
+            _ => ("Degraded", format!("{entry} has failed")),
+        },
         Some((Problem::Missing, entry)) => (
             "Incomplete",
             format!("{entry} is missing: {} creates it", app.command("sync")),

@@ -50,6 +50,7 @@ mod replicated;
 mod revisions;
 mod rollout;
 mod run_once;
+mod service_ending;
 mod settings;
 mod start_order;
 mod stateful_set;
@@ -98,6 +99,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(cron_job::CronJobController),
         Box::new(start_order::StartOrderController),
         Box::new(run_once::RunOnceController),
+        Box::new(service_ending::ServiceEndingController),
         Box::new(adoption::AdoptionController),
         Box::new(garbage::GarbageCollector),
         Box::new(namespace::NamespaceController),

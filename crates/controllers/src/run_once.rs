@@ -1,10 +1,10 @@
 //! Services of a stack that run to their end without being Jobs. Their pod stays, and a drain or a lost node would replace it and
 //! run the task again. So its owner remembers the completion, and a successor of the same template waits behind a scheduling gate.
 
-use skep_admission::plugins::run_once::{is_done, is_held_back, sole_owner, template_hash};
+use skep_admission::plugins::run_once::{is_done, sole_owner, template_hash};
 use skep_api::{
     Kind, ObjectKey, Pod, Resource,
-    stack::{COMPLETED, CONTAINER_OPTIONS, ContainerOptions, Restart},
+    stack::{COMPLETED, Ending, SERVICE, is_held_back},
 };
 use skep_state::{Change, State, StateEvent};
 
@@ -33,7 +33,13 @@ impl Controller for RunOnceController {
         }
         let before = event.before.as_deref();
         if before.is_none_or(|owner| !owner.meta().annotations.contains_key(COMPLETED)) {
-            return Vec::new();
+            // The owner's status changes when its pod ends, and that write may have won over the annotation.
+            let owner = before.filter(|owner| owner.meta().labels.contains_key(SERVICE));
+            let owned = owner
+                .into_iter()
+                .flat_map(|owner| state.owned_by(&owner.meta().uid));
+            let pods = owned.filter_map(|pod| Pod::from_object(pod));
+            return pods.filter(|pod| has_completed(pod)).map(Resource::key).collect();
         }
         let held = state.unbound_pods().filter(|pod| is_held_back(pod));
         held.map(Resource::key).collect()
@@ -72,16 +78,7 @@ fn next(state: &State, pod: &Pod) -> Option<Change> {
 
 fn has_completed(pod: &Pod) -> bool {
     let statuses = &pod.status.container_statuses;
-    pod.metadata.annotations.contains_key(CONTAINER_OPTIONS)
-        && is_active(pod)
-        && !statuses.is_empty()
-        && statuses.iter().all(|status| {
-            status
-                .state
-                .terminated
-                .as_ref()
-                .is_some_and(|end| end.exit_code == 0)
-                && ContainerOptions::of(&pod.metadata, &status.name)
-                    .is_some_and(|options| options.restart != Restart::Always)
-        })
+    is_active(pod)
+        && Ending::of(pod) == Some(Ending::Completed)
+        && statuses.iter().all(|status| status.state.terminated.is_some())
 }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use skep_admission::plugins::run_once::is_held_back;
 use skep_api::{
     Condition, Job, Kind, ObjectKey, Pod, PodPhase, Resource,
-    stack::{SERVICE, StartCondition},
+    stack::{SERVICE, StartCondition, is_held_back},
 };
 use skep_state::{Change, State, StateEvent};
 

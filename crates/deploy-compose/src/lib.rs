@@ -14,9 +14,7 @@ mod site;
 mod units;
 
 pub use build::{Build, BuildPolicy};
-pub use convert::{
-    CONTAINER_NAME, NO_ENTRYPOINT, Options, RUNS_ONCE, Requirement, SPEC_HASH, Stack, convert,
-};
+pub use convert::{CONTAINER_NAME, NO_ENTRYPOINT, Options, Requirement, SPEC_HASH, Stack, convert};
 pub use files::{Entry, FILE_BYTES_MAX, Files};
 pub use load::{Input, Project, Source, Variables, load, split_command, variables};
 pub use report::{Diagnostic, Location, Report, Severity};

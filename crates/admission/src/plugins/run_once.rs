@@ -2,7 +2,7 @@
 
 use skep_api::{
     Object, Pod, PodSchedulingGate,
-    stack::{COMPLETED, CONTAINER_OPTIONS},
+    stack::{COMPLETED, CONTAINER_OPTIONS, is_held_back},
 };
 use skep_state::State;
 
@@ -19,14 +19,6 @@ pub(crate) fn hold_back(review: &mut Review<'_>, pod: &mut Pod) {
             name: COMPLETED.to_owned(),
         });
     }
-}
-
-/// True if the pod stands for one that has completed.
-pub fn is_held_back(pod: &Pod) -> bool {
-    pod.spec
-        .scheduling_gates
-        .iter()
-        .any(|gate| gate.name == COMPLETED)
 }
 
 /// True if the pod's owner has recorded the completion of the pod's template.

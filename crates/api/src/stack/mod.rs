@@ -1,8 +1,12 @@
 //! Conventions for stacks, the objects made from Compose files: labels, names, and the scheduling gates that order starts.
 
+mod ending;
+mod image_pin;
 mod obstacle;
 mod options;
 
+pub use ending::{ENDED, Ending, has_ended_for_good, is_held_back};
+pub use image_pin::{IMAGE_PINS, ImagePin};
 pub use obstacle::{container_failure, obstacle};
 pub use options::{CONTAINER_OPTIONS, ContainerOptions, HealthCheck, Lifetime, Restart};
 
@@ -44,6 +48,9 @@ pub const IMAGE_VOLUMES: &str = "skep.io/ImageVolumes";
 /// Annotation of a ReplicaSet or StatefulSet, with a template's hash: a pod of that template has run to its end. Also the
 /// scheduling gate that keeps its successors from running again.
 pub const COMPLETED: &str = "skep.io/completed";
+
+/// Job annotation: it stands for a service that is never restarted, and that may well run for ever.
+pub const RUNS_ONCE: &str = "skep.io/runs-once";
 
 /// The longest name of an object; it leaves room for the suffixes of pods and Services.
 const NAME_BYTES_MAX: usize = 50;

@@ -42,9 +42,6 @@ use crate::{Adopted, Files, Location, Project, Report, Site, Upload, node::Node}
 /// Job annotation: a hash of its spec. Jobs are immutable, so one with another hash has to be replaced.
 pub const SPEC_HASH: &str = "skep.io/spec-hash";
 
-/// Job annotation: it stands for a service that is never restarted, and that may well run for ever.
-pub const RUNS_ONCE: &str = "skep.io/runs-once";
-
 /// The longest name in a file: that of a host in DNS.
 const NAME_BYTES_MAX: usize = 253;
 

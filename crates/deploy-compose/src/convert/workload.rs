@@ -1,10 +1,13 @@
 //! Chooses the kind of workload for a service, and assembles it.
 
 use serde_json::{Value as Json, json};
-use skep_api::{Kind, stack::Restart};
+use skep_api::{
+    Kind,
+    stack::{RUNS_ONCE, Restart},
+};
 
 use super::{
-    Converter, RUNS_ONCE, SPEC_HASH, Service,
+    Converter, SPEC_HASH, Service,
     container::SLOT,
     discovery::Names,
     fields::{self, hash},

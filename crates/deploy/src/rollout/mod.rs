@@ -13,6 +13,7 @@ use skep_api::{
     Condition, Deployment, Object,
     health::{Pending, Progress, Rule},
     rollout::{Policy, ROLLED_BACK, RolloutPhase},
+    stack::Ending,
 };
 use skep_client::{Context, ResourceId, live, reads};
 
@@ -81,8 +82,13 @@ pub enum Stage {
 /// # Errors
 /// If the rollout has failed or was rolled back.
 pub fn stage_of(workload: &Workload) -> anyhow::Result<Stage> {
-    if let Some(seen) = supervised(workload) {
-        return seen;
+    let title = || format!("{} \"{}\"", workload.kind().singular(), workload.meta().name);
+    match (supervised(workload), workload.object.ending()) {
+        (Some(Err(failure)), _) => return Err(failure),
+        (_, Some(Ending::Completed)) => return Ok(Stage::Finished(format!("{} has completed", title()))),
+        (Some(seen), _) => return seen,
+        (None, Some(Ending::Failed(how))) => bail!("{} has failed: {how}", title()),
+        (None, None) => {}
     }
     match &workload.object {
         Object::StatefulSet(set) => sets::stateful_set(set),

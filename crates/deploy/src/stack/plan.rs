@@ -212,6 +212,6 @@ mod tests {
         };
         let orphans = orphans("shop", &wanted, &live);
         assert_eq!(names(&orphans), ["a-published"]);
-        assert_eq!(names(&[]), ["b", "a-published", "b"]);
+        assert_eq!(names(&[]), ["b-vip", "b", "a-published", "b"]);
     }
 }

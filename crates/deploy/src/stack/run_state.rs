@@ -1,8 +1,8 @@
 //! Predicates on a service's workload and pods: stopped, finished or ended.
 
 use skep_api::{
-    ConditionStatus, ContainerStatus, Kind, Pod,
-    stack::{COMPLETED, ContainerOptions},
+    ConditionStatus, Kind, Pod,
+    stack::{has_ended_for_good, is_held_back},
 };
 
 use super::inventory::Item;
@@ -34,23 +34,8 @@ pub(super) fn has_ended(pod: &Item) -> bool {
     let Some(pod) = pod.get::<Pod>() else {
         return false;
     };
-    let is_over = |status: &ContainerStatus| {
-        let restarts = u32::try_from(status.restart_count).unwrap_or(0);
-        let options = ContainerOptions::of(&pod.metadata, &status.name).unwrap_or_default();
-        status
-            .state
-            .terminated
-            .as_ref()
-            .is_some_and(|ended| !options.restart.allows(ended.exit_code == 0, restarts))
-    };
+    let is_over = |status| has_ended_for_good(pod, status);
     !pod.is_terminal()
         && !pod.metadata.is_deleting()
-        && (is_held(pod) || pod.status.container_statuses.iter().any(is_over))
-}
-
-pub(super) fn is_held(pod: &Pod) -> bool {
-    pod.spec
-        .scheduling_gates
-        .iter()
-        .any(|gate| gate.name == COMPLETED)
+        && (is_held_back(pod) || pod.status.container_statuses.iter().any(is_over))
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use skep_api::{
     Kind, Pod,
     merge::merge_patch,
-    stack::{COMPLETED, SERVICE},
+    stack::{COMPLETED, SERVICE, is_held_back},
     well_known::OF_JOB,
 };
 use skep_client::{
@@ -16,7 +16,7 @@ use skep_proto::Validation;
 
 use super::{
     inventory::{self, Item},
-    run_state::{STOPPED, has_ended, is_finished, is_held, is_stopped, replicas},
+    run_state::{STOPPED, has_ended, is_finished, is_stopped, replicas},
     status::Service,
 };
 
@@ -101,11 +101,11 @@ pub(super) async fn replace_ended_pods(
         for pod in inventory::list(ctx, &[Kind::Pod], stack, &selector)
             .await?
             .iter()
-            .filter(|pod| pod.get().is_some_and(is_held))
+            .filter(|pod| pod.get().is_some_and(is_held_back))
         {
             live::follow(ctx, &pod.id, async |pod: Option<&Value>| {
                 let pod = pod.cloned().map(live::typed::<Pod>).transpose()?;
-                Ok(pod.is_none_or(|pod| !is_held(&pod)).then_some(()))
+                Ok(pod.is_none_or(|pod| !is_held_back(&pod)).then_some(()))
             })
             .await?;
         }

@@ -7,10 +7,9 @@ use skep_api::{
     Condition, ConditionStatus, Container, ContainerStatus, Job, Kind, Pod, Protocol, ServiceType,
     health::Rule,
     rollout::{ROLLED_BACK, RolloutPhase},
-    stack::SERVICE,
+    stack::{RUNS_ONCE, SERVICE},
 };
 use skep_client::Context;
-use skep_deploy_compose::RUNS_ONCE;
 
 pub use self::pod::{obstacle, stays_with};
 use super::{

@@ -3,7 +3,7 @@
 use skep_api::{
     Condition, ConditionStatus, Container, ContainerState, ContainerStateTerminated, ContainerStateWaiting,
     ContainerStatus, Event, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, Probe, Time,
-    duration,
+    duration, stack::Ending,
 };
 use skep_proto::pod_messages::{back_off, is_about_probe, is_pull_failed, parse_back_off, parse_pull_cause};
 use skep_state::State;
@@ -21,6 +21,13 @@ pub(crate) fn waits(state: &State, pod: &Pod, now: Time) -> Vec<String> {
     }
     if pod.is_terminal() || pod.is_ready() {
         return Vec::new();
+    }
+    match Ending::of(pod) {
+        Some(Ending::Completed) => return Vec::new(),
+        Some(Ending::Failed(how)) => {
+            return vec![format!("`skep stack start {}`: {how}", pod.metadata.namespace)];
+        }
+        None => {}
     }
     if pod.spec.node_name.is_empty() {
         return vec![placement(pod)];
