@@ -4,7 +4,8 @@ use crate::{
     plugins::{
         claim, default_tolerations, foreign_controllers, image_volumes, ingress, limit_ranger,
         memory_pressure, missing_owners, pod_defaults, pod_security, priority, rollout_format, run_once,
-        runtime_class, selector, service_account, storage_protection, template_warnings, tier, token,
+        runtime_class, selector, service_account, stack_images, storage_protection, template_warnings, tier,
+        token,
     },
     review::Step,
     server_step::ServerStep,
@@ -35,6 +36,7 @@ pub static STEPS: &[Step] = &[
     Step::Pod("ServiceAccount/token", token::admit),
     Step::Pod("PodDefaults/qosClass", pod_defaults::qos_class),
     Step::Pod("ImageVolumes", image_volumes::mount_claims),
+    Step::Pod("StackImages", stack_images::inherit),
     Step::Pod("RunOnce", run_once::hold_back),
     Step::Pod("LimitRanger", limit_ranger::admit),
     Step::Pod("PodSecurity", pod_security::enforce),
@@ -92,6 +94,7 @@ mod tests {
             ServiceAccount/token
             PodDefaults/qosClass
             ImageVolumes
+            StackImages
             RunOnce
             LimitRanger
             PodSecurity

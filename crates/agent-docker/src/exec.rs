@@ -42,6 +42,9 @@ pub(super) async fn exec(
         tty: Some(spec.tty),
         detach_keys: Some(DETACH_KEYS.to_owned()),
         cmd: Some(spec.command.clone()),
+        user: Some(spec.user.clone()).filter(|user| !user.is_empty()),
+        env: Some(spec.env.clone()).filter(|env| !env.is_empty()),
+        working_dir: Some(spec.working_dir.clone()).filter(|path| !path.is_empty()),
         ..CreateExecOptions::<String>::default()
     };
     let exec_id = client.create_exec(id, options).await.map_err(error::from)?.id;

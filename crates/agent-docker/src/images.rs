@@ -119,6 +119,7 @@ fn from_inspect(found: ImageInspect) -> ImageInfo {
             found.repo_digests.unwrap_or_default(),
         ),
         size_bytes: bytes(found.size),
+        created: found.created.and_then(|time| time.parse().ok()),
         user: config.user.unwrap_or_default(),
         entrypoint: config.entrypoint.unwrap_or_default(),
         command: config.cmd.unwrap_or_default(),

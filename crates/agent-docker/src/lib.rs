@@ -19,6 +19,7 @@ mod kill_guard;
 mod lifecycle;
 mod logs;
 mod network;
+mod processes;
 mod resources;
 mod stats;
 mod storage;
@@ -271,6 +272,14 @@ impl Runtime for Docker {
 
     async fn exec(&self, id: &str, spec: &ExecSpec) -> Result<Exec, RuntimeError> {
         exec::exec(&self.client().await?, &self.host, id, spec).await
+    }
+
+    async fn signal(&self, id: &str, signal: &str) -> Result<(), RuntimeError> {
+        processes::signal(&self.client().await?, id, signal).await
+    }
+
+    async fn processes(&self, id: &str) -> Result<Vec<Vec<String>>, RuntimeError> {
+        processes::list(&self.client().await?, id).await
     }
 
     async fn attach(&self, id: &str, spec: AttachSpec) -> Result<Exec, RuntimeError> {

@@ -116,6 +116,8 @@ pub struct ImageInfo {
     pub names: Vec<String>,
     /// Bytes on disk.
     pub size_bytes: u64,
+    /// When it was built, if known.
+    pub created: Option<skep_api::Time>,
     /// User in the image's config; empty means root.
     pub user: String,
     /// The program that its containers run, with its first arguments; may be empty.

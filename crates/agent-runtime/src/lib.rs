@@ -165,6 +165,20 @@ pub trait Runtime: Send + Sync + 'static {
     /// Runs a command in a container.
     async fn exec(&self, id: &str, spec: &ExecSpec) -> Result<Exec, RuntimeError>;
 
+    /// Sends a signal, by name or number, to the main process of a running container.
+    async fn signal(&self, _id: &str, _signal: &str) -> Result<(), RuntimeError> {
+        Err(RuntimeError::Invalid(
+            "this engine cannot send signals".to_owned(),
+        ))
+    }
+
+    /// The processes of a running container, as the rows of `ps -ef` with their titles first.
+    async fn processes(&self, _id: &str) -> Result<Vec<Vec<String>>, RuntimeError> {
+        Err(RuntimeError::Invalid(
+            "this engine cannot list processes".to_owned(),
+        ))
+    }
+
     /// Attaches to a container's main process. The exit code is the container's, or 0 after detaching.
     async fn attach(&self, _id: &str, _spec: AttachSpec) -> Result<Exec, RuntimeError> {
         Err(RuntimeError::Invalid(

@@ -34,6 +34,12 @@ pub enum Output {
 pub struct ExecSpec {
     /// Program and arguments.
     pub command: Vec<String>,
+    /// `USER[:GROUP]`; empty for the container's.
+    pub user: String,
+    /// Further variables, as `NAME=VALUE`.
+    pub env: Vec<String>,
+    /// Empty for the container's.
+    pub working_dir: String,
     /// Connect standard input.
     pub stdin: bool,
     /// Allocate a terminal.

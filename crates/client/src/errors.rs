@@ -156,9 +156,9 @@ pub fn is_webhook_unreachable(error: &anyhow::Error) -> bool {
     error.to_string().contains("failed calling webhook")
 }
 
-/// True for the refusal of an old server that knows no other stream than exec. Only its message tells it from a bad request.
-pub(crate) fn is_exec_only(status: &Status) -> bool {
-    status.message() == "the first message must be start"
+/// True for the refusal of an old server that does not know this kind of stream. Only its message tells it from a bad request.
+pub(crate) fn is_unknown_stream(status: &Status) -> bool {
+    status.message().starts_with("the first message must be start")
 }
 
 /// True if a watch that has ended with this status can resume at its last revision.

@@ -32,7 +32,7 @@ impl PodStream {
                 sender,
                 answers: answers.into_inner(),
             }),
-            Err(status) if errors::is_exec_only(&status) => {
+            Err(status) if errors::is_unknown_stream(&status) => {
                 Err(Status::unimplemented("a server is too old for this command: upgrade all servers").into())
             }
             Err(status) => Err(status.into()),
@@ -48,6 +48,22 @@ impl PodStream {
         match next(&mut stream.answers).await? {
             Output::Opened(opened) => Ok((stream, opened)),
             _ => bail!("the agent did not confirm the stream"),
+        }
+    }
+}
+
+/// Opens a stream that takes no input, and returns all its standard output.
+///
+/// # Errors
+/// As [`PodStream::open`], or if the agent refuses.
+pub async fn output(ctx: &Context, first: Input) -> anyhow::Result<Vec<u8>> {
+    let mut stream = PodStream::open(ctx, first).await?;
+    let mut bytes = Vec::new();
+    loop {
+        match next(&mut stream.answers).await? {
+            Output::Stdout(chunk) => bytes.extend(chunk),
+            Output::ExitCode(_) => return Ok(bytes),
+            _ => {}
         }
     }
 }

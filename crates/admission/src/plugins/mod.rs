@@ -18,6 +18,7 @@ pub mod run_once;
 pub(crate) mod runtime_class;
 pub(crate) mod selector;
 pub(crate) mod service_account;
+pub(crate) mod stack_images;
 pub(crate) mod storage_protection;
 pub(crate) mod template_warnings;
 pub(crate) mod tier;

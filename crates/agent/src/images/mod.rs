@@ -2,12 +2,16 @@
 
 pub(crate) mod exchange;
 pub(crate) mod gc;
+mod meaning;
 pub(crate) mod registry;
 
 use std::{
     collections::HashMap,
     path::Path,
-    sync::{Arc, Mutex, atomic::AtomicU64},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -98,6 +102,29 @@ impl Images {
         self.forget(image).await;
         let info = self.get(image).await?;
         info.ok_or_else(|| RuntimeError::NotFound(format!("image {image} is gone right after its pull")))
+    }
+
+    /// Tries one user after the other while the registry does not let them have the image: it replies that there is none, or
+    /// demands another user.
+    pub(crate) async fn pull_as_any(
+        &self,
+        image: &str,
+        users: Vec<Credentials>,
+    ) -> Result<ImageInfo, RuntimeError> {
+        let mut users = users.into_iter();
+        let mut result = self.pull(image, users.next()).await;
+        for user in users {
+            if !matches!(
+                result,
+                Err(RuntimeError::Unauthorized(_) | RuntimeError::NotFound(_))
+            ) {
+                break;
+            }
+            result = self.pull(image, Some(user)).await;
+        }
+        let info = result?;
+        self.changes.fetch_add(1, Ordering::Relaxed);
+        Ok(info)
     }
 
     /// True if the cluster's own registry has the image.

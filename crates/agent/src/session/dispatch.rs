@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use skep_proto::{
-    OpenTunnel, TunnelError, TunnelUp, error_messages::UNKNOWN_PURPOSE, open_tunnel::Purpose,
+    OpenTunnel, RunOptions, TunnelError, TunnelUp, error_messages::UNKNOWN_PURPOSE, open_tunnel::Purpose,
     tunnel_up::Message as Up,
 };
 use tokio::{sync::mpsc, task::JoinSet};
@@ -12,7 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::{
     attach, blob,
     connect::Client,
-    copy, exec, logs, ping, port_forward,
+    copy, exec, image, logs, ping, port_forward, process,
     tunnel::{Tunnel, TunnelHandles},
     volume,
 };
@@ -81,7 +81,9 @@ async fn serve(
             "the node has too many streams open; try again later",
         )),
         Some(Purpose::Logs(request)) => logs::serve(&mut tunnel, &request).await,
-        Some(Purpose::Exec(start)) => exec::serve(&mut tunnel, start).await,
+        Some(Purpose::Exec(start)) => exec::serve(&mut tunnel, start, RunOptions::default()).await,
+        Some(Purpose::Process(start)) => process::serve(&mut tunnel, start).await,
+        Some(Purpose::Image(query)) => Box::pin(image::serve(&mut tunnel, &query)).await,
         Some(Purpose::Attach(start)) => attach::serve(&mut tunnel, &start).await,
         Some(Purpose::PortForward(start)) => port_forward::serve(&mut tunnel, &start).await,
         Some(Purpose::Copy(start)) => copy::serve(&mut tunnel, start).await,

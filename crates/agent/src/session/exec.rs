@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use futures::StreamExt;
 use skep_agent_runtime::{Exec, ExecInput, ExecSpec, Output};
-use skep_proto::{ExecStart, TunnelDown, tunnel_down::Message as Down, tunnel_up::Message as Up};
+use skep_proto::{ExecStart, RunOptions, TunnelDown, tunnel_down::Message as Down, tunnel_up::Message as Up};
 
 use super::tunnel::{Tunnel, send};
 use crate::streams::{self, Refusal};
 
-pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), Refusal> {
+pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart, options: RunOptions) -> Result<(), Refusal> {
     if start.command.is_empty() {
         return Err(Refusal::new("BadRequest", "name a command to run"));
     }
@@ -24,6 +24,9 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), R
         .zip(u16::try_from(start.rows).ok());
     let spec = ExecSpec {
         command: start.command,
+        user: options.user,
+        env: options.env,
+        working_dir: options.working_dir,
         stdin: start.stdin,
         tty: start.tty,
         size: size.filter(|(columns, rows)| *columns > 0 && *rows > 0),
@@ -35,6 +38,12 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), R
         .exec(&run.id, &spec)
         .await
         .map_err(|error| Refusal::engine(&error))?;
+    if options.detach {
+        // Unread output would block the command.
+        tokio::spawn(exec.output.count());
+        tunnel.send(Up::ExitCode(0)).await;
+        return Ok(());
+    }
     transfer(tunnel, exec).await
 }
 

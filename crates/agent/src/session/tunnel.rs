@@ -9,7 +9,7 @@ use skep_proto::{TunnelDown, TunnelUp, tunnel_up::Message as Up};
 use tokio::sync::mpsc;
 use tonic::Streaming;
 
-use crate::{network::Network, streams::Streams};
+use crate::{images::Images, network::Network, streams::Streams};
 
 /// The handles used by tunnels.
 pub(crate) struct TunnelHandles {
@@ -19,6 +19,7 @@ pub(crate) struct TunnelHandles {
     pub(crate) roster: Arc<Roster>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) storage: Arc<Storage>,
+    pub(crate) images: Arc<Images>,
     pub(crate) exchange: skep_image_transfer::Node,
     pub(crate) network: Arc<Network>,
     pub(crate) streams: Arc<Streams>,

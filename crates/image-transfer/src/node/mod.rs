@@ -129,6 +129,16 @@ impl Node {
             .map(drop)
     }
 
+    /// The digests that the catalog has for an image's repository, cached ones included.
+    pub async fn recorded_digests(&self, image: &Reference) -> Result<Vec<Digest>> {
+        let listed = self.cluster()?.repository(image.repository()).await?;
+        Ok(listed
+            .images
+            .iter()
+            .filter_map(|entry| entry.digest.parse().ok())
+            .collect())
+    }
+
     /// Fails unless the user of this bearer token may push.
     pub async fn login(&self, token: &str) -> Result<()> {
         await_response(self.cluster()?.client().login(ImageLogin {

@@ -2,7 +2,7 @@
 
 use skep_access::Attributes;
 use skep_api::{FieldSelector, Kind, ObjectKey, default};
-use skep_proto::{VolumeOperation, exec_input::Input};
+use skep_proto::{ImageLookup, VolumeOperation, exec_input::Input, process_start::Action};
 
 /// A list or watch; of one object if the field selector names it.
 pub(crate) fn of_list(verb: &str, kind: Kind, namespace: &str, field_selector: &str) -> Attributes {
@@ -45,6 +45,23 @@ pub(crate) fn of_stream(first: &Input) -> Option<Vec<Attributes>> {
                     .then(|| of_pod("get", "log", &start.namespace, &start.pod)),
             );
             needed
+        }
+        Input::Process(start) => {
+            let exec = start.exec.clone().unwrap_or_default();
+            let mut needed = vec![of_pod("create", "exec", &exec.namespace, &exec.pod)];
+            // Only the author of a pod chooses its user.
+            if matches!(&start.action, Some(Action::Run(run)) if !run.user.is_empty()) {
+                needed.push(of_pod("create", "", &exec.namespace, ""));
+            }
+            needed
+        }
+        Input::Image(query) => {
+            let verb = if query.lookup() == ImageLookup::Deployed {
+                "list"
+            } else {
+                "create"
+            };
+            vec![of_pod(verb, "", &query.namespace, "")]
         }
         Input::Volume(start) => {
             // These reach the files of a node, or claims of other namespaces.

@@ -1,6 +1,6 @@
 //! Pods that go on running an image whose tag has moved: their events, and the images that they run.
 
-use skep_api::{Pod, image::Reference};
+use skep_api::{Pod, image::Reference, stack::IMAGE_PINS};
 use skep_controllers::EventNote;
 use skep_image_transfer::RunningImages;
 use skep_proto::ImageEntry;
@@ -20,12 +20,19 @@ pub(super) fn notes(state: &State, old: &[ImageEntry], new: &[ImageEntry]) -> Ve
     let moved = new.iter().filter(has_moved);
     let moved = moved.filter_map(|entry| Some((entry.reference.parse::<Reference>().ok()?, &entry.digest)));
     let notes = moved.flat_map(|(tag, digest)| {
-        let message = format!(
-            "{} now means {digest}, but the pod still runs the previous image: replace it, as with `skep rollout restart`",
+        let news = format!(
+            "{} now means {digest}, but the pod still runs the previous image",
             tag.familiar()
         );
         let pods = state.list::<Pod>(None).filter(move |pod| runs(pod, &tag));
-        pods.map(move |pod| EventNote::warning(pod, "registry", "ImageReplaced", message.clone()))
+        pods.map(move |pod| {
+            let remedy = if pod.metadata.annotations.contains_key(IMAGE_PINS) {
+                "deploy its stack again"
+            } else {
+                "replace it, as with `skep rollout restart`"
+            };
+            EventNote::warning(pod, "registry", "ImageReplaced", format!("{news}: {remedy}"))
+        })
     });
     notes.take(PODS_MAX).collect()
 }

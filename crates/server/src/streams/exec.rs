@@ -79,8 +79,10 @@ fn resolve(state: &State, first: ExecInput) -> Result<(Target, Purpose), Failure
             let target = target::whole_pod(state, &named(&start.namespace, &start.pod, ""))?;
             Ok((target, Purpose::PortForward(start)))
         }
+        Some(Input::Process(start)) => super::process::task(state, start),
+        Some(Input::Image(query)) => super::image::task(state, query),
         Some(Input::Volume(start)) => super::volume::task(state, &start),
-        _ => refused("the first message must be start, attach, port_forward, copy or volume"),
+        _ => refused("the first message must be start, attach, port_forward, copy, process, image or volume"),
     }
 }
 
@@ -164,6 +166,8 @@ async fn pipe_down(mut input: Inputs, down: mpsc::Sender<Result<TunnelDown, Stat
                     | Input::Attach(_)
                     | Input::PortForward(_)
                     | Input::Copy(_)
+                    | Input::Process(_)
+                    | Input::Image(_)
                     | Input::Volume(_),
                 )
                 | None => {

@@ -3,8 +3,10 @@
 mod blob;
 mod exec;
 mod forward;
+mod image;
 mod logs;
 mod ping;
+mod process;
 mod target;
 pub(crate) mod tunnels;
 mod volume;

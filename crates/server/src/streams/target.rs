@@ -80,7 +80,7 @@ fn find<'a>(state: &'a State, named: &Named<'_>) -> Result<(&'a Pod, Target), Fa
     Ok((pod, target(pod, container_name(pod, named.container)?)?))
 }
 
-fn pod<'a>(state: &'a State, named: &Named<'_>) -> Result<&'a Pod, Failure> {
+pub(super) fn pod<'a>(state: &'a State, named: &Named<'_>) -> Result<&'a Pod, Failure> {
     let namespace = if named.namespace.is_empty() {
         default::NAMESPACE
     } else {

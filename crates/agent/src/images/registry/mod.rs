@@ -1,5 +1,6 @@
 //! The node's registry: resolves image names, fills the store, and serves it to the engine and on loopback.
 
+mod digests;
 mod endpoint;
 mod pull;
 mod resolver;

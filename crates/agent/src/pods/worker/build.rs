@@ -89,8 +89,9 @@ pub(super) async fn container(
     );
     let inputs = Inputs { grant, ..inputs };
     let mut spec = spec::container(pod, container, &inputs).map_err(|error| error.to_string())?;
-    if image_policy::is_pinned_here(job, container) || lacks_tag(&image, &container.image) {
-        // The engine's tag may stand for another image than the checked one, or than in the cluster.
+    let is_untagged = options.is_some() && image.names.is_empty() && !image.id.is_empty();
+    if is_untagged || image_policy::is_pinned_here(job, container) || lacks_tag(&image, &container.image) {
+        // The engine's tag may stand for another image than the checked or pinned one, or than in the cluster.
         spec.image.clone_from(&image.id);
     }
     join_target(job, &mut spec);

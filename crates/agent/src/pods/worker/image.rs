@@ -1,11 +1,15 @@
 //! Sees to it that a container's image is there, by its pull policy. With any policy, a name in the cluster's registry wins
-//! over the engine's.
+//! over the engine's, and a stack's pin over both.
 
-use std::{sync::atomic::Ordering, time::Instant};
+use std::time::Instant;
 
-use skep_agent_node::spec::pull_credentials;
+use skep_agent_node::spec::{ContainerLabels, label, pull_credentials};
 use skep_agent_runtime::{ImageInfo, RuntimeError};
-use skep_api::{Container, ImagePullPolicy, image::Reference};
+use skep_api::{
+    Container, ImagePullPolicy,
+    image::{Digest, Reference},
+    stack::{CONTAINER_OPTIONS, ImagePin},
+};
 use skep_proto::pod_messages;
 
 use super::{
@@ -13,15 +17,18 @@ use super::{
     job::{Job, secrets},
     outcome::{ActionResult, Observation, Problem},
 };
-use crate::pods::lifecycle::Image;
+use crate::pods::lifecycle::{IMAGE_LABEL, Image};
 
 pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> ActionResult {
     let Some(container) = job.container(name) else {
         return Ok(Vec::new());
     };
-    let info = obtain(job, container)
-        .await
-        .map_err(|problem| (Vec::new(), problem))?;
+    let info = match of_former_run(job, container, attempt).await {
+        Some(info) => info,
+        None => obtain(job, container)
+            .await
+            .map_err(|problem| (Vec::new(), problem))?,
+    };
     Ok(vec![Observation::Image(name.to_owned(), Image { attempt, info })])
 }
 
@@ -33,7 +40,11 @@ pub(super) async fn obtain(job: &Job, container: &Container) -> Result<ImageInfo
         image: verdict.pinned(&container.image),
         ..container.clone()
     };
-    match find(job, container).await {
+    let found = match ImagePin::of(&job.desired.pod.metadata, container) {
+        Some(pin) => Box::pin(find_pinned(job, container, &pin)).await,
+        None => find(job, container).await,
+    };
+    match found {
         Ok(info) => Ok(info),
         Err(mut problem) => {
             if !problem.passing {
@@ -54,6 +65,85 @@ async fn remedy(job: &Job, container: &Container) -> Option<String> {
     let always_pulls = policy(container) == ImagePullPolicy::Always;
     let is_here = always_pulls && matches!(job.executor.images.get(image).await, Ok(Some(_)));
     is_here.then(|| format!("the image {image} is on this machine: `imagePullPolicy: IfNotPresent` uses it"))
+}
+
+/// The image with which the container of a stack has run so far, if no deployment has pinned one.
+async fn of_former_run(job: &Job, container: &Container, attempt: u32) -> Option<ImageInfo> {
+    let pod = &job.desired.pod.metadata;
+    if attempt == 0
+        || !pod.annotations.contains_key(CONTAINER_OPTIONS)
+        || ImagePin::of(pod, container).is_some()
+        || policy(container) == ImagePullPolicy::Always
+        || image_policy::is_enforced(job)
+    {
+        return None;
+    }
+    let runtime = &job.executor.runtime;
+    let mut labels = job.executor.identity.labels();
+    labels.insert(label::POD_UID.to_owned(), pod.uid.clone());
+    labels.insert(IMAGE_LABEL.to_owned(), container.image.clone());
+    let runs = runtime.containers(&labels).await.ok()?;
+    let (_, id) = runs
+        .into_iter()
+        .filter_map(|run| {
+            let labels = ContainerLabels::parse(&run.labels)?;
+            (labels.container_name == container.name).then_some((labels.attempt, run.image_id))
+        })
+        .max()?;
+    Some(present(job, container, runtime.image(&id).await.ok()??))
+}
+
+/// Looks for the pinned image by its id, by its digest, and under its tag.
+async fn find_pinned(job: &Job, container: &Container, pin: &ImagePin) -> Result<ImageInfo, Problem> {
+    if policy(container) != ImagePullPolicy::Always && pin.id.parse::<Digest>().is_ok() {
+        let found = job.executor.runtime.image(&pin.id).await;
+        let found = found.map_err(|error| Problem::engine("ImageInspectError", &error))?;
+        // A policy has judged the name, and the author of a pod may write any id beside it.
+        if let Some(info) =
+            found.filter(|info| !image_policy::is_enforced(job) || is_of_repository(info, &pin.image))
+        {
+            return Ok(present(job, container, info));
+        }
+    }
+    let mut why = "it is from no registry".to_owned();
+    if let Some(reference) = pin.reference() {
+        let by_digest = Container {
+            image: reference.familiar(),
+            ..container.clone()
+        };
+        match find(job, &by_digest).await {
+            Err(problem) if !problem.passing => why = problem.message,
+            result => return result,
+        }
+    }
+    match find(job, container).await {
+        Ok(info) if info.id == pin.id => Ok(info),
+        Err(problem) if problem.passing => Err(problem),
+        _ => {
+            let tag = &pin.image;
+            let message = format!(
+                "{tag} was deployed as the image {}, which this node cannot get ({why}): run `skep image push {tag}` where that image is, or `skep stack deploy --force-recreate` for the tag's present image",
+                pin.short_id()
+            );
+            job.emit_event(
+                &container.name,
+                true,
+                "Failed",
+                pod_messages::pull_failed(tag, &message),
+            );
+            Err(Problem::new("ErrImagePull", message))
+        }
+    }
+}
+
+fn is_of_repository(info: &ImageInfo, image: &str) -> bool {
+    let mut names = info
+        .names
+        .iter()
+        .filter_map(|name| name.parse::<Reference>().ok());
+    image
+        .parse::<Reference>()
+        .is_ok_and(|image| names.any(|name| name.repository() == image.repository()))
 }
 
 async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
@@ -113,9 +203,9 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
     let image = &container.image;
     job.emit_event(name, false, "Pulling", format!("Pulling image \"{image}\""));
     let begin = Instant::now();
-    match pull_as_any(job, image).await {
+    let users = pull_credentials(&secrets(job), image);
+    match job.executor.images.pull_as_any(image, users).await {
         Ok(info) => {
-            job.executor.images.changes.fetch_add(1, Ordering::Relaxed);
             let took = begin.elapsed();
             job.emit_event(
                 name,
@@ -133,23 +223,6 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
             Err(problem)
         }
     }
-}
-
-/// Tries one user after the other while the registry does not let them have the image: it replies that there is none, or demands
-/// another user.
-async fn pull_as_any(job: &Job, image: &str) -> Result<ImageInfo, RuntimeError> {
-    let mut users = pull_credentials(&secrets(job), image).into_iter();
-    let mut result = job.executor.images.pull(image, users.next()).await;
-    for user in users {
-        if !matches!(
-            result,
-            Err(RuntimeError::Unauthorized(_) | RuntimeError::NotFound(_))
-        ) {
-            break;
-        }
-        result = job.executor.images.pull(image, Some(user)).await;
-    }
-    result
 }
 
 /// The stated policy; Always for `:latest` and no tag, else IfNotPresent.

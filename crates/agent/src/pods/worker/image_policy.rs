@@ -70,6 +70,11 @@ pub(super) fn is_pinned_here(job: &Job, container: &Container) -> bool {
             .any(|policy| policy.spec.needs_digest())
 }
 
+/// True if a policy is enforced in the pod's namespace, for whichever images.
+pub(super) fn is_enforced(job: &Job) -> bool {
+    !Assigned::of(job).enforced().is_empty()
+}
+
 impl<'a> Assigned<'a> {
     fn of(job: &'a Job) -> Self {
         Self {
@@ -78,8 +83,15 @@ impl<'a> Assigned<'a> {
         }
     }
 
-    /// The enforced policies for an image. A namespace that is unknown counts as selected.
+    /// The enforced policies for an image.
     fn policies(&self, image: &str) -> Vec<&ImagePolicy> {
+        let mut policies = self.enforced();
+        policies.retain(|policy| policy.spec.applies_to(image));
+        policies
+    }
+
+    /// A namespace that is unknown counts as selected.
+    fn enforced(&self) -> Vec<&ImagePolicy> {
         let namespace = self
             .inputs
             .get(&(Kind::Namespace, ObjectKey::cluster(&self.pod.namespace)));
@@ -89,7 +101,7 @@ impl<'a> Assigned<'a> {
             .filter(|ImagePolicy { spec, .. }| {
                 let is_selected =
                     namespace.is_none_or(|one| spec.namespace_selector.matches(&one.meta().labels));
-                spec.is_enforced() && is_selected && spec.applies_to(image)
+                spec.is_enforced() && is_selected
             })
             .collect()
     }
