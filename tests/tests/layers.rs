@@ -43,7 +43,7 @@ const SERVER: &[&str] = &[
     "listeners dashboard hooks rest grpc metrics",
     "tasks",
     "agent_sessions telemetry alerts write dynamic_admission image_policy pod_security images usage history read outbound streams agent_registry network",
-    "authorize join members format membership identity shared_settings peers",
+    "authorize login join members format membership identity shared_settings peers",
     "replica config audit clock stamp blocking failure error",
 ];
 

@@ -61,7 +61,7 @@ impl Caller {
     }
 }
 
-/// True for the Secrets with the cluster's CA, its join tokens, its revocations, its sealing keys, and the CA of its own issuer.
+/// True for the Secrets with the cluster's CA, its join tokens, its revocations, its logins, its sealing keys, and the CA of its own issuer.
 pub fn is_cluster_key(secret: &Secret) -> bool {
     [
         "skep.io/ca",
@@ -77,4 +77,5 @@ pub fn is_cluster_key(secret: &Secret) -> bool {
 fn is_reserved(name: &str) -> bool {
     ["skep-ca", skep_api::well_known::SERVICES_CA, SEALING_KEYS_NAME].contains(&name)
         || name.starts_with("revoked-")
+        || name.starts_with("skep-login-")
 }

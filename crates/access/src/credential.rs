@@ -32,4 +32,6 @@ pub enum Source {
     TokenFile(String),
     /// A token of a service account.
     ServiceAccount(Box<Binding>),
+    /// A stored session of the dashboard, by its id.
+    Session(String),
 }

@@ -123,6 +123,11 @@ impl<'a> Jwt<'a> {
 }
 
 impl Claims {
+    /// The value by which a client has tied an ID token to one sign-in.
+    pub fn nonce(&self) -> &str {
+        self.0["nonce"].as_str().unwrap_or_default()
+    }
+
     /// The recipients that the token is meant for.
     pub fn audiences(&self) -> Vec<&str> {
         self.strings("aud")

@@ -13,6 +13,7 @@ mod failures;
 mod manifests;
 pub mod output;
 mod past;
+pub mod secret_input;
 
 pub use args::{taint::parse_taint, write::DryRunArgs};
 pub use client_command::ClientCommand;

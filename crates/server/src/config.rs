@@ -182,4 +182,33 @@ pub struct AccessConfig {
     pub oidc: Option<OidcConfig>,
     /// `None` for no audit log.
     pub audit: Option<AuditConfig>,
+    /// How browsers reach the dashboard, and sign in.
+    pub dashboard: DashboardConfig,
+}
+
+/// Settings of the dashboard.
+#[derive(Clone, Debug)]
+pub struct DashboardConfig {
+    /// A further address with TLS, which asks for no client certificate.
+    pub listen: Option<SocketAddr>,
+    /// The lifetime of a session that began with a password or OpenID Connect.
+    pub session_lifetime: Duration,
+    /// The file with the client's secret, for an OpenID Connect provider that demands one.
+    pub oidc_secret_file: Option<PathBuf>,
+    /// The scopes to ask the provider for, besides `openid`.
+    pub oidc_scopes: Vec<String>,
+    /// The directories of the channels whose sites the dashboard shows.
+    pub channels: Vec<PathBuf>,
+}
+
+impl Default for DashboardConfig {
+    fn default() -> Self {
+        Self {
+            listen: None,
+            session_lifetime: Duration::from_hours(30 * 24),
+            oidc_secret_file: None,
+            oidc_scopes: Vec::new(),
+            channels: Vec::new(),
+        }
+    }
 }

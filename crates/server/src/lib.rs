@@ -25,6 +25,7 @@ mod image_policy;
 mod images;
 mod join;
 mod listeners;
+mod login;
 mod members;
 mod membership;
 mod metrics;
@@ -47,7 +48,9 @@ mod usage;
 mod write;
 
 pub use audit::AuditConfig;
-pub use config::{AccessConfig, ClusterConfig, NetworkConfig, OpenHook, ServerConfig, StartMode};
+pub use config::{
+    AccessConfig, ClusterConfig, DashboardConfig, NetworkConfig, OpenHook, ServerConfig, StartMode,
+};
 pub use error::ServerError;
 pub use identity::server_name_in;
 pub use network::{MachineNetwork, check_ranges, free_ranges};

@@ -1,13 +1,13 @@
 //! Reads passphrases from a file, standard input or a terminal without echo.
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
+use skep_cli::secret_input::{line, typed};
 use skep_client::text::read_text;
 use skep_pki::{KeyFile, Keys, tpm::MachineKey};
 
@@ -72,44 +72,6 @@ pub(crate) fn recovery_key(file: &Path) -> anyhow::Result<MachineKey> {
         line()?
     };
     Ok(text.parse()?)
-}
-
-fn line() -> anyhow::Result<String> {
-    let mut line = String::new();
-    io::stdin()
-        .read_line(&mut line)
-        .context("cannot read the passphrase")?;
-    Ok(line)
-}
-
-fn typed(prompt: &str) -> anyhow::Result<String> {
-    eprint!("{prompt}");
-    io::stderr().flush()?;
-    let silence = EchoGuard::begin()?;
-    let typed = line();
-    drop(silence);
-    eprintln!();
-    typed
-}
-
-/// Disables the terminal's echo until dropped.
-struct EchoGuard(Termios);
-
-impl EchoGuard {
-    fn begin() -> anyhow::Result<Self> {
-        let before = termios::tcgetattr(io::stdin())?;
-        let mut silent = before.clone();
-        silent.local_flags.remove(LocalFlags::ECHO);
-        termios::tcsetattr(io::stdin(), SetArg::TCSAFLUSH, &silent)?;
-        Ok(Self(before))
-    }
-}
-
-impl Drop for EchoGuard {
-    fn drop(&mut self) {
-        // A terminal that has gone away needs no restoring.
-        let _ = termios::tcsetattr(io::stdin(), SetArg::TCSADRAIN, &self.0);
-    }
 }
 
 /// The encryption keys of the server with this data directory, created if they do not exist. Asks for the passphrase if one is

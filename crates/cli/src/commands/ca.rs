@@ -60,7 +60,7 @@ enum CertAction {
 #[derive(Args, Debug)]
 #[group(required = true, multiple = false)]
 struct RevokeArgs {
-    /// User whose certificates are revoked: all that were issued so far
+    /// User whose certificates are revoked: all that were issued so far, and any password and sessions
     #[arg(value_name = "NAME")]
     user: Option<String>,
     /// Serial number of a single certificate, as printed by `openssl x509 -noout -serial`

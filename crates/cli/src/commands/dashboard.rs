@@ -40,7 +40,8 @@ pub(crate) async fn run(args: DashboardArgs, ctx: &Context) -> anyhow::Result<Ex
         "This link signs a browser in as {}. It works once, within {valid}.",
         link.user
     );
-    let namespace: String = form_urlencoded::byte_serialize(ctx.namespace().as_bytes()).collect();
+    let namespace = ctx.options().namespace.clone().unwrap_or_default();
+    let namespace: String = form_urlencoded::byte_serialize(namespace.as_bytes()).collect();
     output::write(&format!("{}{}&namespace={namespace}\n", link.origin, link.path))?;
     Ok(ExitCode::SUCCESS)
 }

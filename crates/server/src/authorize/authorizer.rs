@@ -13,7 +13,7 @@ pub(crate) struct Authorizer {
     /// Fingerprint of the token in the server's configuration.
     pub(super) own_token: Option<String>,
     pub(super) token_file: Option<WatchedTokenFile>,
-    pub(super) oidc: Option<Provider>,
+    pub oidc: Option<Provider>,
     pub(super) cache: TokenCache,
 }
 
@@ -24,6 +24,7 @@ impl Authorizer {
             token_file,
             oidc,
             audit,
+            ..
         } = config.access.clone();
         Ok(Self {
             replica,

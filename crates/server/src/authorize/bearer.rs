@@ -1,9 +1,9 @@
-//! Authenticates bearer tokens: static ones, the cluster's own, and those of OpenID Connect.
+//! Authenticates bearer tokens: static ones, the cluster's own, those of sessions, and those of OpenID Connect.
 
 use std::sync::Arc;
 
 use skep_access::{
-    Caller, Credential, Source, fingerprint,
+    Caller, Credential, Source, User, fingerprint,
     jwt::{Jwt, PublicKey, TokenError},
     token::{self, API_AUDIENCES, ISSUER},
 };
@@ -15,6 +15,7 @@ use crate::{
     clock::now,
     failure::Failure,
     join::{self, Authorities},
+    login::{Method, Session, password, session},
 };
 
 /// The caller that a token for the API stands for.
@@ -35,6 +36,9 @@ pub(crate) async fn authenticate(authorizer: &Authorizer, token: &str) -> Result
             credential,
             ..Caller::new(user)
         });
+    }
+    if let Some(id) = session::id_in(token) {
+        return Ok(valid_session(authorizer, &id).await?.caller());
     }
     let jwt = Jwt::parse(token).ok_or(TokenError::Unknown)?;
     let caller = match authorizer
@@ -75,11 +79,44 @@ pub(crate) fn trusted_keys(state: &State) -> Result<Vec<Vec<u8>>, Failure> {
 
 async fn unrevoked(authorizer: &Authorizer, caller: Caller) -> Result<Caller, Failure> {
     match &caller.credential.source {
+        Source::Session(id) => drop(valid_session(authorizer, id).await?),
+        source => check_source(authorizer, source, caller.authenticated()).await?,
+    }
+    Ok(caller)
+}
+
+async fn valid_session(authorizer: &Authorizer, id: &str) -> Result<Session, Failure> {
+    let session = Session::find(&authorizer.replica, id)
+        .await?
+        .ok_or_else(session_ended)?;
+    let is_valid = match &session.method {
+        Method::Password { salt } => {
+            password::is_current(&authorizer.replica.view(), &session.user.name, salt)
+        }
+        Method::Oidc { issuer } => authorizer
+            .oidc
+            .as_ref()
+            .is_some_and(|provider| provider.config.issuer == *issuer),
+        Method::Link { source } => check_source(authorizer, source, &session.user)
+            .await
+            .map(|()| true)?,
+    };
+    is_valid.then_some(session).ok_or_else(session_ended)
+}
+
+fn session_ended() -> Failure {
+    Failure::Unauthenticated("the session has expired or was revoked: sign in again".to_owned())
+}
+
+async fn check_source(authorizer: &Authorizer, source: &Source, user: &User) -> Result<(), Failure> {
+    match source {
         Source::External => {}
+        // Sessions do not nest: a link from a session shares that session.
+        Source::Session(_) => return Err(session_ended()),
         Source::Certificate { serial, issued } => {
             // Revocations go by the common name alone, so this finds those of machines too.
             let identity = Identity::User {
-                name: caller.authenticated().name.clone(),
+                name: user.name.clone(),
                 groups: Vec::new(),
             };
             join::check_issued(&authorizer.replica.view(), Some(&identity), serial, *issued)
@@ -91,7 +128,7 @@ async fn unrevoked(authorizer: &Authorizer, caller: Caller) -> Result<Caller, Fa
                 .as_ref()
                 .and_then(|file| file.user(fingerprint));
             listed
-                .filter(|user| **user == *caller.authenticated())
+                .filter(|listed| **listed == *user)
                 .ok_or(TokenError::Unknown)?;
         }
         Source::ServiceAccount(binding) => {
@@ -101,7 +138,7 @@ async fn unrevoked(authorizer: &Authorizer, caller: Caller) -> Result<Caller, Fa
             }
         }
     }
-    Ok(caller)
+    Ok(())
 }
 
 impl From<TokenError> for Failure {

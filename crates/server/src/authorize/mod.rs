@@ -18,6 +18,7 @@ pub(crate) use authorizer::Authorizer;
 pub(crate) use bearer::{authenticate, trusted_keys};
 pub(crate) use describe::restricted_description;
 pub(crate) use headers::{bearer_token, impersonated};
+pub(crate) use oidc::Provider;
 pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
 pub(crate) use revalidation::{Invalidation, Revalidator, watch_revocations};
 pub(crate) use reviews::review;

@@ -1,4 +1,4 @@
-//! Fetches the keys of the OpenID Connect provider when a token needs them.
+//! Fetches the keys and endpoints of the OpenID Connect provider when a token or a sign-in needs them.
 
 use std::{
     sync::{Arc, Mutex},
@@ -26,10 +26,12 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 const DOCUMENT_BYTES_MAX: usize = 1 << 20;
 const KEYS_MAX: usize = 32;
 
-pub(super) struct Provider {
+pub(crate) struct Provider {
     pub config: OidcConfig,
     /// The last keys that were received, and when.
     keys: Mutex<Option<(Instant, Arc<[PublicKey]>)>>,
+    /// The last discovery document that was received.
+    discovery: Mutex<Option<Arc<Value>>>,
     /// The last attempt; locked during a fetch.
     attempted: tokio::sync::Mutex<Option<Instant>>,
 }
@@ -39,12 +41,13 @@ impl Provider {
         Self {
             config,
             keys: Mutex::default(),
+            discovery: Mutex::default(),
             attempted: tokio::sync::Mutex::default(),
         }
     }
 
     /// Verifies a token's signature. While the provider is unreachable, its last keys stay in use.
-    pub(super) async fn verify(&self, token: &Jwt<'_>) -> Result<Claims, Failure> {
+    pub(crate) async fn verify(&self, token: &Jwt<'_>) -> Result<Claims, Failure> {
         let fresh = self
             .keys()
             .filter(|(fetched, _)| fetched.elapsed() < KEYS_AGE_MAX);
@@ -59,6 +62,31 @@ impl Provider {
             ))
         })?;
         Ok(token.verify(&keys)?)
+    }
+
+    /// The provider's discovery document.
+    pub(crate) async fn discovery(&self) -> Result<Arc<Value>, Failure> {
+        if self
+            .keys()
+            .is_none_or(|(fetched, _)| fetched.elapsed() >= KEYS_AGE_MAX)
+        {
+            self.refresh().await;
+        }
+        self.discovery.locked().clone().ok_or_else(|| {
+            Failure::Unavailable(format!(
+                "{} does not answer: the server's log says why",
+                self.config.issuer
+            ))
+        })
+    }
+
+    /// For requests to the provider.
+    pub(crate) fn http_options(&self) -> skep_http::Options {
+        skep_http::Options {
+            trust: skep_http::Trust::of_bundle(self.config.ca_bundle.clone()),
+            timeout: FETCH_TIMEOUT,
+            body_bytes_max: DOCUMENT_BYTES_MAX,
+        }
     }
 
     fn keys(&self) -> Option<(Instant, Arc<[PublicKey]>)> {
@@ -91,6 +119,7 @@ impl Provider {
                 discovery["issuer"]
             ));
         }
+        *self.discovery.locked() = Some(Arc::new(discovery.clone()));
         let url = discovery["jwks_uri"]
             .as_str()
             .filter(|url| url.starts_with("https://"));
@@ -108,11 +137,7 @@ impl Provider {
     }
 
     async fn get(&self, url: &str) -> Result<Value, String> {
-        let options = skep_http::Options {
-            trust: skep_http::Trust::of_bundle(self.config.ca_bundle.clone()),
-            timeout: FETCH_TIMEOUT,
-            body_bytes_max: DOCUMENT_BYTES_MAX,
-        };
+        let options = self.http_options();
         let request = http::Request::get(url)
             .body(Bytes::new())
             .map_err(|error| format!("{url}: {error}"))?;

@@ -39,7 +39,7 @@ const RULES: &[(&str, &str, Audience)] = &[
     ("skep.v1.Join", "Join Rejoin Clock", Audience::Anybody),
     ("skep.v1.Join", "Renew", Audience::Authenticated),
     ("skep.v1.Access", "Review IssueToken", Audience::Authenticated),
-    ("skep.v1.Dashboard", "*", Audience::Authenticated),
+    ("skep.v1.Dashboard", "CreateLink", Audience::Authenticated),
     ("skep.v1.SealingKeys", "Current", Audience::Authenticated),
     ("skep.v1.History", "*", Audience::Authenticated),
     ("skep.v1.Images", "*", Audience::Authenticated),
@@ -74,6 +74,7 @@ mod tests {
         for closed in [
             "/skep.v1.Cluster/Future",
             "/skep.v1.Nodes/Session",
+            "/skep.v1.Dashboard/SetPassword",
             "/skep.v1.Trust/IssueUser",
             "",
         ] {

@@ -2,9 +2,13 @@
 //!
 //! The page sends a bearer token with every request. There are no cookies, so other sites cannot act for the user.
 
+mod attempts;
+mod code_flow;
 mod files;
+mod links;
 mod nodes;
 mod queries;
+mod service;
 mod sign_in;
 
 use std::sync::Arc;
@@ -13,11 +17,14 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
-pub(crate) use sign_in::{DashboardService, Links};
+pub(crate) use links::Links;
+pub(crate) use service::DashboardService;
+pub(crate) use sign_in::Peer;
 use skep_server_rest::ApiError;
 use tonic::body::Body;
 
 use crate::{
+    DashboardConfig,
     authorize::Authorizer,
     grpc::{ClusterService, HistoryService, MetricsService},
     membership::Membership,
@@ -44,12 +51,14 @@ pub(crate) struct Dashboard {
     pub metrics: MetricsService,
     pub history: HistoryService,
     pub links: Links,
+    pub attempts: attempts::Attempts,
+    pub config: DashboardConfig,
 }
 
 /// Answers a request for a path that begins with `/dashboard`.
 pub(crate) async fn serve(dashboard: Arc<Dashboard>, request: http::Request<Incoming>) -> Response {
-    let (request, _) = request.into_parts();
-    let mut response = route(&dashboard, &request)
+    let (request, body) = request.into_parts();
+    let mut response = route(&dashboard, &request, body)
         .await
         .unwrap_or_else(ApiError::into_response);
     set(
@@ -63,7 +72,7 @@ pub(crate) async fn serve(dashboard: Arc<Dashboard>, request: http::Request<Inco
     response
 }
 
-async fn route(dashboard: &Arc<Dashboard>, request: &Parts) -> Result<Response, ApiError> {
+async fn route(dashboard: &Arc<Dashboard>, request: &Parts, body: Incoming) -> Result<Response, ApiError> {
     let Some(path) = request.uri.path().strip_prefix(ROOT) else {
         return Ok(redirect());
     };
@@ -72,7 +81,10 @@ async fn route(dashboard: &Arc<Dashboard>, request: &Parts) -> Result<Response, 
             let (media_type, text) = files::find(path).ok_or_else(not_found)?;
             return Ok(content(media_type, text));
         }
-        (&Method::POST, Some("session")) => sign_in::redeem(dashboard, &request.headers)?,
+        (&Method::POST, Some(name)) => {
+            let step = name.strip_prefix("session").ok_or_else(not_found)?;
+            sign_in::answer(dashboard, step, request, body).await?
+        }
         (&Method::GET, Some(name)) => queries::answer(dashboard, name, request).await?,
         (method, _) => {
             return Err(ApiError::new(

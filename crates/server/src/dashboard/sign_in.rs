@@ -1,138 +1,322 @@
-//! Sign-in links. A link carries a one-time code instead of the token, since links end up in the browser's history.
+//! `POST /dashboard/api/session/…`: signs in with a link, a password or OpenID Connect, changes a password, and signs out.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{net::IpAddr, time::Duration};
 
-use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
-use http::HeaderMap;
+use http::{StatusCode, header, request::Parts};
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Incoming;
+use serde::Deserialize;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
-use skep_api::Time;
-use skep_grpc::dashboard_server;
-use skep_proto::{CreateLinkRequest, CreateLinkResponse};
-use skep_sys::Locked;
-use tonic::{Request, Response, Status};
+use skep_access::{Attributes, Caller, Source, User};
+use skep_server_rest::ApiError;
+use tokio::time::timeout;
 
-use super::{Dashboard, ROOT};
+use super::{Dashboard, attempts::Charge, code_flow::CodeFlow, not_found};
 use crate::{
-    authorize::{caller, session_token},
+    authorize::{authenticate, caller, no_credentials, session_token},
     clock::now,
     failure::Failure,
+    login::{Method, Password, Session, password, session},
 };
 
 const CODE_HEADER: &str = "skep-sign-in-code";
-const LINK_LIFETIME: Duration = Duration::from_secs(300);
-const SESSION_SECONDS: std::ops::RangeInclusive<u64> = 60..=12 * 3600;
+const BODY_BYTES_MAX: usize = 8192;
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+const USER_AGENT_CHARS_MAX: usize = 200;
 
-/// Beyond this many unused links, the oldest stops working.
-const LINKS_MAX: usize = 1024;
+/// How long a link waits for its session to be stored.
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// `skep.v1.Dashboard`. Any user may sign in: a session has the user's rights and no others.
-pub(crate) struct DashboardService(pub Arc<Dashboard>);
-
-/// The unused links of this server.
-#[derive(Default)]
-pub(crate) struct Links(Mutex<VecDeque<Link>>);
-
-struct Link {
-    /// Comparing digests reveals nothing about a code by its timing.
-    digest: [u8; 32],
-    expires: Time,
-    token: String,
+/// The client's address, in a request's extensions.
+#[derive(Clone, Copy)]
+pub(crate) struct Peer {
+    pub address: IpAddr,
+    /// The same for all addresses that one client controls.
+    pub network: IpAddr,
 }
 
-#[tonic::async_trait]
-impl dashboard_server::Dashboard for DashboardService {
-    async fn create_link(
-        &self,
-        request: Request<CreateLinkRequest>,
-    ) -> Result<Response<CreateLinkResponse>, Status> {
-        let dashboard = &self.0;
-        let caller = caller(request.extensions());
-        let seconds = request.get_ref().session_seconds;
-        if !SESSION_SECONDS.contains(&seconds) {
-            return Err(Failure::BadRequest(format!(
-                "duration: a session lasts from 1m to 12h, not {seconds}s"
-            ))
-            .into());
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Form {
+    user: String,
+    password: String,
+    new_password: String,
+    redirect_uri: String,
+    code: String,
+    verifier: String,
+    session: String,
+}
+
+struct SignIn<'a> {
+    dashboard: &'a Dashboard,
+    request: &'a Parts,
+    caller: Caller,
+    form: Form,
+}
+
+/// `step` is the rest of the path.
+pub(super) async fn answer(
+    dashboard: &Dashboard,
+    step: &str,
+    request: &Parts,
+    body: Incoming,
+) -> Result<Value, ApiError> {
+    let form = match step {
+        "" => Form::default(),
+        _ => read_form(request, body).await?,
+    };
+    let call = SignIn {
+        dashboard,
+        request,
+        caller: caller(&request.extensions),
+        form,
+    };
+    let answer = match step {
+        "" => call.with_link().await,
+        "/password" => call.with_password().await,
+        "/provider" => Ok(call.provider().await),
+        "/oidc-begin" => call.begin_oidc().await,
+        "/oidc" => call.with_oidc().await,
+        "/new-password" => call.change_password().await,
+        "/revoke" => call.revoke().await,
+        _ => return Err(not_found()),
+    };
+    answer.inspect_err(|error| call.audit_refusal(error))
+}
+
+/// Another site can make a browser post a form here, but not JSON.
+async fn read_form(request: &Parts, body: Incoming) -> Result<Form, ApiError> {
+    let refused = || {
+        ApiError::bad_request(format!(
+            "send an object of at most {BODY_BYTES_MAX} bytes as application/json"
+        ))
+    };
+    if request
+        .headers
+        .get(header::CONTENT_TYPE)
+        .is_none_or(|stated| stated != "application/json")
+    {
+        return Err(refused());
+    }
+    let Ok(Ok(collected)) = timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await else {
+        return Err(refused());
+    };
+    serde_json::from_slice(&collected.to_bytes()).map_err(|_| refused())
+}
+
+impl SignIn<'_> {
+    async fn with_link(&self) -> Result<Value, ApiError> {
+        let refusal = "this link was used already, has expired, or is for another server";
+        let code = self.request.headers.get(CODE_HEADER);
+        let token = code
+            .and_then(|code| self.dashboard.links.take(code.as_bytes(), now()))
+            .ok_or_else(|| Failure::Unauthenticated(refusal.to_owned()))?;
+        let author = authenticate(&self.dashboard.authorizer, &token).await?;
+        // A link works without a quorum too, when the dashboard is needed most.
+        if let Ok(Some(revocable)) = timeout(STORE_TIMEOUT, self.store_link(&author)).await {
+            return Ok(json!({ "token": revocable }));
         }
-        let origin = dashboard
-            .membership
-            .addresses
-            .iter()
-            .find(|address| address.starts_with("http"))
-            .ok_or_else(|| {
-                Failure::BadRequest(
-                    "this server has no port that a browser can reach: start it with --listen".to_owned(),
-                )
-            })?;
-        let session = session_token(&dashboard.replica, &caller, Duration::from_secs(seconds))?;
-        Ok(Response::new(CreateLinkResponse {
-            origin: origin.clone(),
-            path: format!("{ROOT}#code={}", dashboard.links.create(session.token, now())),
-            valid_seconds: LINK_LIFETIME.as_secs().min(seconds),
-            user: caller.user.name.clone(),
-        }))
+        self.audit(
+            author,
+            Ok("signed in by link, without a session of its own".to_owned()),
+        );
+        Ok(json!({ "token": token }))
     }
-}
 
-/// Exchanges a link's code for the session's token.
-pub(super) fn redeem(dashboard: &Dashboard, headers: &HeaderMap) -> Result<Value, Failure> {
-    let token = headers
-        .get(CODE_HEADER)
-        .and_then(|code| dashboard.links.take(code.as_bytes(), now()));
-    let refusal = "this link was used already, has expired, or is for another server";
-    token
-        .map(|token| json!({ "token": token }))
-        .ok_or_else(|| Failure::Unauthenticated(refusal.to_owned()))
-}
-
-impl Links {
-    /// Returns the code.
-    fn create(&self, token: String, now: Time) -> String {
-        let code = BASE64_URL_SAFE_NO_PAD.encode(rand::random::<[u8; 18]>());
-        let mut links = self.valid(now);
-        if links.len() == LINKS_MAX {
-            links.pop_front();
+    /// Returns a signed token, which ends with its CA as the author's certificate does.
+    async fn store_link(&self, author: &Caller) -> Option<String> {
+        let source = author.credential.source.clone();
+        if matches!(source, Source::Session(_)) {
+            return None;
         }
-        links.push_back(Link {
-            digest: Sha256::digest(&code).into(),
-            expires: now.plus(LINK_LIFETIME),
-            token,
-        });
-        code
+        let (_, id) = session::new_token();
+        let mut session = self.session(id, author.authenticated().clone(), Method::Link { source });
+        session.expires = author.credential.expires?;
+        self.store(&session).await.ok()?;
+        let caller = Caller {
+            credential: session.caller().credential,
+            ..author.clone()
+        };
+        Some(
+            session_token(&self.dashboard.replica, &caller, Duration::MAX)
+                .ok()?
+                .token,
+        )
     }
 
-    fn take(&self, code: &[u8], now: Time) -> Option<String> {
-        let digest: [u8; 32] = Sha256::digest(code).into();
-        let mut links = self.valid(now);
-        let index = links.iter().position(|link| link.digest == digest)?;
-        links.remove(index).map(|link| link.token)
+    async fn with_password(&self) -> Result<Value, ApiError> {
+        let verified = self.verify_password(&self.form.user).await?;
+        let Password { user, salt, .. } = verified
+            .ok_or_else(|| Failure::Unauthenticated("the name or the password is wrong".to_owned()))?;
+        self.begin(user, Method::Password { salt }).await
     }
 
-    fn valid(&self, now: Time) -> MutexGuard<'_, VecDeque<Link>> {
-        let mut links = self.0.locked();
-        links.retain(|link| now < link.expires);
-        links
+    /// Ends all sessions of the user, and begins a new one for this browser.
+    async fn change_password(&self) -> Result<Value, ApiError> {
+        let verified = self.verify_password(&self.user()?.name).await?;
+        let old = verified.ok_or_else(|| Failure::Denied("the current password is wrong".to_owned()))?;
+        let new = Password::new(old.user.clone(), &self.form.new_password).await?;
+        new.store(&self.dashboard.replica, Some(&old)).await?;
+        self.audit(self.caller.clone(), Ok("changed the password".to_owned()));
+        self.begin(new.user, Method::Password { salt: new.salt }).await
+    }
+
+    async fn verify_password(&self, user: &str) -> Result<Option<Password>, ApiError> {
+        let charge = self.charge(Some(user))?;
+        let stored = Password::of(&self.dashboard.replica.read(false).await?, user);
+        let verified = password::verify(stored, &self.form.password).await?;
+        if verified.is_some() {
+            self.dashboard.attempts.refund(charge);
+        }
+        Ok(verified)
+    }
+
+    /// The issuer's URL; `null` without a provider, or if that only issues tokens to programs.
+    async fn provider(&self) -> Value {
+        let Some(provider) = &self.dashboard.authorizer.oidc else {
+            return Value::Null;
+        };
+        match provider.discovery().await {
+            Ok(discovery) if discovery["authorization_endpoint"].is_null() => Value::Null,
+            _ => json!(provider.config.issuer),
+        }
+    }
+
+    async fn begin_oidc(&self) -> Result<Value, ApiError> {
+        Ok(self.code_flow()?.begin().await?)
+    }
+
+    async fn with_oidc(&self) -> Result<Value, ApiError> {
+        let flow = self.code_flow()?;
+        let charge = self.charge(None)?;
+        let user = flow.finish(&self.form.code, &self.form.verifier).await?;
+        self.dashboard.attempts.refund(charge);
+        let issuer = flow.provider.config.issuer.clone();
+        self.begin(user, Method::Oidc { issuer }).await
+    }
+
+    fn code_flow(&self) -> Result<CodeFlow<'_>, ApiError> {
+        let provider = self.dashboard.authorizer.oidc.as_ref();
+        Ok(CodeFlow {
+            provider: provider.ok_or_else(|| {
+                ApiError::bad_request("this server has no identity provider: start it with --oidc-issuer-url")
+            })?,
+            config: &self.dashboard.config,
+            redirect_uri: &self.form.redirect_uri,
+        })
+    }
+
+    /// Revokes the named session, or else the caller's own.
+    async fn revoke(&self) -> Result<Value, ApiError> {
+        self.user()?;
+        let id = match (self.form.session.as_str(), &self.caller.credential.source) {
+            ("", Source::Session(own)) => own.as_str(),
+            ("", _) => return Ok(json!(false)),
+            (named, _) => named,
+        };
+        let replica = &self.dashboard.replica;
+        let Some(session) = Session::find(replica, id).await? else {
+            return Ok(json!(true));
+        };
+        if !is_own(&self.caller, &session) {
+            let revoke_any = Attributes::path("post", "/skep.v1.Dashboard/RevokeSessions");
+            self.dashboard.authorizer.authorize(&self.caller, &revoke_any)?;
+        }
+        session::revoke(replica, |one| one.id == id).await?;
+        self.audit(
+            self.caller.clone(),
+            Ok(format!("revoked session {id} of {}", session.user.name)),
+        );
+        Ok(json!(true))
+    }
+
+    async fn begin(&self, user: User, method: Method) -> Result<Value, ApiError> {
+        let (token, id) = session::new_token();
+        self.store(&self.session(id, user, method)).await?;
+        Ok(json!({ "token": token }))
+    }
+
+    async fn store(&self, session: &Session) -> Result<(), Failure> {
+        session.store(&self.dashboard.replica).await?;
+        let method = session.method.name();
+        tracing::info!(
+            user = session.user.name,
+            method,
+            address = session.address,
+            "signed in to the dashboard"
+        );
+        self.audit(
+            session.caller(),
+            Ok(format!("began session {} by {method}", session.id)),
+        );
+        Ok(())
+    }
+
+    fn session(&self, id: String, user: User, method: Method) -> Session {
+        let user_agent = self.request.headers.get(header::USER_AGENT);
+        let user_agent = user_agent
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default();
+        Session {
+            id,
+            user,
+            method,
+            created: now(),
+            expires: now().plus(self.dashboard.config.session_lifetime),
+            address: String::from_iter(self.peer().map(|peer| peer.address.to_canonical().to_string())),
+            user_agent: user_agent.chars().take(USER_AGENT_CHARS_MAX).collect(),
+        }
+    }
+
+    fn charge(&self, user: Option<&str>) -> Result<Charge, ApiError> {
+        let network = self.peer().map(|peer| peer.network);
+        self.dashboard.attempts.charge(network, user).map_err(|wait| {
+            let message = format!("too many failed attempts: try again in {} s", wait.as_secs() + 1);
+            ApiError::new(StatusCode::TOO_MANY_REQUESTS, message)
+        })
+    }
+
+    fn peer(&self) -> Option<&Peer> {
+        self.request.extensions.get()
+    }
+
+    fn user(&self) -> Result<&User, Failure> {
+        let user = &*self.caller.user;
+        (!user.is_anonymous()).then_some(user).ok_or_else(no_credentials)
+    }
+
+    fn audit_refusal(&self, error: &ApiError) {
+        let why = error.to_value()["message"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned();
+        self.audit(self.caller.clone(), Err(why));
+        // An unknown name may be a password in the wrong field.
+        if let Some(trail) = &self.caller.trail
+            && Password::of(&self.dashboard.replica.view(), &self.form.user).is_some()
+        {
+            trail.annotate("skep.io/subject", &self.form.user);
+        }
+    }
+
+    fn audit(&self, mut author: Caller, decision: Result<String, String>) {
+        if let Some(audit) = &self.dashboard.authorizer.audit {
+            author.trail.clone_from(&self.caller.trail);
+            audit.record(
+                &author,
+                &Attributes::path("post", self.request.uri.path()),
+                decision,
+            );
+        }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use skep_test_kit::at;
+/// True for the session of this request.
+pub(super) fn is_current(caller: &Caller, session: &Session) -> bool {
+    matches!(&caller.credential.source, Source::Session(id) if *id == session.id)
+}
 
-    use super::*;
-
-    #[test]
-    fn a_link_works_once_and_for_five_minutes() {
-        let links = Links::default();
-        let [first, second] = ["a", "b"].map(|token| links.create(token.to_owned(), at(0)));
-        assert_eq!(links.take(b"wrong", at(1)), None);
-        assert_eq!(links.take(first.as_bytes(), at(299)).as_deref(), Some("a"));
-        assert_eq!(links.take(first.as_bytes(), at(299)), None);
-        assert_eq!(links.take(second.as_bytes(), at(300)), None);
-    }
+/// True if the caller needs no role to see and revoke the session.
+pub(super) fn is_own(caller: &Caller, session: &Session) -> bool {
+    is_current(caller, session) || session.belongs_to(&caller.user.name)
 }

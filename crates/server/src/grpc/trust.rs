@@ -111,6 +111,7 @@ impl Trust for TrustService {
     ) -> Result<Response<RevokeCertificateResponse>, Status> {
         match request.into_inner().which {
             Some(Which::User(name)) => {
+                crate::login::password::remove(&self.0.replica, &name).await?;
                 let groups = Vec::new();
                 revoked::revoke_identity(&self.0, &Identity::User { name, groups }).await?;
             }

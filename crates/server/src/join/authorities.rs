@@ -15,7 +15,7 @@ use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp};
 pub(crate) const CA_SECRET: (&str, &str) = ("kube-system", "skep-ca");
 
 /// The type of the Secret that holds the CA.
-pub(super) const CA_TYPE: &str = "skep.io/ca";
+pub(crate) const CA_TYPE: &str = "skep.io/ca";
 
 /// Days after the expiry of its certificate in which a machine may still renew it; 0 for never.
 const REJOIN_ANNOTATION: &str = "skep.io/rejoin-days";

@@ -121,7 +121,7 @@ impl Drop for AnonymousConnection {
 }
 
 /// An IPv6 client controls a /64, so addresses are grouped by it.
-fn network(address: IpAddr) -> IpAddr {
+pub(super) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
         address => address,

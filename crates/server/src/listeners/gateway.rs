@@ -148,6 +148,12 @@ impl Gateway {
             head.extensions.insert(Arc::clone(certificate));
             head.extensions.insert(identity.clone());
         }
+        if let (Destination::Dashboard, Some(address)) = (destination, self.address) {
+            head.extensions.insert(dashboard::Peer {
+                address,
+                network: super::anonymous::network(address),
+            });
+        }
         head.extensions.insert(caller);
         Ok(self.route(destination, Request::from_parts(head, body)).await)
     }

@@ -1,6 +1,7 @@
 //! The listeners: a Unix socket, a loopback address, TLS, and the connections that agents tunnel for their pods.
 
 mod anonymous;
+mod browser_tls;
 mod client;
 mod connection;
 mod connection_limit;

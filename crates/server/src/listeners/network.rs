@@ -10,6 +10,7 @@ use tonic::service::Routes;
 
 use super::{
     anonymous::{AnonymousConnection, AnonymousConnections, Limits},
+    browser_tls,
     client::Client,
     connection::{self, Http},
     connection_limit,
@@ -44,6 +45,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 struct NetworkListener {
     handlers: Arc<Handlers>,
     acceptor: TlsAcceptor,
+    browser_acceptor: TlsAcceptor,
     routes: Routes,
     unidentified: AnonymousConnections,
     unauthenticated: AnonymousConnections,
@@ -55,6 +57,8 @@ enum Encryption {
     Required,
     /// For clients on loopback.
     Optional,
+    /// Required, with the dashboard's certificate and without one of the client.
+    Browser,
 }
 
 /// Serves until the server ends, then completes the calls in progress.
@@ -74,6 +78,11 @@ pub(crate) async fn serve_network(handlers: Arc<Handlers>, sockets: NetworkSocke
             Encryption::Optional,
             &connections
         ),
+        listener.listen(
+            sockets.dashboard.map(Listener::Tcp),
+            Encryption::Browser,
+            &connections
+        ),
         listener.accept_tunneled(&connections),
         watch_revocations(&handlers.replica, revoked),
     );
@@ -86,6 +95,7 @@ impl NetworkListener {
         Self {
             handlers: handlers.clone(),
             acceptor: handlers.membership.tls.server_config().into(),
+            browser_acceptor: browser_tls::acceptor(handlers.replica.clone(), &handlers.membership.tls),
             routes: routes.prepare(),
             unidentified: AnonymousConnections::new(UNIDENTIFIED.within(fits / 4)),
             unauthenticated: AnonymousConnections::new(UNAUTHENTICATED.within(fits / 8)),
@@ -105,7 +115,7 @@ impl NetworkListener {
     ) {
         let Some(listener) = listener else { return };
         let serve = |stream, peer: SocketAddr| {
-            let encryption = if peer.ip().to_canonical().is_loopback() {
+            let encryption = if encryption != Encryption::Optional || peer.ip().to_canonical().is_loopback() {
                 encryption
             } else {
                 Encryption::Required
@@ -183,6 +193,10 @@ impl NetworkListener {
             if first != [TLS_HANDSHAKE] {
                 return Ok((Box::new(stream), Client::Plaintext));
             }
+        }
+        if encryption == Encryption::Browser {
+            let stream = self.browser_acceptor.accept(stream).await?;
+            return Ok((Box::new(stream), Client::Uncertified));
         }
         let revalidator = self.revalidator.begin();
         let stream = self.acceptor.accept(stream).await?;

@@ -18,6 +18,8 @@ pub(crate) struct Listeners {
 pub(crate) struct NetworkSockets {
     pub loopback: Option<TcpListener>,
     pub tls: Option<Listener>,
+    /// For browsers.
+    pub dashboard: Option<TcpListener>,
     /// The socket for TLS has the port of the loopback address, and takes its plaintext connections too.
     pub is_shared: bool,
 }
@@ -43,6 +45,7 @@ impl Listeners {
         let network = NetworkSockets {
             loopback: bind(config.listen.filter(|_| !is_shared)).await?,
             tls: listen(config).await?,
+            dashboard: bind(config.access.dashboard.listen).await?,
             is_shared,
         };
         Ok(Self { local, network })

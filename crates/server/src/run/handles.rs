@@ -48,6 +48,7 @@ pub(super) struct Handles {
     pub upgrader: Arc<Upgrader>,
     pub monitor: Arc<Monitor>,
     pub tunneled: Arc<Tunneled>,
+    dashboard: crate::DashboardConfig,
 }
 
 impl Handles {
@@ -122,6 +123,7 @@ impl Handles {
                 images: images.clone(),
                 published: Published::default(),
             }),
+            dashboard: config.access.dashboard.clone(),
             monitor: monitor(config, (&membership, &authorizer, &streams), &usage, &network),
             tunneled: Arc::default(),
             replica,
@@ -177,6 +179,8 @@ impl Handles {
             metrics: self.metrics_service(),
             history: self.history_service(),
             links: Links::default(),
+            attempts: Default::default(),
+            config: self.dashboard.clone(),
         };
         let rest = Rest {
             replica: self.replica.clone(),

@@ -1,11 +1,15 @@
 //! The daemons' flags for authentication and the audit log, named as those of kube-apiserver.
 
-use std::path::{Path, PathBuf};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use clap::{Args, value_parser};
 use skep_client::text::read_text;
 use skep_pki::Bundle;
-use skep_server::{AccessConfig, AuditConfig, AuditPolicy, OidcConfig, ServerConfig};
+use skep_server::{AccessConfig, AuditConfig, AuditPolicy, DashboardConfig, OidcConfig, ServerConfig};
 
 use crate::args::{dns01::Dns01Args, secret::SecretSourceArgs};
 
@@ -40,6 +44,21 @@ pub(crate) struct AccessArgs {
     /// A claim that ID tokens must have; may be repeated
     #[arg(long, value_name = "CLAIM=VALUE", value_parser = claim, requires = "oidc_issuer_url", help_heading = HEADING)]
     oidc_required_claim: Vec<(String, String)>,
+    /// File with the client's secret, if the provider demands one for the dashboard's sign-in
+    #[arg(long, value_name = "FILE", value_parser = readable_file, requires = "oidc_issuer_url", help_heading = HEADING)]
+    oidc_client_secret_file: Option<PathBuf>,
+    /// The scopes that the dashboard's sign-in asks for, besides openid
+    #[arg(long, value_name = "SCOPES", value_delimiter = ',', default_value = "email,profile", requires = "oidc_issuer_url", help_heading = HEADING)]
+    oidc_scopes: Vec<String>,
+    /// Also serve the dashboard and its API here, over HTTPS with the certificate in the Secret kube-system/dashboard-tls
+    #[arg(long, value_name = "IP:PORT", help_heading = HEADING)]
+    dashboard_listen: Option<SocketAddr>,
+    /// How long a sign-in with a password or OpenID Connect lasts, from 1m to 8760h [default: 720h]
+    #[arg(long, value_name = "DURATION", value_parser = session_lifetime, help_heading = HEADING)]
+    dashboard_session_lifetime: Option<Duration>,
+    /// Show the sites of this channel in the dashboard; may be repeated
+    #[arg(long, value_name = "DIR", help_heading = HEADING)]
+    dashboard_channel: Vec<PathBuf>,
     /// Write an audit log to this file, a line of JSON for each event
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
     audit_log_path: Option<PathBuf>,
@@ -82,6 +101,19 @@ impl AccessArgs {
             token_file: self.token_auth_file.clone(),
             oidc,
             audit,
+            dashboard: DashboardConfig {
+                listen: self.dashboard_listen,
+                session_lifetime: self
+                    .dashboard_session_lifetime
+                    .unwrap_or(config.access.dashboard.session_lifetime),
+                oidc_secret_file: self.oidc_client_secret_file.clone(),
+                oidc_scopes: self.oidc_scopes.clone(),
+                channels: self
+                    .dashboard_channel
+                    .iter()
+                    .flat_map(std::path::absolute)
+                    .collect(),
+            },
         };
     }
 }
@@ -90,6 +122,19 @@ fn https_url(text: &str) -> Result<String, &'static str> {
     text.starts_with("https://")
         .then(|| text.to_owned())
         .ok_or("must begin with https://")
+}
+
+fn session_lifetime(text: &str) -> Result<Duration, String> {
+    let lifetime = skep_api::duration::parse(text)?;
+    let allowed = Duration::from_secs(60)..=Duration::from_hours(8760);
+    allowed
+        .contains(&lifetime)
+        .then_some(lifetime)
+        .ok_or_else(|| "must be from 1m to 8760h".to_owned())
+}
+
+fn readable_file(path: &str) -> Result<PathBuf, String> {
+    read(path).map(|_| path.into())
 }
 
 fn claim(text: &str) -> Result<(String, String), &'static str> {

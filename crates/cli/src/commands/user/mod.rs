@@ -1,4 +1,6 @@
-//! `skep user`: a user is a certificate and the bindings that name it; the cluster stores nothing else.
+//! `skep user`: a user is a certificate or a password, and the bindings that name it.
+
+mod login;
 
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
@@ -39,12 +41,18 @@ pub(crate) struct UserArgs {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Give a user roles, and write a kubeconfig with a new certificate
+    /// Give a user roles, and write a kubeconfig with a new certificate or set a password
     Add(Add),
     /// List the users that bindings name, with their roles
     #[command(visible_alias = "ls")]
     List(ListOutput),
-    /// Revoke a user's certificates, and delete the bindings that `add` has created
+    /// Set or remove a user's password for the dashboard, and sign the user out
+    Password(login::Password),
+    /// List the browsers that are signed in to the dashboard
+    Sessions(ListOutput),
+    /// Revoke sessions of the dashboard
+    SignOut(login::SignOut),
+    /// Revoke a user's certificates, password and sessions, and delete the bindings that `add` has created
     #[command(visible_alias = "rm")]
     Remove {
         /// Name of the user
@@ -71,6 +79,9 @@ struct Add {
     /// The kubeconfig to write; it must not exist [default: NAME.kubeconfig]
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
+    /// Read a password for the dashboard from the terminal or standard input, instead of writing a kubeconfig
+    #[arg(long, conflicts_with_all = ["file", "duration"])]
+    password: bool,
 }
 
 /// Runs the subcommand.
@@ -81,6 +92,12 @@ pub(crate) async fn run(args: UserArgs, ctx: &Context) -> anyhow::Result<ExitCod
     match args.action {
         Action::Add(args) => add(&args, ctx).await?,
         Action::List(args) => list(args, ctx).await?,
+        Action::Password(args) => {
+            check_name(&args.name)?;
+            args.run(ctx).await?;
+        }
+        Action::Sessions(args) => login::sessions(args, ctx).await?,
+        Action::SignOut(args) => args.run(ctx).await?,
         Action::Remove { name } => remove(&name, ctx).await?,
     }
     Ok(ExitCode::SUCCESS)
@@ -98,7 +115,7 @@ async fn add(args: &Add, ctx: &Context) -> anyhow::Result<()> {
         .clone()
         .unwrap_or_else(|| format!("{}.kubeconfig", args.name).into());
     ensure!(
-        !path.exists(),
+        args.password || !path.exists(),
         "{} exists: remove it, or name another file with --file",
         path.display()
     );
@@ -106,6 +123,13 @@ async fn add(args: &Add, ctx: &Context) -> anyhow::Result<()> {
     let mut roles = Vec::new();
     for role in &args.role {
         roles.push(find_role(ctx, namespace, role).await?);
+    }
+    if args.password {
+        login::set_password(ctx, &args.name, Some(&args.group), None).await?;
+        for role in &roles {
+            bind(ctx, namespace, &args.name, role).await?;
+        }
+        return Ok(());
     }
     let (config, certificate) = kubeconfig(args, ctx).await?;
     for role in &roles {
@@ -238,7 +262,9 @@ async fn remove(name: &str, ctx: &Context) -> anyhow::Result<()> {
     TrustClient::new(ctx.connection().await?)
         .revoke_certificate(request)
         .await?;
-    output::write(&format!("certificates of user {name} revoked\n"))?;
+    output::write(&format!(
+        "certificates of user {name} revoked, with any password and sessions\n"
+    ))?;
     for RoleBinding {
         metadata, subjects, ..
     } in own
