@@ -27,6 +27,8 @@ pub enum Setting {
     Backends,
     /// The URLs, artifacts and directories that servers pull; one that ends in `/` stands for all below it.
     Sources,
+    /// The networks of other stacks on which the namespace's services have names.
+    Networks,
 }
 
 /// The grants of a namespace.
@@ -34,7 +36,7 @@ pub enum Setting {
 pub struct Grants<'a>(Option<&'a BTreeMap<String, String>>);
 
 impl Setting {
-    const EACH: [Self; 8] = [
+    const EACH: [Self; 9] = [
         Self::Ports,
         Self::Addresses,
         Self::Hosts,
@@ -43,6 +45,7 @@ impl Setting {
         Self::NameServers,
         Self::Backends,
         Self::Sources,
+        Self::Networks,
     ];
 
     /// The annotation of a namespace that grants the privilege.
@@ -56,6 +59,7 @@ impl Setting {
             Self::NameServers => "skep.io/allow-name-servers",
             Self::Backends => "skep.io/allow-backends",
             Self::Sources => "skep.io/allow-sources",
+            Self::Networks => skep_api::stack::ALLOW_NETWORKS,
         }
     }
 
@@ -71,7 +75,7 @@ impl Setting {
             Self::Sources => Some(
                 entry.ends_with('/') && !value.strip_prefix(entry)?.contains('%') && !value.contains(".."),
             ),
-            Self::Ca | Self::AcmeServers | Self::NameServers => None,
+            Self::Ca | Self::AcmeServers | Self::NameServers | Self::Networks => None,
         };
         entry == ALL || entry == value || is_within() == Some(true)
     }
@@ -95,6 +99,7 @@ impl Setting {
                 entry.contains(['/', ':']) && !entry.ends_with("//"),
                 "https://git.example.com/team/",
             ),
+            Self::Networks => (names::label_value(entry).is_none(), "proxy or shop_default"),
             Self::NameServers => (is_name_server(entry), "ns1.example.com or 192.0.2.1:53"),
         };
         (!is_valid && entry != ALL).then_some(example)

@@ -40,6 +40,12 @@ pub struct MountedPath {
 }
 
 impl PodSpec {
+    /// True if a `hostPath` volume has this path, mounted or not.
+    pub fn lists_host_path(&self, path: &str) -> bool {
+        let mut sources = self.volumes.iter().flat_map(|volume| &volume.host_path);
+        sources.any(|source| source.path == path)
+    }
+
     /// The mounted `hostPath` volumes, without sockets, devices and the system's paths.
     pub fn data_paths(&self) -> impl Iterator<Item = MountedPath> {
         self.volumes.iter().filter_map(|volume| {

@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, rc::Rc};
 
-use skep_api::{FieldError, Object, Protocol, Reason, Resource, Service, ServicePort, reserved_port};
+use skep_api::{
+    FieldError, Object, Protocol, Reason, Resource, Service, ServicePort, reserved_port,
+    stack::{NETWORKS, owns_network},
+};
 use skep_state::State;
 
 use super::{Privilege, Request};
@@ -61,7 +64,31 @@ pub(super) fn privileges(state: &State, service: &Service) -> Vec<Privilege> {
         privileges.push(privilege.used_for(Rc::clone(&ports)));
     }
     privileges.extend(of_other_namespaces(state, service));
+    privileges.extend(on_networks(service));
     privileges
+}
+
+/// A name on a network hides the hosts outside that the network's pods know by that name.
+fn on_networks(service: &Service) -> impl Iterator<Item = Privilege> {
+    let names = service.metadata.annotations.get(skep_api::stack::COMPOSE_NAME);
+    let names: Rc<BTreeSet<String>> = Rc::new(
+        names
+            .into_iter()
+            .flat_map(|names| names.split(','))
+            .map(str::to_owned)
+            .collect(),
+    );
+    let foreign = service
+        .stack_networks()
+        .filter(|network| !owns_network(&service.metadata.namespace, network));
+    foreign.map(move |network| {
+        let why = format!(
+            "the pods of other stacks on network {} resolve the Service's names",
+            network.escape_debug()
+        );
+        let field = format!("metadata.annotations[{NETWORKS}]");
+        Privilege::new(Setting::Networks, network, &field, why).used_for(Rc::clone(&names))
+    })
 }
 
 /// The addresses and ports that the Service takes and other namespaces use.

@@ -58,8 +58,11 @@ fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> 
     unserved.or_else(|| {
         // Each stack that an administrator deploys has its ports at 127.0.0.1, and an alias is named with its Ingress.
         let mut privileges = ungranted(state, hosts, object).into_iter();
-        let first = privileges
-            .find(|one| one.field != service::LOCALHOST_FIELD && one.field != backends::ALIAS_FIELD)?;
+        let first = privileges.find(|one| {
+            one.field != service::LOCALHOST_FIELD
+                && one.setting != crate::grants::Setting::Networks
+                && one.field != backends::ALIAS_FIELD
+        })?;
         Some(format!(
             "{}: {}; {}",
             first.field,

@@ -2,13 +2,18 @@
 
 mod ending;
 mod image_pin;
+mod network;
 mod obstacle;
 mod options;
 
 pub use ending::{ENDED, Ending, has_ended_for_good, is_held_back};
 pub use image_pin::{IMAGE_PINS, ImagePin};
+pub use network::{
+    ALL_PORTS, ALLOW_NETWORKS, BALANCED, ENGINE_SOCKET, EngineNetwork, NETWORK_LABEL, NETWORK_OPTIONS,
+    NETWORKS, NetworkOptions, STABLE_ADDRESS, Subnet, owns_network,
+};
 pub use obstacle::{container_failure, obstacle};
-pub use options::{CONTAINER_OPTIONS, ContainerOptions, HealthCheck, Lifetime, Restart};
+pub use options::{CONTAINER_OPTIONS, ContainerOptions, Device, HealthCheck, Lifetime, Restart};
 
 use crate::hash::{fnv, word};
 

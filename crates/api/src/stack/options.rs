@@ -9,7 +9,7 @@ use crate::{ObjectMeta, is_default};
 /// Pod annotation: [`ContainerOptions`] by the names of the containers, as JSON.
 pub const CONTAINER_OPTIONS: &str = "skep.io/container-options";
 
-/// The settings of one container. None reaches beyond the container and the limits of its pod.
+/// The settings of one container. None reaches beyond the volumes and limits of its pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerOptions {
@@ -46,6 +46,22 @@ pub struct ContainerOptions {
     /// How long the data under the image's `VOLUME`s lasts.
     #[serde(skip_serializing_if = "is_default")]
     pub image_volumes: Lifetime,
+    /// Devices of the node. The pod has to list each as a `hostPath` volume.
+    #[serde(skip_serializing_if = "is_default")]
+    pub devices: Vec<Device>,
+}
+
+/// A device file of the node, or a directory of such files, in a container.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Device {
+    /// Its path on the node.
+    pub source: String,
+    /// Its path in the container.
+    pub target: String,
+    /// True allows only reading.
+    #[serde(skip_serializing_if = "is_default")]
+    pub read_only: bool,
 }
 
 /// When a container that has ended is started again.

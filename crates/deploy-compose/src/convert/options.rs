@@ -41,6 +41,7 @@ impl Converter<'_> {
             },
             image_health: health::check(service, self.report).filter(|check| check.test.is_empty()),
             image_volumes: self.image_volumes(service, host),
+            devices: Vec::new(),
         }
     }
 
