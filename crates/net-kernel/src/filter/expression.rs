@@ -246,6 +246,9 @@ impl Expressions<'_, '_> {
                 self.immediate(FIRST, |data| data.put(VALUE, &address));
                 self.immediate(after_address, |data| data.put(VALUE, &port.to_be_bytes()));
             }
+            Target::Address(address) => self.immediate(FIRST, |data| {
+                data.put(VALUE, &value_bytes(&Value::Address(*address)));
+            }),
             Target::Mapped { key, map } => self.lookup(key, map, Some(FIRST)),
         }
         let family = family_number(self.family) as u32;
@@ -253,7 +256,9 @@ impl Expressions<'_, '_> {
             nat.big(KIND, DESTINATION);
             nat.big(FAMILY, family);
             nat.big(ADDRESS, FIRST);
-            nat.big(PORT, after_address);
+            if !matches!(target, Target::Address(_)) {
+                nat.big(PORT, after_address);
+            }
         });
     }
 

@@ -3,6 +3,7 @@
 mod endpoints;
 mod frontend;
 mod learned;
+mod networks;
 mod pods;
 mod reduced;
 
@@ -21,7 +22,7 @@ use std::{
 
 use skep_api::{Ipv6Prefix, Kind, Namespace, Object, ObjectKey, PrimaryFamily, Resource, Service};
 
-use self::{endpoints::Endpoints, frontend::Frontends, learned::Learned, pods::Pods};
+use self::{endpoints::Endpoints, frontend::Frontends, learned::Learned, networks::Networks, pods::Pods};
 
 /// A cache of the objects for which [`reduced`] returns `Some`.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +32,7 @@ pub struct Facts {
     pods: Pods,
     endpoints: Endpoints,
     frontends: Frontends,
+    networks: Networks,
     learned: Learned,
     /// The objects received since the snapshot began; `None` outside a snapshot.
     named: Option<HashSet<(Kind, ObjectKey)>>,
@@ -60,6 +62,7 @@ impl Facts {
         if let Object::Service(service) = &object {
             let old = all.get(&key).and_then(Service::from_object);
             self.frontends.set(old, Some(service));
+            self.networks.set(old, Some(service));
         }
         all.insert(key, object);
     }
@@ -73,6 +76,7 @@ impl Facts {
                 let removed = self.objects.get_mut(&kind).and_then(|all| all.remove(key));
                 if let Some(Object::Service(service)) = &removed {
                     self.frontends.set(Some(service), None);
+                    self.networks.set(Some(service), None);
                 }
             }
         }
@@ -192,6 +196,11 @@ impl Facts {
     /// The service that an endpoint slice belongs to.
     pub(crate) fn service_of_slice(&self, slice: &ObjectKey) -> Option<&ObjectKey> {
         self.endpoints.service_of(slice)
+    }
+
+    /// The namespaces whose Services have names on a network of stacks.
+    pub(crate) fn namespaces_on<'a>(&'a self, network: &'a str) -> impl Iterator<Item = &'a str> {
+        self.networks.namespaces_on(network)
     }
 
     /// A pod.

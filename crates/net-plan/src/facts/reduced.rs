@@ -4,7 +4,7 @@ use skep_api::{
     AddressPool, ConditionStatus, ConfigMap, EgressPolicy, Endpoint, EndpointSlice, Ingress, IngressClass,
     Ipv6Prefix, Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus,
     Object, ObjectMeta, Pod, PodStatus, PrimaryFamily, Secret, Service, ServiceSpec,
-    stack::{COMPOSE_NAME, LOCALHOST},
+    stack::{ALL_PORTS, COMPOSE_NAME, LOCALHOST, NETWORKS, STABLE_ADDRESS},
     tunnels::{Encryption, PUBLIC_ADDRESS, Tunnels},
     well_known::POD_NETWORK,
 };
@@ -193,7 +193,7 @@ fn reduced_pod(pod: &Pod) -> Pod {
 fn reduced_service(service: &Service) -> Service {
     let mut metadata = labelled(&service.metadata);
     metadata.labels.retain(|key, _| key.starts_with(SERVICE_LABELS));
-    for key in [COMPOSE_NAME, LOCALHOST] {
+    for key in [COMPOSE_NAME, LOCALHOST, NETWORKS, STABLE_ADDRESS, ALL_PORTS] {
         if let Some(value) = service.metadata.annotations.get(key) {
             metadata.annotations.insert(key.to_owned(), value.clone());
         }

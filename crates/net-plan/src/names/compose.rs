@@ -9,13 +9,13 @@ use skep_api::{
     stack::{COMPOSE_NAME, member_name},
 };
 
-use super::{Answer, Names, RecordType, lookup::normal, name::Name};
+use super::{Answer, Names, RecordType, lookup::normal, name::Name, services::Addressing};
 
 impl Names<'_> {
     /// Answers a pod of `namespace` that asks for a name of its own stack without a search domain, as in `db.`.
     pub fn lookup_in_stack(self, namespace: &str, name: &str, wanted: RecordType) -> Option<Answer> {
         let name = normal(name);
-        let service = self.own_service(namespace, &name)?;
+        let service = self.without_search_domain(namespace, &name)?;
         let mut answer = self.at(Name::Service(service), &name, wanted).unwrap_or_default();
         answer.records.retain(|record| wanted.includes(&record.data));
         Some(answer)
@@ -33,13 +33,33 @@ impl Names<'_> {
         if is_taken {
             return None;
         }
-        self.own_service(namespace, name).or_else(|| {
+        self.on_networks(namespace, name).or_else(|| {
             let (stack, name) = name.strip_prefix("tasks.").unwrap_or(name).split_once('_')?;
             self.spelled(stack, name)
         })
     }
 
-    /// The Service of a name that holds within a stack. Other stacks do not see these, as they may look like names in the internet.
+    /// On a network of the engine, a pod asks without search domains, so its names without a dot are completed here.
+    pub(super) fn without_search_domain(self, namespace: &str, name: &str) -> Option<ObjectKey> {
+        if self.client.is_none() || name.contains('.') {
+            return self.on_networks(namespace, name);
+        }
+        let plain = || {
+            Some(ObjectKey::new(namespace, name)).filter(|key| {
+                self.service(key)
+                    .is_some_and(|service| !matches!(service, Addressing::Alias(_)))
+            })
+        };
+        self.compose_service(&format!("{name}.{namespace}.svc"))
+            .or_else(plain)
+    }
+
+    fn on_networks(self, namespace: &str, name: &str) -> Option<ObjectKey> {
+        self.own_service(namespace, name)
+            .or_else(|| self.shared_service(namespace, name))
+    }
+
+    /// The Service of a name that holds within a stack. Stacks on other networks do not see these, as they may look like names in the internet.
     pub(super) fn own_service(self, namespace: &str, name: &str) -> Option<ObjectKey> {
         let short = |name| {
             self.spelled(namespace, name)

@@ -65,7 +65,7 @@ impl Names<'_> {
             name,
             records: Vec::new(),
             outside: false,
-            reason: self.reason(&parsed),
+            reason: self.reason(&parsed, &normal),
         };
         for wanted in wanted {
             let Ok(Some(answer)) = self.lookup(&normal, *wanted) else {
@@ -88,14 +88,14 @@ impl Names<'_> {
             .searches
             .first()
             .and_then(|first| first.strip_suffix(&services));
-        match namespace.and_then(|namespace| self.own_service(namespace, &name)) {
+        match namespace.and_then(|namespace| self.without_search_domain(namespace, &name)) {
             Some(key) if self.parse(&name).is_none() => format!("{}.{}{services}", key.name, key.namespace),
             _ => name,
         }
     }
 
     /// Why a cluster name has these records, or none.
-    fn reason(self, parsed: &Name<'_>) -> String {
+    fn reason(self, parsed: &Name<'_>, name: &str) -> String {
         match parsed {
             Name::Namespace(namespace) | Name::Pod { namespace, .. }
                 if !self.facts.has_namespace(namespace) =>
@@ -111,7 +111,9 @@ impl Names<'_> {
                 Some((service, _)) => self.reason_of_service(service),
                 None => "no Service has this address".to_owned(),
             },
-            Name::Service(service) => self.reason_of_service(service),
+            Name::Service(service) => {
+                self.reason_of_service(self.stable_service(service, name).as_ref().unwrap_or(service))
+            }
             Name::Host { service, host } => match self.service(service) {
                 Some(Addressing::Alias(_)) | None => self.reason_of_service(service),
                 Some(_) if self.hosts(service, host).is_empty() => {

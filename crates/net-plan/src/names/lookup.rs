@@ -100,7 +100,9 @@ impl<'a> Names<'a> {
             Name::Pod { namespace, address } => {
                 Answer::of(addresses(name, [address])).filter(|_| self.facts.has_namespace(namespace))
             }
-            Name::Service(key) => match self.service(&key)? {
+            Name::Service(key) => match self
+                .service(self.stable_service(&key, name).as_ref().unwrap_or(&key))?
+            {
                 Addressing::Virtual(own) => {
                     Some(Answer::of(addresses(name, own)).unwrap_or_else(Answer::empty))
                 }

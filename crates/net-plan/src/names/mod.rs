@@ -11,6 +11,7 @@ mod record;
 mod resolv_conf;
 mod reverse;
 mod services;
+mod stack_client;
 
 #[cfg(test)]
 mod testing;
@@ -27,11 +28,16 @@ use crate::{facts::Facts, settings::Settings};
 pub struct Names<'a> {
     facts: &'a Facts,
     settings: &'a Settings,
+    client: Option<stack_client::StackClient<'a>>,
 }
 
 impl<'a> Names<'a> {
     /// Free of cost: made for each query.
     pub fn new(facts: &'a Facts, settings: &'a Settings) -> Self {
-        Self { facts, settings }
+        Self {
+            facts,
+            settings,
+            client: None,
+        }
     }
 }

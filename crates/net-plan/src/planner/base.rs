@@ -16,6 +16,8 @@ use crate::{
 
 /// The frontends of services, by address, protocol and port.
 pub(super) const SERVICES: &str = "services";
+/// The cluster IPs that lead to all ports of their endpoints.
+pub(super) const ALL_PORTS: &str = "all-ports";
 /// Node ports, by protocol and port.
 pub(super) const NODE_PORTS: &str = "node-ports";
 /// The endpoints of services, numbered for each frontend.
@@ -111,6 +113,7 @@ fn sets(part: &mut Part) {
     let target = Some(DataKind::Target);
     for (name, key, data) in [
         (SERVICES, vec![Destination, Protocol, Port], verdict),
+        (ALL_PORTS, vec![Destination], verdict),
         (NODE_PORTS, vec![Protocol, Port], verdict),
         (ENDPOINTS, vec![Destination, Protocol, Port, Random(1)], target),
         (NODE_ENDPOINTS, vec![Protocol, Port, Random(1)], target),
@@ -179,6 +182,7 @@ fn services() -> Vec<Rule> {
     vec![
         rule([to_service]),
         rule([Step::ToNode, verdict(Verdict::Goto(DISPATCH_NODE.into()))]),
+        rule([verdicts(&[Field::Destination], ALL_PORTS)]),
         rule([to_virtual, verdict(Verdict::Goto(REFUSE.into()))]),
     ]
 }

@@ -13,6 +13,11 @@ use crate::{
 impl Planner {
     /// False for a connection to an endpoint that no longer serves. `protocol` is an IP protocol number.
     pub fn serves(&self, frontend: SocketAddr, endpoint: SocketAddr, protocol: u8) -> bool {
+        if let Some(key) = self.facts.service_at(frontend.ip())
+            && self.facts.get::<Service>(key).is_some_and(Service::has_all_ports)
+        {
+            return self.facts.services_with(endpoint.ip()).any(|other| other == key);
+        }
         let at = |address| Frontend {
             address,
             protocol,

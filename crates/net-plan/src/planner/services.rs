@@ -6,7 +6,7 @@ use skep_api::{Cidr, Exposure, ObjectKey, Service, ServicePort, SessionAffinity,
 
 use super::{
     backends::{Backends, Locality, Target},
-    base::{ENDPOINTS, NODE_ENDPOINTS, NODE_PORTS, REFUSE, SERVICES, VIRTUAL_IPS, rule, verdict},
+    base::{ALL_PORTS, ENDPOINTS, NODE_ENDPOINTS, NODE_PORTS, REFUSE, SERVICES, VIRTUAL_IPS, rule, verdict},
     kubelet,
     listeners::{Ports, yields},
     part::{Part, Shared},
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     facts::{Facts, Frontend, FrontendKind, frontends},
-    rules::{Data, Field, Key, Name, Rule, Step, Test, Value, Verdict},
+    rules::{self, Data, Field, Key, Name, Rule, Step, Test, Value, Verdict},
 };
 
 /// The rules of a service.
@@ -71,6 +71,12 @@ pub(super) fn part(
             backends: &backends,
             pods,
         };
+        if kind == FrontendKind::Cluster
+            && service.has_all_ports()
+            && service.spec.ports.first() == Some(port)
+        {
+            frontend_rules.forward_all_ports(&mut part);
+        }
         let entry = frontend_rules.entry_verdict(&mut part);
         let map = frontend.map();
         let key = frontend.key();
@@ -103,6 +109,20 @@ struct FrontendRules<'a> {
 }
 
 impl FrontendRules<'_> {
+    /// Sends the other ports of the cluster IP to the same endpoints. Without endpoints they are refused, as usual.
+    fn forward_all_ports(&self, part: &mut Part) {
+        let Some(address) = self.frontend.address.filter(|_| !self.backends.all.is_empty()) else {
+            return;
+        };
+        let redirect = |(address, _): &Target| vec![Step::Redirect(rules::Target::Address(*address))];
+        let name: Name = format!("all-ports/{}", self.service.metadata.key()).into();
+        part.chain(
+            name.clone(),
+            sticky::one_of(self.backends.all.iter().map(redirect)),
+        );
+        part.verdict(ALL_PORTS, vec![Value::Address(address)], Verdict::Goto(name));
+    }
+
     fn entry_verdict(&self, part: &mut Part) -> Verdict {
         let spec = &self.service.spec;
         if self.backends.all.is_empty() {

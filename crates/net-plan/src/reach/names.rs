@@ -13,6 +13,7 @@ impl Destination {
         let Server::Host(name) = &self.server else {
             return Ok(vec![self]);
         };
+        let names = names.without_stable_addresses();
         let mut attempts = names.explain(conf, &format!("{name}."));
         if attempts.iter().any(|attempt| attempt.outside) {
             attempts = names.explain(conf, name);

@@ -103,6 +103,8 @@ pub enum ConnectionState {
 pub enum Target {
     /// There; only after a test for the protocol.
     One(IpAddr, u16),
+    /// To this address, with the same protocol and port.
+    Address(IpAddr),
     /// Where a map leads the fields to.
     Mapped {
         /// In the order of the map's keys.

@@ -185,6 +185,7 @@ impl Display for Step {
             Self::Remember(set) => write!(f, "update @{set} {{ ip saddr }}"),
             Self::Log(prefix) => write!(f, "log prefix \"{prefix}\""),
             Self::Redirect(Target::One(address, port)) => write!(f, "dnat to {address}:{port}"),
+            Self::Redirect(Target::Address(address)) => write!(f, "dnat to {address}"),
             Self::Redirect(Target::Mapped { key, map }) => {
                 write!(f, "dnat ip addr . port to {} map @{map}", Joined(key, " . "))
             }

@@ -283,6 +283,7 @@ impl Traversal<'_> {
     fn target(&self, target: &Target) -> Option<(IpAddr, u16)> {
         match target {
             Target::One(address, port) => Some((*address, *port)),
+            Target::Address(address) => Some((*address, self.packet.port)),
             Target::Mapped { key, map } => match self.find(key, map)?? {
                 Data::Target(address, port) => Some((address, port)),
                 Data::Verdict(_) => None,

@@ -31,7 +31,12 @@ pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Resul
         Service::KIND,
         EndpointSlice::KIND,
     ];
-    let attempts = long(|| Names::new(&facts_of(&state, &kinds), &settings).explain(&conf, &request.name));
+    let attempts = long(|| {
+        let mut facts = facts_of(&state, &kinds);
+        facts.set(&pod.clone().into());
+        let names = Names::new(&facts, &settings).asked_by(&pod.metadata.namespace, &pod.metadata.name);
+        names.explain(&conf, &request.name)
+    });
     let names = attempts.into_iter().map(|attempt| ResolvedName {
         name: attempt.name,
         records: attempt.records.iter().map(ToString::to_string).collect(),

@@ -46,7 +46,7 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
     let answer = long(|| {
         let facts = facts_of(&state, &KINDS);
         let found = to.resolved(
-            Names::new(&facts, &settings),
+            Names::new(&facts, &settings).asked_by(&client.metadata.namespace, &client.metadata.name),
             &names::conf(&state, &client, &settings),
         );
         let judge = |to: Destination| {
