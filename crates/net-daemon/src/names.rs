@@ -2,8 +2,8 @@
 
 use std::{
     collections::BTreeMap,
-    net::IpAddr,
-    os::fd::AsFd,
+    net::{IpAddr, Ipv4Addr},
+    os::fd::{AsFd, BorrowedFd},
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
@@ -13,7 +13,9 @@ use std::{
 
 use async_trait::async_trait;
 use skep_api::EgressPolicy;
-use skep_net_dns::{BindTarget, Client, Cluster, DomainServers, Resolver, Serving, Settings, Sockets};
+use skep_net_dns::{
+    BindTarget, Client, Cluster, DomainServers, PodServers, Resolver, Serving, Settings, Sockets,
+};
 use skep_net_plan::names::{self, Answer, NotReady, RecordType, ResolvConf};
 use skep_sys::{Locked, with_causes};
 use tokio::{sync::oneshot, time::timeout};
@@ -26,6 +28,9 @@ use crate::{
 
 /// How long an answer waits for the agent to allow its addresses; clients give up after 5 s.
 const ALLOW_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The name server in Docker's containers, which configurations of nginx and HAProxy state.
+const DOCKER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 
 /// The DNS server, and its clients.
 pub(crate) struct Names {
@@ -43,6 +48,10 @@ struct Served {
     dns_client: DnsClient,
     /// The name of the sockets, which differs for each place.
     socket_group: String,
+    listeners: Vec<Listener>,
+}
+
+struct Listener {
     serving: Serving,
     _sockets: Group,
 }
@@ -89,7 +98,7 @@ impl Names {
         self.end(&dns_client.uid);
         let node = Arc::clone(&self.cluster.node);
         let opened = blocking(move || {
-            open(&node, &resolver, dns_client, socket_group).map_err(|error| with_causes(&*error))
+            open(&node, &resolver, address, dns_client, socket_group).map_err(|error| with_causes(&*error))
         });
         if let Some(served) = opened.await? {
             self.served.locked().insert(served.dns_client.uid.clone(), served);
@@ -116,7 +125,8 @@ impl Names {
     /// Leaves new queries to a successor; pending ones are still answered.
     pub(crate) fn stop_listening(&self) {
         let served = self.served.locked();
-        served.values().for_each(|served| served.serving.stop_listening());
+        let listeners = served.values().flat_map(|served| &served.listeners);
+        listeners.for_each(|listener| listener.serving.stop_listening());
     }
 
     pub(crate) fn allowed(&self, number: u64) {
@@ -159,34 +169,69 @@ fn socket_group(dns_client: &DnsClient, address: IpAddr) -> Option<String> {
 fn open(
     node: &Node,
     resolver: &Resolver,
+    address: IpAddr,
     dns_client: DnsClient,
     socket_group: String,
 ) -> Result<Option<Served>, Box<dyn std::error::Error>> {
-    let sockets = match (node.sockets.take(&socket_group), &dns_client.interface) {
-        (Some([udp, tcp]), _) => Sockets {
-            udp: udp.into(),
-            tcp: tcp.into(),
-        },
-        (None, Some(interface)) => resolver.open(BindTarget::Interface(interface))?,
-        (None, None) => match dns_client.process.map(Process::open).transpose()?.flatten() {
-            Some(namespace) => resolver.open(BindTarget::Namespace(namespace.as_fd()))?,
-            None => return Ok(None),
-        },
+    let namespace = dns_client.process.map(Process::open).transpose()?.flatten();
+    let namespace = namespace.as_ref().map(AsFd::as_fd);
+    let target = match (&dns_client.interface, namespace) {
+        (Some(interface), _) => BindTarget::Interface(interface),
+        (None, Some(namespace)) => BindTarget::Namespace(namespace),
+        (None, None) => return Ok(None),
     };
-    let client = Client {
+    let client = client(&dns_client, address, namespace)?;
+    let listen = |resolver: &Resolver, group: String| -> Result<Listener, Box<dyn std::error::Error>> {
+        let sockets = match node.sockets.take(&group) {
+            Some([udp, tcp]) => Sockets {
+                udp: udp.into(),
+                tcp: tcp.into(),
+            },
+            None => resolver.open(target)?,
+        };
+        Ok(Listener {
+            _sockets: node
+                .sockets
+                .keep(group, &[sockets.udp.as_fd(), sockets.tcp.as_fd()])?,
+            serving: resolver.serve_at(client.clone(), sockets)?,
+        })
+    };
+    let mut listeners = vec![listen(resolver, socket_group.clone())?];
+    if dns_client.at_docker_address && dns_client.interface.is_none() {
+        // A pod that runs already may have a name server of its own there.
+        match listen(&resolver.at(DOCKER_ADDRESS), format!("{socket_group} docker")) {
+            Ok(listener) => listeners.push(listener),
+            Err(error) => tracing::warn!(%error, pod = dns_client.name, "cannot answer at {DOCKER_ADDRESS}"),
+        }
+    }
+    Ok(Some(Served {
+        dns_client,
+        socket_group,
+        listeners,
+    }))
+}
+
+fn client(
+    dns_client: &DnsClient,
+    resolver: IpAddr,
+    namespace: Option<BorrowedFd<'_>>,
+) -> std::io::Result<Client> {
+    let mut addresses = dns_client.servers.clone();
+    addresses.retain(|server| ![resolver, DOCKER_ADDRESS].contains(server));
+    let namespace = namespace.filter(|_| !addresses.is_empty());
+    let namespace = namespace
+        .map(|namespace| namespace.try_clone_to_owned())
+        .transpose()?;
+    Ok(Client {
         namespace: dns_client.namespace.clone(),
         pod: dns_client.name.clone(),
         uid: dns_client.uid.clone(),
         searches: [dns_client.searches.clone(), of_machine().searches].concat(),
-    };
-    Ok(Some(Served {
-        _sockets: node
-            .sockets
-            .keep(socket_group.clone(), &[sockets.udp.as_fd(), sockets.tcp.as_fd()])?,
-        serving: resolver.serve_at(client, sockets)?,
-        dns_client,
-        socket_group,
-    }))
+        servers: namespace.map(|namespace| PodServers {
+            addresses,
+            namespace: Arc::new(namespace),
+        }),
+    })
 }
 
 fn of_machine() -> ResolvConf {
@@ -207,18 +252,23 @@ impl ResolverView {
 
 #[async_trait]
 impl Cluster for ResolverView {
-    fn lookup(&self, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady> {
+    fn lookup(&self, client: &Client, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady> {
         let known = self.node.known();
-        names::Names::new(&known.facts, &known.settings).lookup(name, wanted)
+        names::Names::new(&known.facts, &known.settings)
+            .asked_by(&client.namespace, &client.pod)
+            .lookup(name, wanted)
     }
 
     fn lookup_in_stack(&self, client: &Client, name: &str, wanted: RecordType) -> Option<Answer> {
         let known = self.node.known();
-        names::Names::new(&known.facts, &known.settings).lookup_in_stack(&client.namespace, name, wanted)
+        names::Names::new(&known.facts, &known.settings)
+            .asked_by(&client.namespace, &client.pod)
+            .lookup_in_stack(&client.namespace, name, wanted)
     }
 
     async fn answered(&self, client: &Client, name: &str, addresses: &[IpAddr], keep: Duration) {
-        if !self.has_policies() || self.node.state().agent_lost.is_some() {
+        // A pod that chooses its name servers could make an allowed name mean any address.
+        if client.servers.is_some() || !self.has_policies() || self.node.state().agent_lost.is_some() {
             return;
         }
         let number = self.number.fetch_add(1, Ordering::Relaxed);

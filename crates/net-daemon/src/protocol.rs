@@ -85,6 +85,12 @@ pub struct DnsClient {
     pub process: Option<Process>,
     /// The interface of the node at which it is answered, if not in its own network namespace.
     pub interface: Option<String>,
+    /// True if it is also answered at Docker's 127.0.0.11.
+    #[serde(default)]
+    pub at_docker_address: bool,
+    /// Its own name servers, for names outside the cluster.
+    #[serde(default)]
+    pub servers: Vec<IpAddr>,
 }
 
 /// A connected pod; its namespace may be labelled at any time.

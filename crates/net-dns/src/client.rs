@@ -55,11 +55,11 @@ impl NameServer {
 
     async fn attempt(self, message: &[u8]) -> io::Result<Vec<u8>> {
         if !self.is_tcp {
-            let response = over_udp(self.address, message).await?;
+            let response = over_udp(self.address, message, None).await?;
             if !is_truncated(&response) {
                 return Ok(response);
             }
         }
-        over_tcp(self.address, message).await
+        over_tcp(self.address, message, None).await
     }
 }

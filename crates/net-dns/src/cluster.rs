@@ -12,7 +12,7 @@ pub trait Cluster: Send + Sync + 'static {
     ///
     /// # Errors
     /// Until the first snapshot of services has arrived.
-    fn lookup(&self, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady>;
+    fn lookup(&self, client: &Client, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady>;
 
     /// See [`skep_net_plan::names::Names::lookup_in_stack`]; called for names outside the cluster.
     fn lookup_in_stack(&self, client: &Client, name: &str, wanted: RecordType) -> Option<Answer>;
@@ -23,7 +23,7 @@ pub trait Cluster: Send + Sync + 'static {
 }
 
 /// The pod that asks.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 pub struct Client {
     /// The pod's namespace.
     pub namespace: String,
@@ -33,4 +33,6 @@ pub struct Client {
     pub uid: String,
     /// The search domains that it has besides the cluster's.
     pub searches: Vec<String>,
+    /// Its own name servers, for names outside the cluster.
+    pub servers: Option<crate::PodServers>,
 }

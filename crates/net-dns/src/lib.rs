@@ -18,4 +18,4 @@ mod wire;
 pub use cluster::{Client, Cluster};
 pub use resolver::{Error, Resolver, Serving, Settings};
 pub use sockets::{BindTarget, Sockets};
-pub use upstream::{DomainServers, MachineServers};
+pub use upstream::{DomainServers, MachineServers, PodServers};

@@ -84,6 +84,15 @@ impl Resolver {
         }
     }
 
+    /// The same resolver, listening on another address.
+    #[must_use]
+    pub fn at(&self, address: IpAddr) -> Self {
+        Self {
+            shared: Arc::clone(&self.shared),
+            address: SocketAddr::new(address, DNS_PORT),
+        }
+    }
+
     /// Answers the queries that arrive at `target` on behalf of `client`. Requires a Tokio runtime.
     ///
     /// # Errors

@@ -92,7 +92,10 @@ impl Responder {
         }
         let cluster = &self.shared.cluster;
         let in_stack = || cluster.lookup_in_stack(&self.client, &name, wanted);
-        let begun = match cluster.lookup(&name, wanted).map(|found| found.or_else(in_stack)) {
+        let begun = match cluster
+            .lookup(&self.client, &name, wanted)
+            .map(|found| found.or_else(in_stack))
+        {
             Err(_) => {
                 reply::code(&query, Code::Failed, out);
                 return Step::Answered;
@@ -130,7 +133,11 @@ impl Responder {
             let short_name = name.strip_suffix(&domain).and_then(|rest| rest.strip_suffix('.'));
             short_name.is_some_and(|short_name| {
                 (short_name.contains(".svc.") || short_name.contains(".pod."))
-                    && self.shared.cluster.lookup(short_name, RecordType::Any) != Ok(None)
+                    && self
+                        .shared
+                        .cluster
+                        .lookup(&self.client, short_name, RecordType::Any)
+                        != Ok(None)
             })
         })
     }
@@ -150,9 +157,10 @@ impl Responder {
             Some(name) => Question::about(name, query.record_type()),
             None => Some(Question::of(&query)),
         };
-        let found = match question {
-            Some(question) => self.shared.forwarder.query(question).await,
-            None => None,
+        let found = match (question, &self.client.servers) {
+            (Some(question), Some(own)) => own.query(&question).await,
+            (Some(question), None) => self.shared.forwarder.query(question).await,
+            (None, _) => None,
         };
         let Some(found) = found else {
             reply::code(&query, Code::Failed, &mut out);

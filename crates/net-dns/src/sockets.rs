@@ -38,16 +38,7 @@ impl Sockets {
     pub(crate) fn open(target: BindTarget<'_>, address: SocketAddr) -> io::Result<Self> {
         match target {
             BindTarget::Interface(name) => Self::bind(address, Some(name)),
-            // A socket belongs for good to the namespace of the thread that opens it. The thread ends with it.
-            BindTarget::Namespace(namespace) => thread::scope(|scope| {
-                let opened = scope.spawn(|| {
-                    setns(namespace, CloneFlags::CLONE_NEWNET)?;
-                    Self::bind(address, None)
-                });
-                opened
-                    .join()
-                    .unwrap_or_else(|_| Err(io::Error::other("the thread that opens sockets has failed")))
-            }),
+            BindTarget::Namespace(namespace) => in_namespace(namespace, || Self::bind(address, None)),
         }
     }
 
@@ -75,4 +66,20 @@ impl Sockets {
             tcp: tcp.into(),
         })
     }
+}
+
+/// A socket belongs for good to the namespace of the thread that opens it. The thread ends with it.
+pub(crate) fn in_namespace<T: Send>(
+    namespace: BorrowedFd<'_>,
+    open: impl FnOnce() -> io::Result<T> + Send,
+) -> io::Result<T> {
+    thread::scope(|scope| {
+        let opened = thread::Builder::new().spawn_scoped(scope, || {
+            setns(namespace, CloneFlags::CLONE_NEWNET)?;
+            open()
+        })?;
+        opened
+            .join()
+            .unwrap_or_else(|_| Err(io::Error::other("the thread that opens sockets has failed")))
+    })
 }

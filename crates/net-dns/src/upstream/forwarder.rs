@@ -28,7 +28,7 @@ pub type MachineServers = Box<dyn Fn() -> Vec<SocketAddr> + Send + Sync>;
 const IN_FLIGHT_MAX: usize = 512;
 
 /// Shorter than the usual client timeout of 5 s.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(4500);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_millis(4500);
 
 /// How long a client waits if all name servers are silent. The query goes on without it, so that their return is noticed.
 const SILENT_TIMEOUT: Duration = Duration::from_millis(250);

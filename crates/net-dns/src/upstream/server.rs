@@ -40,7 +40,7 @@ impl Server {
     }
 
     pub(super) async fn query(&self, question: &Question) -> io::Result<Relayed> {
-        let answer = exchange::query(self.address, question).await;
+        let answer = exchange::query(self.address, question, None).await;
         self.exchanges.fetch_add(1, Relaxed);
         self.silent.store(false, Relaxed);
         let answer = answer?;

@@ -74,6 +74,7 @@ impl TestCluster {
             namespace: "shop".to_owned(),
             pod: "web-1".to_owned(),
             uid: "1".to_owned(),
+            servers: None,
         };
         self.resolver.serve(client, target)
     }
@@ -86,7 +87,7 @@ impl TestCluster {
 
 #[async_trait::async_trait]
 impl Cluster for TestNames {
-    fn lookup(&self, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady> {
+    fn lookup(&self, _client: &Client, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady> {
         Names::new(&self.facts, &self.settings).lookup(name, wanted)
     }
 

@@ -10,7 +10,10 @@ mod supervisor;
 use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 
 use skep_agent_node::config::AgentConfig;
-use skep_api::{Kind, Object, ObjectKey, Pod, PrimaryFamily};
+use skep_api::{
+    Kind, Object, ObjectKey, Pod, PrimaryFamily,
+    stack::{NetworkOptions, STACK},
+};
 use skep_net_daemon::{Call, DnsClient, MeshPod, NetdCommand, Process, line};
 use skep_net_plan::Planner;
 use skep_proto::Flow;
@@ -116,7 +119,11 @@ impl Netd {
         let Some(process) = Process::of(interface.pid) else {
             return Ok(());
         };
+        let options = NetworkOptions::of(&pod.metadata).unwrap_or_default();
         self.answer(DnsClient {
+            // On its own networks, the engine answers there.
+            at_docker_address: pod.metadata.labels.contains_key(STACK) && options.engine_networks.is_empty(),
+            servers: options.name_servers,
             uid: pod.metadata.uid.clone(),
             namespace: pod.metadata.namespace.clone(),
             name: pod.metadata.name.clone(),
