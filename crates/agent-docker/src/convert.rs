@@ -15,6 +15,7 @@ const CANNOT_RUN: [i64; 2] = [126, 127];
 
 pub(super) fn container(found: ContainerInspectResponse) -> Container {
     let network = network(
+        found.config.as_ref().and_then(|config| config.labels.as_ref()),
         found
             .host_config
             .and_then(|config| config.network_mode)
@@ -53,6 +54,14 @@ pub(super) fn summary(found: ContainerSummary) -> Option<Container> {
         _ => return None,
     };
     let mounts = found.mounts.into_iter().flatten();
+    let network = network(
+        found.labels.as_ref(),
+        found
+            .host_config
+            .and_then(|config| config.network_mode)
+            .as_deref(),
+        found.network_settings.and_then(|settings| settings.networks),
+    );
     Some(Container {
         id: found.id?,
         name: found.names?.first()?.trim_start_matches('/').to_owned(),
@@ -60,22 +69,23 @@ pub(super) fn summary(found: ContainerSummary) -> Option<Container> {
         image: found.image.unwrap_or_default(),
         image_id: found.image_id.unwrap_or_default(),
         pid: 0,
-        network: network(
-            found
-                .host_config
-                .and_then(|config| config.network_mode)
-                .as_deref(),
-            found.network_settings.and_then(|settings| settings.networks),
-        ),
+        network,
         state,
         mounts: mounts.filter_map(|mount| Some(mount.source?.into())).collect(),
     })
 }
 
 /// One that was taken off its network still names it as its mode, so its networks count.
-fn network(mode: Option<&str>, networks: Option<HashMap<String, EndpointSettings>>) -> ContainerNetwork {
+fn network(
+    labels: Option<&HashMap<String, String>>,
+    mode: Option<&str>,
+    networks: Option<HashMap<String, EndpointSettings>>,
+) -> ContainerNetwork {
     if mode.is_some_and(|mode| mode == "host" || mode.starts_with("container:")) {
         return ContainerNetwork::Shared;
+    }
+    if labels.is_some_and(|labels| labels.contains_key(crate::stack_networks::BESIDE_POD_NETWORK)) {
+        return ContainerNetwork::Own;
     }
     let mut names = networks.unwrap_or_default().into_keys();
     names

@@ -16,7 +16,7 @@ use skep_agent_runtime::{ContainerId, ContainerSpec, Mount, NetworkMode, PortMap
 use super::{
     error, images,
     resources::{CPU_PERIOD, memory, quota},
-    storage,
+    stack_networks, storage,
     warnings::Warnings,
 };
 
@@ -74,6 +74,8 @@ async fn find_same(
 }
 
 fn body(spec: &ContainerSpec) -> ContainerCreateBody {
+    let mark = stack_networks::first(spec)
+        .map(|_| (stack_networks::BESIDE_POD_NETWORK.to_owned(), true.to_string()));
     ContainerCreateBody {
         hostname: text(&spec.hostname),
         user: text(&spec.user),
@@ -93,8 +95,15 @@ fn body(spec: &ContainerSpec) -> ContainerCreateBody {
             ..HealthConfig::default()
         }),
         entrypoint: list(&spec.entrypoint),
-        exposed_ports: list(&spec.ports.iter().map(port_name).collect::<Vec<_>>()),
-        labels: Some(spec.labels.clone().into_iter().collect()),
+        exposed_ports: list(
+            &spec
+                .ports
+                .iter()
+                .map(port_name)
+                .chain(spec.exposed_ports.clone())
+                .collect::<Vec<_>>(),
+        ),
+        labels: Some(spec.labels.clone().into_iter().chain(mark).collect()),
         network_disabled: spec.network_disabled.then_some(true),
         host_config: Some(host_config(spec)),
         networking_config: networking_config(spec),
@@ -115,7 +124,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         memory_swap: memory,
         oom_score_adj: Some(spec.oom_score_adj),
         log_config: Some(log_config(spec.log_bytes_max)),
-        network_mode: Some(network_mode(&spec.network)),
+        network_mode: Some(network_mode(spec)),
         port_bindings: (!spec.ports.is_empty()).then(|| port_bindings(&spec.ports)),
         mounts: Some(
             spec.mounts
@@ -161,9 +170,11 @@ fn log_config(bytes_max: u64) -> HostConfigLogConfig {
     }
 }
 
-fn network_mode(mode: &NetworkMode) -> String {
-    match mode {
-        NetworkMode::None => "none".to_owned(),
+fn network_mode(spec: &ContainerSpec) -> String {
+    match &spec.network {
+        NetworkMode::None => stack_networks::first(spec)
+            .map_or("none", |first| &first.name)
+            .to_owned(),
         NetworkMode::Host => "host".to_owned(),
         NetworkMode::Bridge { network, .. } => network.clone(),
         NetworkMode::Container(id) => format!("container:{id}"),
@@ -171,10 +182,11 @@ fn network_mode(mode: &NetworkMode) -> String {
 }
 
 fn networking_config(spec: &ContainerSpec) -> Option<NetworkingConfig> {
-    let NetworkMode::Bridge { network, address } = &spec.network else {
-        return None;
+    let settings = match &spec.network {
+        NetworkMode::Bridge { address, .. } => endpoint(*address),
+        _ => stack_networks::endpoint(0, stack_networks::first(spec)?),
     };
-    let endpoints = HashMap::from([(network.clone(), endpoint(*address))]);
+    let endpoints = HashMap::from([(network_mode(spec), settings)]);
     Some(NetworkingConfig {
         endpoints_config: Some(endpoints),
     })

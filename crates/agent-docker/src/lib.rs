@@ -21,6 +21,7 @@ mod logs;
 mod network;
 mod processes;
 mod resources;
+mod stack_networks;
 mod stats;
 mod storage;
 mod update;
@@ -175,7 +176,17 @@ impl Runtime for Docker {
 
     async fn create(&self, spec: &ContainerSpec) -> Result<ContainerId, RuntimeError> {
         confinement::check(&self.client().await?, spec).await?;
-        create::create(&self.client().await?, spec, &self.warnings).await
+        let client = self.client().await?;
+        for network in &spec.engine_networks {
+            stack_networks::ensure(&client, network).await?;
+        }
+        let id = create::create(&client, spec, &self.warnings).await?;
+        if let Err(error) = stack_networks::join(&client, spec, &id).await {
+            // It would be started later, without that network.
+            self.remove(&id).await?;
+            return Err(error);
+        }
+        Ok(id)
     }
 
     async fn start(&self, id: &str) -> Result<(), RuntimeError> {

@@ -188,7 +188,7 @@ fn configs(found: &NetworkInspect) -> impl Iterator<Item = &IpamConfig> {
     found.ipam.iter().flat_map(|ipam| ipam.config.iter().flatten())
 }
 
-fn subnets(found: &NetworkInspect) -> Vec<&str> {
+pub(super) fn subnets(found: &NetworkInspect) -> Vec<&str> {
     configs(found)
         .filter_map(|config| config.subnet.as_deref())
         .collect()

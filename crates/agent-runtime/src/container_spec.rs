@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, net::Ipv4Addr, path::PathBuf};
 
+use skep_api::stack::EngineNetwork;
+
 use super::{ContainerId, EngineMount};
 
 /// The complete specification of a container to create.
@@ -39,6 +41,10 @@ pub struct ContainerSpec {
     pub network: NetworkMode,
     /// With [`NetworkMode::None`]: the engine creates the namespace and nothing else, and ignores `dns` and `extra_hosts`.
     pub network_disabled: bool,
+    /// Networks of the engine that it joins besides [`Self::network`]. Missing ones are created.
+    pub engine_networks: Vec<EngineNetwork>,
+    /// Ports that the engine lists without publishing them, such as `80/tcp`.
+    pub exposed_ports: Vec<String>,
     /// Published ports.
     pub ports: Vec<PortMapping>,
     /// DNS servers, search domains, options; empty: the engine's default.
@@ -56,7 +62,7 @@ pub struct ContainerSpec {
     pub volumes: Vec<EngineMount>,
     /// Device files of the node, mounted at the same paths; a directory stands for the devices in it.
     pub devices: Vec<String>,
-    /// Volumes that are block devices.
+    /// Volumes that are block devices, and the `devices` of Compose.
     pub block_devices: Vec<BlockDevice>,
     /// Ids of its GPUs.
     pub gpus: Vec<String>,
@@ -160,7 +166,7 @@ pub struct Mount {
     pub propagation: &'static str,
 }
 
-/// A block device of the node in a container.
+/// A device of the node in a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockDevice {
     /// The device file on the node.

@@ -158,6 +158,8 @@ pub struct Interface {
     pub ipv6: bool,
     /// The address at which the DNS resolver answers within the namespace.
     pub resolver: Option<IpAddr>,
+    /// The namespace also has interfaces of the engine, one of which may have to give up the name `eth0`.
+    pub beside_engine: bool,
 }
 
 /// Selects stale connections.

@@ -6,7 +6,7 @@ use skep_agent_runtime::{ContainerSpec, NetworkMode};
 use skep_api::{Container, Pod};
 
 use super::{
-    ContainerKind, Inputs, SpecError, absolute, container_name,
+    ContainerKind, Inputs, SpecError, absolute, compose_node, container_name,
     expand::{Budget, TooLarge, index},
     gate, identity, labels, network, resources, security,
 };
@@ -33,6 +33,7 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
         groups: identity::groups(pod),
         mounts: inputs.mounts.clone(),
         devices: inputs.grant.paths.clone(),
+        block_devices: compose_node::devices(pod, container)?,
         gpus: inputs.grant.gpus.clone(),
         cpus: inputs.grant.cpus.clone(),
         cap_add: security::capabilities(&capabilities.add),

@@ -21,6 +21,12 @@ pub enum SpecError {
     /// An entry would add lines to `resolv.conf`.
     #[error("dnsConfig: {0:?} contains a line break or another control character: remove it")]
     DnsConfig(String),
+    /// An annotation with settings of Compose is malformed.
+    #[error("{0}")]
+    Annotation(String),
+    /// An annotation asks for more of the node than the pod's volumes give it.
+    #[error("the pod's devices or engine networks need a hostPath volume for {0:?}: add one")]
+    UnlistedPath(String),
     /// A port cannot be opened there.
     #[error("hostIP: {0:?} is not an address: write one of the node, or leave it out")]
     HostIp(String),

@@ -1,6 +1,6 @@
 //! The text of a pod's `/etc/hosts`. Tools know by its first line that the node manages it.
 
-use skep_api::Pod;
+use skep_api::{Pod, stack::NetworkOptions};
 
 use super::{names::hostname, unconnected::full_hostname};
 
@@ -9,8 +9,17 @@ const LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n"
 
 /// For a pod with a network of its own. `domain` is the cluster's, where its names are answered.
 pub fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>) -> String {
-    let full = domain.and_then(|domain| full_hostname(pod, domain));
-    let names: Vec<String> = full.into_iter().chain([hostname(pod)]).collect();
+    let name = hostname(pod);
+    let stated = NetworkOptions::of(&pod.metadata).unwrap_or_default().domain;
+    let (full, short) = match name.split_once('.') {
+        _ if !stated.is_empty() => (Some(format!("{name}.{stated}")), name.as_str()),
+        Some((short, _)) if short.eq_ignore_ascii_case(&pod.spec.hostname) => (Some(name.clone()), short),
+        _ => (
+            domain.and_then(|domain| full_hostname(pod, domain)),
+            name.as_str(),
+        ),
+    };
+    let names: Vec<String> = full.into_iter().chain([short.to_owned()]).collect();
     let own: String = addresses.iter().map(|address| line(address, &names)).collect();
     format!(
         "# Kubernetes-managed hosts file.\n{LOOPBACK}{own}{}",

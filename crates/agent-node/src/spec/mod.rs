@@ -1,6 +1,7 @@
 //! From a pod to the engine's terms: what each of its containers is made of, what its variables are, and which
 //! credentials pull its image. Nothing here does I/O.
 
+mod compose_node;
 mod compose_options;
 mod container;
 mod dns;

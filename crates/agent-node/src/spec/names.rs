@@ -1,7 +1,7 @@
 //! Names and hashes of containers.
 
 use sha2::{Digest, Sha256};
-use skep_api::{Container, Pod};
+use skep_api::{Container, Pod, stack::NetworkOptions};
 
 /// Longest host name the kernel takes.
 const HOSTNAME_MAX: usize = 63;
@@ -44,6 +44,10 @@ fn shorten(text: &str) -> &str {
 }
 
 pub(super) fn hostname(pod: &Pod) -> String {
+    let stated = NetworkOptions::of(&pod.metadata).unwrap_or_default().hostname;
+    if !stated.is_empty() {
+        return stated;
+    }
     let name = if pod.spec.hostname.is_empty() {
         &pod.metadata.name
     } else {

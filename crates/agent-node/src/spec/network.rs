@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use skep_agent_runtime::{ContainerSpec, NetworkMode, PortMapping};
 use skep_api::{Container, Pod, Protocol, SecurityContext};
 
-use super::{ContainerKind, Inputs, SpecError, dns, names::hostname, security, unconnected};
+use super::{ContainerKind, Inputs, SpecError, compose_node, dns, names::hostname, security, unconnected};
 
 /// Puts the container into its namespaces. What the owner of the network's decides for all (host name, name servers,
 /// hosts, ports) is stated on the owner only: the engine refuses it elsewhere.
@@ -32,10 +32,10 @@ pub(super) fn apply(spec: &mut ContainerSpec, pod: &Pod, inputs: &Inputs<'_>) ->
             spec.ports = ports(pod);
         }
     }
-    match inputs.own {
-        Some(own) => unconnected::apply(spec, pod, inputs.address, own),
-        None => Ok(()),
+    if let Some(own) = inputs.own {
+        unconnected::apply(spec, pod, inputs.address, own)?;
     }
+    compose_node::join_networks(spec, pod)
 }
 
 /// True for a container that joins the holder's namespaces.

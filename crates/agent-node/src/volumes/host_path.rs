@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use skep_api::{HostPathType, HostPathVolumeSource};
+use skep_api::{HostPathType, HostPathVolumeSource, Pod, stack::CONTAINER_OPTIONS};
 
 use super::VolumeError;
 use crate::spec::absolute;
@@ -26,6 +26,15 @@ pub fn check(source: &HostPathVolumeSource) -> Result<(), VolumeError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => make(source, path, wanted),
         Err(error) => Err(VolumeError::io("look at", path, &error)),
     }
+}
+
+/// True for a volume that stands for a device or for the engine's networks. A directory must not take an unplugged device's place.
+pub(super) fn only_grants(pod: &Pod, volume: &str) -> bool {
+    let mut mounts = pod
+        .spec
+        .all_containers()
+        .flat_map(|container| &container.volume_mounts);
+    pod.metadata.annotations.contains_key(CONTAINER_OPTIONS) && mounts.all(|mount| mount.name != volume)
 }
 
 fn make(source: &HostPathVolumeSource, path: &Path, wanted: &'static str) -> Result<(), VolumeError> {

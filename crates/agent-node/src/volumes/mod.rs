@@ -246,7 +246,9 @@ impl Volumes {
         facts: &Facts,
     ) -> Result<PathBuf, VolumeError> {
         if let Some(host_path) = &volume.host_path {
-            host_path::check(host_path)?;
+            if !host_path::only_grants(pod, &volume.name) {
+                host_path::check(host_path)?;
+            }
             return Ok(absolute(&host_path.path).into());
         }
         let path = self.pod_paths.volume(pod, volume)?;

@@ -12,6 +12,7 @@ mod host_ports;
 pub(crate) mod ingress;
 mod listeners;
 mod manager;
+mod member;
 pub(crate) mod netd;
 mod overlap;
 mod probes;
@@ -33,13 +34,13 @@ use skep_agent_node::{
 };
 use skep_api::{Ipv6Prefix, Object, Pod, PrimaryFamily, Service};
 use skep_net_kernel::{Dataplane, Interface};
-use skep_net_plan::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
+use skep_net_plan::{Planner, facts::Facts, names::ResolvConf};
 use skep_proto::{NetworkFacts, NetworkSettings};
 use skep_sys::{Locked, RwLocked};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 pub(crate) use self::{
-    begun::has_begun, handles::Handles, manager::NetworkManager, probes::probe_nodes,
+    begun::has_begun, handles::Handles, manager::NetworkManager, member::Member, probes::probe_nodes,
     sweep::sweep_connections,
 };
 use self::{drain::Revisions, host_ports::HostPorts, netd::Netd};
@@ -47,8 +48,6 @@ use crate::error::with_causes;
 
 /// The capacity of the manager's queue; senders wait while it is full.
 const COMMANDS_MAX: usize = 64;
-
-const DNS_PORT: i32 = 53;
 
 /// The pods' network, for those who use it.
 pub(crate) struct Network {
@@ -86,13 +85,6 @@ impl Ipv6 {
         self.prefix
             .filter(|_| !self.except.contains(&pod.metadata.namespace))
     }
-}
-
-/// A pod that the network lets in.
-#[derive(Clone, Debug)]
-pub(crate) struct Member {
-    pod: Arc<Pod>,
-    interface: Interface,
 }
 
 /// Whoever waits for the rules to be as they should.
@@ -171,23 +163,7 @@ impl Network {
     /// # Errors
     /// Why they do not, in words.
     pub(crate) async fn admit(&self, pod: &Arc<Pod>, address: Ipv4Addr, pid: i32) -> Result<Member, String> {
-        let mut ports = pod
-            .spec
-            .lasting_containers()
-            .flat_map(|container| &container.ports);
-        // Linux lets nobody listen on port 53 of all addresses where one of them has a listener.
-        let has_dns_server = ports.any(|port| port.container_port == DNS_PORT);
-        let resolver = self.resolver();
-        let member = Member {
-            interface: Interface {
-                name: interface_of(&pod.metadata.uid).to_string(),
-                pid: u32::try_from(pid).unwrap_or(0),
-                address: address.into(),
-                ipv6: false,
-                resolver: (!has_dns_server).then_some(resolver),
-            },
-            pod: Arc::clone(pod),
-        };
+        let member = Member::new(pod, address, pid, self.resolver());
         let (reply, answer) = oneshot::channel();
         self.command(Command::Admit(member.clone(), reply)).await;
         let admitted = answer.await;

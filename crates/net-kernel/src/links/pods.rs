@@ -10,7 +10,7 @@ use super::{
     link::Link,
     mac,
     requests::{
-        NewLink, SourceCheck, bring_up, remove_link, set_address, set_alias, set_forwarding, set_mtu,
+        NewLink, SourceCheck, bring_up, remove_link, rename, set_address, set_alias, set_forwarding, set_mtu,
         set_neighbour, unset_address,
     },
     routes::unset_route,
@@ -48,6 +48,9 @@ pub(crate) fn attach(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error
     let mut in_pod = namespace
         .run(socket)
         .doing("enter the pod's network namespace")??;
+    if pod.beside_engine {
+        free_name(pod, &namespace, &mut in_pod)?;
+    }
     let (ends, is_new) = pair(pod, mtu, &namespace, &mut on_node, &mut in_pod)?;
     let (outer, inner) = ends;
     in_pod.execute(pod_side(node, pod, inner)).doing(what())?;
@@ -61,6 +64,25 @@ pub(crate) fn attach(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error
     let mut messages = Messages::default();
     set_alias(&mut messages, inner, READY);
     in_pod.execute(messages).doing(what())
+}
+
+/// Docker before 28 always names its first interface `eth0`, which programs expect to have the default route.
+fn free_name(pod: &Interface, namespace: &Namespace, in_pod: &mut Socket) -> Result<(), Error> {
+    const RENAMED: &str = "engine0";
+    let doing = format!("rename the engine's interface in pod {}", pod.address);
+    let (Some(link), None) = (
+        Link::find(in_pod, INSIDE).doing(&doing)?,
+        Link::find(in_pod, RENAMED).doing(&doing)?,
+    ) else {
+        return Ok(());
+    };
+    if link.alias == READY {
+        return Ok(());
+    }
+    namespace
+        .run(|| settings::set_ipv6(INSIDE, "keep_addr_on_down", "1"))
+        .doing(&doing)??;
+    in_pod.execute(rename(link.index, RENAMED)).doing(doing)
 }
 
 /// Sets the MTU of both ends and the IPv6 address, if the pod is connected.

@@ -124,6 +124,17 @@ pub(super) fn bring_up(messages: &mut Messages, index: u32) {
     messages.add(SET_LINK, 0, &link(index, UP), |_| {});
 }
 
+/// Kernels before 6.2 rename only an interface that is down, which loses the routes through its gateway.
+pub(super) fn rename(index: u32, name: &str) -> Messages {
+    let mut down = link(index, UP);
+    down[8..12].fill(0);
+    let mut messages = Messages::one(SET_LINK, 0, &down, |_| {});
+    messages.add(SET_LINK, 0, &link(index, UP), |attributes| {
+        attributes.text(attribute::NAME, name);
+    });
+    messages
+}
+
 pub(super) fn set_mtu(index: u32, mtu: u32) -> Messages {
     Messages::one(SET_LINK, 0, &link(index, 0), |attributes| {
         attributes.number(attribute::MTU, mtu);

@@ -96,6 +96,7 @@ impl Container {
             pid: self.child.id(),
             address: address.into(),
             ipv6: true,
+            beside_engine: false,
             resolver: Some([10, 96, 0, 10].into()),
         }
     }

@@ -43,6 +43,8 @@ fn a_plain_container_is_described_in_full() {
                 address: 10.244.0.9,
             },
             network_disabled: false,
+            engine_networks: [],
+            exposed_ports: [],
             ports: [],
             dns: (
                 [],

@@ -137,7 +137,7 @@ async fn with_name_files(
     let directory = directory.map_err(|error| error.to_string())?;
     let is_holder = kind == ContainerKind::Holder;
     let is_owner = is_holder || (job.holder.is_none() && kind != ContainerKind::Ephemeral);
-    let skips_setup = !is_holder && spec.network == NetworkMode::None;
+    let skips_setup = !is_holder && spec.network == NetworkMode::None && spec.engine_networks.is_empty();
     let ipv6 = job.facts().ipv6;
     let node_aliases = spec::node_aliases(&pod, &ipv6.host_ip(&job.desired.host_ip));
     let complete = move || {
