@@ -20,16 +20,36 @@ pub(crate) async fn has_begun(program: &Path, pid: i32) -> bool {
     let Some(program) = file(program).filter(|_| pid > 0) else {
         return true;
     };
-    let runs = format!("/proc/{pid}/exe");
     let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     loop {
-        // First, or the runtime could execute the gate between the two reads.
-        let is_runtime = is_before_exec(pid);
-        match file(Path::new(&runs)) {
-            Some(found) if is_runtime || found == program => tokio::time::sleep(backoff.next_delay()).await,
+        // In this order, or a process could execute the next program between two reads.
+        let command = if is_before_exec(pid) {
+            None
+        } else {
+            behind_init(pid)
+        };
+        let command = command.filter(|pid| !is_before_exec(*pid));
+        match file(Path::new(&format!("/proc/{}/exe", command.unwrap_or(pid)))) {
+            Some(found) if command.is_none() || found == program => {
+                tokio::time::sleep(backoff.next_delay()).await;
+            }
             found => return found.is_some(),
         }
     }
+}
+
+/// The child of the engine's init program, or else the process itself. `None` until that is known.
+fn behind_init(pid: i32) -> Option<i32> {
+    // Empty during an `execve`.
+    let arguments = fs::read(format!("/proc/{pid}/cmdline"))
+        .ok()
+        .filter(|all| !all.is_empty())?;
+    if !arguments.starts_with(b"/sbin/docker-init\0") {
+        return Some(pid);
+    }
+    // Kernels without CONFIG_PROC_CHILDREN lack the file.
+    fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))
+        .map_or(Some(pid), |children| children.split(' ').next()?.parse().ok())
 }
 
 /// The engine reports a start once the runtime has released its child, which may not have executed the gate by then.
@@ -70,6 +90,22 @@ mod tests {
         writeln!(runtime.stdin.as_mut().unwrap()).unwrap();
         assert!(wait.await);
         runtime.wait().unwrap();
+    }
+
+    #[tokio::test]
+    async fn the_gate_is_waited_for_behind_an_init_program() {
+        use std::os::unix::process::CommandExt;
+        let mut init = Command::new("sh")
+            .arg0("/sbin/docker-init")
+            .args(["-c", "/bin/cat; exit 127"])
+            .stdin(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let wait = has_begun(Path::new("/bin/cat"), init.id().try_into().unwrap());
+        tokio::pin!(wait);
+        assert!(tokio::time::timeout(PAUSE_MAX, &mut wait).await.is_err());
+        init.wait().unwrap();
+        assert!(!wait.await);
     }
 
     #[tokio::test]
