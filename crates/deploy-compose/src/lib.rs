@@ -18,4 +18,7 @@ pub use convert::{CONTAINER_NAME, NO_ENTRYPOINT, Options, Requirement, SPEC_HASH
 pub use files::{Entry, FILE_BYTES_MAX, Files};
 pub use load::{Input, Project, Source, Variables, load, split_command, variables};
 pub use report::{Diagnostic, Location, Report, Severity};
-pub use site::{Adopted, Directory, ExistingClaim, ExistingService, Site, Upload};
+pub use site::{
+    Adopted, Directory, ExistingClaim, ExistingNetwork, ExistingService, ExistingWorkload, Site,
+    Surroundings, Upload,
+};

@@ -21,6 +21,43 @@ pub struct Site {
     pub is_restricted: bool,
     /// True if the user may open ports at 127.0.0.1 of all nodes.
     pub opens_localhost: bool,
+    /// The networks and paths of the nodes that the stack has, or can have.
+    pub surroundings: Surroundings,
+}
+
+/// The networks and paths of the nodes that a stack has, or can have.
+#[derive(Clone, Debug, Default)]
+pub struct Surroundings {
+    /// The networks of the engine on the client's node, by name.
+    pub networks: BTreeMap<String, ExistingNetwork>,
+    /// The networks of others on which the stack may have names; `None` for all.
+    pub allowed_networks: Option<BTreeSet<String>>,
+    /// The networks on which its Services have names already, by the names of the Services.
+    pub named_on: BTreeMap<String, BTreeSet<String>>,
+    /// The stack's workloads, by name.
+    pub workloads: BTreeMap<String, ExistingWorkload>,
+    /// True if pod security refuses `hostPath` volumes in the namespace.
+    pub forbids_host_paths: bool,
+    /// True if the cluster has one node.
+    pub has_one_node: bool,
+}
+
+/// A network of the engine.
+#[derive(Clone, Debug, Default)]
+pub struct ExistingNetwork {
+    /// False for a network of Swarm.
+    pub is_local: bool,
+    /// The names of the containers on it that are not the stack's, and that adoption does not stop.
+    pub neighbours: BTreeSet<String>,
+}
+
+/// The parts of its node that a deployed workload uses.
+#[derive(Clone, Debug, Default)]
+pub struct ExistingWorkload {
+    /// Its networks of the engine.
+    pub networks: BTreeSet<String>,
+    /// Its `hostPath` volumes.
+    pub paths: BTreeSet<String>,
 }
 
 /// Where the nodes find the relative paths of a project.

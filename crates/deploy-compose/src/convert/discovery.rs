@@ -1,12 +1,16 @@
 //! Names in DNS: a Service for each service name and alias. They are headless, so that every port of the pods is reachable.
+//! A further Service gives each service an address that outlasts its pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use skep_api::{Kind, stack::COMPOSE_NAME};
+use skep_api::{
+    Kind,
+    stack::{ALL_PORTS, BALANCED, COMPOSE_NAME, NETWORKS, STABLE_ADDRESS},
+};
 
 use super::{Converter, Service, checked_name, fields::flag, networks, ports};
-use crate::Location;
+use crate::{Location, Report};
 
 /// The names of a stack, by the name of their Service.
 pub(super) struct Names<'a>(BTreeMap<String, Name<'a>>);
@@ -16,6 +20,8 @@ struct Name<'a> {
     spellings: BTreeSet<String>,
     /// The services that answer to it; never empty.
     holders: Vec<&'a Service<'a>>,
+    /// The keys of the networks on which other stacks find it.
+    networks: BTreeSet<&'a str>,
 }
 
 impl Names<'_> {
@@ -41,7 +47,13 @@ impl<'a> Converter<'a> {
     pub(super) fn discovery(&mut self) -> Names<'a> {
         let mut names = Names(BTreeMap::new());
         for service in self.services {
-            self.add_name(&mut names, service.key, &service.node.at, service);
+            self.add_name(
+                &mut names,
+                service.key,
+                &service.node.at,
+                service,
+                networks::keys(service),
+            );
         }
         for service in self.services {
             self.add_aliases(&mut names, service);
@@ -49,15 +61,51 @@ impl<'a> Converter<'a> {
         }
         for (object, name) in &names.0 {
             let forms = self.forms(object, name);
-            let spec = self.service_spec(object, name);
+            let spec = Self::service_spec(object, name, self.report);
+            let annotations = json!({
+                COMPOSE_NAME: forms.join(","),
+                NETWORKS: self.visible_on(object, &name.networks),
+                STABLE_ADDRESS: self.stable_address(name, &spec, &names),
+            });
             self.emit(
                 name.at,
                 Kind::Service,
                 object,
-                json!({"metadata": {"annotations": {COMPOSE_NAME: forms.join(",")}}, "spec": spec}),
+                json!({"metadata": {"annotations": annotations}, "spec": spec}),
             );
         }
         names
+    }
+
+    /// Adds the Service with the stable address for a name of one service, and returns its name.
+    fn stable_address(&mut self, name: &Name<'_>, spec: &Json, names: &Names<'_>) -> Option<String> {
+        let [service] = name.holders[..] else { return None };
+        let object = format!("{}-vip", service.name);
+        let is_wanted = spec["clusterIP"] == "None"
+            && service.node["deploy"]["endpoint_mode"].str() != "dnsrr"
+            && !networks::keys(self.service(service.host)?).is_empty()
+            && !self.runs_to_completion(service);
+        if !is_wanted || names.0.contains_key(&object) {
+            return None;
+        }
+        // `replicas` is common in files for Compose, which lists all addresses.
+        let is_balanced = service.node["deploy"]
+            .keys()
+            .any(|key| !matches!(key, "resources" | "replicas"));
+        let spec = json!({
+            "selector": {label(&service.name): "true"},
+            // A cluster IP needs a port; this one is `discard`.
+            "ports": [{"name": "all", "port": 9}],
+            "publishNotReadyAddresses": spec["publishNotReadyAddresses"],
+        });
+        let annotations = json!({ALL_PORTS: if is_balanced { BALANCED } else { "true" }});
+        self.emit(
+            name.at,
+            Kind::Service,
+            &object,
+            json!({"metadata": {"annotations": annotations}, "spec": spec}),
+        );
+        Some(object)
     }
 
     /// The inputs from which the cluster's DNS derives Docker's names: spellings, the beginnings of container names, and networks after a dot.
@@ -83,16 +131,17 @@ impl<'a> Converter<'a> {
 
     fn add_aliases(&mut self, names: &mut Names<'a>, service: &'a Service<'a>) {
         let node = service.node;
-        let aliases = node["networks"]
-            .entries()
-            .flat_map(|(_, network)| network["aliases"].items());
+        for (key, network) in node["networks"].entries() {
+            for alias in network["aliases"].items() {
+                self.add_name(names, alias.str(), &alias.at, service, [key].into());
+            }
+        }
         let implied = [&node["container_name"], &node["hostname"]];
-        for alias in aliases.chain(
-            implied
-                .into_iter()
-                .filter(|name| checked_name(name.str()).is_ok()),
-        ) {
-            self.add_name(names, alias.str(), &alias.at, service);
+        for alias in implied
+            .into_iter()
+            .filter(|name| checked_name(name.str()).is_ok())
+        {
+            self.add_name(names, alias.str(), &alias.at, service, networks::keys(service));
         }
     }
 
@@ -102,7 +151,7 @@ impl<'a> Converter<'a> {
             self.project
                 .check_reference("service", key, &link.at, self.report);
             if let Some(other) = self.service(key) {
-                self.add_name(names, alias, &link.at, other);
+                self.add_name(names, alias, &link.at, other, BTreeSet::new());
             }
         }
     }
@@ -113,6 +162,7 @@ impl<'a> Converter<'a> {
         spelling: &str,
         at: &'a Location,
         service: &'a Service<'a>,
+        visible_on: BTreeSet<&'a str>,
     ) {
         let Some(object) = self.report.keep(at, checked_name(spelling)) else {
             return;
@@ -121,7 +171,9 @@ impl<'a> Converter<'a> {
             at,
             spellings: BTreeSet::new(),
             holders: vec![service],
+            networks: BTreeSet::new(),
         });
+        name.networks.extend(visible_on);
         let is_new_spelling = name.spellings.insert(spelling.to_ascii_lowercase());
         if name.is_held_by(service) {
             return;
@@ -133,19 +185,15 @@ impl<'a> Converter<'a> {
         name.holders.push(service);
     }
 
-    fn service_spec(&mut self, object: &str, name: &Name<'_>) -> Json {
+    fn service_spec(object: &str, name: &Name<'_>, report: &mut Report) -> Json {
         let first = name.holders[0];
         let mode = &first.node["deploy"]["endpoint_mode"];
         let selector = json!({label(object): "true"});
         if mode.str() == "vip" {
-            let ports = ports::declared(first.node, self.report);
+            let ports = ports::declared(first.node, report);
             if !ports.is_empty() {
                 return json!({"selector": selector, "ports": ports});
             }
-            self.report.warn(
-                &mode.at,
-                "the name leads to the pods' addresses: list the ports under `expose` to get a virtual IP",
-            );
         }
         // Without another pod to turn to, the name resolves from the start, as with Compose: health checks may use it.
         let is_single = name.holders.len() == 1

@@ -117,7 +117,7 @@ impl Converter<'_> {
         let is_placed = members().any(|pod| pod.host().node["deploy"]["placement"]["constraints"].is_set());
         let has_path = locations
             .iter()
-            .any(|location| matches!(location, DataLocation::Path(_) | DataLocation::Address(_)));
+            .any(|location| !matches!(location, DataLocation::Claim(_) | DataLocation::PerNode(_)));
         let node = known.or(site.node.as_deref().filter(|_| has_path && !is_placed));
         match site.claims.get(&name).map(|home| home.node.as_deref()) {
             None => self.local_claim(at, &name, json!({SELECTED_NODE: node})),

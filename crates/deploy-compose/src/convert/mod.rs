@@ -5,11 +5,14 @@ mod build;
 mod container;
 mod content;
 mod dependencies;
+mod devices;
 mod discovery;
+mod engine_networks;
 mod fields;
 mod health;
 mod hints;
 mod homes;
+mod host_names;
 mod mounts;
 mod networks;
 mod options;
@@ -22,6 +25,7 @@ mod restart;
 mod security;
 mod sharing;
 mod storage;
+mod traefik;
 mod unsupported;
 mod update;
 mod volumes;
@@ -118,8 +122,10 @@ pub fn convert(
         by_key: &by_key,
         dependencies: Dependencies::of(&by_key),
         written: binds::written(project, files),
+        uses_engine_networks: false,
         output: Output::default(),
     };
+    converter.uses_engine_networks = converter.needs_engine_networks();
     converter.emit(&at, Kind::Namespace, &options.name, json!({}));
     let names = converter.discovery();
     for service in &services {
@@ -145,6 +151,8 @@ struct Converter<'a> {
     dependencies: Dependencies<'a>,
     /// The absolute paths of the machine that a service may write to.
     written: BTreeSet<String>,
+    /// True if the stack's networks are also networks of the engine.
+    uses_engine_networks: bool,
     output: Output,
 }
 

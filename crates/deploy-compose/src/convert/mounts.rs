@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use skep_api::Kind;
 
 use super::{
-    Converter, Service,
+    Converter, Service, devices,
     fields::hash,
     sharing,
     storage::{Claim, Data, Mounts},
@@ -59,6 +59,8 @@ impl<'a> Converter<'a> {
         }
         self.mount_adopted(service, &mounts);
         mounts.data.extend(self.address(service));
+        devices::add(service, &mut mounts, self.report);
+        self.join_engine_networks(service, &mut mounts);
         for (key, kind, directory) in [
             ("secrets", Kind::Secret, "/run/secrets"),
             ("configs", Kind::ConfigMap, "/"),

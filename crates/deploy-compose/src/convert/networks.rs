@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use skep_api::{Kind, names};
+use skep_api::{
+    Kind, names,
+    stack::{ALLOW_NETWORKS, NETWORK_LABEL, object_name, owns_network},
+};
 
 use super::{Converter, Service, fields::hash, ports::Port, unsupported};
 
@@ -23,7 +26,9 @@ impl Converter<'_> {
             return Vec::new();
         }
         let keys = keys(service);
-        let labels: Vec<String> = keys.iter().map(|key| self.network_label(key)).collect();
+        keys.iter().for_each(|key| self.check_network(key));
+        let names = keys.iter().flat_map(|key| self.network_names(key));
+        let labels: Vec<String> = names.map(|name| format!("{NETWORK_LABEL}{name}")).collect();
         let is_internal = keys
             .iter()
             .all(|key| self.project.root["networks"][key]["internal"].is_true());
@@ -48,27 +53,77 @@ impl Converter<'_> {
         labels
     }
 
-    /// The label has Docker's name of the network, under which other stacks can join it.
-    fn network_label(&mut self, key: &str) -> String {
+    /// The name that Compose gives a network in the engine.
+    pub(super) fn engine_name(&self, key: &str) -> String {
+        let project = self.project.name();
+        let is_same = object_name(project) == self.options.name;
+        self.name_in(if is_same { project } else { &self.options.name }, key)
+    }
+
+    fn name_in(&self, project: &str, key: &str) -> String {
         let network = &self.project.root["networks"][key];
-        unsupported::network(network, self.report);
-        let name = match network["name"].filled() {
+        match network["name"].filled() {
             Some(name) => name.to_owned(),
             None if network["external"].is_true() => key.to_owned(),
-            None => format!("{}_{key}", self.options.name),
+            None => format!("{project}_{key}"),
+        }
+    }
+
+    /// The names under which other stacks join a network: two if the project's name has a `_`, which a stack's cannot.
+    fn network_names(&self, key: &str) -> BTreeSet<String> {
+        let for_label = |name: String| {
+            if names::label_value(&name).is_none() {
+                name
+            } else {
+                hash(&name.into())
+            }
         };
-        if name == "host" {
+        [self.name_in(&self.options.name, key), self.engine_name(key)]
+            .map(for_label)
+            .into()
+    }
+
+    /// True if the file names a network, so that other projects may mean the same.
+    pub(super) fn is_shared_network(&self, key: &str) -> bool {
+        let network = &self.project.root["networks"][key];
+        let is_own = |name: &str| name == format!("{}_{key}", self.project.name());
+        network["external"].is_true() || network["name"].filled().is_some_and(|name| !is_own(name))
+    }
+
+    pub(super) fn is_allowed_network(&self, name: &str) -> bool {
+        let allowed = self.options.site.surroundings.allowed_networks.as_ref();
+        owns_network(&self.options.name, name) || allowed.is_none_or(|allowed| allowed.contains(name))
+    }
+
+    /// Those of these networks on which other stacks may find the Service `object`, for its annotation.
+    pub(super) fn visible_on(&mut self, object: &str, keys: &BTreeSet<&str>) -> Option<String> {
+        let held = self.options.site.surroundings.named_on.get(object);
+        let mut visible = Vec::new();
+        for key in keys {
+            for name in self.network_names(key) {
+                if self.is_allowed_network(&name) || held.is_some_and(|held| held.contains(&name)) {
+                    visible.push(name);
+                } else if self.is_shared_network(key) {
+                    let stack = &self.options.name;
+                    let message = format!(
+                        "others on this network find new services only as {stack}_SERVICE: an administrator allows their names with `skep annotate namespace {stack} {ALLOW_NETWORKS}={name}`"
+                    );
+                    self.report.warn(&self.project.root["networks"][*key].at, message);
+                }
+            }
+        }
+        (!visible.is_empty()).then(|| visible.join(","))
+    }
+
+    fn check_network(&mut self, key: &str) {
+        let network = &self.project.root["networks"][key];
+        unsupported::network(network, self.uses_engine_networks, self.report);
+        if self.engine_name(key) == "host" {
             self.report.error(
                 &network.at,
                 "the node's network cannot be joined: write `network_mode: host` in the service",
             );
         }
-        let name = if names::label_value(&name).is_none() {
-            name
-        } else {
-            hash(&name.into())
-        };
-        format!("network.skep.io/{name}")
     }
 
     pub(super) fn check_network_mode(&mut self, service: &Service<'_>) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use skep_api::stack::{ContainerOptions, Lifetime, Restart};
 
-use super::{Converter, Service, health, pod, security};
+use super::{Converter, Service, health, pod, security, storage::Mounts, traefik};
 use crate::{Report, node::Node};
 
 impl Converter<'_> {
@@ -13,6 +13,7 @@ impl Converter<'_> {
         &mut self,
         service: &Service<'_>,
         host: &Service<'_>,
+        mounts: &Mounts,
         is_job: bool,
     ) -> ContainerOptions {
         let node = service.node;
@@ -28,6 +29,7 @@ impl Converter<'_> {
                 .collect(),
             labels: labels
                 .map(|(name, value)| (name.to_owned(), value.str().to_owned()))
+                .chain(traefik::default_service(service, self.project.name()))
                 .collect(),
             init: node["init"].is_true(),
             stop_signal: node["stop_signal"].str().to_owned(),
@@ -41,7 +43,7 @@ impl Converter<'_> {
             },
             image_health: health::check(service, self.report).filter(|check| check.test.is_empty()),
             image_volumes: self.image_volumes(service, host),
-            devices: Vec::new(),
+            devices: mounts.devices.clone(),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Collects the objects: adds their metadata, removes empty fields, and validates them as the server will.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use serde_json::{Value as Json, json};
 use skep_api::{
@@ -27,6 +27,8 @@ pub(super) struct Output {
     pub(super) mounts_directory: bool,
     pub(super) health_deadlines: BTreeMap<String, Duration>,
     pub(super) published: Published,
+    /// The service that has each fixed address of each network.
+    pub(super) fixed_addresses: BTreeMap<(String, IpAddr), String>,
     /// By the keys of their volumes.
     pub(super) claims: BTreeMap<String, Claim>,
 }

@@ -3,17 +3,17 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use serde_json::{Value as Json, json};
-use skep_api::{
-    names,
-    stack::{CONTAINER_OPTIONS, HOME_VOLUME, SERVICE, STACK, STAYS_WITH, object_name},
+use skep_api::stack::{
+    CONTAINER_OPTIONS, HOME_VOLUME, NETWORK_OPTIONS, NetworkOptions, SERVICE, STACK, STAYS_WITH,
 };
 
 use super::{
     Converter, Service,
     discovery::Names,
     fields::{annotations, flag},
-    homes, placement, security,
+    homes, host_names, placement, security,
     sharing::{self, Pod},
+    traefik,
 };
 use crate::{Report, node::Node};
 
@@ -35,6 +35,10 @@ impl Converter<'_> {
         for label in self.networks(host, &published).into_iter().chain(of_names) {
             labels[label] = "true".into();
         }
+        let network = NetworkOptions {
+            engine_networks: pod.members[0].1.engine_networks.clone(),
+            ..host_names::options(host, self.report)
+        };
         let mut containers = Vec::new();
         let mut volumes = BTreeMap::new();
         let mut options = BTreeMap::new();
@@ -49,9 +53,12 @@ impl Converter<'_> {
             container["volumeMounts"] = mounts.by_target.values().cloned().collect();
             containers.push(container);
             volumes.extend(&mounts.volumes);
-            options.insert(&service.name, self.options(service, host, is_job));
-            warn_of_traefik(&service.node["labels"], self.report);
-            warn_of_traefik(&service.node["deploy"]["labels"], self.report);
+            options.insert(&service.name, self.options(service, host, mounts, is_job));
+            traefik::warn(
+                service,
+                !network.engine_networks.is_empty() || host.uses_host_network(),
+                self.report,
+            );
         }
         let home = pod
             .home
@@ -70,6 +77,8 @@ impl Converter<'_> {
             all[key] = value.clone();
         }
         all[CONTAINER_OPTIONS] = json!(options).to_string().into();
+        all[NETWORK_OPTIONS] =
+            json!((network != NetworkOptions::default()).then(|| json!(network).to_string()));
         all[STAYS_WITH] = json!(homes::reason(pod));
         json!({"metadata": {"labels": labels, "annotations": all}, "spec": spec})
     }
@@ -99,6 +108,7 @@ impl Converter<'_> {
         let grace = pod
             .services()
             .map(|member| member.node["stop_grace_period"].seconds().unwrap_or(10));
+        let dns = host_names::dns_config(service);
         let (host_pid, shares_pid) = self.shares(pod, "pid");
         let (host_ipc, _) = self.shares(pod, "ipc");
         json!({
@@ -106,13 +116,14 @@ impl Converter<'_> {
             "automountServiceAccountToken": false,
             // Variables such as REDIS_PORT=tcp://… would override the defaults of images.
             "enableServiceLinks": false,
-            "hostname": hostname(&node["hostname"], self.report),
+            "hostname": host_names::label(&node["hostname"]),
             "hostAliases": host_aliases(&node["extra_hosts"], self.report),
             "hostNetwork": flag(service.uses_host_network()),
             "hostPID": host_pid,
             "shareProcessNamespace": shares_pid,
             "hostIPC": host_ipc,
-            "dnsConfig": dns(node),
+            "dnsPolicy": dns["nameservers"][0].is_string().then_some("None"),
+            "dnsConfig": dns,
             "securityContext": security::of_pod(node),
             "schedulingGates": self.scheduling_gates(pod),
             "affinity": placement::affinity(service, &selector, self.report),
@@ -120,33 +131,6 @@ impl Converter<'_> {
             "imagePullSecrets": self.pull_secrets(&node.at),
         })
     }
-}
-
-/// Traefik asks the engine for a container's address, and the engine does not know that of a pod.
-fn warn_of_traefik(labels: &Node, report: &mut Report) {
-    let has_url = labels
-        .keys()
-        .any(|key| key.starts_with("traefik.") && key.ends_with(".server.url"));
-    if labels["traefik.enable"].str() == "true" && !has_url {
-        report.warn(&labels["traefik.enable"].at, "Traefik does not find the pod's address: under `labels`, add traefik.http.services.NAME.loadbalancer.server.url=http://SERVICE:PORT, or write an Ingress");
-    }
-}
-
-fn hostname(node: &Node, report: &mut Report) -> Option<String> {
-    let wanted = node.filled()?;
-    if wanted.contains("{{") {
-        report.warn(&node.at, "ignored: placeholders work under `environment` only");
-        return None;
-    }
-    if names::dns_label(wanted).is_none() {
-        return Some(wanted.to_owned());
-    }
-    let name = object_name(wanted.split('.').next()?);
-    report.warn(
-        &node.at,
-        format!("becomes `{name}`: a host name has only lower-case letters, digits and `-`"),
-    );
-    Some(name)
 }
 
 fn host_aliases(hosts: &Node, report: &mut Report) -> Json {
@@ -174,16 +158,4 @@ fn host_alias(node: &Node, report: &mut Report) -> Option<(IpAddr, String)> {
         Err(_) => report.error(&node.at, "write HOST=ADDRESS, such as db=10.0.0.5"),
     }
     None
-}
-
-fn dns(service: &Node) -> Json {
-    let options = service["dns_opt"].texts().into_iter().map(|option| {
-        let (name, value) = option.split_once(':').unzip();
-        json!({"name": name.unwrap_or(option), "value": value})
-    });
-    let searches = service["dns_search"]
-        .texts()
-        .into_iter()
-        .filter(|domain| *domain != ".");
-    json!({"searches": searches.collect::<Json>(), "options": options.collect::<Json>()})
 }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
+use skep_api::stack::{Device, EngineNetwork};
 
+use super::fields::hash;
 use crate::Site;
 
 /// Data that only one node has.
@@ -24,13 +26,18 @@ pub(super) enum DataLocation {
     Path(String),
     /// A port at a single address, such as 127.0.0.1.
     Address(String),
+    /// A network of the engine.
+    Network(String),
+    /// A device file.
+    Device(String),
 }
 
 impl DataLocation {
     pub(super) fn describe(&self) -> String {
         match self {
             Self::Claim(name) | Self::PerNode(name) => format!("volume {name}"),
-            Self::Path(text) | Self::Address(text) => text.clone(),
+            Self::Path(text) | Self::Address(text) | Self::Device(text) => text.clone(),
+            Self::Network(name) => format!("network {name}"),
         }
     }
 }
@@ -71,4 +78,15 @@ pub(super) struct Mounts {
     pub(super) writes_local_volume: bool,
     /// The claims, paths and addresses that tie the container to one node.
     pub(super) data: Vec<Data>,
+    pub(super) devices: Vec<Device>,
+    pub(super) engine_networks: Vec<EngineNetwork>,
+}
+
+impl Mounts {
+    /// Lists a path without mounting it. The agent requires that for a device or the engine's networks.
+    pub(super) fn grant(&mut self, path: &str) {
+        let name = format!("access-{}", hash(&path.into()));
+        self.volumes
+            .insert(name.clone(), json!({"name": name, "hostPath": {"path": path}}));
+    }
 }

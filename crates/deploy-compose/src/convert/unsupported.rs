@@ -16,25 +16,11 @@ const SERVICE: &[Rule] = &[
         Warning,
         "the agent keeps and rotates the logs; read them with `skep stack logs`",
     ),
-    (
-        "devices device_cgroup_rules",
-        Warning,
-        "declare the device with `skep agent --device`, and reserve it under `generic_resources`",
-    ),
-    (
-        "dns",
-        Warning,
-        "pods ask their node's name servers; see `skep agent --domain-servers`",
-    ),
-    (
-        "domainname",
-        Warning,
-        "write the full name under `networks.NAME.aliases`",
-    ),
+    ("device_cgroup_rules", Warning, "list the devices under `devices`"),
     (
         "external_links",
         Warning,
-        "join the other stack's network, and use the name STACK_SERVICE",
+        "join the other container's network, and use its name",
     ),
     (
         "runtime",
@@ -65,12 +51,12 @@ const SERVICE: &[Rule] = &[
     (
         "mac_address networks.*.mac_address networks.*.interface_name networks.*.link_local_ips",
         Warning,
-        ONE_INTERFACE,
+        INTERFACES,
     ),
     (
         "networks.*.driver_opts networks.*.priority networks.*.gw_priority",
         Warning,
-        ONE_INTERFACE,
+        INTERFACES,
     ),
     (
         "deploy.rollback_config",
@@ -88,11 +74,6 @@ const SERVICE: &[Rule] = &[
         "prepare the path on the nodes",
     ),
     ("volumes.*.tmpfs.mode", Warning, "every user may write there"),
-    (
-        "networks.*.ipv4_address networks.*.ipv6_address",
-        Error,
-        "pods have no fixed addresses; remove it, and use the service's name",
-    ),
     (
         "volume_driver",
         Error,
@@ -121,7 +102,7 @@ const SERVICE: &[Rule] = &[
     ),
 ];
 
-const ONE_INTERFACE: &str = "a pod has one interface for all its networks, which skep configures";
+const INTERFACES: &str = "skep configures a pod's interfaces and routes";
 const HOOK: &str = "a hook runs with the container's settings; set it on the service";
 
 const NETWORK: &[Rule] = &[
@@ -136,6 +117,12 @@ const NETWORK: &[Rule] = &[
         "all networks use the cluster's pod network, which is not encrypted",
     ),
 ];
+
+const ENGINE_NETWORK: &[Rule] = &[(
+    "driver_opts ipam.options ipam.config.*.aux_addresses",
+    Warning,
+    "create the network with `docker network create` before you deploy",
+)];
 
 const CONTENT: &[Rule] = &[(
     "driver driver_opts template_driver",
@@ -157,18 +144,12 @@ pub(super) fn service(node: &Node, report: &mut Report) {
     }
 }
 
-pub(super) fn network(node: &Node, report: &mut Report) {
-    apply(NETWORK, node, report);
+pub(super) fn network(node: &Node, is_of_engine: bool, report: &mut Report) {
+    apply(if is_of_engine { ENGINE_NETWORK } else { NETWORK }, node, report);
     if !matches!(node["driver"].str(), "" | "bridge" | "overlay") {
         report.error(
             &node["driver"].at,
             "not supported: write overlay, and publish `ports` or use `network_mode: host`",
-        );
-    }
-    if node["external"].is_true() {
-        report.warn(
-            &node.at,
-            "services of other stacks on this network are found as STACK_SERVICE, not by their short names",
         );
     }
 }

@@ -25,6 +25,7 @@ mod running;
 mod services;
 mod starts;
 pub mod status;
+mod surroundings;
 mod survey;
 mod wait;
 

@@ -38,6 +38,9 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     own.extend(errors::if_permitted(pods)?.unwrap_or_default());
     delete(options, ctx, &own, &[&WORKLOADS[..], &[Kind::Pod]].concat()).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
+    if !options.dry_run {
+        super::surroundings::remove_networks(ctx, stack, &own).await?;
+    }
     let record = crate::app::forget(ctx, stack, options.dry_run).await?;
     if record.is_none() && own.is_empty() {
         return Err(inventory::no_such_stack(stack));

@@ -17,6 +17,7 @@ use super::{
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
     local_node::{is_this_machine, settled_nodes, visible_nodes},
+    surroundings,
 };
 
 /// The state of the cluster and the engine before a deployment.
@@ -79,6 +80,7 @@ impl Survey {
         );
         let volumes = if_permitted(volumes)?;
         let pods = pods?;
+        let workloads = workloads?;
         let node = nodes
             .iter()
             .find(|node| is_here(node))
@@ -94,6 +96,9 @@ impl Survey {
             services: known_services(&pods),
             ..Site::default()
         };
+        site.surroundings =
+            surroundings::of_cluster(ctx, stack, &namespace, &workloads, site.opens_localhost).await?;
+        site.surroundings.has_one_node = nodes.len() == 1;
         if let (Some(_), Directory::On { node, path }) = (copy_to, &site.directory) {
             ctx.warn(format_args!(
                 "--copy-files copies nothing new: the stack mounts the project's directory {path} on node {node}"
@@ -103,16 +108,22 @@ impl Survey {
         let mut survey = Self {
             site,
             former: Vec::new(),
-            earlier: workloads?.into_iter().filter(is_earlier).collect(),
+            earlier: workloads.into_iter().filter(is_earlier).collect(),
             is_deployed: !pods.is_empty(),
         };
         if survey.site.node.is_some() {
-            survey.query_engine(ctx, project, nodes).await?;
+            survey.query_engine(ctx, stack, project, nodes).await?;
         }
         Ok(survey)
     }
 
-    async fn query_engine(&mut self, ctx: &Context, project: &Project, nodes: &[Node]) -> anyhow::Result<()> {
+    async fn query_engine(
+        &mut self,
+        ctx: &Context,
+        stack: &str,
+        project: &Project,
+        nodes: &[Node],
+    ) -> anyhow::Result<()> {
         let (host, volumes, former) = tokio::join!(
             docker::run(&["context", "inspect", "--format={{.Endpoints.docker.Host}}"]),
             docker::run(&["volume", "ls", "--quiet"]),
@@ -143,6 +154,7 @@ impl Survey {
             .collect();
         self.former = former?;
         self.former.retain(|former| wanted.contains(&former.service));
+        self.site.surroundings.networks = surroundings::engine_networks(stack, &self.former).await?;
         if nodes.len() > 1 && !self.is_deployed && !self.former.is_empty() {
             warn_of_local_images(ctx, project).await;
         }
