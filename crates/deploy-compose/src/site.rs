@@ -58,6 +58,8 @@ pub struct ExistingWorkload {
     pub networks: BTreeSet<String>,
     /// Its `hostPath` volumes.
     pub paths: BTreeSet<String>,
+    /// True if it mounts a Secret or ConfigMap.
+    pub has_copies: bool,
 }
 
 /// Where the nodes find the relative paths of a project.

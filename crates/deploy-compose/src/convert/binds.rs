@@ -1,5 +1,5 @@
-//! Bind mounts. An absolute path is that of a node. A relative one is a copy in a Secret if it is only read and small, else the
-//! path in the project's directory if a node has that, and else a claim.
+//! Bind mounts. An absolute path is that of a node, and so is a relative one on the project's own machine. Elsewhere it is a copy
+//! in a Secret if it is only read and small, else the path in the project's directory if a node has that, and else a claim.
 
 use std::collections::BTreeSet;
 
@@ -74,7 +74,9 @@ impl Converter<'_> {
             return Some(self.in_claim(entry.node, root, None));
         }
         let is_reachable = self.reaches_directory(service);
-        if let Some(copies) = self.configuration(service, entry, is_reachable) {
+        if !self.is_on_own_machine(service)
+            && let Some(copies) = self.configuration(service, entry, is_reachable)
+        {
             return Some(self.copied(service, entry.node, copies));
         }
         let (node, directory) = match &site.directory {
@@ -95,6 +97,50 @@ impl Converter<'_> {
         self.output.mounts_directory = true;
         let location = DataLocation::Path(path.clone());
         Some(host_path(&path, entry.node, Some(Data { location, node })))
+    }
+
+    /// True if the files that the client sees are those of the service's node.
+    fn is_on_own_machine(&self, service: &Service<'_>) -> bool {
+        let site = &self.options.site;
+        let around = &site.surroundings;
+        let is_here =
+            matches!(&site.directory, Directory::On { node, .. } if site.node.as_ref() == Some(node));
+        let stays = self.reaches_directory(service) || around.has_one_node && !service.is_global();
+        is_here && stays && site.copy_to.is_none() && !around.forbids_host_paths
+    }
+
+    /// On the project's own machine, the `file` of a secret or config is mounted as under Compose, with its owner and mode.
+    pub(super) fn own_file(&mut self, service: &Service<'_>, grant: &Node, file: &Node) -> Option<Mount> {
+        let site = &self.options.site;
+        let Ok(Some(crate::Entry::File { mode, .. })) = self.files.read(file.filled()?) else {
+            return None;
+        };
+        if service.is_swarms() || ["mode", "uid", "gid"].iter().any(|key| grant[*key].is_set()) {
+            return None;
+        }
+        let path = files::join(self.project.directory(), file.str());
+        let is_private = mode & 0o004 == 0;
+        // It may run as a user who can read only the copy.
+        let has_copy = site
+            .surroundings
+            .workloads
+            .get(&self.by_key[service.host].name)
+            .is_some_and(|old| old.has_copies && !old.paths.contains(&path));
+        if !self.is_on_own_machine(service) || is_private && has_copy {
+            if is_private {
+                self.report.warn(&grant.at, format!("the container gets a copy of {} that all its users may read: state a `mode`, or remove the stack and deploy it on a node to mount the file itself", file.str()));
+            }
+            return None;
+        }
+        self.output.mounts_directory |= !file.str().starts_with('/');
+        Some(Mount {
+            volume: json!({"hostPath": {"path": path, "type": "File"}}),
+            options: json!({"readOnly": true}),
+            data: Some(Data {
+                location: DataLocation::Path(path),
+                node: site.node.clone(),
+            }),
+        })
     }
 
     /// True if the service can run on the node of the project's directory without leaving anything behind.
@@ -130,6 +176,11 @@ impl Converter<'_> {
                 "the container gets a read-only copy of {source}: add `:ro`, or write a named volume"
             );
             self.report.warn(&entry.node.at, message);
+        } else if self.options.site.directory != Directory::Unknown {
+            self.report.warn(
+                &entry.node.at,
+                format!("the container gets a copy of {source}: edits show at the next deployment"),
+            );
         }
         Some(copies)
     }

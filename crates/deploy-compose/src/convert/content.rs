@@ -33,7 +33,7 @@ impl ProjectFile {
 
 impl Converter<'_> {
     /// The mount for an entry of a service's `secrets` or `configs`.
-    pub(super) fn granted(&mut self, kind: Kind, grant: &Node) -> Option<Mount> {
+    pub(super) fn granted(&mut self, service: &Service<'_>, kind: Kind, grant: &Node) -> Option<Mount> {
         let source = grant["source"].str();
         let section = if kind == Kind::Secret {
             "secrets"
@@ -49,7 +49,11 @@ impl Converter<'_> {
         let at = &definition.at;
         let key = definition["name"].filled().filter(is_own).unwrap_or(source);
         let mut name = self.report.keep(at, checked_name(key))?;
-        match self.report.keep(at, self.content(definition))? {
+        let content = self.report.keep(at, self.content(definition))?;
+        if let Some(mount) = self.own_file(service, grant, &definition["file"]) {
+            return Some(mount);
+        }
+        match content {
             None => self.output.requirements.push(Requirement {
                 kind,
                 name: name.clone(),

@@ -67,7 +67,7 @@ impl<'a> Converter<'a> {
         ] {
             for grant in node[key].items() {
                 let target = files::join(directory, grant["target"].or(&grant["source"]).str());
-                if let Some(mount) = self.granted(kind, grant) {
+                if let Some(mount) = self.granted(service, kind, grant) {
                     self.add_mount(&mut mounts, &grant.at, &target, mount);
                 }
             }

@@ -68,6 +68,11 @@ fn workload(item: &Item) -> Option<(String, ExistingWorkload)> {
     let paths = template.spec.volumes.iter().flat_map(|volume| &volume.host_path);
     let workload = ExistingWorkload {
         networks: networks.into_iter().map(|network| network.name).collect(),
+        has_copies: template
+            .spec
+            .volumes
+            .iter()
+            .any(|volume| volume.secret.is_some() || volume.config_map.is_some()),
         paths: paths.map(|source| source.path.clone()).collect(),
     };
     Some((item.id.name.clone(), workload))

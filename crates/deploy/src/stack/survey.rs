@@ -101,7 +101,7 @@ impl Survey {
         site.surroundings.has_one_node = nodes.len() == 1;
         if let (Some(_), Directory::On { node, path }) = (copy_to, &site.directory) {
             ctx.warn(format_args!(
-                "--copy-files copies nothing new: the stack mounts the project's directory {path} on node {node}"
+                "--copy-files copies only small read-only files: the stack mounts the project's directory {path} on node {node}"
             ));
         }
         site.copy_to = copy_to.map(|name| target(name, &site, nodes)).transpose()?;
