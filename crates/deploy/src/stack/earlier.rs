@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use skep_api::{
-    FromValue, Kind, PodTemplateSpec,
+    DnsPolicy, FromValue, Kind, PodTemplateSpec,
     admit::{self, Validation},
-    stack::{CONTAINER_OPTIONS, STAYS_WITH, anonymous_claim},
+    stack::{CONTAINER_OPTIONS, NETWORK_OPTIONS, STAYS_WITH, anonymous_claim},
     well_known::OF_JOB,
 };
 use skep_client::Context;
@@ -74,9 +74,18 @@ fn normalized(template: &Value) -> Option<Value> {
     let mut template = PodTemplateSpec::from_value(template.clone()).ok()?;
     let meta = &mut template.metadata;
     let spec = &mut template.spec;
-    meta.annotations
-        .retain(|key, _| ![CONTAINER_OPTIONS, STAYS_WITH, RESTARTED_AT].contains(&key.as_str()));
+    meta.annotations.retain(|key, _| {
+        ![CONTAINER_OPTIONS, NETWORK_OPTIONS, STAYS_WITH, RESTARTED_AT].contains(&key.as_str())
+    });
     meta.labels.retain(|key, _| !OF_JOB.contains(&key.as_str()));
+    // A network has a second label if the project's name has a `_`, and `dns` was ignored.
+    meta.labels = meta
+        .labels
+        .iter()
+        .map(|(key, value)| (key.replace('_', "-"), value.clone()))
+        .collect();
+    spec.dns_policy = DnsPolicy::default();
+    spec.dns_config.get_or_insert_default().nameservers.clear();
     spec.automount_service_account_token = None;
     spec.node_selector.remove(STOPPED);
     let volumes = json!(std::mem::take(&mut spec.volumes));
