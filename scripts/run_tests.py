@@ -175,9 +175,7 @@ class Run:
         return Build(self.workspace, selections, self.directory)
 
     def build_everything(self) -> Build:
-        # Only an ignored test needs Traefik.
-        tools = [tool for tool in self.tiers.needs if tool != "traefik"]
-        with installing([] if self.args.list else tools):
+        with installing([] if self.args.list else list(self.tiers.needs)):
             build = self.build(self.workspace.select(list(self.workspace.targets)))
         if stale := self.tiers.stale(build.listed):
             fail(f"{FILE}: no test begins with {', '.join(stale)}; write its new name there")

@@ -11,7 +11,7 @@ use crate::{Fixture, compose, web};
 
 impl Fixture {
     /// The client runs on node `a`, in `/srv/shop`.
-    fn on_node(mut self) -> Self {
+    pub(crate) fn on_node(mut self) -> Self {
         self.input.directory = "/srv/shop".to_owned();
         self.site.node = Some("a".to_owned());
         self.site.directory = Directory::On {
@@ -35,7 +35,7 @@ impl Fixture {
         self
     }
 
-    fn ran(mut self, service: &str, node: &str, volumes: &[(&str, &str)]) -> Self {
+    pub(crate) fn ran(mut self, service: &str, node: &str, volumes: &[(&str, &str)]) -> Self {
         let known = ExistingService {
             node: Some(node.to_owned()),
             volumes: volumes
@@ -54,7 +54,7 @@ impl Fixture {
     }
 
     /// The sources of a service's volumes: paths, claims, and `copy` for a Secret.
-    fn sources(&self, service: &str) -> Vec<String> {
+    pub(crate) fn sources(&self, service: &str) -> Vec<String> {
         let objects = self.objects();
         let mut workloads = objects
             .iter()

@@ -5,6 +5,7 @@ mod bad_input;
 mod converting;
 mod data;
 mod loading;
+mod networks;
 
 use std::collections::BTreeMap;
 

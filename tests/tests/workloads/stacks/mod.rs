@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod beside;
+mod beside_networks;
 mod beside_verbs;
 mod config;
 mod earlier;

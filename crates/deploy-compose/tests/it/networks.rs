@@ -1,0 +1,118 @@
+//! When a stack joins the engine's networks, and what it is told when it cannot.
+
+use serde_json::{Value, json};
+use skep_api::stack::{NETWORK_OPTIONS, NETWORKS};
+use skep_deploy_compose::{ExistingNetwork, ExistingWorkload};
+
+use crate::{Fixture, compose, web};
+
+fn on_edge() -> Fixture {
+    compose("services: {web: {image: web, networks: [default, edge]}}\nnetworks: {edge: {external: true}}")
+        .on_node()
+}
+
+impl Fixture {
+    fn beside(mut self, container: &str) -> Self {
+        let network = ExistingNetwork {
+            is_local: true,
+            neighbours: [container.to_owned()].into(),
+        };
+        self.site.surroundings.networks.insert("edge".to_owned(), network);
+        self
+    }
+
+    fn engine_networks(&self) -> Value {
+        let annotation = &self.workload()["spec"]["template"]["metadata"]["annotations"][NETWORK_OPTIONS];
+        let options: Value = serde_json::from_str(annotation.as_str().unwrap_or("{}")).unwrap();
+        let networks = options["engineNetworks"].as_array().into_iter().flatten();
+        networks.map(|network| network["name"].clone()).collect()
+    }
+}
+
+#[test]
+fn a_stack_joins_all_its_networks_if_the_engine_has_a_shared_one_and_stays_there() {
+    let both = json!(["shop_default", "edge"]);
+    assert_eq!(on_edge().engine_networks(), json!([]));
+    assert_eq!(on_edge().beside("proxy").engine_networks(), both);
+    assert_eq!(
+        on_edge().beside("proxy").sources("web"),
+        ["/var/run/docker.sock", "web-home"]
+    );
+
+    let mut from_another_node = on_edge().ran("web", "b", &[]);
+    let deployed = ExistingWorkload {
+        networks: ["shop_default", "edge"].map(str::to_owned).into(),
+        ..ExistingWorkload::default()
+    };
+    from_another_node
+        .site
+        .surroundings
+        .workloads
+        .insert("web".to_owned(), deployed);
+    assert_eq!(from_another_node.engine_networks(), both);
+}
+
+#[test]
+fn the_containers_that_a_service_cannot_join_are_named() {
+    let mut guarded = on_edge();
+    guarded.site.surroundings.forbids_host_paths = true;
+    for (stack, reason) in [
+        (guarded, "pod security"),
+        (on_edge().ran("web", "b", &[]), "runs on node b"),
+    ] {
+        let stack = stack.beside("front-door");
+        let report = stack.report();
+        assert!(
+            report.contains(reason) && report.contains("front-door"),
+            "{report}"
+        );
+        assert_eq!(stack.engine_networks(), json!([]));
+    }
+}
+
+#[test]
+fn a_restricted_user_keeps_the_names_on_a_shared_network_but_adds_none() {
+    let networks =
+        |stack: &Fixture| stack.object("Service", "web")["metadata"]["annotations"][NETWORKS].take();
+    let mut stack = on_edge();
+    stack.site.surroundings.allowed_networks = Some([].into());
+    assert_eq!(networks(&stack), "shop_default");
+    assert!(stack.report().contains("skep.io/allow-networks=edge"));
+    stack
+        .site
+        .surroundings
+        .named_on
+        .insert("web".to_owned(), ["edge".to_owned()].into());
+    assert_eq!(networks(&stack), "shop_default,edge");
+}
+
+#[test]
+fn a_fixed_address_is_in_its_subnet_and_belongs_to_one_pod() {
+    for (address, more, expected) in [
+        ("10.5.0", "", "is not an address"),
+        ("10.6.0.2", "", "no subnet of the network contains"),
+        ("10.5.0.2", "", "has this address too"),
+        ("10.5.0.3", "scale: 2", "several pods"),
+    ] {
+        let report = compose(format!(
+            "networks: {{default: {{ipam: {{config: [{{subnet: 10.5.0.0/24}}]}}}}}}
+services:
+  db: {{image: db, networks: {{default: {{ipv4_address: 10.5.0.2}}}}}}
+  web: {{image: web, networks: {{default: {{ipv4_address: '{address}'}}}}, {more}}}"
+        ))
+        .report();
+        assert!(report.contains(expected), "{report}");
+    }
+}
+
+#[test]
+fn only_hardware_keeps_a_service_on_its_node() {
+    assert_eq!(
+        web("devices: [/dev/net/tun]").on_node().sources("web"),
+        ["/dev/net/tun"]
+    );
+    assert_eq!(
+        web("devices: ['/dev/dri:r']").on_node().sources("web"),
+        ["/dev/dri", "web-home"]
+    );
+}
