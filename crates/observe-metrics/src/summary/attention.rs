@@ -2,80 +2,60 @@
 
 use std::{fmt, time::Duration};
 
-use serde::{Deserialize, Serialize};
 use skep_api::{
-    Application, BackupSchedule, ClaimPhase, Condition, ConditionStatus, DeliveryState, Exposure, Kind,
-    NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Pod, Resource, Service,
-    TelemetryExport, Time, duration::human, health::Health, node_limits::Limit, rollout,
+    Application, BackupSchedule, Certificate, ClaimPhase, Condition, ConditionStatus, DeliveryState,
+    Exposure, Kind, NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Pod, Resource,
+    Service, TelemetryExport, Time, duration::human, node_limits::Limit, rollout,
 };
 use skep_state::State;
 
 use super::{
-    Summary,
+    Finding, FullDisk, Summary,
     count::{awake_nodes, is_failing},
+    obstacle::{pod_obstacle, workload_problem},
     shutdown::{is_shut_down, shut_down_node_of},
 };
-
-const FINDINGS_MAX: usize = 20;
-const PROBLEM_CHARS_MAX: usize = 400;
 
 /// A backup that is due may wait this long for a leader, or for other backups.
 const BACKUP_DELAY_MAX: Duration = Duration::from_hours(1);
 
-/// The verdict on a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Attention {
-    /// The number of findings; 0 if all is well.
-    pub total: usize,
-    /// The first 20.
-    pub findings: Vec<Finding>,
-}
-
-/// Something that needs a person.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Finding {
-    /// One line that begins with its subject.
-    pub problem: String,
-    /// The next step.
-    pub remedy: String,
-}
+struct Findings(Vec<Finding>);
 
 impl Summary {
     /// Sets the verdict, from the state and from what the server has added.
     pub fn judge(&mut self, state: &State, now: Time) {
-        let mut attention = Attention::default();
-        attention.add_servers(self);
-        attention.add_nodes(state);
+        self.attention = Some(self.findings(state, now).into_iter().collect());
+    }
+
+    /// All findings. They need no more than [`Summary::vitals`], and what the server has added.
+    pub fn findings(&self, state: &State, now: Time) -> Vec<Finding> {
+        let mut findings = Findings(Vec::new());
+        findings.add_servers(self);
+        findings.add_nodes(state);
+        findings.0.extend(self.full_disks.iter().map(FullDisk::finding));
         state
             .list(None)
-            .for_each(|schedule| attention.add_backups(schedule, now));
+            .for_each(|schedule| findings.add_backups(schedule, now));
         state
             .list(None)
-            .for_each(|claim| attention.add_claim(state, claim));
-        attention.add_workloads(state);
-        attention.add_conditions(state);
-        self.attention = Some(attention);
+            .for_each(|claim| findings.add_claim(state, claim));
+        state
+            .list(None)
+            .for_each(|certificate| findings.add_certificate(certificate, now));
+        findings.add_workloads(state, now);
+        findings.add_conditions(state);
+        findings.0
     }
 }
 
-impl Attention {
-    /// Adds a finding. Messages come from pods and other programs too, and must not pass for further lines.
-    pub fn add(&mut self, problem: impl fmt::Display, remedy: impl fmt::Display) {
-        self.total += 1;
-        if self.findings.len() < FINDINGS_MAX {
-            let problem = problem
-                .to_string()
-                .replace(char::is_control, " ")
-                .chars()
-                .take(PROBLEM_CHARS_MAX)
-                .collect();
-            self.findings.push(Finding {
-                problem,
-                remedy: remedy.to_string(),
-            });
-        }
+impl Findings {
+    fn add(&mut self, problem: impl fmt::Display, remedy: impl fmt::Display) {
+        self.0.push(Finding::new(None, problem, remedy));
+    }
+
+    fn about<K: Resource>(&mut self, object: &K, problem: impl fmt::Display, remedy: impl fmt::Display) {
+        self.0
+            .push(Finding::new(Some((K::KIND, object.key())), problem, remedy));
     }
 
     fn add_servers(&mut self, summary: &Summary) {
@@ -85,9 +65,15 @@ impl Attention {
                 "start the others; if most are lost for good, stop this one and run `skep server recover`",
             ),
             Some(store) => {
+                let is_critical = store.voters.failing > 0 && store.spare() == Some(0);
+                let tolerance = if is_critical {
+                    ", and no further server may fail"
+                } else {
+                    ""
+                };
                 for name in &store.servers.examples {
                     self.add(
-                        format_args!("server {name} is unreachable"),
+                        format_args!("server {name} is unreachable{tolerance}"),
                         format_args!("start it; if it is lost for good: skep member remove {name}"),
                     );
                 }
@@ -97,11 +83,11 @@ impl Attention {
         if let Some(expiry) = summary
             .next_expiry
             .as_ref()
-            .filter(|expiry| expiry.seconds_left < 0)
+            .filter(|expiry| expiry.seconds_left < 0 && !expiry.is_of_object())
         {
             self.add(
                 format_args!("a certificate has {expiry}"),
-                "check the clocks; `skep describe` says why a Certificate is not renewed",
+                "check the clocks; `skep cert status` lists the certificates",
             );
         }
         for incident in &summary.incidents {
@@ -116,21 +102,24 @@ impl Attention {
         for node in awake_nodes(state) {
             let name = &node.metadata.name;
             if node.is_shutting_down() {
-                self.add(
+                self.about(
+                    node,
                     format_args!("node {name} is shut down"),
                     "boot it, or run `skep agent shutdown --cancel` there; its pods and volumes then come back",
                 );
                 continue;
             }
             if is_shut_down(node) {
-                self.add(
+                self.about(
+                    node,
                     format_args!("node {name} is shut down"),
                     format_args!("boot it; if it is gone for good: skep node remove {name}"),
                 );
                 continue;
             }
             if !node.is_ready() {
-                self.add(
+                self.about(
+                    node,
                     format_args!("node {name} is not ready"),
                     format_args!(
                         "skep describe node {name}; if it is lost for good: skep node remove {name}"
@@ -143,7 +132,8 @@ impl Attention {
                     .pods_on(name)
                     .find(|pod| !pod.is_terminal() && limit.is_stated_by(pod))
                 {
-                    self.add(
+                    self.about(
+                        node,
                         format_args!(
                             "node {name} does not enforce {}, such as those of pod {}",
                             limit.plural(),
@@ -158,7 +148,8 @@ impl Attention {
                 (NodeConditionType::MemoryPressure, "memory"),
             ] {
                 if NodeCondition::is_true(&node.status.conditions, pressure) {
-                    self.add(
+                    self.about(
+                        node,
                         format_args!("node {name} is short of {resource}, and evicts pods"),
                         format_args!("free some; skep describe node {name}"),
                     );
@@ -212,7 +203,7 @@ impl Attention {
         } else {
             return;
         };
-        self.add(format_args!("BackupSchedule {name}: {problem}"), remedy);
+        self.about(schedule, format_args!("BackupSchedule {name}: {problem}"), remedy);
     }
 
     fn add_claim(&mut self, state: &State, claim: &PersistentVolumeClaim) {
@@ -243,47 +234,52 @@ impl Attention {
             }
             _ => return,
         };
-        self.add(format_args!("claim {key}: {problem}"), remedy);
+        self.about(claim, format_args!("claim {key}: {problem}"), remedy);
     }
 
-    fn add_workloads(&mut self, state: &State) {
+    fn add_certificate(&mut self, certificate: &Certificate, now: Time) {
+        let status = &certificate.status;
+        let problem = match (status.not_after, failing(&status.conditions, "Issuing")) {
+            (Some(end), _) if end < now => format!("has EXPIRED {} ago", human(now.since(end))),
+            (Some(end), Some(why)) => format!(
+                "expires in {}, and is not renewed: {}",
+                human(end.since(now)),
+                why.message
+            ),
+            (None, Some(why)) => format!("is not issued: {}", why.message),
+            (_, None) => return,
+        };
+        let key = certificate.key();
+        self.about(
+            certificate,
+            format_args!("certificate {key} {problem}"),
+            describe("certificate", &key),
+        );
+    }
+
+    fn add_workloads(&mut self, state: &State, now: Time) {
         for kind in [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet] {
             for object in state
                 .objects(kind, None)
                 .filter(|object| is_failing(state, object))
             {
                 let key = object.key();
-                let (available, wanted) = object.availability().unwrap_or_default();
-                let rollout = if object.health() == Health::Failed {
-                    "its rollout has failed; "
-                } else {
-                    ""
-                };
-                let children = || state.owned_by(&object.meta().uid);
-                let descendants =
-                    children().chain(children().flat_map(|child| state.owned_by(&child.meta().uid)));
-                let pod = descendants
-                    .filter_map(|one| Pod::from_object(one))
-                    .find(|pod| !pod.is_ready() && !pod.metadata.is_deleting());
-                let why = pod
-                    .map(|pod| format!("; {}: {}", pod.metadata.name, rollout::problem(pod)))
-                    .unwrap_or_default();
+                let (problem, pod) = workload_problem(state, object, now);
+                let problem = format!("{kind} {key}: {problem}");
                 let remedy = pod.map_or_else(
                     || describe(kind.plural(), &key),
                     |pod| describe("pod", &pod.key()),
                 );
-                self.add(
-                    format_args!("{kind} {key}: {rollout}{available} of {wanted} pods are available{why}"),
-                    remedy,
-                );
+                self.0.push(Finding::new(Some((kind, key)), problem, remedy));
             }
         }
         for pod in state
             .list::<Pod>(None)
             .filter(|pod| pod.metadata.controller().is_none() && rollout::has_failed(pod))
         {
-            self.add(
-                format_args!("Pod {}: {}", pod.key(), rollout::problem(pod)),
+            self.about(
+                pod,
+                format_args!("Pod {}: {}", pod.key(), pod_obstacle(pod, now)),
                 describe("pod", &pod.key()),
             );
         }
@@ -298,7 +294,8 @@ impl Attention {
                 !["Suspended", "Waiting", "Upgrading", "Absent"].contains(&synced.reason.as_str())
             });
             if let Some(condition) = ready.or(synced) {
-                self.add(
+                self.about(
+                    app,
                     format_args!("Application {}: {}", app.key(), condition.message),
                     app.command("status").trim_matches('`'),
                 );
@@ -306,7 +303,8 @@ impl Attention {
         }
         for service in state.list::<Service>(None) {
             if let Some(condition) = failing(&service.status.conditions, Exposure::CONDITION) {
-                self.add(
+                self.about(
+                    service,
                     format_args!("Service {}: {}", service.key(), condition.message),
                     describe("service", &service.key()),
                 );
@@ -318,27 +316,12 @@ impl Attention {
                 deliveries.find(|one| matches!(one.state, DeliveryState::Refused | DeliveryState::Dropping))
             {
                 let name = &export.metadata.name;
-                self.add(
+                self.about(
+                    export,
                     format_args!("TelemetryExport {name} loses data: {}", delivery.message),
                     format_args!("skep describe telemetryexport {name}"),
                 );
             }
-        }
-    }
-}
-
-impl fmt::Display for Attention {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.total == 0 {
-            return writeln!(f, "OK: nothing needs attention");
-        }
-        writeln!(f, "NEEDS ATTENTION ({})", self.total)?;
-        for Finding { problem, remedy } in &self.findings {
-            writeln!(f, "  {problem}\n    -> {remedy}")?;
-        }
-        match self.total.saturating_sub(self.findings.len()) {
-            0 => Ok(()),
-            more => writeln!(f, "  and {more} more"),
         }
     }
 }

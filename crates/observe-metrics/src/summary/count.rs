@@ -10,7 +10,7 @@ use skep_api::{
 use skep_state::State;
 
 use super::{
-    Backups, Cost, Counts, EngineGroup, Health, Policies, Security, Summary, Utilization,
+    Backups, Cost, Counts, EngineGroup, Expiry, FullDisk, Health, Policies, Security, Summary, Utilization,
     shutdown::is_suspended,
 };
 use crate::{Window, prometheus::float};
@@ -95,18 +95,31 @@ impl Summary {
             sole_copies: sole_copies(state),
             replicated_volumes: replicated_volumes(state),
             claims: health(state, |claim: &PersistentVolumeClaim| !claim.is_moving()),
-            backups: state.list(None).map(|schedule| backups(schedule, now)).collect(),
             services: counts(state, |service: &Service| format!("{:?}", service.spec.r#type)),
             ingresses: health(state, has_tls),
             policies: policies(state),
             security: Some(Security::of(state, now)),
             cost: cost(state, &awake),
-            ..Self::default()
+            ..Self::vitals(state, window, now)
         };
         summary.measure(state, window, &awake, now);
+        summary
+    }
+
+    /// Only backups, full disks and Certificates, whose cost does not grow with the number of pods.
+    pub fn vitals(state: &State, window: &Window, now: Time) -> Self {
+        let mut summary = Self {
+            backups: state.list(None).map(|schedule| backups(schedule, now)).collect(),
+            full_disks: FullDisk::all(state, window, now),
+            ..Self::default()
+        };
         for certificate in state.list::<Certificate>(None) {
             if let Some(not_after) = certificate.status.not_after {
-                summary.note_expiry(format!("certificate {}", certificate.key()), not_after, now);
+                summary.note_expiry(
+                    format!("{}{}", Expiry::OF_OBJECT, certificate.key()),
+                    not_after,
+                    now,
+                );
             }
         }
         summary

@@ -2,7 +2,10 @@
 
 mod attention;
 mod count;
+mod disks;
 mod engines;
+mod finding;
+mod obstacle;
 mod plural;
 mod security;
 mod shutdown;
@@ -14,8 +17,10 @@ use serde::{Deserialize, Serialize};
 use skep_api::Time;
 
 pub use self::{
-    attention::{Attention, Finding},
+    disks::{FullDisk, Space},
     engines::EngineGroup,
+    finding::{Attention, Finding},
+    obstacle::{pod_obstacle, unready_pod},
     security::Security,
 };
 
@@ -63,6 +68,9 @@ pub struct Summary {
     /// The volumes of claims that have only one current copy, by its node. The paths of a stack count as one.
     #[serde(skip_serializing_if = "Counts::is_empty")]
     pub sole_copies: Counts,
+    /// Clients get these as findings.
+    #[serde(skip)]
+    pub full_disks: Vec<FullDisk>,
     /// One for each BackupSchedule.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<Backups>,
@@ -176,6 +184,22 @@ pub struct Expiry {
     pub subject: String,
     /// Negative once it has expired.
     pub seconds_left: i64,
+}
+
+impl StoreHealth {
+    /// How many more voters may fail; `None` if they are not known.
+    fn spare(&self) -> Option<u64> {
+        Some((self.voters.total.checked_sub(1)? / 2).saturating_sub(self.voters.failing))
+    }
+}
+
+impl Expiry {
+    /// Begins the subject of a Certificate, which has a finding of its own.
+    const OF_OBJECT: &str = "certificate ";
+
+    fn is_of_object(&self) -> bool {
+        self.subject.starts_with(Self::OF_OBJECT)
+    }
 }
 
 impl Summary {

@@ -215,10 +215,9 @@ impl Display for Utilization {
 
 impl StoreHealth {
     /// How many more servers may fail, or what would let one; `None` if the voters are not known.
-    fn tolerance(&self) -> Option<String> {
-        let Health { total, failing, .. } = self.voters;
-        let spare = (total.checked_sub(1)? / 2).saturating_sub(failing);
-        Some(match (total, spare) {
+    pub fn tolerance(&self) -> Option<String> {
+        let spare = self.spare()?;
+        Some(match (self.voters.total, spare) {
             (1, _) => "none with one server; `skep invite --role server` adds two".to_owned(),
             (2, _) => {
                 "none, as both servers are needed; `skep invite --role witness` adds a third vote".to_owned()

@@ -1,0 +1,123 @@
+//! The space on nodes' disks and in volumes, and when it needs attention.
+
+use std::collections::BTreeMap;
+
+use skep_api::{Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Resource, Time, VolumeLimit};
+use skep_state::State;
+
+use super::Finding;
+use crate::Window;
+
+/// Five points before a node begins to evict pods.
+const FULL_PERCENT: u64 = 85;
+
+/// A disk with this much room is not full, however large it is.
+const AMPLE_BYTES: u64 = 20 << 30;
+
+/// The use of a disk or volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Space {
+    /// Including what the file system reserves.
+    pub used_bytes: u64,
+    /// `None` for a volume whose size is not enforced.
+    pub free_bytes: Option<u64>,
+}
+
+/// A node or claim that runs out of space.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FullDisk {
+    kind: Kind,
+    key: ObjectKey,
+    percent: u64,
+}
+
+impl Space {
+    /// Of the file system with the agent's data.
+    pub fn of_node(window: &Window, node: &str, now: Time) -> Option<Self> {
+        let report = &window.report(node, now)?.report;
+        let used_bytes = report.node.as_ref()?.disk_bytes?;
+        let free_bytes = report.machine.as_ref()?.disk_bytes.checked_sub(used_bytes);
+        Some(Self {
+            used_bytes,
+            free_bytes,
+        })
+    }
+
+    /// Of the claims that nodes measure.
+    pub fn of_claims(state: &State, window: &Window, now: Time) -> BTreeMap<ObjectKey, Self> {
+        let reports = state
+            .list::<Node>(None)
+            .filter_map(|node| window.report(&node.metadata.name, now));
+        let measured = reports
+            .flat_map(|received| &received.report.claims)
+            .filter_map(|usage| {
+                let key = ObjectKey::new(&usage.namespace, &usage.name);
+                let volume = state.volume_of(state.get(&key)?)?;
+                let is_limited = volume.status.limit != VolumeLimit::None
+                    || volume.external().is_some()
+                    || volume.replication().is_some();
+                let space = Self {
+                    used_bytes: usage.used_bytes,
+                    free_bytes: is_limited.then_some(usage.available_bytes),
+                };
+                Some((key, space))
+            });
+        measured.collect()
+    }
+
+    /// The used share, if that needs attention.
+    pub fn full_percent(self) -> Option<u64> {
+        let free_bytes = self.free_bytes.filter(|free| *free < AMPLE_BYTES)?;
+        let percent = self
+            .used_bytes
+            .saturating_mul(100)
+            .checked_div(self.used_bytes.saturating_add(free_bytes))?;
+        (percent >= FULL_PERCENT).then_some(percent)
+    }
+}
+
+impl FullDisk {
+    /// Without the nodes under disk pressure, which have their own finding.
+    pub(super) fn all(state: &State, window: &Window, now: Time) -> Vec<Self> {
+        let nodes = state
+            .list::<Node>(None)
+            .filter(|node| !NodeCondition::is_true(&node.status.conditions, NodeConditionType::DiskPressure))
+            .filter_map(|node| {
+                Self::of(
+                    Kind::Node,
+                    node.key(),
+                    Space::of_node(window, &node.metadata.name, now)?,
+                )
+            });
+        let claims = Space::of_claims(state, window, now)
+            .into_iter()
+            .filter_map(|(key, space)| Self::of(Kind::PersistentVolumeClaim, key, space));
+        nodes.chain(claims).collect()
+    }
+
+    fn of(kind: Kind, key: ObjectKey, space: Space) -> Option<Self> {
+        space.full_percent().map(|percent| Self { kind, key, percent })
+    }
+
+    pub(super) fn finding(&self) -> Finding {
+        let Self { kind, key, percent } = self;
+        let ObjectKey { namespace, name } = key;
+        let subject = Some((*kind, key.clone()));
+        if *kind == Kind::Node {
+            let remedy =
+                "free some space before it evicts pods; `skep volume usage -A` shows the sizes of volumes";
+            return Finding::new(
+                subject,
+                format_args!("node {name}: its disk is {percent}% full"),
+                remedy,
+            );
+        }
+        Finding::new(
+            subject,
+            format_args!("claim {key}: its volume is {percent}% full"),
+            format_args!(
+                "delete files, or raise spec.resources.requests.storage: skep edit pvc {name} -n {namespace}"
+            ),
+        )
+    }
+}

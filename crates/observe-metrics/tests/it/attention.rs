@@ -1,0 +1,58 @@
+//! The findings that `skep status` and the dashboard share.
+
+use expect_test::expect;
+use serde_json::json;
+use skep_api::Certificate;
+use skep_observe_metrics::{
+    Summary, Window,
+    summary::{Health, StoreHealth},
+};
+use skep_test_kit::at;
+
+use crate::{object, report, state};
+
+#[test]
+fn disks_certificates_and_tolerance_need_attention_before_they_fail() {
+    let refused = json!([{ "type": "Issuing", "status": "False", "message": "rate limited" }]);
+    let state = state([
+        object::<Certificate>("fine", json!({ "status": { "notAfter": at(9000) } })),
+        object::<Certificate>("old", json!({ "status": { "notAfter": at(0) } })),
+        object::<Certificate>(
+            "stuck",
+            json!({ "status": { "notAfter": at(70), "conditions": refused } }),
+        ),
+    ]);
+    let mut window = Window::default();
+    for (node, gibibytes) in [("a", 1), ("b", 100)] {
+        let mut report = report(&[]);
+        report.node.as_mut().unwrap().disk_bytes = Some(87 * (gibibytes << 30));
+        report.machine.get_or_insert_default().disk_bytes = 100 * (gibibytes << 30);
+        window.record(&state, node, report, at(10));
+    }
+    let servers = Health::from_iter([("a", true), ("b", true), ("c", false)]);
+    let store = StoreHealth {
+        voters: servers.clone(),
+        servers,
+        read_millis: Some(1.0),
+    };
+    let [of_status, of_dashboard] = [Summary::of, Summary::vitals].map(|summarize| {
+        let summary = Summary {
+            store: Some(store.clone()),
+            ..summarize(&state, &window, at(10))
+        };
+        String::from_iter(
+            summary
+                .findings(&state, at(10))
+                .into_iter()
+                .map(|finding| finding.problem + "\n"),
+        )
+    });
+    assert_eq!(of_status, of_dashboard);
+    expect![[r#"
+        server c is unreachable, and no further server may fail
+        node a: its disk is 87% full
+        certificate default/old has EXPIRED 10s ago
+        certificate default/stuck expires in 60s, and is not renewed: rate limited
+    "#]]
+    .assert_eq(&of_status);
+}
