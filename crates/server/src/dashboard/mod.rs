@@ -2,14 +2,20 @@
 //!
 //! The page sends a bearer token with every request. There are no cookies, so other sites cannot act for the user.
 
+mod account;
 mod attempts;
+mod body;
 mod code_flow;
+mod edit;
 mod files;
 mod links;
 mod nodes;
+mod overview;
 mod queries;
+mod scope;
 mod service;
 mod sign_in;
+mod storage;
 
 use std::sync::Arc;
 
@@ -81,6 +87,7 @@ async fn route(dashboard: &Arc<Dashboard>, request: &Parts, body: Incoming) -> R
             let (media_type, text) = files::find(path).ok_or_else(not_found)?;
             return Ok(content(media_type, text));
         }
+        (&Method::POST, Some("edit")) => edit::answer(request, body).await?,
         (&Method::POST, Some(name)) => {
             let step = name.strip_prefix("session").ok_or_else(not_found)?;
             sign_in::answer(dashboard, step, request, body).await?

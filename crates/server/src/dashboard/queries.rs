@@ -12,8 +12,11 @@ use skep_proto::{ChangesRequest, GetRequest, ObjectRef, SummaryRequest};
 use skep_server_rest::ApiError;
 
 use super::{
+    account,
     nodes::{METRICS_GROUP, nodes},
-    not_found,
+    not_found, overview,
+    scope::Scope,
+    storage,
 };
 use crate::{
     authorize::caller, blocking::long, clock::now, dashboard::Dashboard, failure::Failure, grpc, read::Filter,
@@ -35,7 +38,7 @@ pub(super) async fn answer(
 ) -> Result<Value, ApiError> {
     let caller = caller(&request.extensions);
     if caller.user.is_anonymous() {
-        return Err(Failure::Unauthenticated("sign in with a link from `skep dashboard`".to_owned()).into());
+        return Err(Failure::Unauthenticated("sign in first".to_owned()).into());
     }
     let parameters = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes())
         .into_owned()
@@ -45,10 +48,21 @@ pub(super) async fn answer(
         caller,
         parameters,
     };
+    let search = query.text("search");
     Ok(match name {
+        "account" => query.scoped(|scope| account::account(dashboard, scope, &query.caller)),
+        "disks" => query.scoped(|scope| storage::disks(scope, &dashboard.usage, search)),
+        "images" => query.scoped(|scope| storage::images(scope, search)),
+        "obstacles" => query.scoped(overview::obstacles),
+        "overview" => {
+            query.audit();
+            overview::overview(dashboard, &query.caller, query.text("namespace"), search).await
+        }
+        "sessions" => query.scoped(|scope| account::sessions(scope, &query.caller)),
+        "volumes" => query.scoped(|scope| storage::volumes(scope, &dashboard.usage, search)),
         "changes" => query.changes().await?,
         "describe" => query.describe().await?,
-        "nodes" => long(|| nodes(dashboard, &query.caller, query.text("search")))?,
+        "nodes" => long(|| nodes(dashboard, &query.caller, search))?,
         "revision" => query.revision().await?,
         "summary" => query.summary().await?,
         "usage" => long(|| query.usage())?,
@@ -57,6 +71,24 @@ pub(super) async fn answer(
 }
 
 impl Query<'_> {
+    /// An answer that leaves out what the caller may not list, instead of refusing.
+    fn scoped(&self, answer: impl FnOnce(&Scope<'_>) -> Value) -> Value {
+        self.audit();
+        let state = self.dashboard.replica.view();
+        long(|| answer(&Scope::new(&state, &self.caller.user, self.text("namespace"))))
+    }
+
+    fn audit(&self) {
+        if let (Some(audit), Some(trail)) = (&self.dashboard.authorizer.audit, &self.caller.trail) {
+            let reason = "limited to what the user may list".to_owned();
+            audit.record(
+                &self.caller,
+                &Attributes::path("get", &trail.origin.path),
+                Ok(reason),
+            );
+        }
+    }
+
     /// A long poll: the revision, once it differs from `after`. Browsers allow too few connections for a watch per kind.
     async fn revision(&self) -> Result<Value, Failure> {
         let after = self.number("after")?;

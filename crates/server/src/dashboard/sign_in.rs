@@ -3,7 +3,6 @@
 use std::{net::IpAddr, time::Duration};
 
 use http::{StatusCode, header, request::Parts};
-use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,7 +10,7 @@ use skep_access::{Attributes, Caller, Source, User};
 use skep_server_rest::ApiError;
 use tokio::time::timeout;
 
-use super::{Dashboard, attempts::Charge, code_flow::CodeFlow, not_found};
+use super::{Dashboard, attempts::Charge, body::read_json, code_flow::CodeFlow, not_found};
 use crate::{
     authorize::{authenticate, caller, no_credentials, session_token},
     clock::now,
@@ -21,7 +20,6 @@ use crate::{
 
 const CODE_HEADER: &str = "skep-sign-in-code";
 const BODY_BYTES_MAX: usize = 8192;
-const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 const USER_AGENT_CHARS_MAX: usize = 200;
 
 /// How long a link waits for its session to be stored.
@@ -63,7 +61,7 @@ pub(super) async fn answer(
 ) -> Result<Value, ApiError> {
     let form = match step {
         "" => Form::default(),
-        _ => read_form(request, body).await?,
+        _ => read_json(request, body, BODY_BYTES_MAX).await?,
     };
     let call = SignIn {
         dashboard,
@@ -82,26 +80,6 @@ pub(super) async fn answer(
         _ => return Err(not_found()),
     };
     answer.inspect_err(|error| call.audit_refusal(error))
-}
-
-/// Another site can make a browser post a form here, but not JSON.
-async fn read_form(request: &Parts, body: Incoming) -> Result<Form, ApiError> {
-    let refused = || {
-        ApiError::bad_request(format!(
-            "send an object of at most {BODY_BYTES_MAX} bytes as application/json"
-        ))
-    };
-    if request
-        .headers
-        .get(header::CONTENT_TYPE)
-        .is_none_or(|stated| stated != "application/json")
-    {
-        return Err(refused());
-    }
-    let Ok(Ok(collected)) = timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await else {
-        return Err(refused());
-    };
-    serde_json::from_slice(&collected.to_bytes()).map_err(|_| refused())
 }
 
 impl SignIn<'_> {

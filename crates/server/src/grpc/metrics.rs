@@ -15,21 +15,11 @@ use tonic::{Request, Response, Status};
 use crate::{
     authorize::caller,
     failure::Failure,
-    metrics::{Monitor, summary},
+    metrics::{Monitor, SUMMARIZED, summary},
     read::kind_named,
     streams::{self, Streams},
     usage::queries,
 };
-
-/// The kinds whose names a summary may show.
-const SUMMARIZED: [Kind; 6] = [
-    Kind::Node,
-    Kind::Pod,
-    Kind::Deployment,
-    Kind::StatefulSet,
-    Kind::DaemonSet,
-    Kind::Ingress,
-];
 
 /// `skep.v1.Metrics`.
 #[derive(Clone)]

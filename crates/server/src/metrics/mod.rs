@@ -11,7 +11,7 @@ use skep_observe_metrics::prometheus::Requests;
 
 pub(crate) use self::{
     scrape::{Slots, scraper, serve},
-    summary::summary,
+    summary::{SUMMARIZED, add_servers, store_health, summary},
 };
 use crate::{
     authorize::Authorizer, membership::Membership, network::Network, replica::Replica, tasks::Runner,

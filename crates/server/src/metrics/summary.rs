@@ -2,11 +2,23 @@
 
 use std::time::Duration;
 
+use skep_api::Kind;
 use skep_observe_metrics::{Summary, summary::StoreHealth};
+use skep_state::State;
 use skep_store::{MemberStatus, Role};
 use tokio::time::{Instant, timeout};
 
 use crate::{blocking::long, clock::now, join, replica::Replica, usage::Usage};
+
+/// The kinds whose names a summary may show.
+pub(crate) const SUMMARIZED: [Kind; 6] = [
+    Kind::Node,
+    Kind::Pod,
+    Kind::Deployment,
+    Kind::StatefulSet,
+    Kind::DaemonSet,
+    Kind::Ingress,
+];
 
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -16,19 +28,25 @@ pub(crate) async fn summary(usage: &Usage) -> Summary {
     let now = now();
     long(|| {
         let mut summary = Summary::of(&state, &usage.window(), now);
-        summary.store = Some(store);
-        let incidents = skep_controllers::incidents::current(&state, now);
-        summary.incidents = incidents.iter().map(ToString::to_string).collect();
+        add_servers(&mut summary, usage, &state, store);
         summary.security_warnings = skep_controllers::status_warnings(&state);
-        for (subject, not_after) in join::expiries(&usage.membership, &state) {
-            summary.note_expiry(subject, not_after, now);
-        }
         summary.judge(&state, now);
         summary
     })
 }
 
-pub(super) async fn store_health(replica: &Replica) -> StoreHealth {
+/// Adds the health of the store, the controllers' incidents and the certificates of machines.
+pub(crate) fn add_servers(summary: &mut Summary, usage: &Usage, state: &State, store: StoreHealth) {
+    let now = now();
+    summary.store = Some(store);
+    let incidents = skep_controllers::incidents::current(state, now);
+    summary.incidents = incidents.iter().map(ToString::to_string).collect();
+    for (subject, not_after) in join::expiries(&usage.membership, state) {
+        summary.note_expiry(subject, not_after, now);
+    }
+}
+
+pub(crate) async fn store_health(replica: &Replica) -> StoreHealth {
     let check = async {
         let start = Instant::now();
         replica.read(false).await.ok()?;
