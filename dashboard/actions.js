@@ -11,7 +11,6 @@ import { dialog, field } from "./forms.js";
  * @property {string} label
  * @property {string[]} kinds
  * @property {string} consequence
- * @property {"PATCH" | "DELETE"} method
  * @property {"scale"} [subresource]
  * @property {(object: Target) => unknown} [when]
  * @property {(object: Target, replicas: number) => object} body
@@ -25,7 +24,6 @@ const ACTIONS = [
     label: "Scale",
     kinds: ["Deployment", "StatefulSet"],
     consequence: "An autoscaler, if there is one, may change the number again.",
-    method: "PATCH",
     subresource: "scale",
     body: (_, replicas) => ({ spec: { replicas } }),
   },
@@ -33,7 +31,6 @@ const ACTIONS = [
     label: "Restart",
     kinds: ["Deployment", "StatefulSet", "DaemonSet"],
     consequence: "A rollout replaces all its pods.",
-    method: "PATCH",
     when: ({ spec }) => !spec?.paused,
     body: () => ({ spec: { template: { metadata: { annotations: { [RESTARTED_AT]: new Date().toISOString() } } } } }),
   },
@@ -41,7 +38,6 @@ const ACTIONS = [
     label: "Cordon",
     kinds: ["Node"],
     consequence: "The node keeps its pods and gets no new ones.",
-    method: "PATCH",
     when: ({ spec }) => !spec?.unschedulable,
     body: () => ({ spec: { unschedulable: true } }),
   },
@@ -49,23 +45,15 @@ const ACTIONS = [
     label: "Uncordon",
     kinds: ["Node"],
     consequence: "The node gets new pods again.",
-    method: "PATCH",
     when: ({ spec }) => spec?.unschedulable,
     body: () => ({ spec: { unschedulable: null } }),
-  },
-  {
-    label: "Delete",
-    kinds: ["Pod"],
-    consequence: "The pod is stopped. It is replaced only if a workload owns it.",
-    method: "DELETE",
-    body: ({ metadata: { uid } }) => ({ preconditions: { uid } }),
   },
 ];
 
 /** @param {Reference} object */
 export async function allowedActions(object) {
   const fitting = ACTIONS.filter(({ kinds }) => kinds.includes(object.kind));
-  const allowed = await Promise.all(fitting.map((one) => may(one.method.toLowerCase(), object, one.subresource)));
+  const allowed = await Promise.all(fitting.map((one) => may("patch", object, one.subresource)));
   return fitting.filter((_, index) => allowed[index]);
 }
 
@@ -76,10 +64,10 @@ export function actionButtons(actions, object) {
 }
 
 /** @param {Action} action @param {Target} object */
-function confirmAction({ label, consequence, method, subresource, body }, object) {
+function confirmAction({ label, consequence, subresource, body }, object) {
   const title = `${label} ${object.kind.toLowerCase()}/${object.metadata.name}`;
   const replicas = h("input", { type: "number", min: 0, required: true, value: object.spec?.replicas });
   const content = [consequence, subresource === "scale" && field("Replicas", replicas)];
-  const submit = () => send(method, pathOf(referenceTo(object), subresource), body(object, replicas.valueAsNumber));
+  const submit = () => send("PATCH", pathOf(referenceTo(object), subresource), body(object, replicas.valueAsNumber));
   return dialog({ title, content, action: label, submit });
 }

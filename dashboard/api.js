@@ -1,14 +1,14 @@
 // The session, and requests to the Kubernetes API and to the dashboard's own queries.
 
-/** @import { ApiObject, List, Parameters, Queries, Reference, Resource, Table } from "./types.js" */
+/** @import { Account, ApiObject, List, Parameters, Queries, Reference, Resource, Table } from "./types.js" */
 
 export const LIST_LIMIT = 500;
 
 const TOKEN_KEY = "skep-token";
 const TIMEOUT_MS = 30_000;
 
-/** The kinds that can be listed, built-in ones first. Filled by `discover`. @type {Resource[]} */
-export const resources = [];
+/** The signed-in user. Filled by `loadAccount`. @type {Account} */
+export const account = { user: "", hasPassword: false, namespaces: [], channels: null, resources: [] };
 
 export class ApiError extends Error {
   /** @param {number} status 0 if there was no answer @param {string} message @param {{field?: string, message: string}[]} causes */
@@ -23,16 +23,25 @@ export function isSignedIn() {
   return localStorage.getItem(TOKEN_KEY) !== null;
 }
 
-/** @param {string} code of a link */
-export async function signIn(code) {
-  const response = await request("api/session", { method: "POST", headers: { "skep-sign-in-code": code } }, null);
-  localStorage.setItem(TOKEN_KEY, (await response.json()).token);
+/** @param {{token: string}} session */
+export function keepToken({ token }) {
+  localStorage.setItem(TOKEN_KEY, token);
 }
 
-/** Forgets the token, and dispatches `signedout` on the window. */
-export function signOut() {
+/** Dispatches `signedout` on the window, with the reason as its detail. */
+export function forgetToken(reason = "") {
   localStorage.removeItem(TOKEN_KEY);
-  dispatchEvent(new Event("signedout"));
+  dispatchEvent(new CustomEvent("signedout", { detail: reason }));
+}
+
+/** Settles once the token is no longer being replaced. @type {Promise<unknown>} */
+let renewal = Promise.resolve();
+
+/** The server revokes the old token before the new one arrives, which must not sign the page out. @param {Promise<{token: string}>} session */
+export function replaceToken(session) {
+  const replaced = session.then(keepToken);
+  renewal = Promise.allSettled([replaced]);
+  return replaced;
 }
 
 /** Throws an `ApiError` unless the answer is a success. @param {string} url @param {RequestInit} options */
@@ -43,8 +52,10 @@ export async function request(url, options = {}, token = localStorage.getItem(TO
     throw new ApiError(0, "The server does not answer.");
   });
   if (response.ok) return response;
-  if (response.status === 401 && token === localStorage.getItem(TOKEN_KEY)) signOut();
   const status = await response.json().catch(() => ({}));
+  if (response.status === 401 && token) {
+    renewal.then(() => token === localStorage.getItem(TOKEN_KEY) && forgetToken(status.message));
+  }
   throw new ApiError(
     response.status,
     status.message ?? `The server answers with status ${response.status}.`,
@@ -105,11 +116,6 @@ export function ifForbidden(error) {
   throw error;
 }
 
-/** @returns {Promise<string>} */
-export async function userName() {
-  return (await review("authentication.k8s.io/v1", "SelfSubjectReview")).userInfo.username;
-}
-
 /** @param {string} verb @param {Reference} object @returns {Promise<boolean>} */
 export async function may(verb, object, subresource = "") {
   const { group, name: resource } = resourceOf(object);
@@ -122,25 +128,20 @@ async function review(apiVersion, kind, spec) {
   return (await send("POST", `${rootOf(apiVersion)}/${kind.toLowerCase()}s`, { apiVersion, kind, spec })).status;
 }
 
-export async function discover() {
-  /** @type {{groups: {preferredVersion: {groupVersion: string}}[]}} */
-  const { groups } = await get("/apis");
-  const versions = ["v1", ...groups.map((group) => group.preferredVersion.groupVersion)];
-  resources.splice(0, Infinity, ...(await Promise.all(versions.map(resourcesIn))).flat());
+export async function loadAccount() {
+  Object.assign(account, await query("account"));
 }
 
-/** @param {string} apiVersion */
-async function resourcesIn(apiVersion) {
-  /** @type {Resource[]} */
-  const all = (await get(rootOf(apiVersion))).resources;
-  const group = groupOf(apiVersion);
-  const stored = all.filter(({ verbs }) => verbs.includes("watch") && group !== "events.k8s.io");
-  return stored.map((one) => ({ ...one, group, apiVersion, id: group ? `${one.name}.${group}` : one.name }));
+/** True if the user may list the kind in the whole cluster. @param {string} kind */
+export function listsAll(kind) {
+  return Boolean(account.resources.find((one) => one.kind === kind)?.listsAll);
 }
 
 /** @param {Reference} object */
 export function resourceOf({ kind, apiVersion }) {
-  const found = resources.find((one) => one.kind === kind && (!apiVersion || one.group === groupOf(apiVersion)));
+  const found = account.resources.find(
+    (one) => one.kind === kind && (!apiVersion || one.group === groupOf(apiVersion)),
+  );
   if (!found) throw new ApiError(404, `The cluster has no kind "${kind}". Reload the page if it is new.`);
   return found;
 }

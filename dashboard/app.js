@@ -1,78 +1,65 @@
-// The entry point: sign-in, navigation and keyboard shortcuts.
+// The entry point: the session, navigation and keyboard shortcuts.
 
-import { discover, ifForbidden, isSignedIn, list, signIn, signOut, userName } from "./api.js";
-import { h, update } from "./dom.js";
+/** @import { View } from "./types.js" */
+import { account, isSignedIn, listsAll, loadAccount } from "./api.js";
+import { h } from "./dom.js";
 import { messageOf } from "./format.js";
 import { followCluster } from "./live.js";
 import { VIEWS } from "./menu.js";
-import { badge, card, currentRoute, empty, failure, href, muted, select } from "./widgets.js";
+import { showConnection, sidebar, updateSidebar } from "./sidebar.js";
+import { finishSignIn, signInPage } from "./sign-in.js";
+import { currentRoute, failure, loading } from "./widgets.js";
+
+const RETRY_MS = 3000;
 
 const main = h("main", { class: "stack", tabindex: -1 });
-const menu = h("nav", { "aria-label": "Views" });
-const scope = h("div", { class: "scope" });
+let session = new AbortController();
 let visit = new AbortController();
 
 async function start() {
-  const link = new URLSearchParams(location.hash.slice(1));
-  const code = link.get("code");
-  if (code) {
-    history.replaceState(null, "", href("overview", { namespace: link.get("namespace") ?? "" }));
-    await signIn(code);
+  if (!isSignedIn()) return showSignIn();
+  try {
+    await loadAccount();
+  } catch (error) {
+    // A refused token brings the sign-in instead.
+    if (!isSignedIn()) return;
+    document.body.replaceChildren(h("main", { class: "gate" }, failure(`${messageOf(error)} Trying again…`)));
+    setTimeout(start, RETRY_MS);
+    return;
   }
-  if (!isSignedIn()) return showGate();
-  const [user] = await Promise.all([userName(), discover()]);
-  const connection = h("span", { role: "status" });
-  const footer = h("footer", {}, connection, muted(user), h("button", { onclick: signOut }, "Sign out"));
-  document.body.replaceChildren(
-    h("aside", {}, brand(), scope, menu, footer),
-    main,
-    h("div", { class: "notices", role: "status" }),
-  );
+  const skip = h("button", { class: "skip", onclick: () => main.focus() }, "Skip to content");
+  document.body.replaceChildren(skip, sidebar, main, h("div", { class: "notices", role: "status" }));
   navigate();
-  await followCluster((connected) => {
-    update(connection, badge(connected ? { text: "Live", tone: "good" } : { text: "Offline", tone: "bad" }));
+  session.abort();
+  session = new AbortController();
+  followCluster(session.signal, (connected) => {
+    showConnection(connected);
     main.classList.toggle("stale", !connected);
   });
-  showGate();
 }
 
-function brand() {
-  return h("div", { class: "brand" }, h("img", { src: "icon.svg", alt: "", width: 28, height: 28 }), "skep");
-}
-
-function showGate(problem = "") {
+function showSignIn(problem = "") {
+  session.abort();
   visit.abort();
-  const steps = [h("p", {}, "Run this command, and open the link that it prints:"), h("pre", {}, "skep dashboard")];
-  const content = card("", brand(), h("h1", {}, "Sign in"), problem && failure(problem), steps);
-  document.body.replaceChildren(h("main", { class: "gate" }, content));
+  document.title = "Sign in · skep";
+  document.body.replaceChildren(signInPage(problem, start));
+  document.querySelector("input")?.focus();
 }
 
 async function navigate() {
   visit.abort();
   visit = new AbortController();
   const { signal } = visit;
-  const { view, path, parameters } = currentRoute();
-  const namespace = parameters.namespace ?? "";
-  const page = VIEWS.find(({ name }) => name === view) ?? VIEWS[0];
-  document.title = `${page.title} · skep`;
-  const links = VIEWS.filter(({ group }) => group).map((entry) =>
-    h(
-      "a",
-      { href: href(entry.name), "aria-current": entry === page && "page", "aria-keyshortcuts": entry.key },
-      entry.title,
-    ),
-  );
-  update(menu, links);
-  main.replaceChildren(empty("Loading…"));
-  main.focus({ preventScroll: true });
+  const { path, parameters } = currentRoute();
+  const { view, namespace } = destination();
+  document.title = `${parameters.name ?? path.at(-1) ?? view.title} · skep`;
+  updateSidebar(view, namespace);
+  main.replaceChildren(loading());
+  // The arrow keys go through the namespaces one by one.
+  if (!document.activeElement?.matches("aside select")) main.focus({ preventScroll: true });
   try {
-    const [content, picker] = await Promise.all([
-      page.render({ namespace, path, parameters, signal }),
-      namespacePicker(namespace),
-    ]);
-    if (signal.aborted) return;
-    scope.replaceChildren(picker);
-    main.replaceChildren(...content);
+    const content = await view.render({ namespace, path, parameters, signal });
+    if (!signal.aborted) main.replaceChildren(...content);
   } catch (error) {
     if (signal.aborted) return;
     main.replaceChildren(failure(messageOf(error)));
@@ -80,24 +67,25 @@ async function navigate() {
   }
 }
 
-/** A text field for users who may not list namespaces. @param {string} chosen */
-async function namespacePicker(chosen) {
-  const found = await list("Namespace", "").catch(ifForbidden);
-  const names = new Set(["", ...(found?.items ?? []).map(({ metadata }) => metadata.name), chosen]);
-  const picker =
-    found && !found.more
-      ? select(
-          "Namespace",
-          [...names].map((name) => [name, name || "All namespaces"]),
-          chosen,
-        )
-      : h("input", { "aria-label": "Namespace", placeholder: "All namespaces", value: chosen, autocapitalize: "off" });
-  picker.onchange = () => {
-    const { view, parameters } = currentRoute();
-    const namespace = picker.value.trim();
-    location.hash = view === "object" ? href("overview", { namespace }) : href(view, { ...parameters, namespace });
-  };
-  return picker;
+/** A user without a role in the whole cluster gets one of their namespaces. @returns {{view: View, namespace: string}} */
+function destination() {
+  const route = currentRoute();
+  const view = VIEWS.find(({ name }) => name === route.view) ?? VIEWS[0];
+  const seesAll = listsAll("Pod") || (view.spans && account.namespaces.length > 1);
+  return { view, namespace: route.parameters.namespace ?? (seesAll ? "" : (account.namespaces[0] ?? "")) };
+}
+
+/** @param {HashChangeEvent} event */
+async function changeAddress(event) {
+  if (location.hash.startsWith("#code=")) return location.reload();
+  if (!main.isConnected) return;
+  const isSaved = dispatchEvent(new Event("beforeleave", { cancelable: true }));
+  if (!isSaved && !confirm("Leave without saving your changes?")) return history.pushState(null, "", event.oldURL);
+  navigate();
+  // Namespaces, kinds and roles may have changed. The view itself reports a server that does not answer.
+  await Promise.allSettled([loadAccount()]);
+  const { view, namespace } = destination();
+  updateSidebar(view, namespace);
 }
 
 /** @param {KeyboardEvent} event */
@@ -112,8 +100,7 @@ function shortcut(event) {
 }
 
 addEventListener("keydown", shortcut);
-addEventListener("signedout", () => showGate());
-addEventListener("hashchange", () =>
-  main.isConnected && !location.hash.startsWith("#code=") ? navigate() : location.reload(),
-);
-start().catch((error) => showGate(messageOf(error)));
+addEventListener("signedout", (event) => showSignIn(/** @type {CustomEvent<string>} */ (event).detail));
+addEventListener("storage", () => main.isConnected && !isSignedIn() && showSignIn());
+addEventListener("hashchange", changeAddress);
+finishSignIn().then(start, (error) => showSignIn(messageOf(error)));

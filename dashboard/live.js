@@ -1,22 +1,23 @@
 // Keeps the page current: one long poll waits for a change in the cluster, then every live region loads again.
 
 /** @import { Child } from "./dom.js" */
-import { ApiError, isSignedIn, query } from "./api.js";
-import { h, update } from "./dom.js";
+import { ApiError, query } from "./api.js";
+import { update } from "./dom.js";
 import { messageOf } from "./format.js";
-import { empty, failure } from "./widgets.js";
+import { failure, loading } from "./widgets.js";
 
 const PAUSE_MS = 1000;
 
 /** After loading, a region rests this many times as long, so that open dashboards cannot keep a server busy. */
 const REST_FACTOR = 4;
 
-/** Dispatches `refresh` on the window until the session ends. @param {(connected: boolean) => void} report */
-export async function followCluster(report) {
+/** Dispatches `refresh` on the window until the signal aborts. @param {AbortSignal} signal @param {(connected: boolean) => void} report */
+export async function followCluster(signal, report) {
   let revision = 0;
-  while (isSignedIn()) {
+  while (!signal.aborted) {
     if (!document.hidden) {
       revision = await query("revision", { after: `${revision}` }).catch(() => 0);
+      if (signal.aborted) return;
       report(revision > 0);
       if (revision > 0) dispatchEvent(new Event("refresh"));
     }
@@ -30,7 +31,7 @@ export async function followCluster(report) {
  * @param {HTMLElement[]} inputs controls that `load` reads
  */
 export function live(signal, load, inputs = []) {
-  const region = h("div", { class: "stack", "aria-busy": "true" }, empty("Loading…"));
+  const region = loading();
   const show = async () => {
     try {
       update(region, await load());

@@ -9,22 +9,23 @@ export const WORKLOAD_KINDS = ["Deployment", "StatefulSet", "DaemonSet", "Job", 
 export function podStatus(pod) {
   const { phase = "Pending", reason, message } = pod.status ?? {};
   if (pod.metadata.deletionTimestamp) return { text: "Terminating", tone: "idle" };
-  if (phase === "Succeeded") return { text: "Completed", tone: "idle" };
+  if (phase === "Succeeded" || pod.verdict?.isCompleted) return { text: "Completed", tone: "idle" };
   if (phase === "Failed") return { text: reason ?? phase, tone: "bad", why: message };
-  if (!pod.spec.nodeName) return { text: phase, tone: "busy", why: condition(pod, "PodScheduled", "False")?.message };
+  const why = pod.verdict?.obstacle ?? undefined;
+  if (!pod.spec.nodeName) return { text: phase, tone: "busy", why };
   const waiting = containerStatuses(pod).find(({ state }) => state?.waiting)?.state?.waiting;
   if (waiting?.reason) {
     return {
       text: waiting.reason,
       tone: /Err|BackOff|Invalid/.test(waiting.reason) ? "bad" : "busy",
-      why: waiting.message,
+      why,
     };
   }
   if (condition(pod, "Ready", "True")) return { text: phase, tone: "good" };
   return {
     text: phase === "Running" ? "Not ready" : phase,
     tone: "busy",
-    why: condition(pod, "Ready", "False")?.message,
+    why,
   };
 }
 
@@ -46,7 +47,9 @@ export function replicas({ kind, spec, status = {} }) {
 /** @param {Workload} workload @returns {Status} */
 export function workloadStatus(workload) {
   const { kind, metadata, spec, status } = workload;
-  const failed = condition(workload, "Failed", "True") ?? condition(workload, "Progressing", "False");
+  const ended = condition(workload, "skep.io/Ended", "True");
+  if (ended?.reason === "Completed") return { text: "Completed", tone: "idle" };
+  const failed = ended ?? condition(workload, "Failed", "True") ?? condition(workload, "Progressing", "False");
   if (failed) return { text: "Failed", tone: "bad", why: failed.message };
   if (spec.paused || spec.suspend) return { text: spec.paused ? "Paused" : "Suspended", tone: "idle" };
   if (kind === "CronJob") return { text: "Scheduled", tone: "good", why: spec.schedule };

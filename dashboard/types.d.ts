@@ -29,7 +29,7 @@ export interface ApiObject {
   metadata: Metadata;
 }
 
-/** An entry of API discovery. `id` is the plural with the group, such as `deployments.apps`. */
+/** A kind. `id` is the plural with the group, such as `deployments.apps`. */
 export interface Resource {
   id: string;
   kind: string;
@@ -37,7 +37,8 @@ export interface Resource {
   group: string;
   apiVersion: string;
   namespaced: boolean;
-  verbs: string[];
+  /** True if the user may list it in the whole cluster. */
+  listsAll: boolean;
 }
 
 /** `more` is true if the list was cut at the limit. */
@@ -76,6 +77,8 @@ interface ContainerStatus {
 }
 
 export interface Pod extends ApiObject {
+  /** Added by `explained`. */
+  verdict?: Verdict;
   spec: PodSpec;
   status?: {
     phase?: string;
@@ -158,8 +161,116 @@ export interface Change {
   effectsOmitted: number;
 }
 
+/** The first items of a longer list. */
+export interface Page<T> {
+  items: T[];
+  total: number;
+}
+
+export interface Account {
+  user: string;
+  hasPassword: boolean;
+  namespaces: string[];
+  /** `null` if the user may not see fleets. */
+  channels: string[] | null;
+  resources: Resource[];
+}
+
+export interface Session {
+  id: string;
+  user: string;
+  method: "password" | "oidc" | "link";
+  created: string;
+  expires: string;
+  address: string;
+  userAgent: string;
+  isCurrent: boolean;
+}
+
+/** The server's judgement of a pod or workload that is not ready. */
+export interface Verdict {
+  isCompleted: boolean;
+  obstacle: string | null;
+}
+
+export interface Finding {
+  problem: string;
+  remedy: string;
+  subject: Reference | null;
+}
+
+export interface Member extends Verdict {
+  object: Reference;
+  health: "Healthy" | "Updating" | "Unavailable" | "Failed";
+  availability: [available: number, wanted: number] | null;
+}
+
+/** An application; without a name, the other workloads of its namespace. */
+export interface Group {
+  namespace: string;
+  name: string;
+  needsAttention: boolean;
+  isStopped: boolean;
+  health: string | null;
+  release: { number: number; time: string | null } | null;
+  workloads: Page<Member>;
+}
+
+export interface Overview {
+  attention: Page<Finding>;
+  groups: Page<Group>;
+  cluster: {
+    nodes: number;
+    readyNodes: number;
+    tolerance: string | null;
+    backups: string[];
+    certificates: string | null;
+  } | null;
+}
+
+export interface Space {
+  usedBytes: number;
+  freeBytes: number | null;
+  isFull: boolean;
+}
+
+/** A claim; without a phase, a path of a node. */
+export interface Volume {
+  namespace: string;
+  name: string;
+  nodes: string[];
+  phase?: string;
+  isDeleting?: boolean;
+  space?: Space | null;
+  schedules?: string[];
+}
+
+export interface Site {
+  name: string;
+  step: "Waiting" | "Installing" | "Proving" | "Healthy" | "Failed";
+  /** Release, health, version, nodes and last report, as `skep fleet status` prints them. */
+  cells: string[];
+  notes: string[];
+}
+
+export interface Fleet {
+  summary: string;
+  progress: { wave: number; healthy: number; failed: number; isHalted: boolean };
+  /** The number of places in each wave. */
+  waves: number[];
+  sites: Site[];
+}
+
 /** The answers of `/dashboard/api/NAME`. */
 export interface Queries {
+  account: Account;
+  disks: Page<{ node: string; space: Space | null }>;
+  fleet: Fleet;
+  images: Page<{ name: string; pods: number; nodes: number; bytes: number }>;
+  obstacles: Record<string, Verdict>;
+  overview: Overview;
+  sessions: Session[];
+  volumes: Page<Volume>;
   changes: { changes: Change[]; omitted: number; gaps: { from: string; to: string }[] };
   describe: string;
   nodes: { items: FilledNode[]; total: number };
@@ -184,5 +295,7 @@ export interface View {
   key?: string;
   /** A kind: the menu has the view only for users who may list it in the whole cluster. */
   needs?: string;
+  /** True if the view shows all of the user's namespaces at once, also without a role in the whole cluster. */
+  spans?: boolean;
   render(visit: Visit): Node[] | Promise<Node[]>;
 }

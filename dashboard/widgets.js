@@ -130,3 +130,16 @@ export function meter(share, tone, text) {
 export function prose(text) {
   return text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? h("code", {}, part) : part));
 }
+
+export function brand() {
+  return h("div", { class: "brand" }, h("img", { src: "icon.svg", alt: "", width: 28, height: 28 }), "skep");
+}
+
+export function loading() {
+  return h("div", { class: "stack", "aria-busy": "true" }, empty("Loading…"));
+}
+
+/** @param {{items: unknown[], total: number}} page */
+export function restNotice({ items, total }) {
+  return total > items.length && muted(`${items.length} of ${total}: filter to find the others.`);
+}

@@ -4,6 +4,7 @@
 import { actionButtons, allowedActions } from "../actions.js";
 import { get, ifForbidden, list, may, pathOf, query, referenceTo, resourceOf } from "../api.js";
 import { usageCharts } from "../chart.js";
+import { confirmDeletion } from "../deletion.js";
 import { h } from "../dom.js";
 import { age } from "../format.js";
 import { live } from "../live.js";
@@ -13,13 +14,18 @@ import { changesTab } from "./changes.js";
 import { events } from "./events.js";
 import { logsTab } from "./logs.js";
 import { terminalTab } from "./terminal.js";
-import { podTable, rollout } from "./workloads.js";
+import { explained, podTable, rollout } from "./workloads.js";
+import { yamlTab } from "./yaml.js";
 
 /** @param {Visit} visit */
 export async function objectView({ parameters: { kind, apiVersion, in: namespace, name, tab }, signal }) {
   if (!name) throw new Error("The address names no object.");
   const reference = { kind, apiVersion, namespace, name };
-  const [object, actions] = await Promise.all([load(reference), allowedActions(reference)]);
+  const [object, actions, mayDelete] = await Promise.all([
+    load(reference),
+    allowedActions(reference),
+    may("delete", reference),
+  ]);
   const tabs = (await tabsOf(signal, object)).filter((one) => one !== false);
   const chosen = tabs.find(({ title }) => title === tab) ?? tabs[0];
   const links = tabs.map((one) =>
@@ -27,14 +33,20 @@ export async function objectView({ parameters: { kind, apiVersion, in: namespace
   );
   const head = live(signal, async () => {
     const current = await load(reference);
+    if (isPod(current)) await explained({ items: [current], more: false }, namespace);
     return h(
       "header",
       { class: "row" },
       identity(current),
-      h("div", { class: "controls" }, actionButtons(actions, current)),
+      h(
+        "div",
+        { class: "controls" },
+        actionButtons(actions, current),
+        mayDelete && h("button", { onclick: () => confirmDeletion(current) }, "Delete"),
+      ),
     );
   });
-  return [head, h("nav", { class: "tabs", "aria-label": "Tabs" }, links), ...chosen.render()];
+  return [head, h("nav", { class: "tabs", "aria-label": "Tabs" }, links), ...(await chosen.render())];
 }
 
 /** Of a Secret, only the metadata. @param {Reference} reference @returns {Promise<ApiObject>} */
@@ -59,6 +71,7 @@ async function tabsOf(signal, object) {
       (await may("create", pod, "exec")) && { title: "Terminal", render: () => terminalTab(signal, object) },
     { title: "Events", render: () => [live(signal, loadEvents)] },
     { title: "Changes", render: () => changesTab(signal, selection(object)) },
+    { title: "YAML", render: async () => yamlTab(object, await may("update", reference)) },
     kind !== "Secret" && { title: "JSON", render: () => [live(signal, async () => json(await load(reference)))] },
   ];
 }
@@ -80,7 +93,7 @@ function identity(object) {
 async function summary(object) {
   const [text, pods, charts] = await Promise.all([
     query("describe", selection(object)),
-    podsOf(object).catch(ifForbidden),
+    podsOf(object).then((found) => found && explained(found, object.metadata.namespace), ifForbidden),
     chartsOf(object),
   ]);
   const rolls = ownsPods(object) && object.kind !== "ReplicaSet" && object.kind !== "Job";

@@ -1,73 +1,173 @@
-// The first page: counts, usage, what needs attention, and the summary of `skep status`.
+// The first page: the findings of `skep status`, then the cluster by application.
 
-/** @import { Status } from "../status.js" */
-/** @import { List, Pod, Visit } from "../types.js" */
-import { ifForbidden, list, query } from "../api.js";
+/** @import { Finding, Group, Member, Overview, Page, Tone, Visit } from "../types.js" */
+import { account, ifForbidden, listsAll, query } from "../api.js";
 import { usageCharts } from "../chart.js";
 import { h } from "../dom.js";
+import { age, count } from "../format.js";
 import { live } from "../live.js";
-import { needsAttention, podStatus, workloadStatus } from "../status.js";
-import { badge, card, cutNotice, heading, href, muted, table } from "../widgets.js";
-import { listWorkloads, nameCell, statusCell } from "./workloads.js";
+import {
+  applicationHref,
+  badge,
+  card,
+  empty,
+  heading,
+  href,
+  link,
+  muted,
+  objectHref,
+  prose,
+  restNotice,
+  searchBox,
+} from "../widgets.js";
 
-const PROBLEMS_MAX = 12;
+const FINDINGS_OPEN = 5;
+
+/** By the health of a workload or application; any other is bad. @type {Record<string, Tone>} */
+const TONES = { Healthy: "good", Updating: "busy", Installing: "busy", Progressing: "busy", Empty: "idle" };
 
 /** @param {Visit} visit */
 export function overviewView({ namespace, signal }) {
-  const scope = muted(namespace ? `Namespace ${namespace}` : "All namespaces");
-  return [heading("Overview", scope), live(signal, () => health(namespace)), live(signal, summary)];
-}
-
-/** @param {string} namespace */
-async function health(namespace) {
-  const [pods, workloads, nodes, charts] = await Promise.all([
-    /** @type {Promise<List<Pod>>} */ (list("Pod", namespace)),
-    listWorkloads(namespace).catch(ifForbidden),
-    query("nodes").catch(ifForbidden),
-    usageCharts({ kind: "pods", namespace }),
-  ]);
-  const badPods = problems(pods.items, podStatus);
-  const badWorkloads = problems(workloads?.items ?? [], workloadStatus);
-  const tiles = [
-    nodes && tile("Nodes", `${nodes.total}`, nodes.items.filter(({ ready }) => !ready).length),
-    workloads && tile("Workloads", size(workloads), badWorkloads.length),
-    tile("Pods", size(pods), badPods.length),
+  if (account.namespaces.length === 0) {
+    return [
+      heading("Overview"),
+      card("", empty(`${account.user} has no role that shows workloads. Ask an administrator for one.`)),
+    ];
+  }
+  const search = searchBox("Find an application");
+  const load = async () => {
+    const { attention, groups, cluster } = await query("overview", {
+      namespace,
+      search: search.value.trim().toLowerCase(),
+    });
+    const place = namespace || (cluster ? "" : "your namespaces");
+    return [findings(attention, place), applications(groups), cluster && facts(cluster)];
+  };
+  const charts = live(signal, () => usageCharts({ kind: "pods", namespace }));
+  return [
+    heading("Overview", search),
+    live(signal, load, [search]),
+    charts,
+    ...(listsAll("Node") ? [summary(signal)] : []),
   ];
-  const rows = [...badWorkloads, ...badPods];
-  const shown = table(["Name", "Status"], rows.slice(0, PROBLEMS_MAX), "No workload or pod needs attention.");
-  const attention = card(
-    "Needs attention",
-    shown,
-    rows.length > PROBLEMS_MAX && muted(`and ${rows.length - PROBLEMS_MAX} more`),
+}
+
+/** @param {Page<Finding>} attention @param {string} place empty for the whole cluster */
+function findings({ items, total }, place) {
+  const where = place && ` in ${place}`;
+  if (total === 0)
+    return h("section", { class: "attention callout good" }, h("h2", {}, `Nothing needs attention${where}`));
+  const rest =
+    total > FINDINGS_OPEN &&
+    h(
+      "details",
+      {},
+      h("summary", {}, `${total - FINDINGS_OPEN} more`),
+      h("ul", {}, items.slice(FINDINGS_OPEN).map(finding)),
+      total > items.length && muted(`and ${total - items.length} more: choose a namespace to see its own`),
+    );
+  const title = h("h2", {}, `Needs attention${where} (${total})`);
+  return h(
+    "section",
+    { class: "attention card bad" },
+    title,
+    h("ul", {}, items.slice(0, FINDINGS_OPEN).map(finding)),
+    rest,
   );
-  return [h("div", { class: "tiles" }, tiles), cutNotice(Boolean(pods.more || workloads?.more)), charts, attention];
 }
 
-/**
- * @template {import("../types.js").ApiObject} T
- * @param {T[]} objects @param {(object: T) => Status} statusOf
- */
-function problems(objects, statusOf) {
-  return objects
-    .filter((one) => needsAttention(statusOf(one)))
-    .map((one) => [nameCell(one), statusCell(statusOf(one))]);
+/** @param {Finding} finding */
+function finding({ problem, remedy, subject }) {
+  const text = subject ? h("a", { href: subjectHref(subject) }, prose(problem)) : h("strong", {}, prose(problem));
+  return h("li", {}, text, h("small", {}, prose(remedy)));
 }
 
-/** @param {List<unknown>} list */
-function size({ items, more }) {
-  return `${items.length}${more ? "+" : ""}`;
+/** @param {NonNullable<Finding["subject"]>} subject */
+function subjectHref(subject) {
+  if (subject.kind === "BackupSchedule") return href("backups");
+  return subject.kind === "Application" ? applicationHref(subject.namespace ?? "", subject.name) : objectHref(subject);
 }
 
-/** @param {string} title @param {string} total @param {number} unready */
-function tile(title, total, unready) {
-  const status = badge(
-    unready > 0 ? { text: `${unready} not ready`, tone: "busy" } : { text: "Healthy", tone: "good" },
+/** @param {Page<Group>} groups */
+function applications(groups) {
+  const cards =
+    groups.total > 0
+      ? h("div", { class: "groups" }, groups.items.map(groupCard))
+      : card("", empty("No applications found."));
+  return h("section", { class: "stack" }, h("h2", {}, "Applications"), cards, restNotice(groups));
+}
+
+/** @param {Group} group */
+function groupCard(group) {
+  const { namespace, name, release, workloads } = group;
+  const target = name ? applicationHref(namespace, name) : href("workloads", { namespace });
+  const notes = name
+    ? [
+        name !== namespace && `in ${namespace}`,
+        release && `release ${release.number}`,
+        release?.time && `${age(release.time)} ago`,
+      ]
+    : ["other workloads of this namespace"];
+  const title = h(
+    "div",
+    {},
+    h("h3", {}, h("a", { href: target }, name || namespace)),
+    h("small", {}, notes.filter(Boolean).join(" · ")),
   );
-  const figures = h("div", { class: "row" }, h("strong", { class: "figure" }, total), total !== "0" && status);
-  return h("a", { class: "card", href: href(title.toLowerCase()) }, h("h2", {}, title), figures);
+  const more = workloads.total - workloads.items.length;
+  return h(
+    "section",
+    { class: "card", "data-key": `${namespace}/${name}` },
+    h("div", { class: "head" }, title, badge(groupStatus(group))),
+    h("ul", {}, workloads.items.map(member)),
+    more > 0 && muted(`and ${more} more`),
+  );
 }
 
-async function summary() {
-  const text = await query("summary").catch(ifForbidden);
-  return text && card("Cluster", h("pre", { tabindex: 0 }, text));
+/** @param {Group} group @returns {{text: string, tone: Tone}} */
+function groupStatus({ needsAttention, isStopped, health, workloads }) {
+  if (needsAttention) return { text: "Needs attention", tone: "bad" };
+  const text = health ?? workloads.items[0]?.health ?? "Empty";
+  return isStopped && text === "Healthy" ? { text: "Stopped", tone: "idle" } : { text, tone: TONES[text] ?? "bad" };
+}
+
+/** @param {Member} member */
+function member({ object, health, availability, isCompleted, obstacle }) {
+  const rest = (isCompleted && "completed") || (availability?.[1] === 0 && "stopped");
+  const state =
+    rest || (availability ? `${availability.join(" of ")} ready` : `${object.kind}, ${health.toLowerCase()}`);
+  return h(
+    "li",
+    { class: rest ? "idle" : (TONES[health] ?? "bad") },
+    link(object),
+    muted(state),
+    obstacle && h("small", {}, prose(obstacle)),
+  );
+}
+
+/** @param {NonNullable<Overview["cluster"]>} cluster */
+function facts({ nodes, readyNodes, tolerance, backups, certificates }) {
+  const lines = Object.entries({
+    Nodes: `${readyNodes} of ${count(nodes, "node")} ready`,
+    "Fault tolerance": tolerance ?? "unknown",
+    Backups: backups.join("\n") || "none are scheduled",
+    Certificates: certificates ?? "none",
+  });
+  return card(
+    "Cluster",
+    h(
+      "dl",
+      { class: "vitals" },
+      lines.map(([name, text]) => h("div", {}, h("dt", {}, name), h("dd", {}, prose(text)))),
+    ),
+  );
+}
+
+/** Loaded only while it is open: the server reads every pod for it. @param {AbortSignal} signal */
+function summary(signal) {
+  const details = h("details", { class: "card" }, h("summary", {}, prose("Everything that `skep status` says")));
+  const text = async () => (await query("summary").catch(ifForbidden)) ?? "Your roles do not allow this.";
+  details.append(live(signal, async () => details.open && h("pre", { tabindex: 0 }, await text()), [details]));
+  details.ontoggle = () => details.dispatchEvent(new Event("input"));
+  return details;
 }

@@ -1,13 +1,14 @@
 // Objects of any kind, custom ones included, with the columns of `skep get`.
 
 /** @import { Resource, Visit } from "../types.js" */
-import { listTable, resources } from "../api.js";
+import { account, listTable } from "../api.js";
 import { h } from "../dom.js";
 import { live } from "../live.js";
 import { card, cutNotice, heading, href, link, matches, parseSearch, searchBox, select, table } from "../widgets.js";
 
 /** @param {Visit} visit */
 export function resourcesView({ namespace, parameters, signal }) {
+  const { resources } = account;
   const ids = resources.map(({ id }) => id).sort();
   const kind = select(
     "Kind",

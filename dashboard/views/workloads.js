@@ -2,12 +2,12 @@
 
 /** @import { Status } from "../status.js" */
 /** @import { ApiObject, List, Pod, Visit, Workload } from "../types.js" */
-import { ifForbidden, list, referenceTo } from "../api.js";
+import { ifForbidden, list, query, referenceTo } from "../api.js";
 import { h } from "../dom.js";
 import { age } from "../format.js";
 import { live } from "../live.js";
-import { images, podStatus, replicas, restarts, WORKLOAD_KINDS, workloadStatus } from "../status.js";
-import { badge, card, cutNotice, heading, link, matches, parseSearch, searchBox, table } from "../widgets.js";
+import { images, needsAttention, podStatus, replicas, restarts, WORKLOAD_KINDS, workloadStatus } from "../status.js";
+import { badge, card, cutNotice, heading, link, matches, meter, parseSearch, searchBox, table } from "../widgets.js";
 
 /** @param {Visit} visit */
 export function workloadsView({ namespace, signal }) {
@@ -39,7 +39,7 @@ export function podsView({ namespace, signal }) {
   const load = async () => {
     const { text, labelSelector } = parseSearch(search.value);
     /** @type {List<Pod>} */
-    const { items, more } = await list("Pod", namespace, { labelSelector });
+    const { items, more } = await explained(await list("Pod", namespace, { labelSelector }), namespace);
     const found = items.filter((pod) => matches(text, pod.metadata.name, podStatus(pod).text, pod.spec.nodeName));
     return [card("", podTable(found)), cutNotice(more)];
   };
@@ -53,6 +53,14 @@ export async function listWorkloads(namespace, labelSelector = "") {
   const lists = (await Promise.all(requests.map((one) => one.catch(ifForbidden)))).filter((one) => one !== undefined);
   if (lists.length === 0) return requests[0];
   return { items: lists.flatMap(({ items }) => items), more: lists.some(({ more }) => more) };
+}
+
+/** Adds the server's reasons to the pods that are not ready. @param {List<Pod>} pods */
+export async function explained(pods, namespace = "") {
+  if (!pods.items.some((pod) => needsAttention(podStatus(pod)))) return pods;
+  const verdicts = await query("obstacles", { namespace });
+  for (const pod of pods.items) pod.verdict = verdicts[pod.metadata.uid];
+  return pods;
 }
 
 /** @param {Pod[]} pods */
@@ -99,9 +107,9 @@ export function statusCell(status) {
 /** @param {Workload} workload */
 function progress(workload) {
   const { ready, wanted } = replicas(workload);
-  const fill = h("span", { style: `width: ${Math.min(100, (100 * ready) / (wanted || 1))}%` });
-  const bar = h("div", { class: `bar ${workloadStatus(workload).tone}` }, fill);
-  return workload.kind !== "CronJob" && h("div", { class: "progress" }, bar, `${ready}/${wanted}`);
+  return (
+    workload.kind !== "CronJob" && meter(ready / (wanted || 1), workloadStatus(workload).tone, `${ready}/${wanted}`)
+  );
 }
 
 /** @param {Pod} pod */
