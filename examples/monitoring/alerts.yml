@@ -99,28 +99,28 @@ groups:
           summary: Container {{ $labels.container }} of {{ $labels.namespace }}/{{ $labels.pod }} is held back by its CPU limit.
           command: skep advise -n {{ $labels.namespace }}
       - alert: SkepPodPending
-        expr: kube_pod_status_phase{phase="Pending"} == 1
+        expr: kube_pod_status_phase{phase="Pending"} == 1 unless on (namespace, pod) skep_stack_completed
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: Pod {{ $labels.namespace }}/{{ $labels.pod }} does not start.
           command: skep describe pod {{ $labels.pod }} -n {{ $labels.namespace }}
       - alert: SkepDeploymentDegraded
-        expr: kube_deployment_status_replicas_available < kube_deployment_spec_replicas
+        expr: kube_deployment_status_replicas_available < kube_deployment_spec_replicas unless on (namespace, deployment) skep_stack_completed
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: Deployment {{ $labels.namespace }}/{{ $labels.deployment }} lacks replicas.
           command: skep describe deployment {{ $labels.deployment }} -n {{ $labels.namespace }}
       - alert: SkepStatefulSetDegraded
-        expr: kube_statefulset_status_replicas_ready < kube_statefulset_replicas
+        expr: kube_statefulset_status_replicas_ready < kube_statefulset_replicas unless on (namespace, statefulset) skep_stack_completed
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} lacks replicas.
           command: skep describe statefulset {{ $labels.statefulset }} -n {{ $labels.namespace }}
       - alert: SkepDaemonSetDegraded
-        expr: kube_daemonset_status_number_unavailable > 0
+        expr: kube_daemonset_status_number_unavailable > 0 unless on (namespace, daemonset) skep_stack_completed
         for: 15m
         labels: { severity: warning }
         annotations:

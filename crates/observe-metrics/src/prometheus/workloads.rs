@@ -1,14 +1,14 @@
 //! The `kube_*` families of workloads, autoscalers and disruption budgets.
 
 use skep_api::{
-    CronJob, DaemonSet, Deployment, HorizontalPodAutoscaler, Job, PodDisruptionBudget, ReplicaSet,
-    StatefulSet,
+    CronJob, DaemonSet, Deployment, HorizontalPodAutoscaler, Job, Kind, Object, PodDisruptionBudget,
+    ReplicaSet, StatefulSet, stack::Ending,
 };
 use skep_state::State;
 
 use super::{
     Exposition, Group,
-    objects::{condition, conditions, kind, owner},
+    objects::{condition, conditions, identity, kind, owner},
 };
 
 /// Families that expose a numeric field as it is; the field's path is the help text.
@@ -28,6 +28,28 @@ pub(super) fn write(out: &mut Exposition<'_>, state: &State) {
     cron_jobs(&mut kind(out, state, "kube_cronjob"));
     autoscalers(&mut kind(out, state, "kube_horizontalpodautoscaler"));
     budgets(&mut kind(out, state, "kube_poddisruptionbudget"));
+    completed(out, state);
+}
+
+/// Alerts on missing replicas and pending pods leave these out.
+fn completed(out: &mut Exposition<'_>, state: &State) {
+    let ending = |object: &Object| match object {
+        Object::Pod(pod) => Ending::of(pod),
+        workload => workload.ending(),
+    };
+    let objects = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod]
+        .into_iter()
+        .flat_map(|kind| state.objects(kind, None))
+        .filter(|object| ending(object) == Some(Ending::Completed));
+    out.group(
+        "skep_stack",
+        objects.map(|object| (identity(object.kind(), object.meta()), ())),
+    )
+    .value(
+        "completed",
+        "A workload or pod of a stack that has run to its end.",
+        |()| true,
+    );
 }
 
 fn deployments(group: &mut Group<'_, '_, &Deployment>) {

@@ -259,10 +259,7 @@ impl Findings {
 
     fn add_workloads(&mut self, state: &State, now: Time) {
         for kind in [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet] {
-            for object in state
-                .objects(kind, None)
-                .filter(|object| is_failing(state, object))
-            {
+            for object in state.objects(kind, None).filter(|object| is_failing(object)) {
                 let key = object.key();
                 let (problem, pod) = workload_problem(state, object, now);
                 let problem = format!("{kind} {key}: {problem}");

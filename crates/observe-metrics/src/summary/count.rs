@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use skep_api::{
     BackupSchedule, Certificate, Ingress, Kind, Namespace, NetworkPolicy, Node, NodeCondition,
     NodeConditionType, NodePool, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase,
-    PolicyType, Resource, ResourceList, Service, Time, health, stack::COMPLETED, well_known,
+    PolicyType, Resource, ResourceList, Service, Time, health, stack::Ending, well_known,
 };
 use skep_state::State;
 
@@ -74,6 +74,7 @@ impl Summary {
                 && !pod.is_ready()
                 && !pod.metadata.is_deleting()
                 && !is_suspended(pod)
+                && Ending::of(pod) != Some(Ending::Completed)
         };
         let mut summary = Self {
             nodes: counts(state, |node: &Node| {
@@ -172,6 +173,8 @@ fn health<K: Resource>(state: &State, is_healthy: impl Fn(&K) -> bool) -> Health
 fn pod_group(pod: &Pod) -> String {
     if is_suspended(pod) {
         Node::SHUTDOWN.to_owned()
+    } else if Ending::of(pod) == Some(Ending::Completed) && pod.status.phase == PodPhase::Pending {
+        "Succeeded".to_owned()
     } else {
         format!("{:?}", pod.status.phase)
     }
@@ -189,7 +192,7 @@ fn environment(namespace: &Namespace) -> String {
 fn workloads(state: &State, kind: Kind) -> Health {
     state
         .objects(kind, None)
-        .map(|object| (object.key(), !is_failing(state, object)))
+        .map(|object| (object.key(), !is_failing(object)))
         .collect()
 }
 
@@ -270,13 +273,6 @@ pub(super) fn awake_nodes(state: &State) -> impl Iterator<Item = &Node> {
         .filter(|node| pool_of(state, node).is_none_or(|pool| !pool.is_asleep(&node.metadata.name)))
 }
 
-/// A service of a stack that has run to its end has no available pod, and is well.
-pub(super) fn is_failing(state: &State, workload: &Object) -> bool {
-    let has_completed = |owner: &Object| owner.meta().annotations.contains_key(COMPLETED);
-    let is_current = |child: &Object| matches!(child, Object::ReplicaSet(set) if set.spec.replicas > 0);
+pub(super) fn is_failing(workload: &Object) -> bool {
     workload.health() >= health::Health::Unavailable
-        && !has_completed(workload)
-        && !state
-            .owned_by(&workload.meta().uid)
-            .any(|child| is_current(child) && has_completed(child))
 }
