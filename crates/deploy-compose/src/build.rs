@@ -78,7 +78,7 @@ impl Project {
     }
 
     /// A service's `image`, or else Compose's name for the image that it builds.
-    pub(crate) fn image(&self, key: &str) -> String {
+    pub fn image(&self, key: &str) -> String {
         let name = format!("{}-{}", self.name(), key.to_ascii_lowercase());
         let default = || name.trim_matches(['-', '_', '.']).to_owned();
         self.root["services"][key]["image"]

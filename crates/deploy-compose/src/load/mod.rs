@@ -9,6 +9,7 @@ mod interpolate;
 mod merge;
 mod name;
 mod normalize;
+mod outline;
 mod print;
 mod references;
 mod scalars;
@@ -19,7 +20,7 @@ mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use self::environment::variables;
+pub use self::{environment::variables, outline::Outline};
 use crate::{Files, Location, Report, files, node::Node};
 
 const SERVICES_MAX: usize = 500;
@@ -83,6 +84,20 @@ impl Project {
         &self.directory
     }
 
+    /// The names of the enabled services.
+    pub fn services(&self) -> impl Iterator<Item = &str> {
+        self.root["services"].keys()
+    }
+
+    /// True unless the service's image is built, or its `pull_policy` forbids a pull.
+    pub fn is_pulled(&self, service: &str) -> bool {
+        self.root["services"][service]["pull_policy"].str() != "never"
+            && self
+                .builds()
+                .iter()
+                .all(|build| build.services.iter().all(|key| key != service))
+    }
+
     /// The images of the services.
     pub fn images(&self) -> impl Iterator<Item = &str> {
         self.root["services"]
@@ -101,29 +116,25 @@ pub fn split_command(line: &str) -> Result<Vec<String>, String> {
 
 /// Loads a project; `None` if the report has an error.
 pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Project> {
-    let mut variables = variables(&input.variables, &input.env_files, files, report)?;
+    load_only(input, None, files, report)
+}
+
+/// As [`load`]. With `only`, exactly these services are enabled, whatever their profiles.
+pub fn load_only(
+    input: &Input,
+    only: Option<&BTreeSet<String>>,
+    files: &dyn Files,
+    report: &mut Report,
+) -> Option<Project> {
     let mut loader = Loader::new(files, report);
-    loader.profiles.clone_from(&input.profiles);
-    let chosen_name = name::chosen(input, &variables);
-    let name = name::normal(chosen_name.as_deref(), &input.directory);
-    variables.insert(name::VARIABLE.to_owned(), name.clone());
-    if let Some(profiles) = variables
-        .get("COMPOSE_PROFILES")
-        .filter(|_| input.profiles.is_empty())
-    {
-        loader.profiles = profiles.split(',').map(|name| name.trim().to_owned()).collect();
-    }
-    let mut root = loader.project(
-        &input.sources,
-        Scope {
-            directory: ".",
-            variables: &variables,
-        },
-    )?;
-    let disabled = loader.finish(&mut root);
+    loader.only = only.cloned();
+    let mut project = loader.merged(input)?;
+    project.disabled = loader.finish(&mut project.root);
     let file = Location::of_file(input.sources.first().map_or("", |source| &source.name));
-    match root["services"].keys().count() {
-        0 if disabled.is_empty() => report.error(&file, "there are no services: write them under `services`"),
+    match project.root["services"].keys().count() {
+        0 if project.disabled.is_empty() => {
+            report.error(&file, "there are no services: write them under `services`")
+        }
         0 => report.error(&file, "all services have profiles: enable one with --profile"),
         1..=SERVICES_MAX => {}
         count => report.error(
@@ -131,14 +142,7 @@ pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Pro
             format!("{count} services are more than the limit of {SERVICES_MAX}: split the stack"),
         ),
     }
-    (!report.failed()).then_some(Project {
-        name,
-        chosen_name,
-        directory: input.directory.clone(),
-        root,
-        variables,
-        disabled,
-    })
+    (!report.failed()).then_some(project)
 }
 
 /// The scope in which the paths and variables of a file are resolved.
@@ -152,6 +156,8 @@ struct Loader<'a> {
     files: &'a dyn Files,
     report: &'a mut Report,
     profiles: Vec<String>,
+    /// The enabled services, in place of those of the profiles.
+    only: Option<BTreeSet<String>>,
     /// The chain of `include`s that is being loaded.
     including: Vec<String>,
 }
@@ -162,8 +168,38 @@ impl<'a> Loader<'a> {
             files,
             report,
             profiles: Vec::new(),
+            only: None,
             including: Vec::new(),
         }
+    }
+
+    /// The project with all its services, of which only the enabled ones are resolved.
+    fn merged(&mut self, input: &Input) -> Option<Project> {
+        let mut variables = variables(&input.variables, &input.env_files, self.files, self.report)?;
+        let chosen_name = name::chosen(input, &variables);
+        let name = name::normal(chosen_name.as_deref(), &input.directory);
+        variables.insert(name::VARIABLE.to_owned(), name.clone());
+        self.profiles.clone_from(&input.profiles);
+        if input.profiles.is_empty() {
+            // As in Compose, an unset variable enables the profile "".
+            let profiles = variables.get("COMPOSE_PROFILES").map_or("", String::as_str);
+            self.profiles = profiles.split(',').map(|name| name.trim().to_owned()).collect();
+        }
+        let root = self.project(
+            &input.sources,
+            Scope {
+                directory: ".",
+                variables: &variables,
+            },
+        )?;
+        Some(Project {
+            name,
+            chosen_name,
+            directory: input.directory.clone(),
+            root,
+            variables,
+            disabled: BTreeSet::new(),
+        })
     }
 
     fn project(&mut self, sources: &[Source], scope: Scope<'_>) -> Option<Node> {
@@ -176,8 +212,8 @@ impl<'a> Loader<'a> {
         }
         merge::finish(&mut root);
         let services = root.get_mut("services").and_then(Node::map_mut);
-        for service in services.into_iter().flat_map(BTreeMap::values_mut) {
-            if self.is_enabled(service) {
+        for (key, service) in services.into_iter().flatten() {
+            if self.is_enabled(key, service) {
                 self.resolve(service, scope);
             }
         }
@@ -189,7 +225,7 @@ impl<'a> Loader<'a> {
         let Some(services) = root.get_mut("services").and_then(Node::map_mut) else {
             return BTreeSet::new();
         };
-        let disabled = services.extract_if(.., |_, service| !self.is_enabled(service));
+        let disabled = services.extract_if(.., |key, service| !self.is_enabled(key, service));
         let disabled = disabled.map(|(name, _)| name).collect();
         services.values_mut().for_each(environment::fold_files);
         disabled
@@ -220,7 +256,10 @@ impl<'a> Loader<'a> {
         })
     }
 
-    fn is_enabled(&self, service: &Node) -> bool {
+    fn is_enabled(&self, key: &str, service: &Node) -> bool {
+        if let Some(only) = &self.only {
+            return only.contains(key);
+        }
         let own = service["profiles"].texts();
         let enables = |profile: &String| profile == "*" || own.contains(&profile.as_str());
         own.is_empty() || self.profiles.iter().any(enables)

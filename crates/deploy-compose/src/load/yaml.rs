@@ -214,7 +214,8 @@ fn tag(tag: Option<&granit::Tag>) -> Result<Option<Tag>, String> {
         .filter(|tag| !tag.is_yaml_core_schema())
         .map(granit::Tag::suffix)
     {
-        None => Ok(None),
+        // yq writes `!!merge <<`.
+        None | Some("merge") => Ok(None),
         Some("reset") => Ok(Some(Tag::Reset)),
         Some("override") => Ok(Some(Tag::Override)),
         Some(_) => Err(
