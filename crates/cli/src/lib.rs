@@ -17,6 +17,7 @@ pub mod secret_input;
 
 pub use args::{taint::parse_taint, write::DryRunArgs};
 pub use client_command::ClientCommand;
+pub use commands::stack::translate_compose_line;
 pub use failures::exit_code;
 pub use past::parse_age;
 use skep_api::duration;

@@ -89,7 +89,8 @@ impl Cli {
             });
         }
         let command = Self::grouped();
-        let words = flags::plain(&command, std::env::args_os());
+        let words = skep_cli::translate_compose_line(&command, std::env::args_os().collect())?;
+        let words = flags::plain(&command, words);
         let matches = command.try_get_matches_from(words)?;
         Self::from_arg_matches(&matches)
     }

@@ -177,7 +177,7 @@ impl Pull<'_> {
         );
         self.check_stack_is_own().await?;
         let survey = Survey::of_cluster(self.ctx, name, &loaded.project).await?;
-        let converted = loaded.convert(&Options {
+        let mut converted = loaded.convert(&Options {
             name: name.clone(),
             site: survey.site.clone(),
             ..Options::default()
@@ -192,6 +192,15 @@ impl Pull<'_> {
             roll_back: self.options.roll_back,
             ..DeployOptions::default()
         };
+        stack::pin_images(
+            self.ctx,
+            name,
+            &survey,
+            &mut converted.objects,
+            stack::Pull::Policy,
+            options,
+        )
+        .await?;
         let origin = Origin::next_of(&self.app, ReleaseMethod::Stack, self.title.clone());
         let upload = async |files: &skep_deploy_compose::Upload| {
             anyhow::bail!("{} cannot be copied into a claim by a pull", files.source)

@@ -6,7 +6,11 @@ use anyhow::{Context as _, ensure};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_api::{Object, merge, yaml};
+use skep_api::{
+    Object, merge,
+    stack::{IMAGE_PINS, ImagePin},
+    yaml,
+};
 use skep_client::{Context, format::object_name, text::read_text};
 use skep_deploy_bundle::{Bundle, Chart, MANIFESTS};
 use skep_image_registry::{Reference, digest_of};
@@ -92,7 +96,7 @@ impl Content {
         digest_of(digest_input.to_string().as_bytes()).to_string()
     }
 
-    /// A bundle's images by their names, and by their digests: a later bundle may move a tag.
+    /// A bundle's images by their names, and by their digests: a later bundle may move a tag. Also the digests that a stack has pinned.
     pub(crate) fn image_names(&self) -> Vec<String> {
         let by_digest = |name: &str, digest: &str| {
             Some(
@@ -106,7 +110,15 @@ impl Content {
             .images
             .iter()
             .flat_map(|(name, digest)| [Some(name.clone()), by_digest(name, digest)]);
-        both.flatten().collect()
+        let holders = self
+            .manifests
+            .iter()
+            .flat_map(|object| [object, &object["spec"]["template"]]);
+        let pins = holders
+            .filter_map(|holder| holder["metadata"]["annotations"][IMAGE_PINS].as_str())
+            .flat_map(ImagePin::parse_all)
+            .map(|(_, pin)| Some(pin.reference()?.to_string()));
+        both.chain(pins).flatten().collect()
     }
 
     pub(crate) fn has_site_values(&self) -> bool {

@@ -32,5 +32,5 @@ pub(crate) use self::{
     prune::{Preview, preview_pruning, prune, prune_conflicting, stop_predecessors},
     record::{Record, entry, forget},
     revisions::{absorb, entries, is_absorbed},
-    verbs::recover,
+    verbs::{recover, stack_content},
 };

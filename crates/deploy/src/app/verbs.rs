@@ -185,6 +185,22 @@ pub async fn site_variables(ctx: &Context, stack: &str) -> anyhow::Result<String
     }
 }
 
+/// The content of a stack's last release, whose objects are the ones in the cluster; `None` if the user sees no release.
+pub(crate) async fn stack_content(ctx: &Context, stack: &str) -> anyhow::Result<Option<Content>> {
+    let apps = skep_client::errors::if_permitted(live::list_as::<Application>(ctx, stack, "").await)?;
+    for app in apps.iter().flatten() {
+        if let Some(release) = app
+            .spec
+            .releases
+            .last()
+            .filter(|release| release.method == ReleaseMethod::Stack)
+        {
+            return store::read(ctx, app, release).await.map(Some);
+        }
+    }
+    Ok(None)
+}
+
 fn release_of(app: &Application, number: Option<i32>) -> anyhow::Result<&ApplicationRelease> {
     let name = &app.metadata.name;
     let found = app

@@ -60,7 +60,7 @@ impl Survey {
         }
         ensure!(
             running.is_empty() || options.adopt || options.dry_run,
-            "the project is running, and nothing was changed: pass --adopt to take it over, or give the stack another name"
+            "the project is running, and nothing was changed: pass --adopt to take it over, or name a second instance that runs beside it, as in `skep stack deploy NAME`"
         );
         Ok(())
     }

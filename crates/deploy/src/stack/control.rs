@@ -16,7 +16,6 @@ use super::{
     status::Service,
     wait,
 };
-use crate::rollout;
 
 /// In these methods, no names mean all services, and `wait` is as in [`super::DeployOptions`].
 impl Services<'_> {
@@ -54,15 +53,13 @@ impl Services<'_> {
         let named = self.select(names)?;
         self.start_dependencies(&named).await?;
         for service in &named {
-            if service.workload.id.kind == Kind::Job {
-                running::run_again(self.ctx, &service.workload).await?;
-            } else if is_stopped(&service.workload) || service.pods.iter().all(has_ended) {
+            let is_down = is_stopped(&service.workload) || service.pods.iter().all(has_ended);
+            if is_down && service.workload.id.kind != Kind::Job {
                 self.start_all(&[service]).await?;
-                continue;
             } else {
-                rollout::restart(self.ctx, &service.workload.id, jiff::Timestamp::now().to_string()).await?;
+                running::replace_pods(self.ctx, &service.workload).await?;
+                self.report(service, "restarted");
             }
-            self.report(service, "restarted");
         }
         self.wait_for(&named, wait).await
     }
@@ -91,12 +88,16 @@ impl Services<'_> {
     /// New pods wait for their dependencies, so these have to run. A Job that is complete stays so.
     pub(super) async fn start_dependencies(&self, services: &[&Service]) -> anyhow::Result<()> {
         let mut needed = self.with_dependencies(services);
-        needed.retain(|other| {
-            !contains(services, other)
-                && other
-                    .workload
-                    .condition("Complete", ConditionStatus::True)
-                    .is_none()
+        needed.retain(|other| !contains(services, other));
+        self.start_incomplete(needed).await
+    }
+
+    pub(super) async fn start_incomplete(&self, mut needed: Vec<&Service>) -> anyhow::Result<()> {
+        needed.retain(|service| {
+            service
+                .workload
+                .condition("Complete", ConditionStatus::True)
+                .is_none()
         });
         self.start_all(&needed).await
     }

@@ -200,12 +200,38 @@ impl Deploy<'_> {
         Ok(())
     }
 
+    /// `--force-recreate`: replaces the pods that the deployment has left running.
+    pub(super) async fn recreate(&self, services: &[Service]) -> anyhow::Result<()> {
+        let recreated = &self.survey.scope.recreated;
+        for Service { workload, .. } in services.iter().filter(|service| !running::is_idle(service)) {
+            if workload
+                .containers()
+                .iter()
+                .all(|container| !recreated.contains(&container.name))
+            {
+                continue;
+            }
+            let applied = reads::find(self.ctx, &workload.id)
+                .await?
+                .map(Item::new)
+                .transpose()?;
+            match applied.filter(|applied| applied.template() == workload.template()) {
+                None => continue,
+                Some(_) if self.options.dry_run => {}
+                Some(applied) => running::replace_pods(self.ctx, &applied).await?,
+            }
+            self.report(workload, "restarted")?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn prune(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+        let scope = &self.survey.scope;
         let orphans = plan::orphans(self.stack, wanted, live);
         let (pruned, kept): (Vec<&Item>, Vec<&Item>) = orphans
             .into_iter()
-            .partition(|orphan| self.options.prune || orphan.is_deleting());
-        for orphan in &kept {
+            .partition(|orphan| self.options.prune && !scope.leaves(orphan) || orphan.is_deleting());
+        for orphan in kept.iter().filter(|orphan| !scope.leaves(orphan)) {
             self.ctx.warn(format_args!(
                 "service {} is not in the files, and keeps running: --prune removes it",
                 orphan.id.name
@@ -244,7 +270,8 @@ impl Deploy<'_> {
         .concat();
         let mut users = inventory::list(self.ctx, &kinds, self.stack, "").await?;
         if self.options.dry_run {
-            let ended = plan::ended(self.stack, wanted, live, self.options.prune);
+            let mut ended = plan::ended(self.stack, wanted, live, self.options.prune);
+            ended.retain(|service| !self.survey.scope.untouched.contains(*service));
             users.retain(|user| {
                 user.label(SERVICE)
                     .is_none_or(|service| !ended.contains(&service))

@@ -168,3 +168,10 @@ impl Provider<'_> {
 fn tagged(image: &Reference, id: &str) -> anyhow::Result<Reference> {
     Ok(image.with_tag(id.get(..TAG_DIGITS).unwrap_or(id))?)
 }
+
+/// True for a name of the form that [`provide_images`] gives. In the cluster's registry, such a tag never moves.
+pub(super) fn is_build_tag(image: &str) -> bool {
+    image
+        .rsplit_once(':')
+        .is_some_and(|(_, tag)| tag.len() == TAG_DIGITS && tag.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}

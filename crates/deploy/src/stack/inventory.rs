@@ -1,6 +1,6 @@
 //! The objects of stacks in the cluster: lists and deletes them.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::Context as _;
 use futures::future::try_join_all;
@@ -10,7 +10,7 @@ use skep_api::{
     Resource,
     health::Progress,
     rollout::RolloutStatus,
-    stack::{SERVICE, STACK},
+    stack::{IMAGE_PINS, ImagePin, SERVICE, STACK},
 };
 use skep_client::{
     Context, Header, ResourceId,
@@ -80,6 +80,24 @@ impl Item {
     /// The template of a workload's pods.
     pub(super) fn template(&self) -> Option<&PodTemplateSpec> {
         Some(self.typed.as_ref()?.pod_template()?.0)
+    }
+
+    /// The annotation with pinned images in a workload's template.
+    pub(super) fn template_pins(&self) -> Option<&str> {
+        self.template()?
+            .metadata
+            .annotations
+            .get(IMAGE_PINS)
+            .map(String::as_str)
+    }
+
+    /// The pinned images of a workload's new pods, by container.
+    pub(super) fn pins(&self) -> BTreeMap<String, ImagePin> {
+        ImagePin::parse_all(
+            self.template_pins()
+                .or(self.annotation(IMAGE_PINS))
+                .unwrap_or_default(),
+        )
     }
 
     /// Replaces a workload's template with that of another workload.

@@ -2,23 +2,30 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::{
     Kind, Pod,
     merge::merge_patch,
-    stack::{CONTAINER_OPTIONS, ContainerOptions, Lifetime, Restart, SERVICE},
+    stack::{CONTAINER_OPTIONS, ContainerOptions, IMAGE_PINS, Lifetime, Restart, SERVICE, member_name},
     well_known::OF_JOB,
 };
 use skep_client::{
-    ResourceId, live, reads,
+    ResourceId,
+    errors::if_permitted,
+    live, reads,
     writes::{self, request_id, write_options},
 };
 use skep_deploy_compose::NO_ENTRYPOINT;
 use skep_proto::Validation;
 
-use super::{Services, inventory::Item, run_state::STOPPED};
-use crate::untyped::items;
+use super::{
+    Services, Survey,
+    inventory::{CONTENT, Item, STORAGE},
+    run_state::STOPPED,
+    status::Service,
+};
+use crate::untyped::{items, text};
 
 /// Pod label, instead of [`SERVICE`]: the random end of a one-off pod's name.
 pub(super) const ONE_OFF: &str = "skep.io/one-off";
@@ -34,6 +41,8 @@ pub struct OneOff {
     pub env: Vec<(String, String)>,
     /// Takes the place of the service's.
     pub working_dir: Option<String>,
+    /// `USER[:GROUP]`, in place of the service's.
+    pub user: Option<String>,
     /// A client will attach, and send input.
     pub stdin: bool,
     /// The container has a terminal.
@@ -48,25 +57,102 @@ impl Services<'_> {
     /// # Errors
     /// If the service is unknown or has no network of its own, or the server refuses.
     pub async fn run(&self, name: &str, one_off: &OneOff) -> anyhow::Result<Pod> {
-        let service = self.get(name)?;
-        let workload = &service.workload;
-        if service.name() != workload.id.name {
-            let host = &workload.id.name;
-            let stack = self.stack;
-            bail!(
-                "service {name} uses the network of {host}, which a further pod cannot join: use `skep stack exec {stack} {name}`"
-            );
+        let workload = &self.get(name)?.workload;
+        let id = ResourceId::new(Kind::NetworkPolicy, self.stack, &workload.id.name);
+        self.launch(name, workload, reads::find(self.ctx, &id).await?, one_off)
+            .await
+    }
+
+    /// As [`Self::run`], from the objects of a conversion: the service need not be deployed. Creates the claims, secrets and
+    /// configs that its pod lacks.
+    ///
+    /// # Errors
+    /// As [`Self::run`], and if Compose runs the project.
+    pub async fn run_converted(
+        &self,
+        name: &str,
+        (survey, objects): (&Survey, Vec<Value>),
+        one_off: &OneOff,
+    ) -> anyhow::Result<Pod> {
+        ensure!(
+            survey.is_deployed || survey.running().is_empty(),
+            "Compose or Swarm runs the project: take it over first, with `skep stack up --adopt`"
+        );
+        let items: Vec<Item> = objects.into_iter().map(Item::new).collect::<Result<_, _>>()?;
+        let runs_it = |item: &&Item| {
+            item.containers()
+                .iter()
+                .any(|container| container.name == member_name(name))
+        };
+        let workload = items
+            .iter()
+            .find(runs_it)
+            .with_context(|| format!("the files have no service {name}"))?;
+        let is_used = |item: &&Item| {
+            (item.is_any(&STORAGE) || item.is_any(&CONTENT)) && workload.mentions(&item.id.name)
+        };
+        for item in &items {
+            let is_needed = is_used(&item)
+                || item.id.kind == Kind::Namespace && self.all.is_empty()
+                || item.is_any(&STORAGE)
+                    && items
+                        .iter()
+                        .filter(is_used)
+                        .any(|claim| claim.mentions(&item.id.name));
+            if is_needed && if_permitted(reads::find(self.ctx, &item.id).await)? == Some(None) {
+                self.create(item.object.clone()).await?;
+            }
         }
-        let pod = one_off.pod(workload, &request_id()[..6])?;
+        let policy = items
+            .iter()
+            .find(|item| item.id.kind == Kind::NetworkPolicy && item.id.name == workload.id.name);
+        self.launch(
+            name,
+            workload,
+            policy.map(|policy| policy.object.clone()),
+            one_off,
+        )
+        .await
+    }
+
+    async fn launch(
+        &self,
+        name: &str,
+        workload: &Item,
+        policy: Option<Value>,
+        one_off: &OneOff,
+    ) -> anyhow::Result<Pod> {
+        let host = &workload.id.name;
+        let stack = self.stack;
+        ensure!(
+            member_name(name) == *host,
+            "service {name} uses the network of {host}, which a further pod cannot join: use `skep stack exec {stack} {name}`"
+        );
+        let mut pod = one_off.pod(workload, &request_id()[..6])?;
+        if let Some(deployed) = self.find(host) {
+            pod["metadata"]["ownerReferences"] = owners(&deployed.workload);
+        }
+        // Those of --with-registry-auth are the same for the whole stack.
+        let secrets = |service: &Service| {
+            service
+                .workload
+                .object
+                .pointer("/spec/template/spec/imagePullSecrets")
+                .cloned()
+        };
+        if let Some(secrets) = self
+            .all
+            .iter()
+            .find_map(secrets)
+            .filter(|_| pod["spec"]["imagePullSecrets"].is_null())
+        {
+            pod["spec"]["imagePullSecrets"] = secrets;
+        }
         if !one_off.no_deps {
-            self.start_dependencies(&[service]).await?;
+            self.start_incomplete(self.with_dependencies(&self.awaited_by(workload)))
+                .await?;
         }
         // The policy is in place before the pod, and then goes with it.
-        let policy = reads::find(
-            self.ctx,
-            &ResourceId::new(Kind::NetworkPolicy, self.stack, &workload.id.name),
-        )
-        .await?;
         let policy = match policy {
             Some(policy) => Some(self.create(policy_for(&pod, &policy)).await?),
             None => None,
@@ -114,8 +200,10 @@ impl OneOff {
             "metadata": {
                 "name": format!("{name}-run-{suffix}"),
                 "namespace": workload.id.namespace,
-                "ownerReferences": owners(workload),
-                "annotations": {CONTAINER_OPTIONS: options(&annotations[CONTAINER_OPTIONS], name)},
+                "annotations": {
+                    CONTAINER_OPTIONS: options(&annotations[CONTAINER_OPTIONS], name, self.user.as_deref()),
+                    IMAGE_PINS: workload.template_pins().or(workload.annotation(IMAGE_PINS)),
+                },
             },
             "spec": {
                 "containers": [self.container(container, workload.annotation(NO_ENTRYPOINT).is_some())?],
@@ -161,6 +249,15 @@ impl OneOff {
         if let Some(directory) = &self.working_dir {
             changes["workingDir"] = json!(directory);
         }
+        if let Some(user) = &self.user {
+            // Numbers go where admission sees them; the agent checks names against `runAsNonRoot`.
+            let ids = user
+                .split(':')
+                .map(str::parse)
+                .collect::<Result<Vec<u32>, _>>()
+                .unwrap_or_default();
+            changes["securityContext"] = json!({"runAsUser": ids.first(), "runAsGroup": ids.get(1)});
+        }
         Ok(merge_patch(original, &changes))
     }
 }
@@ -171,15 +268,18 @@ fn escape(text: &str) -> String {
 }
 
 /// The annotation for one run of a container: no health check, and no data beyond the pod.
-fn options(annotation: &Value, container: &str) -> Option<String> {
-    let mut all: BTreeMap<String, ContainerOptions> = serde_json::from_str(annotation.as_str()?).ok()?;
+fn options(annotation: &Value, container: &str, user: Option<&str>) -> String {
+    let mut all: BTreeMap<String, ContainerOptions> =
+        serde_json::from_str(text(annotation)).unwrap_or_default();
+    let own = all.remove(container).unwrap_or_default();
     let options = ContainerOptions {
+        user: user.unwrap_or(&own.user).to_owned(),
         restart: Restart::default(),
         image_health: None,
         image_volumes: Lifetime::Pod,
-        ..all.remove(container)?
+        ..own
     };
-    Some(json!({container: options}).to_string())
+    json!({container: options}).to_string()
 }
 
 /// The service's policy, without the rules for its published ports.

@@ -1,7 +1,9 @@
 //! Compares the objects of a Compose file with those in the cluster. Pure.
 
 use anyhow::bail;
-use skep_api::{ConditionStatus, Kind, NetworkPolicy, PersistentVolume, Service, VolumePhase};
+use skep_api::{
+    ConditionStatus, Kind, NetworkPolicy, PersistentVolume, Service, VolumePhase, stack::SERVICE,
+};
 use skep_deploy_compose::SPEC_HASH;
 
 use super::inventory::{Item, NETWORK, STORAGE, WORKLOADS};
@@ -52,6 +54,7 @@ pub(super) fn step<'a>(stack: &str, wanted: &Item, live: &'a [Item]) -> anyhow::
     let is_replaced = old.id.kind != wanted.id.kind
         || is_headless(old) != is_headless(wanted)
         || old.annotation(SPEC_HASH) != wanted.annotation(SPEC_HASH)
+        || old.id.kind == Kind::Job && old.template_pins() != wanted.template_pins()
         || old.condition("Failed", ConditionStatus::True).is_some();
     Ok(if is_replaced {
         Step::Replace(old)
@@ -107,7 +110,11 @@ pub(super) fn unused_network<'a>(
 ) -> Vec<&'a Item> {
     let network = unwanted(stack, wanted, live).filter(|old| old.is_any(&NETWORK));
     network
-        .filter(|old| !kept.iter().any(|workload| selects(old, workload)))
+        .filter(|old| {
+            !kept
+                .iter()
+                .any(|workload| selects(old, workload) || old.label(SERVICE) == Some(&workload.id.name))
+        })
         .collect()
 }
 
@@ -117,7 +124,7 @@ pub(super) fn unwanted<'a>(stack: &str, wanted: &[Item], live: &'a [Item]) -> im
         .filter(move |old| old.is_in(stack) && !wanted.iter().any(|new| succeeds(new, old)))
 }
 
-fn selects(item: &Item, workload: &Item) -> bool {
+pub(super) fn selects(item: &Item, workload: &Item) -> bool {
     let of_service = item.get::<Service>().map(|service| &service.spec.selector);
     let of_policy = item
         .get::<NetworkPolicy>()

@@ -2,14 +2,14 @@
 
 use std::{
     io::ErrorKind,
-    net::{Ipv4Addr, TcpListener, UdpSocket},
+    net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket},
 };
 
-use skep_api::{Protocol, Service, ServicePort, ServiceType, stack::LOCALHOST};
-use skep_client::Context;
+use skep_api::{Event, Protocol, Service, ServicePort, ServiceType, stack::LOCALHOST};
+use skep_client::{Context, errors::if_permitted, live};
 use skep_deploy_compose::Site;
 
-use super::inventory::Item;
+use super::inventory::{Item, selector};
 
 /// To be called before the Services are written: afterwards the agent has their ports.
 pub(super) fn warn(ctx: &Context, site: &Site, wanted: &[Item], live: &[Item]) {
@@ -37,10 +37,50 @@ pub(super) fn warn(ctx: &Context, site: &Site, wanted: &[Item], live: &[Item]) {
             .ports
             .iter()
             .filter(|port| !held.contains(&port.port));
-        for port in new.filter(|port| site.node.is_some() && is_in_use(port)) {
+        for port in new.filter(|port| site.node.is_some() && is_in_use(Ipv4Addr::UNSPECIFIED.into(), port)) {
             ctx.warn(format_args!("{id}: port {} of this machine is in use, and may not lead to the service: end its program, or publish another one", port.port));
         }
     }
+}
+
+/// A sentence for each published port of a stack that a program of this machine keeps. The node's event says that the program
+/// has won, and a trial that it still listens.
+///
+/// # Errors
+/// If the server refuses.
+pub async fn port_conflicts(ctx: &Context, stack: &str) -> anyhow::Result<Vec<String>> {
+    let mut conflicts = Vec::new();
+    for Service {
+        metadata,
+        spec,
+        status,
+    } in live::list_as::<Service>(ctx, stack, &selector(stack)).await?
+    {
+        let addresses = || {
+            status
+                .load_balancer
+                .ingress
+                .iter()
+                .filter_map(|entry| entry.ip.parse().ok())
+        };
+        for port in spec
+            .ports
+            .iter()
+            .filter(|port| addresses().any(|address| is_in_use(address, port)))
+        {
+            let events = if_permitted(live::list_as::<Event>(ctx, stack, "").await)?.unwrap_or_default();
+            let reports = |event: &Event| {
+                event.reason == "MachinePortInUse" && event.involved_object.name == metadata.name
+            };
+            if events.iter().any(reports) {
+                conflicts.push(format!(
+                    "port {} leads to a program of this machine, not to service/{}: end that program, or publish another port",
+                    port.port, metadata.name
+                ));
+            }
+        }
+    }
+    Ok(conflicts)
 }
 
 fn load_balancer(item: &Item) -> Option<&Service> {
@@ -48,8 +88,8 @@ fn load_balancer(item: &Item) -> Option<&Service> {
         .filter(|service| service.spec.r#type == ServiceType::LoadBalancer)
 }
 
-fn is_in_use(port: &ServicePort) -> bool {
-    let address = (Ipv4Addr::UNSPECIFIED, u16::try_from(port.port).unwrap_or(0));
+fn is_in_use(address: IpAddr, port: &ServicePort) -> bool {
+    let address = (address, u16::try_from(port.port).unwrap_or(0));
     let error = match port.protocol {
         Protocol::Tcp => TcpListener::bind(address).err(),
         Protocol::Udp => UdpSocket::bind(address).err(),

@@ -1,6 +1,7 @@
 //! Finds and reads the files of a Compose project, and reports their diagnostics.
 
 use std::{
+    collections::BTreeSet,
     env,
     fs::{self, File},
     io::{self, Read},
@@ -11,7 +12,7 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use skep_api::stack::object_name;
 use skep_deploy_compose::{
-    Entry, FILE_BYTES_MAX, Files, Input, Options, Project, Report, Source, Stack, Variables,
+    Entry, FILE_BYTES_MAX, Files, Input, Options, Outline, Project, Report, Source, Stack, Variables,
 };
 
 /// In their order of preference.
@@ -59,6 +60,8 @@ struct Directory(PathBuf, Option<PathBuf>);
 /// The files of a project, read once: standard input cannot be read again.
 pub struct Unloaded {
     input: Input,
+    /// The process' own variables. Those of `input` may include the `.env` that has named the files.
+    environment: Variables,
     directory: Directory,
     diagnostics: Diagnostics,
 }
@@ -78,6 +81,7 @@ impl Loader<'_> {
             Some(list) if self.env_files.is_empty() => sources(&paths(list, ","))?,
             _ => sources(self.env_files)?,
         };
+        let environment = variables.clone();
         let mut files = files.to_vec();
         if files.is_empty() {
             // The variables here may name the files, and win over those beside them.
@@ -98,6 +102,7 @@ impl Loader<'_> {
         };
         Ok(Unloaded {
             input,
+            environment,
             directory,
             diagnostics,
         })
@@ -138,6 +143,7 @@ pub fn load_confined(
     let directory = Directory(Path::new(".").join(dir), Some(root.canonicalize()?));
     Unloaded {
         input,
+        environment: Variables::new(),
         directory,
         diagnostics,
     }
@@ -161,31 +167,53 @@ impl Unloaded {
         self.directory.stack_name(chosen)
     }
 
+    /// Overrides the project's name.
+    pub fn rename(&mut self, name: &str) {
+        self.input.name = Some(name.to_owned());
+    }
+
+    /// All services, whatever their profiles; `None` if the files have errors, which are not reported.
+    pub fn outline(&self, site_variables: &str) -> Option<Outline> {
+        let input = self.input_with(site_variables, |_| {}).ok()?;
+        Outline::of(&input, &self.directory, &mut Report::default())
+    }
+
     /// The site's variables are over those of the project's files, and below those of the environment.
     pub fn load(self, site_variables: &str) -> anyhow::Result<Loaded> {
+        self.load_only(site_variables, None)
+    }
+
+    /// As [`Self::load`]. With `only`, exactly these services are enabled.
+    pub fn load_only(self, site_variables: &str, only: Option<&BTreeSet<String>>) -> anyhow::Result<Loaded> {
+        let input = self.input_with(site_variables, self.diagnostics)?;
         let Self {
-            mut input,
             directory,
             diagnostics,
+            ..
         } = self;
-        if !site_variables.is_empty() {
-            let name = "the site's variables".to_owned();
-            let content = site_variables.into();
-            input.variables = variables_in(
-                &directory.0,
-                &input.variables,
-                &[Source { name, content }],
-                diagnostics,
-            )?;
-        }
         let project = reported(diagnostics, |report| {
-            skep_deploy_compose::load(&input, &directory, report)
+            skep_deploy_compose::load_only(&input, only, &directory, report)
         })?;
         Ok(Loaded {
             project,
             directory,
             diagnostics,
         })
+    }
+
+    fn input_with(&self, site_variables: &str, diagnostics: Diagnostics) -> anyhow::Result<Input> {
+        let mut input = self.input.clone();
+        if !site_variables.is_empty() {
+            let name = "the site's variables".to_owned();
+            let content = site_variables.into();
+            let site = [Source { name, content }];
+            let own = variables_in(&self.directory.0, &Variables::new(), &site, |_| {}).unwrap_or_default();
+            input
+                .variables
+                .retain(|name, _| self.environment.contains_key(name) || !own.contains_key(name));
+            input.variables = variables_in(&self.directory.0, &input.variables, &site, diagnostics)?;
+        }
+        Ok(input)
     }
 }
 

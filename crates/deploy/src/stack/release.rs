@@ -8,6 +8,7 @@ use super::{
     DeployOptions, Survey,
     deploy::Deploy,
     inventory::{Item, WORKLOADS},
+    pinning::restore_images,
     requirements::check_requirements,
     wait,
 };
@@ -42,9 +43,10 @@ pub async fn deploy(
 pub(crate) async fn redeploy(
     ctx: &Context,
     stack: &str,
-    (origin, content): (Origin, Content),
+    (origin, mut content): (Origin, Content),
     options: DeployOptions,
 ) -> anyhow::Result<()> {
+    restore_images(ctx, stack, &mut content.manifests, options.dry_run).await?;
     let mut survey = Survey {
         is_deployed: true,
         ..Survey::default()
@@ -88,9 +90,11 @@ impl Deploy<'_> {
         let mut wanted: Vec<Item> = objects.map(Item::new).collect::<Result<_, _>>()?;
         wanted.iter_mut().for_each(|item| survey.restore(item));
         let live = self.live(&wanted).await?;
+        survey.scope.narrow(&mut wanted, &live)?;
         check_requirements(ctx, stack, &converted.requirements, &live)?;
         let staying = self.staying(&wanted, &live).await?;
-        let mut content = Content::of_manifests(wanted.iter().map(|item| item.object.clone()).collect());
+        let recorded = self.recorded(&wanted, &live).await?;
+        let mut content = Content::of_manifests(recorded.iter().map(|item| item.object.clone()).collect());
         content.variables = variables;
         let mut record = Record::find(
             ctx,
@@ -106,7 +110,7 @@ impl Deploy<'_> {
         let is_kept_service =
             |object: &ApplicationObject| object.dropped && WORKLOADS.iter().any(|kind| object.is_of(*kind));
         let has_orphans = record.app().spec.objects.iter().any(is_kept_service);
-        let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
+        let entries = Vec::from_iter(recorded.iter().map(|item| entry(&item.id)));
         let outcome = async {
             let begin = async || {
                 record.begin(&content, &content.manifests, &[]).await?;
@@ -117,6 +121,7 @@ impl Deploy<'_> {
             self.apply_all(&wanted, &live, begin).await?;
             self.fill_claims(&converted, upload).await?;
             self.start(&wanted, &staying).await?;
+            self.recreate(&staying).await?;
             self.prune(&wanted, &live).await?;
             self.collect_content(&wanted, &live).await?;
             if options.dry_run {
@@ -128,21 +133,7 @@ impl Deploy<'_> {
                 ..Pruning::default()
             };
             app::prune(&mut record, (&entries, &[]), pruning, |_| Ok(())).await?;
-            if let Some(timeout) = options.wait {
-                wait::until_up(
-                    ctx,
-                    stack,
-                    (&wanted, &converted.health_deadlines),
-                    timeout,
-                    options.quiet,
-                )
-                .await?;
-                if options.roll_back {
-                    crate::rollout::until_steady(ctx, &entries, timeout).await?;
-                }
-                options.report(ctx, &format!("stack {stack} is up"))?;
-            }
-            Ok(())
+            self.wait(&wanted, &converted).await
         };
         let outcome: anyhow::Result<()> = outcome.await;
         if outcome.as_ref().is_err_and(is_transient) || record.number().is_none() {
@@ -163,5 +154,44 @@ impl Deploy<'_> {
             Err(failure) if options.roll_back => Err(app::recover(&record, failure, &back).await),
             outcome => outcome,
         }
+    }
+
+    /// The objects of the release, in the order of their creation.
+    async fn recorded(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<Vec<Item>> {
+        let mut all = wanted.to_vec();
+        all.extend(
+            self.survey
+                .scope
+                .carried(self.ctx, self.stack, wanted, live)
+                .await?,
+        );
+        all.sort_by_key(|item| (item.id.kind.namespaced(), item.is_any(&WORKLOADS)));
+        Ok(all)
+    }
+
+    async fn wait(&self, wanted: &[Item], converted: &Stack) -> anyhow::Result<()> {
+        let Self {
+            ctx, stack, options, ..
+        } = *self;
+        let Some(timeout) = options.wait else {
+            return Ok(());
+        };
+        wait::until_up(
+            ctx,
+            stack,
+            (wanted, &converted.health_deadlines),
+            timeout,
+            options.quiet,
+        )
+        .await?;
+        if self.survey.site.node.is_some() {
+            let conflicts = super::port_conflicts(ctx, stack).await?;
+            anyhow::ensure!(conflicts.is_empty(), "{}", conflicts.join("\n"));
+        }
+        if options.roll_back {
+            let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
+            crate::rollout::until_steady(ctx, &entries, timeout).await?;
+        }
+        options.report(ctx, &format!("stack {stack} is up"))
     }
 }

@@ -113,6 +113,16 @@ pub(super) async fn replace_ended_pods(
     Ok(())
 }
 
+/// Has the pods of a workload replaced, as by an update.
+pub(super) async fn replace_pods(ctx: &Context, workload: &Item) -> anyhow::Result<()> {
+    if workload.id.kind == Kind::Job {
+        return run_again(ctx, workload).await;
+    }
+    crate::rollout::restart(ctx, &workload.id, jiff::Timestamp::now().to_string())
+        .await
+        .map(drop)
+}
+
 /// Replaces a Job by an equal one, which runs from the beginning.
 pub(super) async fn run_again(ctx: &Context, job: &Item) -> anyhow::Result<()> {
     let old = &job.object;

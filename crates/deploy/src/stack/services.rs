@@ -1,10 +1,7 @@
 //! The services of a deployed stack by name, and the dependencies between them.
 
 use anyhow::{Context as _, bail};
-use skep_api::{
-    Pod,
-    stack::{StartCondition, member_name},
-};
+use skep_api::stack::{StartCondition, member_name};
 use skep_client::Context;
 
 use super::{
@@ -16,7 +13,7 @@ use super::{
 pub struct Services<'a> {
     pub(super) ctx: &'a Context,
     pub(super) stack: &'a str,
-    all: Vec<Service>,
+    pub(super) all: Vec<Service>,
 }
 
 impl<'a> Services<'a> {
@@ -25,6 +22,31 @@ impl<'a> Services<'a> {
     pub async fn read(ctx: &'a Context, stack: &'a str) -> anyhow::Result<Self> {
         let all = status::read(ctx, stack).await?;
         Ok(Self { ctx, stack, all })
+    }
+
+    /// As [`Self::read`]; without services if there is no such stack.
+    ///
+    /// # Errors
+    /// If the server refuses.
+    pub async fn read_any(ctx: &'a Context, stack: &'a str) -> anyhow::Result<Self> {
+        let all = status::read_any(ctx, stack).await?;
+        Ok(Self { ctx, stack, all })
+    }
+
+    /// All of them, by name.
+    pub fn all(&self) -> &[Service] {
+        &self.all
+    }
+
+    /// The services of these names; all for no names.
+    ///
+    /// # Errors
+    /// If a name is unknown.
+    pub fn named(&self, names: &[String]) -> anyhow::Result<Vec<&Service>> {
+        if names.is_empty() {
+            return Ok(self.all.iter().collect());
+        }
+        names.iter().map(|name| self.get(name)).collect()
     }
 
     /// The service of this name in the Compose file.
@@ -49,26 +71,10 @@ impl<'a> Services<'a> {
     pub fn running_pod(&self, name: &str, index: Option<usize>) -> anyhow::Result<&Item> {
         let service = self.get(name)?;
         let stack = self.stack;
-        let mut pods: Vec<&Item> = service.pods.iter().filter(|pod| !pod.is_deleting()).collect();
-        pods.sort_by_key(|pod| {
-            let ordinal = pod
-                .label("apps.kubernetes.io/pod-index")
-                .and_then(|text| text.parse::<u64>().ok());
-            (
-                ordinal,
-                pod.get::<Pod>().and_then(|pod| pod.metadata.creation_timestamp),
-                &pod.id.name,
-            )
-        });
-        let runs = |pod: &&Item| {
-            service
-                .status_in(pod)
-                .is_some_and(|status| status.state.running.is_some())
-        };
         let mut chosen = (1..)
-            .zip(pods)
+            .zip(service.replica_pods())
             .filter(|(position, _)| index.is_none_or(|index| index == *position));
-        match (chosen.find(|(_, pod)| runs(pod)), index) {
+        match (chosen.find(|(_, pod)| service.runs_in(pod)), index) {
             (Some((_, pod)), _) => Ok(pod),
             (None, Some(index)) => {
                 bail!("service {name} runs no replica {index}: see `skep stack ps {stack}`")
@@ -80,13 +86,7 @@ impl<'a> Services<'a> {
     /// One service for each workload that runs the named ones (all for no names), dependencies first.
     /// Notes the further services that these workloads run.
     pub(super) fn select(&self, names: &[String]) -> anyhow::Result<Vec<&Service>> {
-        let mut named: Vec<&Service> = names
-            .iter()
-            .map(|name| self.get(name))
-            .collect::<Result<_, _>>()?;
-        if names.is_empty() {
-            named.extend(&self.all);
-        }
+        let named = self.named(names)?;
         for other in self
             .all
             .iter()
@@ -133,8 +133,11 @@ impl<'a> Services<'a> {
 
     /// The services that the pods of this one wait for.
     pub(super) fn dependencies(&self, service: &Service) -> Vec<&Service> {
-        service
-            .workload
+        self.awaited_by(&service.workload)
+    }
+
+    pub(super) fn awaited_by(&self, workload: &Item) -> Vec<&Service> {
+        workload
             .template()
             .into_iter()
             .flat_map(|template| &template.spec.scheduling_gates)
@@ -142,7 +145,7 @@ impl<'a> Services<'a> {
             .collect()
     }
 
-    fn find(&self, name: &str) -> Option<&Service> {
+    pub(super) fn find(&self, name: &str) -> Option<&Service> {
         self.all.iter().find(|service| service.name() == name)
     }
 }

@@ -13,7 +13,7 @@ use skep_client::{Context, Header, ResourceId, errors::if_permitted, live, reads
 use skep_deploy_compose::{Directory, ExistingClaim, ExistingService, Project, Site};
 
 use super::{
-    docker,
+    Scope, docker,
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
     local_node::{is_this_machine, settled_nodes, visible_nodes},
@@ -25,6 +25,8 @@ use super::{
 pub struct Survey {
     /// For the conversion.
     pub site: Site,
+    /// Set by the caller; by default, all services are deployed alike.
+    pub scope: Scope,
     /// The project's services under Compose or Swarm.
     pub(super) former: Vec<Former>,
     /// The workloads that keep the pods of an earlier version.
@@ -44,7 +46,7 @@ impl Survey {
         project: &Project,
         copy_to: Option<&str>,
     ) -> anyhow::Result<Self> {
-        let nodes = settled_nodes(ctx).await?;
+        let nodes = settled_nodes(ctx, copy_to.is_none() && mounts_paths(project)).await?;
         Self::take(ctx, stack, project, copy_to, &nodes, is_this_machine).await
     }
 
@@ -107,6 +109,7 @@ impl Survey {
         site.copy_to = copy_to.map(|name| target(name, &site, nodes)).transpose()?;
         let mut survey = Self {
             site,
+            scope: Scope::default(),
             former: Vec::new(),
             earlier: workloads.into_iter().filter(is_earlier).collect(),
             is_deployed: !pods.is_empty(),
@@ -172,6 +175,13 @@ impl Survey {
         }
         Ok(())
     }
+}
+
+fn mounts_paths(project: &Project) -> bool {
+    let document = project.document();
+    let services = document["services"].as_object().into_iter().flatten();
+    let mut mounts = services.flat_map(|(_, service)| crate::untyped::items(&service["volumes"]));
+    mounts.any(|mount| mount["type"] == "bind")
 }
 
 /// A service without data may move to a node that cannot pull its image.

@@ -113,8 +113,10 @@ fn shared_flags_take_the_same_values_everywhere() {
 fn a_command_that_can_wait_has_wait_and_timeout() {
     for (path, command) in commands() {
         let has = |name| flag(&command, name).is_some();
-        // `stack run` passes unknown flags to the container.
-        if (has("wait") || has("detach") || has("wait-timeout")) && path != "skep stack run" {
+        // These two wait for a command, and pass its flags to the container.
+        if (has("wait") || has("detach") || has("wait-timeout"))
+            && !["skep stack run", "skep stack exec"].contains(&path.as_str())
+        {
             assert!(has("wait") && has("timeout"), "{path} needs WaitArgs");
         }
     }
@@ -137,6 +139,11 @@ fn released_spellings_are_accepted() {
         "skep stack stop -d --wait-timeout 1m shop",
         "skep stack rm --hand-back shop",
         "skep stack ls --format json",
+        "skep stack stop --timeout 90 shop",
+        "skep stack up -c a.yaml,b.yaml shop",
+        "skep stack down --volumes shop blog",
+        "skep stack exec shop -T web --index 2 -- ls -l",
+        "skep stack logs -n shop shop",
         "skep app sync shop --dry-run=true --wait=false",
         "skep image prune --dry-run=false",
         "skep upgrade skep.bundle --paused --detach",
@@ -144,7 +151,8 @@ fn released_spellings_are_accepted() {
         "skep upgrade status --wait=true",
     ] {
         let root = Cli::grouped();
-        let words = flags::plain(&root, line.split(' ').map(Into::into));
+        let words = skep_cli::translate_compose_line(&root, line.split(' ').map(Into::into).collect());
+        let words = flags::plain(&root, words.unwrap());
         if let Err(error) = root.try_get_matches_from(words) {
             panic!("{line}: {error}");
         }

@@ -19,9 +19,9 @@ This page is generated from the program: `UPDATE_EXPECT=1 ./dev test -p skep ref
 - `--dry-run` changes nothing. With `--dry-run=server`, the server also checks each write of an object; a command that prints a plan,
   such as `stack rm`, prints the same plan in both modes.
 - `--wait` waits for the outcome, and `--wait=false` does not; either overrides `--detach`. Waiting is the default, except for
-  `stack deploy` and `upgrade status`.
+  `stack deploy`, `stack up` and `upgrade status`.
 - `--timeout 5m` ends the wait with exit code 1; it does not imply `--wait`. `0` means no limit, except that `skep wait --timeout 0` checks once, as kubectl does.
-- `stack rm` and `app rm` erase volumes only with `--volumes` or its synonym `--delete-claims`. They do not ask: try `--dry-run` first.
+- `stack rm` and `app rm` erase volumes only with `--volumes` or its synonym `--delete-claims`. So does `stack down -v`. They do not ask: try `--dry-run` first.
 - A stack is in the namespace of its name, and accepts no other `-n`. Without `-n`, `app status`, `history` and `diff` look in the
   current namespace, and then in that of the application's name.
 - `skep chart` passes `-o`, `--dry-run`, `--wait` and `--timeout` to Helm, and `stack run` passes them to the container.

@@ -46,6 +46,19 @@ pub(crate) struct CpArgs {
     retries: i64,
 }
 
+impl CpArgs {
+    /// A copy to or from this container, with the default flags.
+    pub(super) fn new(source: String, destination: String, container: &str) -> Self {
+        Self {
+            source,
+            destination,
+            container: Some(container.to_owned()),
+            no_preserve: false,
+            retries: 0,
+        }
+    }
+}
+
 /// A path in a pod.
 #[derive(Debug, PartialEq, Eq)]
 struct Remote<'a> {

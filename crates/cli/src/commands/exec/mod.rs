@@ -9,7 +9,7 @@ use clap::Args;
 use session::Ended;
 use skep_api::{Kind, Pod};
 use skep_client::{Context, ResourceId, stream::PodStream};
-use skep_proto::{ExecStart, exec_input::Input};
+use skep_proto::{ExecStart, ProcessStart, RunOptions, exec_input::Input, process_start::Action};
 use terminal::RawTerminal;
 
 use super::targets;
@@ -66,7 +66,7 @@ pub(crate) async fn run(args: ExecArgs, ctx: &Context) -> anyhow::Result<ExitCod
         tty: args.tty,
         quiet: args.quiet,
     };
-    execute(ctx, &pod, container, args.command, console).await
+    execute(ctx, &pod, container, args.command, RunOptions::default(), console).await
 }
 
 /// Runs a command in a container, and returns its exit code.
@@ -75,6 +75,7 @@ pub(super) async fn execute(
     pod: &Pod,
     container: String,
     command: Vec<String>,
+    options: RunOptions,
     console: Console,
 ) -> anyhow::Result<ExitCode> {
     let size = terminal::size().filter(|_| console.tty).unwrap_or_default();
@@ -88,7 +89,16 @@ pub(super) async fn execute(
         columns: size.columns,
         rows: size.rows,
     };
-    interact(PodStream::open(ctx, Input::Start(start)).await?, console).await
+    // Older servers and agents know only the plain form.
+    let first = if options == RunOptions::default() {
+        Input::Start(start)
+    } else {
+        Input::Process(ProcessStart {
+            exec: Some(start),
+            action: Some(Action::Run(options)),
+        })
+    };
+    interact(PodStream::open(ctx, first).await?, console).await
 }
 
 /// How this process' standard streams are connected to a remote process.

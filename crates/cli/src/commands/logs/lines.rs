@@ -5,14 +5,14 @@ const LINE_BYTES_MAX: usize = 1 << 20;
 
 /// Collects the chunks of a log and returns complete lines with the prefix.
 #[derive(Debug)]
-pub(super) struct Lines {
+pub(crate) struct Lines {
     prefix: String,
     rest: Vec<u8>,
 }
 
 impl Lines {
     /// For a log with this prefix.
-    pub(super) fn new(prefix: String) -> Self {
+    pub(crate) fn new(prefix: String) -> Self {
         Self {
             prefix,
             rest: Vec::new(),
@@ -20,7 +20,7 @@ impl Lines {
     }
 
     /// The lines that the chunk completes.
-    pub(super) fn take(&mut self, chunk: &[u8]) -> Vec<u8> {
+    pub(crate) fn take(&mut self, chunk: &[u8]) -> Vec<u8> {
         self.rest.extend_from_slice(chunk);
         let end = match self.rest.iter().rposition(|byte| *byte == b'\n') {
             Some(last) => last + 1,
@@ -32,7 +32,7 @@ impl Lines {
     }
 
     /// The incomplete last line, terminated.
-    pub(super) fn finish(&mut self) -> Vec<u8> {
+    pub(crate) fn finish(&mut self) -> Vec<u8> {
         if self.rest.is_empty() {
             return Vec::new();
         }

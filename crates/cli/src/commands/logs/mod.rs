@@ -1,6 +1,6 @@
 //! `skep logs`: prints the logs of containers.
 
-mod lines;
+pub(super) mod lines;
 mod sources;
 mod stream;
 

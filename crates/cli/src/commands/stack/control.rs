@@ -1,23 +1,20 @@
-//! `skep stack stop`, `start`, `restart` and `scale`.
+//! `skep stack stop`, `start`, `restart`, `kill` and `scale`.
 
 use std::time::Duration;
 
+use anyhow::Context as _;
 use clap::Args;
 use skep_client::Context;
 use skep_deploy::stack::Services;
 
-use super::stack_name;
-use crate::args::wait::WaitArgs;
+use super::target::{Locator, Names, Target};
+use crate::args::wait::{TimeoutArgs, WaitArgs};
 
 /// Arguments of `skep stack stop`, `start` and `restart`.
 #[derive(Args, Debug)]
 pub(super) struct ControlArgs {
-    /// Name of the stack
-    #[arg(value_name = "STACK", value_parser = stack_name)]
-    pub(super) stack: String,
-    /// Only these services
-    #[arg(value_name = "SERVICE")]
-    services: Vec<String>,
+    #[command(flatten)]
+    names: Names,
     #[command(flatten)]
     wait: PodWaitArgs,
 }
@@ -25,12 +22,9 @@ pub(super) struct ControlArgs {
 /// Arguments of `skep stack scale`.
 #[derive(Args, Debug)]
 pub(super) struct ScaleArgs {
-    /// Name of the stack
-    #[arg(value_name = "STACK", value_parser = stack_name)]
-    pub(super) stack: String,
-    /// Services and their new numbers of replicas
-    #[arg(value_name = "SERVICE=REPLICAS", required = true, value_parser = count)]
-    counts: Vec<(String, u32)>,
+    /// The stack, unless it is that of -p or of this directory; then services with their new numbers of replicas
+    #[arg(value_name = "[STACK] SERVICE=REPLICAS", required = true)]
+    words: Vec<String>,
     #[command(flatten)]
     wait: PodWaitArgs,
 }
@@ -46,27 +40,62 @@ struct PodWaitArgs {
     wait: WaitArgs,
 }
 
+/// Arguments of `skep stack kill`.
+#[derive(Args, Debug)]
+#[command(mut_arg("timeout", |arg| arg.default_value("15m")))]
+pub(super) struct KillArgs {
+    #[command(flatten)]
+    names: Names,
+    /// The signal, also as -s; only KILL leaves the services stopped
+    #[arg(long, value_name = "SIGNAL", default_value = "KILL")]
+    signal: String,
+    #[command(flatten)]
+    timeout: TimeoutArgs,
+}
+
 impl ControlArgs {
-    pub(super) async fn stop(&self, ctx: &Context) -> anyhow::Result<()> {
-        let stack = Services::read(ctx, &self.stack).await?;
-        stack.stop(&self.services, self.wait.limit()).await
+    pub(super) async fn stop(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        let target = at.find(ctx, &self.names.words).await?;
+        let stack = Services::read(ctx, &target.stack).await?;
+        stack.stop(&target.rest, self.wait.limit()).await
     }
 
-    pub(super) async fn start(&self, ctx: &Context) -> anyhow::Result<()> {
-        let stack = Services::read(ctx, &self.stack).await?;
-        stack.start(&self.services, self.wait.limit()).await
+    pub(super) async fn start(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        let target = at.find(ctx, &self.names.words).await?;
+        let stack = Services::read(ctx, &target.stack).await?;
+        stack.start(&target.rest, self.wait.limit()).await
     }
 
-    pub(super) async fn restart(&self, ctx: &Context) -> anyhow::Result<()> {
-        let stack = Services::read(ctx, &self.stack).await?;
-        stack.restart(&self.services, self.wait.limit()).await
+    pub(super) async fn restart(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        let target = at.find(ctx, &self.names.words).await?;
+        let stack = Services::read(ctx, &target.stack).await?;
+        stack.restart(&target.rest, self.wait.limit()).await
+    }
+}
+
+impl KillArgs {
+    pub(super) async fn kill(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        let target = at.find(ctx, &self.names.words).await?;
+        let stack = Services::read(ctx, &target.stack).await?;
+        stack
+            .kill(&target.rest, &self.signal, self.timeout.duration())
+            .await
     }
 }
 
 impl ScaleArgs {
-    pub(super) async fn scale(&self, ctx: &Context) -> anyhow::Result<()> {
-        let stack = Services::read(ctx, &self.stack).await?;
-        stack.scale(&self.counts, self.wait.limit()).await
+    pub(super) async fn scale(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        let (target, counts) = match &self.words[..] {
+            [stack, counts @ ..]
+                if !stack.contains('=') && !counts.is_empty() && at.project_name.is_none() =>
+            {
+                (Target::named(ctx, &self.words)?, counts)
+            }
+            counts => (at.find(ctx, &[]).await?, counts),
+        };
+        let counts: Vec<_> = counts.iter().map(|text| count(text)).collect::<Result<_, _>>()?;
+        let stack = Services::read(ctx, &target.stack).await?;
+        stack.scale(&counts, self.wait.limit()).await
     }
 }
 
@@ -78,8 +107,8 @@ impl PodWaitArgs {
     }
 }
 
-fn count(text: &str) -> Result<(String, u32), &'static str> {
+fn count(text: &str) -> anyhow::Result<(String, u32)> {
     text.split_once('=')
         .and_then(|(service, count)| Some((service.to_owned(), count.parse().ok()?)))
-        .ok_or("write SERVICE=REPLICAS, such as web=3")
+        .with_context(|| format!("{text}: write SERVICE=REPLICAS, such as web=3"))
 }

@@ -1,30 +1,35 @@
-//! `skep stack deploy`: converts Compose files and applies their objects.
+//! `skep stack deploy` and `up`: convert Compose files and apply their objects.
 
 use std::path::PathBuf;
 
-use clap::{ArgAction, Args};
-use skep_api::duration;
+use anyhow::ensure;
+use clap::{ArgAction, Args, FromArgMatches};
+use skep_api::{duration, stack::member_name};
 use skep_client::{Context, text::read_text};
 use skep_deploy::{
     app::{self, Origin},
-    stack::{self, Building, DeployOptions, Survey},
+    stack::{self, Building, DeployOptions, Pull, Scope, Survey, project::Unloaded},
 };
 use skep_deploy_compose::{Options, Site};
 
-use super::{FileArgs, registry_auth, stack_name, upload};
+use super::{
+    registry_auth,
+    selection::{Request, Selection},
+    target::{FileArgs, LocalProject, Locator, Names, Target, checked, deployed_services},
+    upload,
+};
 use crate::args::{wait::WaitArgs, write::DryRunArgs};
 
 const DEFAULT_TIMEOUT: &str = "15m";
 
-/// Arguments of `skep stack deploy`.
+/// Arguments of `skep stack deploy` and `up`.
 #[derive(Args, Debug)]
 #[command(mut_arg("dry_run", |arg| arg.help("Print what would be created, changed, restarted or deleted, and change nothing")))]
 #[command(mut_arg("wait", |arg| arg.help("Wait until all services are healthy [default: false]")))]
-#[command(mut_arg("timeout", |arg| arg.default_value(DEFAULT_TIMEOUT).help("With --wait: how long to wait; 0 for no limit")))]
+#[command(mut_arg("timeout", |arg| arg.default_value(DEFAULT_TIMEOUT).visible_alias("wait-timeout").help("With --wait: how long to wait; 0 for no limit")))]
 pub(super) struct DeployArgs {
-    /// Name of the stack and its namespace [default: the file's `name`, or its directory]
-    #[arg(value_name = "STACK", value_parser = stack_name)]
-    pub(super) stack: Option<String>,
+    #[command(flatten)]
+    names: Names,
     #[command(flatten)]
     files: FileArgs,
     /// Return at once; --detach=false is the same as --wait
@@ -35,6 +40,18 @@ pub(super) struct DeployArgs {
     /// Remove services that the files no longer have; their volumes stay
     #[arg(long)]
     prune: bool,
+    /// As --prune, but services of profiles that are not enabled stay
+    #[arg(long)]
+    remove_orphans: bool,
+    /// Leave the dependencies of the named services as they are
+    #[arg(long)]
+    no_deps: bool,
+    /// Replace the pods of the services, even if nothing has changed
+    #[arg(long)]
+    force_recreate: bool,
+    /// Which images the nodes pull first; policy: as the `pull_policy` of each service says
+    #[arg(long, value_name = "WHEN", value_parser = ["always", "missing", "never", "policy"], default_value = "policy", conflicts_with = "resolve_image")]
+    pull: String,
     /// A file of this site's variables, over those of .env; it is remembered for later deployments
     #[arg(long, value_name = "FILE")]
     values: Option<PathBuf>,
@@ -67,7 +84,7 @@ pub(super) struct DeployArgs {
     /// Print only warnings and errors
     #[arg(short, long)]
     quiet: bool,
-    /// always: pull images at each start of a container; otherwise only if the node lacks them
+    /// changed: pin the images; never: each node runs what a tag means there; always: pull at each start of a container
     #[arg(long, value_name = "WHEN", value_parser = ["always", "changed", "never"], default_value = "changed")]
     resolve_image: String,
     /// Give the nodes your `docker login` for the registries of the stack's images
@@ -75,79 +92,168 @@ pub(super) struct DeployArgs {
     with_registry_auth: bool,
 }
 
-pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> {
-    let unloaded = args
-        .files
-        .project
-        .read(&args.files.files, args.stack.as_deref())?;
-    let variables = match &args.values {
-        Some(file) => read_text(file)?,
-        None if args.reset_values => String::new(),
-        None => {
-            match app::site_variables(ctx, &args.stack.clone().unwrap_or_else(|| unloaded.name())).await {
-                // The faults of the files come first: they need no cluster.
-                Err(error) => return unloaded.load("").and(Err(error)),
-                Ok(variables) => variables,
-            }
-        }
-    };
-    let loaded = unloaded.load(&variables)?;
-    let mut options = Options {
-        name: args.stack.clone().unwrap_or_else(|| loaded.default_name()),
-        always_pull: args.resolve_image == "always",
-        registry_auth: if args.with_registry_auth {
-            registry_auth::read(loaded.project.images())?
+impl DeployArgs {
+    /// The first argument is the stack, unless `-p` names that.
+    pub(super) async fn deploy(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        let files = at.and(&self.files).read()?;
+        let words = &self.names.words;
+        let target = if words.is_empty() || at.project_name.is_some() {
+            at.find_in(ctx, Ok(LocalProject::of(&files)), words, false)
+                .await?
         } else {
-            None
-        },
-        ..Options::default()
-    };
-    let name = stack_name(&options.name)
-        .map_err(|problem| anyhow::anyhow!("the stack's name `{}` {problem}", options.name))?;
-    let mut survey = Survey::of(ctx, &name, &loaded.project, args.copy_files.as_deref()).await?;
-    options.site.clone_from(&survey.site);
-    let how = DeployOptions {
-        prune: args.prune,
-        adopt: args.adopt,
-        shares_paths: args.share_paths,
-        quiet: args.quiet,
-        dry_run: args.dry_run.is_on(),
-        building: match (args.build, args.no_build) {
-            (true, _) => Building::Always,
-            (_, true) => Building::Never,
-            _ => Building::Missing,
-        },
-        wait: (args.wait.is_on_or(!args.detach) || args.rollback_on_failure)
-            .then_some(args.wait.timeout.duration()),
-        roll_back: args.rollback_on_failure,
-    };
-    if how.wait.is_none() && duration::parse(DEFAULT_TIMEOUT).ok() != Some(args.wait.timeout.duration()) {
-        ctx.warn("--timeout has no effect, as the command does not wait: add --wait");
+            Target::named(ctx, words)?
+        };
+        self.run(ctx, files, target).await
     }
-    let builds = loaded.project.builds();
-    if !builds.is_empty() {
-        if loaded.convert_silently(&options).is_none() {
-            // Prints the errors, before anything is built.
-            loaded.convert(&options)?;
+
+    /// The first argument may be a service.
+    pub(super) async fn up(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        if self.files.is_swarms() {
+            return self.deploy(at, ctx).await;
         }
-        options.images = stack::provide_images(ctx, &builds, how).await?;
+        let files = at.and(&self.files).read()?;
+        let own = files.name();
+        let target = at
+            .find_in(ctx, Ok(LocalProject::of(&files)), &self.names.words, false)
+            .await?;
+        let stack = &target.stack;
+        ensure!(
+            *stack == own
+                || deployed_services(ctx, &own).await?.is_empty()
+                || !deployed_services(ctx, stack).await?.is_empty(),
+            "the project {own} has no service {stack}: for a second stack of that name, write `skep stack deploy {stack}`"
+        );
+        self.run(ctx, files, target).await
     }
-    let mut plain = Options {
-        site: Site::default(),
-        ..options.clone()
+
+    async fn run(&self, ctx: &Context, mut files: Unloaded, target: Target) -> anyhow::Result<()> {
+        if target.is_named {
+            files.rename(&target.stack);
+        }
+        let variables = match &self.values {
+            Some(file) => read_text(file)?,
+            None if self.reset_values => String::new(),
+            None => match app::site_variables(ctx, &target.stack).await {
+                // The faults of the files come first: they need no cluster.
+                Err(error) => return files.load("").and(Err(error)),
+                Ok(variables) => variables,
+            },
+        };
+        let request = Request {
+            names: &target.rest,
+            with_dependencies: !self.no_deps,
+        };
+        let deployed = if target.rest.is_empty() {
+            Vec::new()
+        } else {
+            deployed_services(ctx, &target.stack).await?
+        };
+        let selection = Selection::load(files, &variables, request, &deployed)?;
+        // The site's variables may name the project.
+        let name = if target.is_named {
+            target.stack
+        } else {
+            checked(ctx, &selection.loaded.default_name())?
+        };
+        let scope = self.scope(&selection, &target.rest);
+        Box::pin(self.release(ctx, &name, (&selection, scope), variables)).await
+    }
+
+    async fn release(
+        &self,
+        ctx: &Context,
+        name: &str,
+        (selection, scope): (&Selection, Scope),
+        variables: String,
+    ) -> anyhow::Result<()> {
+        let loaded = &selection.loaded;
+        let mut survey = Survey::of(ctx, name, &loaded.project, self.copy_files.as_deref()).await?;
+        survey.scope = scope;
+        let mut options = Options {
+            name: name.to_owned(),
+            always_pull: self.resolve_image == "always",
+            site: survey.site.clone(),
+            ..Options::default()
+        };
+        if self.with_registry_auth {
+            options.registry_auth = registry_auth::read(loaded.project.images())?;
+        }
+        let how = self.options(ctx);
+        options.images = selection.build(ctx, &options, how).await?;
+        let mut plain = Options {
+            site: Site::default(),
+            ..options.clone()
+        };
+        plain.images.retain(|_, _| self.build);
+        survey.keep_unchanged(ctx, || (!self.renew).then(|| loaded.convert_silently(&plain))?);
+        options.site.clone_from(&survey.site);
+        let mut converted = loaded.convert(&options)?;
+        if self.resolve_image == "changed" {
+            stack::pin_images(ctx, name, &survey, &mut converted.objects, self.pull(), how).await?;
+        }
+        let upload = async |files: &_| upload::run(ctx, name, loaded.project.directory(), files).await;
+        let origin = Origin::stack(name);
+        stack::deploy(ctx, name, (&survey, converted), (origin, variables), how, upload).await
+    }
+
+    fn scope(&self, selection: &Selection, named: &[String]) -> Scope {
+        let mut scope = Scope::default();
+        if !self.prune || !named.is_empty() {
+            scope.untouched = selection.others();
+        }
+        if self.force_recreate {
+            let all = selection.chosen.iter().filter(|_| named.is_empty());
+            scope.recreated = all.chain(named).map(|name| member_name(name)).collect();
+        }
+        scope
+    }
+
+    fn pull(&self) -> Pull {
+        match self.pull.as_str() {
+            "always" => Pull::Always,
+            "missing" => Pull::Missing,
+            "never" => Pull::Never,
+            _ => Pull::Policy,
+        }
+    }
+
+    fn options(&self, ctx: &Context) -> DeployOptions {
+        let timeout = self.wait.timeout.duration();
+        let waits = self.wait.is_on_or(!self.detach) || self.rollback_on_failure;
+        if !waits && duration::parse(DEFAULT_TIMEOUT).ok() != Some(timeout) {
+            ctx.warn("--timeout has no effect, as the command does not wait: add --wait");
+        }
+        DeployOptions {
+            prune: self.prune || self.remove_orphans,
+            adopt: self.adopt,
+            shares_paths: self.share_paths,
+            quiet: self.quiet,
+            dry_run: self.dry_run.is_on(),
+            building: match (self.build, self.no_build) {
+                (true, _) => Building::Always,
+                (_, true) => Building::Never,
+                _ => Building::Missing,
+            },
+            wait: waits.then_some(timeout),
+            roll_back: self.rollback_on_failure,
+        }
+    }
+}
+
+/// `skep stack up --quiet` for these services, which leaves all others as they are.
+pub(super) async fn add_services(
+    at: &Locator,
+    ctx: &Context,
+    stack: &str,
+    services: Vec<String>,
+) -> anyhow::Result<()> {
+    let command = DeployArgs::augment_args(clap::Command::new("up"));
+    let args =
+        DeployArgs::from_arg_matches(&command.try_get_matches_from(["up", "--quiet", "--no-deps"])?)?;
+    let target = Target {
+        stack: stack.to_owned(),
+        rest: services,
+        is_named: false,
     };
-    plain.images.retain(|_, _| args.build);
-    survey.keep_unchanged(ctx, || (!args.renew).then(|| loaded.convert_silently(&plain))?);
-    options.site.clone_from(&survey.site);
-    let converted = loaded.convert(&options)?;
-    let upload = async |files: &_| upload::run(ctx, &name, loaded.project.directory(), files).await;
-    stack::deploy(
-        ctx,
-        &name,
-        (&survey, converted),
-        (Origin::stack(&name), variables),
-        how,
-        upload,
-    )
-    .await
+    args.run(ctx, at.read()?, target).await
 }

@@ -1,160 +1,124 @@
-//! `skep stack exec` and `run`: a command in a service's container, or in a new one like it.
+//! `skep stack exec`: a command in a service's container.
 
 use std::{
     env,
     io::{self, IsTerminal},
     num::NonZeroUsize,
     process::ExitCode,
-    time::Duration,
 };
 
-use anyhow::bail;
-use clap::Args;
+use anyhow::ensure;
+use clap::{ArgAction, Args};
 use skep_api::stack::member_name;
 use skep_client::{Context, live};
-use skep_deploy::stack::{OneOff, Services};
+use skep_deploy::stack::Services;
+use skep_proto::RunOptions;
 
-use super::stack_name;
-use crate::{
-    commands::{
-        attach,
-        exec::{self, Console},
-        run::{delete, interruptible},
-    },
-    duration, output,
-};
+use super::target::{Locator, Target};
+use crate::commands::exec::{self, Console};
 
 /// Arguments of `skep stack exec`.
 #[derive(Args, Debug)]
+#[command(override_usage = "skep stack exec [OPTIONS] [STACK] SERVICE COMMAND...")]
 pub(super) struct ExecArgs {
     #[command(flatten)]
-    pub(super) target: Target,
+    process: ProcessArgs,
     /// Which replica, counted from 1 [default: the first that runs]
     #[arg(long, value_name = "NUMBER")]
     index: Option<NonZeroUsize>,
-    /// Command and arguments
-    #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
-    command: Vec<String>,
 }
 
-/// Arguments of `skep stack run`.
+/// The arguments that `exec` and `run` share. Without a stack, each positional one holds the word of the next.
 #[derive(Args, Debug)]
-pub(super) struct RunArgs {
-    #[command(flatten)]
-    pub(super) target: Target,
-    /// Delete the pod when the command ends
-    #[arg(long, conflicts_with = "detach")]
-    rm: bool,
-    /// Print the pod's name, and return at once
-    #[arg(short, long)]
-    detach: bool,
+pub(super) struct ProcessArgs {
+    /// The stack, unless it is that of -p or of this directory
+    #[arg(value_name = "STACK")]
+    first: Option<String>,
+    /// Name of the service
+    #[arg(value_name = "SERVICE")]
+    second: Option<String>,
+    /// Command and arguments
+    #[arg(value_name = "COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]
+    command: Vec<String>,
+    /// Run as this user
+    #[arg(short, long, value_name = "USER[:GROUP]")]
+    pub(super) user: Option<String>,
     /// Environment variable, by default with the value that it has here; repeatable
     #[arg(short, long, value_name = "NAME[=VALUE]")]
     env: Vec<String>,
-    /// Replaces the entry point, and drops the service's command
-    #[arg(long, value_name = "LINE")]
-    entrypoint: Option<String>,
     /// Working directory
     #[arg(short, long, value_name = "DIRECTORY")]
-    workdir: Option<String>,
-    /// Neither start the service's dependencies nor wait for them
-    #[arg(long)]
-    no_deps: bool,
-    /// How long to wait for the container to start
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "15m")]
-    wait_timeout: Duration,
-    /// Command and arguments [default: those of the service]
-    #[arg(value_name = "COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]
-    command: Vec<String>,
-}
-
-#[derive(Args, Debug)]
-pub(super) struct Target {
-    /// Name of the stack
-    #[arg(value_name = "STACK", value_parser = stack_name)]
-    pub(super) stack: String,
-    /// Name of the service
-    #[arg(value_name = "SERVICE")]
-    service: String,
+    pub(super) workdir: Option<String>,
+    /// Return at once, and let the command run
+    #[arg(short, long)]
+    pub(super) detach: bool,
     /// Allocate no terminal [default: one if input and output are terminals]
-    #[arg(short = 'T', long)]
+    #[arg(short = 'T', long, alias = "no-TTY")]
     no_tty: bool,
-    /// Accepted as by Compose, where it is the default too
-    #[arg(short, long, hide = true)]
+    /// Connect standard input, which is the default as in Compose
+    #[arg(short, long, hide = true, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     interactive: bool,
     /// Accepted as by Compose, where it is the default too
     #[arg(short, long, hide = true, conflicts_with = "no_tty")]
     tty: bool,
 }
 
-pub(super) async fn exec(args: ExecArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let Target { stack, service, .. } = &args.target;
-    let services = Services::read(ctx, stack).await?;
-    let pod = services.running_pod(service, args.index.map(NonZeroUsize::get))?;
+pub(super) async fn exec(args: &ExecArgs, at: &Locator, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let process = &args.process;
+    let (target, service) = process.target(at, ctx).await?;
+    let services = Services::read(ctx, &target.stack).await?;
+    let pod = services.running_pod(&service, args.index.map(NonZeroUsize::get))?;
     let pod = live::typed(pod.object.clone())?;
+    ensure!(
+        !target.rest.is_empty(),
+        "write a command after the service {service}, such as sh"
+    );
+    let options = RunOptions {
+        user: process.user.clone().unwrap_or_default(),
+        env: process
+            .variables()
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect(),
+        working_dir: process.workdir.clone().unwrap_or_default(),
+        detach: process.detach,
+    };
     exec::execute(
         ctx,
         &pod,
-        member_name(service),
-        args.command,
-        args.target.console(),
+        member_name(&service),
+        target.rest,
+        options,
+        process.console(),
     )
     .await
 }
 
-pub(super) async fn run(args: RunArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let Target { stack, service, .. } = &args.target;
-    let console = args.target.console();
-    let container = member_name(service);
-    let one_off = args.one_off(console)?;
-    let pod = Services::read(ctx, stack).await?.run(service, &one_off).await?;
-    if args.detach {
-        output::write(&format!("{}\n", pod.metadata.name))?;
-        return Ok(ExitCode::SUCCESS);
+impl ProcessArgs {
+    /// The stack with the command as its further arguments, and the service.
+    pub(super) async fn target(&self, at: &Locator, ctx: &Context) -> anyhow::Result<(Target, String)> {
+        let words = Vec::from_iter(
+            self.first
+                .iter()
+                .chain(&self.second)
+                .chain(&self.command)
+                .cloned(),
+        );
+        ensure!(!words.is_empty(), "name a service");
+        at.find_service(ctx, &words).await
     }
-    let session = async {
-        attach::wait_for_start(ctx, &pod, &container, args.wait_timeout, false).await?;
-        attach::attach(ctx, &pod, &container, console, true).await
-    };
-    let ended = interruptible(session).await;
-    if args.rm {
-        delete(ctx, &pod).await?;
-    } else {
-        let name = &pod.metadata.name;
-        ctx.note(format_args!(
-            "pod/{name} kept: `skep delete pod {name} -n {stack}` removes it"
-        ));
-    }
-    ended
-}
 
-impl RunArgs {
-    fn one_off(&self, console: Console) -> anyhow::Result<OneOff> {
-        let variable = |text: &String| match text.split_once('=') {
+    pub(super) fn variables(&self) -> impl Iterator<Item = (String, String)> {
+        self.env.iter().filter_map(|text| match text.split_once('=') {
             Some((name, value)) => Some((name.to_owned(), value.to_owned())),
             None => Some((text.clone(), env::var(text).ok()?)),
-        };
-        let entrypoint = match self.entrypoint.as_deref().map(skep_deploy_compose::split_command) {
-            Some(Err(problem)) => bail!("--entrypoint {problem}"),
-            words => words.and_then(Result::ok),
-        };
-        Ok(OneOff {
-            command: self.command.clone(),
-            entrypoint,
-            env: self.env.iter().filter_map(variable).collect(),
-            working_dir: self.workdir.clone(),
-            stdin: !self.detach,
-            tty: console.tty && !self.detach,
-            no_deps: self.no_deps,
         })
     }
-}
 
-impl Target {
-    fn console(&self) -> Console {
+    pub(super) fn console(&self) -> Console {
+        let has_terminal = io::stdin().is_terminal() && (self.tty || io::stdout().is_terminal());
         Console {
-            stdin: true,
-            tty: !self.no_tty && io::stdin().is_terminal() && (self.tty || io::stdout().is_terminal()),
+            stdin: self.interactive && !self.detach,
+            tty: has_terminal && !self.no_tty && !self.detach,
             quiet: true,
         }
     }

@@ -7,15 +7,20 @@ use serde_json::{Value, json};
 use skep_api::{Kind, Pod, Time, stack::STACK};
 use skep_client::Context;
 use skep_deploy::stack::{
+    Services,
     inventory::{self, Item, WORKLOADS},
-    status,
+    port_conflicts, status,
 };
 
-use super::stack_name;
+use super::target::{Locator, Names};
 use crate::{
     duration,
     output::{self, ListOutput, Table, non_empty},
 };
+
+const POD_COLUMNS: [&str; 9] = [
+    "name", "service", "image", "node", "restarts", "age", "state", "data", "newer",
+];
 
 /// The cells of the table, and the entry for `-o`.
 type Row<const N: usize> = ([String; N], Value);
@@ -29,7 +34,7 @@ pub(super) struct FormatArgs {
     format: String,
     /// Print only names
     #[arg(short, long, conflicts_with = "format")]
-    quiet: bool,
+    pub(super) quiet: bool,
     /// Only rows whose column begins with a value, such as name=web; repeatable
     #[arg(short, long, value_name = "COLUMN=VALUE")]
     filter: Vec<String>,
@@ -37,14 +42,26 @@ pub(super) struct FormatArgs {
     output: ListOutput,
 }
 
-/// Arguments of `skep stack ps` and `skep stack services`.
+/// Arguments of `skep stack services`.
 #[derive(Args, Debug)]
 pub(super) struct ListArgs {
-    /// Name of the stack
-    #[arg(value_name = "STACK", value_parser = stack_name)]
-    pub(super) stack: String,
+    #[command(flatten)]
+    names: Names,
     #[command(flatten)]
     format: FormatArgs,
+}
+
+/// Arguments of `skep stack ps`.
+#[derive(Args, Debug)]
+pub(super) struct PsArgs {
+    #[command(flatten)]
+    list: ListArgs,
+    /// Also list the services that have no pod, such as stopped ones
+    #[arg(short, long)]
+    all: bool,
+    /// Print only the names of the services that run; with --all, of all
+    #[arg(long, conflicts_with_all = ["format", "quiet", "filter", "output"])]
+    services: bool,
 }
 
 /// Lists the stacks, also removed ones that still have volumes.
@@ -71,8 +88,13 @@ pub(super) async fn stacks(args: &FormatArgs, ctx: &Context) -> anyhow::Result<(
     args.print(["name", "services", "volumes"], rows)
 }
 
-pub(super) async fn services(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
-    let rows = status::read(ctx, &args.stack).await?.into_iter().map(|service| {
+pub(super) async fn services(args: &ListArgs, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+    let target = at.find(ctx, &args.names.words).await?;
+    let stack = Services::read(ctx, &target.stack).await?;
+    for conflict in port_conflicts(ctx, &target.stack).await? {
+        ctx.warn(conflict);
+    }
+    let rows = stack.named(&target.rest)?.into_iter().map(|service| {
         let (up, wanted) = service.replicas();
         let cells = [
             service.name().to_owned(),
@@ -98,20 +120,52 @@ pub(super) async fn services(args: &ListArgs, ctx: &Context) -> anyhow::Result<(
         .print(["name", "kind", "replicas", "image", "ports", "state"], rows)
 }
 
-pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
-    let services = status::read(ctx, &args.stack).await?;
-    let rows = services
-        .iter()
-        .flat_map(|service| service.pods.iter().filter_map(|pod| pod_row(service, pod)));
-    args.format.print(
-        [
-            "name", "service", "image", "node", "restarts", "age", "state", "data",
-        ],
-        rows,
+pub(super) async fn pods(args: &PsArgs, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+    let target = at.find(ctx, &args.list.names.words).await?;
+    let stack = Services::read(ctx, &target.stack).await?;
+    let services = stack.named(&target.rest)?;
+    if args.services {
+        let mut shown = services
+            .iter()
+            .filter(|service| args.all || service.pods.iter().any(|pod| service.runs_in(pod)));
+        return shown.try_for_each(|service| output::write(&format!("{}\n", service.name())));
+    }
+    let format = &args.list.format;
+    let images = if format.quiet {
+        Vec::new()
+    } else {
+        stack.images(&target.rest).await?
+    };
+    let mut rows = Vec::new();
+    for (index, service) in services.into_iter().enumerate() {
+        let newer = images.get(index).and_then(|image| image.newer.as_deref());
+        rows.extend(service.pods.iter().filter_map(|pod| pod_row(service, pod, newer)));
+        if args.all && service.pods.is_empty() && !format.quiet {
+            rows.push(podless_row(service, newer));
+        }
+    }
+    format.print(POD_COLUMNS, rows.into_iter())
+}
+
+fn podless_row(service: &status::Service, newer: Option<&str>) -> Row<9> {
+    let entry = json!({
+        "name": null,
+        "service": service.name(),
+        "image": service.container().image,
+        "node": null,
+        "restarts": 0,
+        "createdAt": null,
+        "state": service.state().1,
+        "data": null,
+        "newer": newer,
+    });
+    (
+        POD_COLUMNS.map(|column| entry[column].as_str().unwrap_or_default().to_owned()),
+        entry,
     )
 }
 
-fn pod_row(service: &status::Service, pod: &Item) -> Option<Row<8>> {
+fn pod_row(service: &status::Service, pod: &Item, newer: Option<&str>) -> Option<Row<9>> {
     let Pod {
         metadata,
         spec,
@@ -138,8 +192,9 @@ fn pod_row(service: &status::Service, pod: &Item) -> Option<Row<8>> {
         duration::human(now.since(created)),
         state.unwrap_or_else(|| format!("{:?}", status.phase)),
         status::stays_with(pod),
+        newer.unwrap_or_default().to_owned(),
     ];
-    let [name, service, image, node, _, _, state, data] = &cells;
+    let [name, service, image, node, _, _, state, data, _] = &cells;
     let entry = json!({
         "name": name,
         "service": service,
@@ -149,12 +204,13 @@ fn pod_row(service: &status::Service, pod: &Item) -> Option<Row<8>> {
         "createdAt": created,
         "state": state,
         "data": non_empty(data),
+        "newer": newer,
     });
     Some((cells, entry))
 }
 
 impl FormatArgs {
-    fn print<const N: usize>(
+    pub(super) fn print<const N: usize>(
         &self,
         columns: [&str; N],
         rows: impl Iterator<Item = Row<N>>,

@@ -1,36 +1,51 @@
 //! `skep stack`: deploys Compose files. A stack is the objects with its label, in the namespace of its name.
 
+mod compose_line;
 mod config;
 mod control;
+mod copy;
 mod deploy;
 mod exec;
+mod images;
+mod inspect;
 mod list;
 mod logs;
 mod project;
+mod refusals;
 mod registry_auth;
 mod remove;
+mod run;
+mod selection;
+mod target;
 mod upload;
 
-use std::{path::PathBuf, process::ExitCode};
+use std::process::ExitCode;
 
-use anyhow::bail;
 use clap::{Args, Subcommand};
 use skep_api::{names, stack::object_name};
 use skep_client::Context;
 
+pub use self::compose_line::translate_compose_line;
 pub(super) use self::project::ProjectArgs;
+use self::target::Locator;
 
 /// Arguments of `skep stack`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Examples:
+In a project's directory, as with `docker compose`:
+  skep stack up --wait
+  skep stack logs -f web
+  skep stack exec -u www-data web sh
+  skep stack pull && skep stack up
+
+From anywhere, with the stack's name:
   skep stack deploy -c compose.yaml --wait shop
   skep stack services shop
-  skep stack logs -f shop web
-  skep stack exec shop web sh
   skep stack run --rm shop web ./migrate
   skep stack rm shop")]
 pub(crate) struct StackArgs {
+    #[command(flatten)]
+    locator: Locator,
     #[command(subcommand)]
     command: StackCommand,
 }
@@ -38,50 +53,51 @@ pub(crate) struct StackArgs {
 #[derive(Debug, Subcommand)]
 enum StackCommand {
     /// Deploy a new stack, or update an existing one
-    #[command(visible_alias = "up")]
     Deploy(deploy::DeployArgs),
+    /// Deploy the project, or some of its services
+    Up(deploy::DeployArgs),
     /// List stacks
     #[command(visible_alias = "list")]
     Ls(list::FormatArgs),
     /// List the pods of a stack
-    Ps(list::ListArgs),
+    Ps(list::PsArgs),
     /// List the services of a stack
     Services(list::ListArgs),
+    /// List the images of services, and the newer ones that a deployment would take
+    Images(images::ImagesArgs),
+    /// Have the nodes pull the images of services; the next deployment runs them
+    Pull(images::PullArgs),
+    /// Build the images of services; the next deployment runs them
+    Build(images::BuildArgs),
     /// Print the logs of a stack's services
     Logs(logs::LogsArgs),
+    /// Show the processes of services
+    Top(target::Names),
+    /// Print the address at which a service's port is published
+    Port(inspect::PortArgs),
     /// Run a command in a container of a service
     Exec(exec::ExecArgs),
     /// Run a command in a new pod with a service's settings, networks and volumes
-    Run(exec::RunArgs),
+    Run(run::RunArgs),
+    /// Copy files to or from the containers of a service
+    Cp(copy::CopyArgs),
     /// Stop services; they keep their volumes and their numbers of replicas
     Stop(control::ControlArgs),
     /// Start services that are stopped or have ended, and their dependencies
     Start(control::ControlArgs),
     /// Replace the pods of services
     Restart(control::ControlArgs),
+    /// Stop services at once, or send them a signal
+    Kill(control::KillArgs),
     /// Set the numbers of replicas of services
     Scale(control::ScaleArgs),
     /// Remove stacks; their volumes stay
-    #[command(visible_aliases = ["remove", "down"])]
+    #[command(visible_alias = "remove")]
     Rm(remove::RemoveArgs),
+    /// Remove the project's stack; its volumes stay unless you add -v
+    Down(remove::RemoveArgs),
     /// Print Compose files merged, with their variables replaced
     Config(config::ConfigArgs),
-}
-
-/// Compose files, with Docker's flag for them.
-#[derive(Args, Debug)]
-struct FileArgs {
-    /// Compose file, or - for standard input; repeatable [default: compose.yaml]
-    #[arg(
-        short = 'c',
-        long = "compose-file",
-        short_alias = 'f',
-        value_name = "FILE",
-        value_delimiter = ','
-    )]
-    files: Vec<PathBuf>,
-    #[command(flatten)]
-    project: ProjectArgs,
 }
 
 /// Runs a subcommand.
@@ -89,43 +105,32 @@ struct FileArgs {
 /// # Errors
 /// If the files are invalid, the stack does not exist, or the server refuses or cannot be reached.
 pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    if ctx.namespace_is_given() && !args.command.names_only(ctx.namespace()) {
-        bail!("a stack is in the namespace of its own name: leave out --namespace");
-    }
+    let at = &args.locator;
     match args.command {
-        StackCommand::Deploy(args) => deploy::run(&args, ctx).await?,
+        StackCommand::Deploy(args) => Box::pin(args.deploy(at, ctx)).await?,
+        StackCommand::Up(args) => Box::pin(args.up(at, ctx)).await?,
         StackCommand::Ls(args) => list::stacks(&args, ctx).await?,
-        StackCommand::Ps(args) => list::pods(&args, ctx).await?,
-        StackCommand::Services(args) => list::services(&args, ctx).await?,
-        StackCommand::Logs(args) => return logs::run(args, ctx).await,
-        StackCommand::Exec(args) => return exec::exec(args, ctx).await,
-        StackCommand::Run(args) => return exec::run(args, ctx).await,
-        StackCommand::Stop(args) => args.stop(ctx).await?,
-        StackCommand::Start(args) => args.start(ctx).await?,
-        StackCommand::Restart(args) => args.restart(ctx).await?,
-        StackCommand::Scale(args) => args.scale(ctx).await?,
-        StackCommand::Rm(args) => return Ok(remove::run(&args, ctx).await),
-        StackCommand::Config(args) => config::run(&args)?,
+        StackCommand::Ps(args) => list::pods(&args, at, ctx).await?,
+        StackCommand::Services(args) => list::services(&args, at, ctx).await?,
+        StackCommand::Images(args) => images::list(&args, at, ctx).await?,
+        StackCommand::Pull(args) => return images::pull(&args, at, ctx).await,
+        StackCommand::Build(args) => images::build(&args, at, ctx).await?,
+        StackCommand::Logs(args) => return logs::run(&args, at, ctx).await,
+        StackCommand::Top(names) => inspect::top(&names, at, ctx).await?,
+        StackCommand::Port(args) => inspect::port(&args, at, ctx).await?,
+        StackCommand::Exec(args) => return exec::exec(&args, at, ctx).await,
+        StackCommand::Run(args) => return Box::pin(run::run(&args, at, ctx)).await,
+        StackCommand::Cp(args) => copy::run(&args, at, ctx).await?,
+        StackCommand::Stop(args) => args.stop(at, ctx).await?,
+        StackCommand::Start(args) => args.start(at, ctx).await?,
+        StackCommand::Restart(args) => args.restart(at, ctx).await?,
+        StackCommand::Kill(args) => args.kill(at, ctx).await?,
+        StackCommand::Scale(args) => args.scale(at, ctx).await?,
+        StackCommand::Rm(args) => return remove::remove(&args, at, ctx).await,
+        StackCommand::Down(args) => return remove::down(&args, at, ctx).await,
+        StackCommand::Config(args) => config::run(&args, at, ctx)?,
     }
     Ok(ExitCode::SUCCESS)
-}
-
-impl StackCommand {
-    /// True if the command acts on this stack in the cluster, and on no other.
-    fn names_only(&self, stack: &str) -> bool {
-        match self {
-            Self::Deploy(args) => args.stack.as_deref() == Some(stack),
-            Self::Ps(args) | Self::Services(args) => args.stack == stack,
-            Self::Logs(args) => args.stack == stack,
-            Self::Exec(args) => args.target.stack == stack,
-            Self::Run(args) => args.target.stack == stack,
-            Self::Stop(args) | Self::Start(args) | Self::Restart(args) => args.stack == stack,
-            Self::Scale(args) => args.stack == stack,
-            Self::Rm(args) => args.stacks.iter().all(|name| name == stack),
-            Self::Ls(_) => true,
-            Self::Config(_) => false,
-        }
-    }
 }
 
 /// Parses the name of a stack, which goes into selectors and names a namespace.

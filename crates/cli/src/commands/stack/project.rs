@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use skep_deploy::stack::project::{Loaded, Loader, Unloaded};
+use skep_deploy::stack::project::{Diagnostics, Loaded, Loader, Unloaded};
 
 /// How Compose files are read; to be flattened into a command's arguments.
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ProjectArgs {
     /// File of variables; repeatable [default: .env beside the first Compose file]
     #[arg(long, value_name = "FILE")]
@@ -16,7 +16,7 @@ pub(crate) struct ProjectArgs {
     pub(crate) profile: Vec<String>,
     /// Directory of relative paths [default: that of the first Compose file]
     #[arg(long, value_name = "DIRECTORY")]
-    project_directory: Option<PathBuf>,
+    pub(super) project_directory: Option<PathBuf>,
 }
 
 impl ProjectArgs {
@@ -37,15 +37,20 @@ impl ProjectArgs {
     /// # Errors
     /// If a file cannot be read or is invalid.
     pub(crate) fn load(&self, files: &[PathBuf], name: Option<&str>) -> anyhow::Result<Loaded> {
-        self.read(files, name)?.load("")
+        self.read(files, name, |text| eprint!("{text}"))?.load("")
     }
 
-    pub(super) fn read(&self, files: &[PathBuf], name: Option<&str>) -> anyhow::Result<Unloaded> {
+    pub(super) fn read(
+        &self,
+        files: &[PathBuf],
+        name: Option<&str>,
+        diagnostics: Diagnostics,
+    ) -> anyhow::Result<Unloaded> {
         let loader = Loader {
             env_files: &self.env_file,
             profiles: &self.profile,
             directory: self.project_directory.as_deref(),
-            diagnostics: |text| eprint!("{text}"),
+            diagnostics,
         };
         loader.read(files, name)
     }

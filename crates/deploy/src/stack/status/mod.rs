@@ -4,10 +4,11 @@ mod pod;
 
 use skep_api::stack::container_failure;
 use skep_api::{
-    Condition, ConditionStatus, Container, ContainerStatus, Job, Kind, Pod, Protocol, ServiceType,
+    Condition, ConditionStatus, Container, ContainerStatus, ImagePullPolicy, Job, Kind, Pod, Protocol,
+    ServiceType,
     health::Rule,
     rollout::{ROLLED_BACK, RolloutPhase},
-    stack::{RUNS_ONCE, SERVICE},
+    stack::{ImagePin, RUNS_ONCE, SERVICE},
 };
 use skep_client::Context;
 
@@ -19,13 +20,17 @@ use super::{
 
 /// The services of a stack, by name.
 pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
-    let kinds = [&WORKLOADS[..], &[Kind::Pod, Kind::Service]].concat();
-    let all = inventory::of_stack(ctx, &kinds, stack).await?;
-    let services = services(&all);
+    let services = read_any(ctx, stack).await?;
     if services.is_empty() {
         return Err(inventory::no_such_stack(stack));
     }
     Ok(services)
+}
+
+/// As [`read`]; none if there is no such stack.
+pub(super) async fn read_any(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
+    let kinds = [&WORKLOADS[..], &[Kind::Pod, Kind::Service]].concat();
+    Ok(services(&inventory::of_stack(ctx, &kinds, stack).await?))
 }
 
 /// One service for each container of the workloads among a stack's objects.
@@ -90,6 +95,54 @@ impl Service {
     /// The container in the template of its pods.
     pub fn container(&self) -> &Container {
         &self.workload.containers()[self.index]
+    }
+
+    /// The image that its last deployment has pinned. An image policy may have added a digest to the tag.
+    pub(super) fn pin(&self) -> Option<ImagePin> {
+        let pin = self.workload.pins().remove(self.name())?;
+        (self.container().image.split('@').next() == Some(&pin.image)).then_some(pin)
+    }
+
+    /// Its image as the file names it.
+    pub fn image(&self) -> String {
+        self.pin()
+            .map_or_else(|| self.container().image.clone(), |pin| pin.image)
+    }
+
+    /// True if none of its containers will start by itself.
+    pub fn is_at_rest(&self) -> bool {
+        let workload = &self.workload;
+        run_state::is_stopped(workload)
+            || run_state::is_finished(workload)
+            || self.replicas().1 == 0
+            || self.end().is_some()
+    }
+
+    /// False with `pull_policy: never`.
+    pub fn may_pull(&self) -> bool {
+        self.container().image_pull_policy != Some(ImagePullPolicy::Never)
+    }
+
+    /// True if its container runs in this pod.
+    pub fn runs_in(&self, pod: &Item) -> bool {
+        self.status_in(pod)
+            .is_some_and(|status| status.state.running.is_some())
+    }
+
+    /// The pods that are not being deleted, in the order of `--index`.
+    pub fn replica_pods(&self) -> Vec<&Item> {
+        let mut pods: Vec<&Item> = self.pods.iter().filter(|pod| !pod.is_deleting()).collect();
+        pods.sort_by_key(|pod| {
+            let ordinal = pod
+                .label("apps.kubernetes.io/pod-index")
+                .and_then(|text| text.parse::<u64>().ok());
+            (
+                ordinal,
+                pod.get::<Pod>().and_then(|pod| pod.metadata.creation_timestamp),
+                &pod.id.name,
+            )
+        });
+        pods
     }
 
     /// The status of its container in a pod.
@@ -249,9 +302,18 @@ impl Service {
 
     /// The published ports, such as `192.168.1.5:8080->80/tcp`; `*` stands for the nodes' addresses.
     pub fn ports(&self) -> String {
+        let ports = self.published_ports().into_iter();
+        Vec::from_iter(ports.map(|(address, port)| format!("{address}->{port}"))).join(",")
+    }
+
+    /// Each address, with the container's port and protocol.
+    pub fn published_ports(&self) -> Vec<(String, String)> {
         let show = |host: &str, from: i32, to: &str, protocol: Protocol| {
             let host = if host.is_empty() { "*" } else { host };
-            format!("{host}:{from}->{to}/{}", protocol.as_str().to_ascii_lowercase())
+            (
+                format!("{host}:{from}"),
+                format!("{to}/{}", protocol.as_str().to_ascii_lowercase()),
+            )
         };
         let mut shown = Vec::new();
         for service in self.published.iter().filter_map(Item::get::<skep_api::Service>) {
@@ -281,7 +343,7 @@ impl Service {
                 port.protocol,
             ));
         }
-        shown.join(",")
+        shown
     }
 }
 
