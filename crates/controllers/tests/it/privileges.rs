@@ -472,3 +472,29 @@ fn a_grant_of_sources_covers_only_what_is_below_it() {
         assert!(!is_granted(url), "{url}");
     }
 }
+
+#[test]
+fn a_name_on_another_stacks_network_needs_a_grant() {
+    let named = |network: &str, names: &str| {
+        let annotations = format!("skep.io/networks: {network}, skep.io/compose-name: '{names}'");
+        object(
+            "v1",
+            "Service",
+            &format!("name: web, annotations: {{{annotations}}}"),
+            "clusterIP: None",
+        )
+    };
+    let mut sim = cluster();
+    write(&sim, false, &named("default_back", "web")).unwrap();
+    write(&sim, false, &named("bank_default", "web")).unwrap_err();
+    sim.create(named("bank_default", "web"));
+    write(&sim, false, &named("bank_default", "web")).unwrap();
+    let further = named("bank_default", "web,.com");
+    assert!(
+        write(&sim, false, &further)
+            .unwrap_err()
+            .contains("skep.io/allow-networks")
+    );
+    grant(&mut sim, "networks", "bank_default");
+    write(&sim, false, &further).unwrap();
+}

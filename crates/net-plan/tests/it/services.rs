@@ -362,3 +362,26 @@ fn a_port_of_skep_is_served_at_the_cluster_ip_alone() {
     assert!(is_served("10.96.0.20", 7443) && is_served(NODE, 8080));
     assert!(!is_served(NODE, 7443) && !is_served("192.0.2.1", 7443));
 }
+
+#[test]
+fn a_stable_address_leads_to_all_ports_of_the_current_pod() {
+    let mut node = shop(json!({}));
+    let mut stable = service("web", json!({}));
+    stable.meta_mut().annotations = [(skep_api::stack::ALL_PORTS.to_owned(), "true".to_owned())].into();
+    node.set(&stable);
+    for (endpoints, expected) in [
+        (&["10.64.1.2@a"][..], "10.64.1.2:53"),
+        (&[], "refused"),
+        (&["10.64.2.2@b"], "10.64.2.2:53"),
+    ] {
+        node.set(&slice("web", endpoints));
+        for protocol in [TCP, UDP] {
+            assert_eq!(node.outcomes(CLIENT, "10.96.0.20", protocol, 53), expected);
+        }
+    }
+    let serves = |endpoint: &str| {
+        node.planner
+            .serves("10.96.0.20:53".parse().unwrap(), endpoint.parse().unwrap(), UDP)
+    };
+    assert!(serves("10.64.2.2:53") && !serves("10.64.1.2:53"));
+}
