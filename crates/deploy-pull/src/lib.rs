@@ -3,6 +3,7 @@
 //!
 //! The server's decisions, and the messages between the two, are in [`skep_deploy_pull_plan`].
 
+pub mod frame;
 mod install;
 mod process;
 mod reporter;

@@ -1,4 +1,4 @@
-//! The frame of the process: its input, resource limits, connection and scratch directory.
+//! The process of a pull, from its input to its response.
 
 use std::{
     fs, io,
@@ -6,23 +6,14 @@ use std::{
 };
 
 use anyhow::Context as _;
-use base64::{Engine, prelude::BASE64_STANDARD};
-use nix::{
-    sys::{
-        resource::{Resource, getrlimit, setrlimit},
-        signal::{Signal, kill},
-    },
-    unistd::Pid,
-};
-use serde_json::json;
-use skep_client::{Context, Options, errors::one_line};
+use nix::sys::resource::Resource;
+use skep_client::errors::one_line;
 use skep_deploy::redact::Redactor;
 use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
 
-use crate::{reporter::QuietReporter, source, work::work_in_cluster};
+use crate::{frame, reporter::QuietReporter, source, work::work_in_cluster};
 
 /// For this process and for each that it starts.
-const MEMORY_BYTES_MAX: u64 = 1 << 30;
 const PROCESSOR_SECONDS_MAX: u64 = 120;
 
 /// Carries out the [`PullSpec`] on standard input, and returns the [`PullResponse`] as JSON for standard output. This takes over the process:
@@ -52,10 +43,7 @@ pub async fn run() -> anyhow::Result<String> {
 }
 
 fn limit(spec: &PullSpec) -> anyhow::Result<()> {
-    let mut limits = vec![
-        (Resource::RLIMIT_DATA, MEMORY_BYTES_MAX),
-        (Resource::RLIMIT_CORE, 0),
-    ];
+    let mut limits = Vec::new();
     // A bundle is as large as its images.
     if !spec.source.has_bundles() {
         limits.extend([
@@ -63,17 +51,8 @@ fn limit(spec: &PullSpec) -> anyhow::Result<()> {
             (Resource::RLIMIT_CPU, PROCESSOR_SECONDS_MAX),
         ]);
     }
-    for (resource, most) in limits {
-        let most = most.min(getrlimit(resource)?.1);
-        setrlimit(resource, most, most)?;
-    }
-    // The kernel is to end this process before the server; a sandbox that refuses only loses that.
-    fs::write("/proc/self/oom_score_adj", "1000").ok();
-    std::thread::spawn(|| {
-        io::copy(&mut io::stdin(), &mut io::sink()).ok();
-        // The server has ended. It has given this process a group of its own.
-        kill(Pid::from_raw(-nix::unistd::getpid().as_raw()), Signal::SIGKILL).ok();
-    });
+    frame::limit(&limits)?;
+    frame::end_with_server(|| {});
     Ok(())
 }
 
@@ -83,7 +62,7 @@ async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow:
         redactor: Redactor::of(spec.values.iter().flat_map(|values| values.values())),
         warnings: Mutex::default(),
     });
-    let ctx = connect(spec, access, reporter.clone())?;
+    let ctx = frame::connect(&spec.directory, access, &spec.namespace, reporter.clone())?;
     let outcome = match Box::pin(work_in_cluster(&ctx, spec, work)).await {
         Ok(Outcome::Rejected(why)) => Outcome::Rejected(ctx.redact(&why)),
         Ok(Outcome::Unapplied(why)) => Outcome::Unapplied(ctx.redact(&why)),
@@ -95,30 +74,4 @@ async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow:
         _ => Vec::new(),
     };
     Ok(PullResponse { outcome, warnings })
-}
-
-/// Helm reads the same file.
-fn connect(spec: &PullSpec, access: &Access, reporter: Arc<QuietReporter>) -> anyhow::Result<Context> {
-    let cluster =
-        json!({ "server": access.server, "certificate-authority-data": BASE64_STANDARD.encode(&access.ca) });
-    let config = json!({
-        "apiVersion": "v1",
-        "kind": "Config",
-        "clusters": [{ "name": "pull", "cluster": cluster }],
-        "users": [{ "name": "pull", "user": { "token": access.token } }],
-        "contexts": [{ "name": "pull", "context": { "cluster": "pull", "user": "pull", "namespace": spec.namespace } }],
-        "current-context": "pull",
-    });
-    let path = spec.directory.join("config");
-    skep_sys::file::replace(
-        &path,
-        config.to_string(),
-        skep_sys::file::Mode::Exact(0o600),
-        skep_sys::file::Durability::Cached,
-    )?;
-    let options = Options {
-        config: Some(path),
-        ..Options::default()
-    };
-    Context::new(options, reporter)
 }

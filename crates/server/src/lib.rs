@@ -10,6 +10,7 @@ mod alerts;
 mod audit;
 mod authorize;
 mod blocking;
+mod client_process;
 mod clock;
 mod config;
 mod dashboard;

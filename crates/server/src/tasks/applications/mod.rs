@@ -24,7 +24,6 @@ use skep_sys::Locked;
 use self::{
     executor::{Executor, Tracked},
     polls::Polls,
-    process::Connections,
     slots::Slots,
     wakes::{Touched, Wakes},
 };
@@ -32,7 +31,7 @@ use super::{
     queue::{KeyedQueue, Requeue},
     runner::{Runner, Task},
 };
-use crate::{failure::Failure, replica::Replica};
+use crate::{client_process::Connections, failure::Failure, replica::Replica};
 
 /// The handles of pulls.
 #[derive(Clone)]

@@ -1,23 +1,19 @@
 //! Runs the process of a pull, and gives it a way to the API.
 
-use std::{convert::Infallible, env, net::SocketAddr, time::Duration};
+use std::time::Duration;
 
 use rustix::process::geteuid;
 use skep_api::{Application, Resource};
 use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
-use skep_pki::Stream;
 use skep_proto::IssueTokenRequest;
 use skep_sys::child::{self, Capture, Input};
-use tokio::{net::TcpListener, process::Command, sync::mpsc};
 
 use super::Puller;
-use crate::{authorize, replica::Replica};
-
-/// Takes connections that the API serves with TLS.
-pub(crate) type Connections = mpsc::Sender<(Stream, SocketAddr)>;
-
-/// This very program, also after an upgrade has replaced its file, and where only root may enter its directory.
-const PROGRAM: &str = "/proc/self/exe";
+use crate::{
+    authorize,
+    client_process::{self, Loopback},
+    replica::Replica,
+};
 
 /// The user and group `nobody`.
 const NOBODY: u32 = 65534;
@@ -30,20 +26,6 @@ const OUTPUT_BYTES_MAX: usize = 16 << 20;
 
 /// The end of standard error that becomes the message.
 const MESSAGE_BYTES_MAX: usize = 2000;
-
-/// All that the process inherits.
-const VARIABLES: [&str; 10] = [
-    "PATH",
-    "SSL_CERT_FILE",
-    "SSL_CERT_DIR",
-    "TMPDIR",
-    "HTTPS_PROXY",
-    "https_proxy",
-    "HTTP_PROXY",
-    "http_proxy",
-    "NO_PROXY",
-    "no_proxy",
-];
 
 /// Has the process work in the cluster. It is ended when the application loses its source, or that is suspended.
 pub(super) async fn work(
@@ -65,11 +47,9 @@ pub(super) async fn work(
             tonic::Status::from(failure).message()
         )
     })?;
-    // The server's own addresses may be a socket for root alone.
-    let no_port = |error| format!("cannot listen on 127.0.0.1: {error}");
-    let listener = TcpListener::bind("127.0.0.1:0").await.map_err(no_port)?;
+    let loopback = Loopback::bind().await?;
     let access = Access {
-        server: format!("https://{}", listener.local_addr().map_err(no_port)?),
+        server: loopback.url.clone(),
         ca: issued.ca_bundle_pem,
         token: issued.token,
     };
@@ -79,7 +59,7 @@ pub(super) async fn work(
     };
     tokio::select! {
         outcome = run(&spec, limit) => outcome,
-        never = forward(listener, &puller.connections) => match never {},
+        never = loopback.forward(&puller.connections) => match never {},
         () = withdrawn(&puller.replica, &spec) => Err("it was stopped".to_owned()),
     }
 }
@@ -87,14 +67,7 @@ pub(super) async fn work(
 /// Runs the process to its end. Only that for a directory, which an administrator has named, keeps the user of a server that is root.
 /// Returns its outcome and its warnings.
 pub(super) async fn run(spec: &PullSpec, limit: Duration) -> Result<(Outcome, Option<String>), String> {
-    let mut command = Command::new(PROGRAM);
-    command.args(["app", "pull"]).env_clear().current_dir("/");
-    command.envs(
-        VARIABLES
-            .into_iter()
-            .filter_map(|name| Some((name, env::var_os(name)?))),
-    );
-    command.env("HOME", spec.directory.join("home"));
+    let mut command = client_process::command("pull", &spec.directory.join("home"));
     if geteuid().is_root() && spec.source.folder.is_empty() {
         command.uid(NOBODY).gid(NOBODY);
     }
@@ -143,19 +116,6 @@ fn one_line(output: &[u8]) -> String {
         .map(|line| line.trim().trim_start_matches("error: "))
         .filter(|line| !line.is_empty());
     Vec::from_iter(lines).join("; ")
-}
-
-async fn forward(listener: TcpListener, connections: &Connections) -> Infallible {
-    loop {
-        match listener.accept().await {
-            Ok((stream, peer)) => {
-                stream.set_nodelay(true).ok();
-                connections.send((Stream::Tcp(stream), peer)).await.ok();
-            }
-            // Out of file descriptors.
-            Err(_) => tokio::time::sleep(Duration::from_secs(1)).await,
-        }
-    }
 }
 
 async fn withdrawn(replica: &Replica, spec: &PullSpec) {

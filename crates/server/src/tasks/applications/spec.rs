@@ -1,6 +1,6 @@
 //! Builds the spec for a pull's process from the state, and the hashes by which a change of it is noticed.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 use skep_api::{
@@ -54,14 +54,12 @@ pub(super) fn of(
     }
     let mut credentials = texts("secretName", &source.secret_name)?.unwrap_or_default();
     credentials.remove("webhook");
-    // `/tmp` is often in memory, and bundles are large.
-    let scratch = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
     let kind = if source.folder.is_empty() {
         "pull"
     } else {
         "folder"
     };
-    let directory = scratch.join(format!("skep-{kind}-{}", meta.uid));
+    let directory = crate::client_process::scratch_root().join(format!("skep-{kind}-{}", meta.uid));
     Ok(PullSpec {
         namespace: meta.namespace.clone(),
         name: meta.name.clone(),
