@@ -15,6 +15,8 @@ use skep_client::{Context, format::object_name, text::read_text};
 use skep_deploy_bundle::{Bundle, Chart, MANIFESTS};
 use skep_image_registry::{Reference, digest_of};
 
+use super::project::StoredProject;
+
 /// The content that is needed to apply a release again. Its JSON is stored in the cluster, so later programs have to read it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -33,6 +35,9 @@ pub struct Content {
     pub patches: Vec<Value>,
     /// The text of the site's variables for a Compose file.
     pub variables: String,
+    /// The files of a stack. They are not part of the digest: a changed comment makes no new release.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<StoredProject>,
 }
 
 impl Content {

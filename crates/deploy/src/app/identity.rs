@@ -7,6 +7,8 @@ use anyhow::bail;
 use serde_json::Value;
 use skep_api::{Application, ApplicationRelease, ReleaseMethod, names, stack::object_name};
 
+use super::project::StoredProject;
+
 /// Leaves room for a number within the 63 characters of a name.
 const STEM_CHARS_MAX: usize = 56;
 
@@ -22,6 +24,8 @@ pub struct Origin {
     pub(crate) method: ReleaseMethod,
     /// The name of a new application.
     stem: String,
+    /// The files of a stack, for the release to keep.
+    pub(crate) project: Option<Box<StoredProject>>,
 }
 
 /// The parts of a release that distinguish applications.
@@ -72,10 +76,20 @@ impl Origin {
         }
     }
 
+    /// The same, with the files that a stack is converted from.
+    #[must_use]
+    pub fn with_project(self, project: Option<StoredProject>) -> Self {
+        Self {
+            project: project.map(Box::new),
+            ..self
+        }
+    }
+
     fn new(series: String, method: ReleaseMethod, stem: &str) -> Self {
         let stem: String = object_name(stem).chars().take(STEM_CHARS_MAX).collect();
         Self {
             app: None,
+            project: None,
             source: series.clone(),
             series,
             method,

@@ -4,31 +4,38 @@
 //! interrupted installation has left behind, the next one finds and prunes it.
 
 mod content;
+mod draft;
 mod drift;
 mod history;
 mod identity;
 mod postponed;
+mod project;
 mod prune;
 mod pulled;
 mod record;
 mod removal;
 mod revisions;
 mod store;
+mod texts;
 mod verbs;
 
 pub use self::{
     content::{Content, check_patches, read_patches},
+    draft::{Draft, check_is_not_pulled},
     drift::{Drift, drift, drifted, drop_bookkeeping},
     identity::{Origin, check_name},
     postponed::finish_pruning,
+    project::StoredProject,
     prune::Pruning,
     pulled::{account_name, await_source, binding_name, pull_now, roll_back_pulled},
     removal::{removal_text, remove},
     revisions::record_revisions,
+    texts::Text,
     verbs::{Recovery, documents, get, roll_back, site_variables, sync},
 };
 pub(crate) use self::{
     drift::heal_chart,
+    project::{Outline, StoredFile},
     prune::{Preview, preview_pruning, prune, prune_conflicting, stop_predecessors},
     record::{Record, entry, forget},
     revisions::{absorb, entries, is_absorbed},

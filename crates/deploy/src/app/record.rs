@@ -13,7 +13,7 @@ use skep_image_registry::NamedImages;
 use skep_proto::Validation;
 
 use super::{
-    Content, Origin,
+    Content, Origin, StoredProject,
     history::{conclude, push, surplus},
     identity::ReleaseIdentity,
     store::{self, Packed},
@@ -177,19 +177,20 @@ impl<'a> Record<'a> {
         })
         .await?;
         self.number = release.number;
-        if is_new || self.lacks_content(&packed).await? {
+        if is_new || self.lacks_content(content, &packed).await? {
             packed.write(self.ctx, &self.app, self.number).await?;
         }
         Ok(())
     }
 
-    /// Installing the deployed release again repairs its stored content.
-    async fn lacks_content(&mut self, packed: &Packed) -> anyhow::Result<bool> {
+    /// Installing the deployed release again repairs its stored content, and brings a stack's files up to date.
+    async fn lacks_content(&mut self, content: &Content, packed: &Packed) -> anyhow::Result<bool> {
+        let files = |content: &Content| content.project.as_ref().map(StoredProject::without_outlines);
         let release = self.app.spec.releases.last().context("the release is gone")?;
         match store::read(self.ctx, &self.app, release).await {
-            Ok(_) => return Ok(false),
+            Ok(stored) if content.project.is_none() || files(&stored) == files(content) => return Ok(false),
             Err(error) if is_transient(&error) => return Err(error),
-            Err(_) => {}
+            _ => {}
         }
         let parts = packed.parts();
         self.change_release(|release| release.parts = parts)

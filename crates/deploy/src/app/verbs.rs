@@ -201,7 +201,7 @@ pub(crate) async fn stack_content(ctx: &Context, stack: &str) -> anyhow::Result<
     Ok(None)
 }
 
-fn release_of(app: &Application, number: Option<i32>) -> anyhow::Result<&ApplicationRelease> {
+pub(super) fn release_of(app: &Application, number: Option<i32>) -> anyhow::Result<&ApplicationRelease> {
     let name = &app.metadata.name;
     let found = app
         .spec

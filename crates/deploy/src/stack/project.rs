@@ -24,7 +24,7 @@ pub const DEFAULT_FILES: [&str; 4] = [
 ];
 
 /// In their order of preference, whichever default file there is.
-const OVERRIDE_FILES: [&str; 4] = [
+pub(super) const OVERRIDE_FILES: [&str; 4] = [
     "compose.override.yml",
     "compose.override.yaml",
     "docker-compose.override.yml",
@@ -50,6 +50,7 @@ pub struct Loader<'a> {
 pub struct Loaded {
     /// The merged files.
     pub project: Project,
+    input: Input,
     directory: Directory,
     diagnostics: Diagnostics,
 }
@@ -196,6 +197,7 @@ impl Unloaded {
         })?;
         Ok(Loaded {
             project,
+            input,
             directory,
             diagnostics,
         })
@@ -225,6 +227,11 @@ impl Directory {
 }
 
 impl Loaded {
+    /// All that the project was loaded from.
+    pub(super) fn inputs(&self) -> (&Input, &dyn Files) {
+        (&self.input, &self.directory)
+    }
+
     /// The name in the files, or else that of their directory.
     pub fn default_name(&self) -> String {
         self.directory.stack_name(self.project.chosen_name())

@@ -30,6 +30,7 @@ pub async fn deploy(
     options: DeployOptions,
     upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
+    warn_of_lost_edits(ctx, stack, &origin).await;
     let deploy = Deploy {
         options,
         ctx,
@@ -37,6 +38,26 @@ pub async fn deploy(
         survey,
     };
     deploy.run(&origin, converted, variables, upload).await
+}
+
+/// Warns if the files of a directory replace some that were changed in the dashboard.
+async fn warn_of_lost_edits(ctx: &Context, stack: &str, origin: &Origin) {
+    let Some(new) = origin.project.as_deref().filter(|new| !new.is_edited) else {
+        return;
+    };
+    // The deployment repairs a release that cannot be read.
+    let last = app::stack_content(ctx, stack)
+        .await
+        .ok()
+        .flatten()
+        .and_then(|content| content.project);
+    let lost = last.map(|old| old.edits_missing_in(new)).unwrap_or_default();
+    if !lost.is_empty() {
+        ctx.warn(format_args!(
+            "this overwrites what was edited in the dashboard, in {}: its Releases show the edit",
+            lost.join(", ")
+        ));
+    }
 }
 
 /// Applies the objects of a recorded release.
@@ -47,6 +68,7 @@ pub(crate) async fn redeploy(
     options: DeployOptions,
 ) -> anyhow::Result<()> {
     restore_images(ctx, stack, &mut content.manifests, options.dry_run).await?;
+    let origin = origin.with_project(content.project);
     let mut survey = Survey {
         is_deployed: true,
         ..Survey::default()
@@ -96,6 +118,7 @@ impl Deploy<'_> {
         let recorded = self.recorded(&wanted, &live).await?;
         let mut content = Content::of_manifests(recorded.iter().map(|item| item.object.clone()).collect());
         content.variables = variables;
+        content.project = origin.project.as_deref().cloned();
         let mut record = Record::find(
             ctx,
             stack,

@@ -357,6 +357,8 @@ fn is_earlier(workload: &Item) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

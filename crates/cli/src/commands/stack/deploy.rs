@@ -188,11 +188,13 @@ impl DeployArgs {
         survey.keep_unchanged(ctx, || (!self.renew).then(|| loaded.convert_silently(&plain))?);
         options.site.clone_from(&survey.site);
         let mut converted = loaded.convert(&options)?;
-        if self.resolve_image == "changed" {
+        let pins_images = self.resolve_image == "changed";
+        if pins_images {
             stack::pin_images(ctx, name, &survey, &mut converted.objects, self.pull(), how).await?;
         }
         let upload = async |files: &_| upload::run(ctx, name, loaded.project.directory(), files).await;
-        let origin = Origin::stack(name);
+        let origin =
+            Origin::stack(name).with_project(stack::capture(loaded, &options, &variables, pins_images));
         stack::deploy(ctx, name, (&survey, converted), (origin, variables), how, upload).await
     }
 
