@@ -11,6 +11,7 @@ mod client_command;
 mod commands;
 mod failures;
 mod manifests;
+pub mod operation;
 pub mod output;
 mod past;
 pub mod secret_input;

@@ -8,6 +8,7 @@ mod args;
 mod cli;
 mod commands;
 mod daemon;
+mod operation;
 mod passphrase;
 mod shutdown;
 mod up;
@@ -31,6 +32,9 @@ fn main() -> ExitCode {
     refuse_huge_pages();
     keep_exit_codes();
     skep_pki::install_crypto();
+    if operation::is_requested() {
+        return operation::run().unwrap_or_else(|error| skep_cli::exit_code(&error));
+    }
     let cli = match Cli::from_args() {
         Ok(cli) => cli,
         Err(error) => return usage(&error),

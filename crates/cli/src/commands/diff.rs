@@ -163,7 +163,7 @@ fn file_name(id: &ResourceId) -> String {
 }
 
 /// Replaces the values of secrets, preserving which of them differ.
-fn mask(live: &mut Value, merged: &mut Value) {
+pub(crate) fn mask(live: &mut Value, merged: &mut Value) {
     let data = |object: &Value| object["data"].as_object().cloned().unwrap_or_default();
     let before = data(live);
     let after = data(merged);

@@ -10,6 +10,7 @@ mod edit;
 mod files;
 mod links;
 mod nodes;
+mod operations;
 mod overview;
 mod queries;
 mod scope;
@@ -24,6 +25,7 @@ use http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
 pub(crate) use links::Links;
+pub(crate) use operations::Operations;
 pub(crate) use service::DashboardService;
 pub(crate) use sign_in::Peer;
 use skep_server_rest::ApiError;
@@ -57,6 +59,7 @@ pub(crate) struct Dashboard {
     pub metrics: MetricsService,
     pub history: HistoryService,
     pub links: Links,
+    pub operations: Operations,
     pub attempts: attempts::Attempts,
     pub config: DashboardConfig,
 }
@@ -83,6 +86,9 @@ async fn route(dashboard: &Arc<Dashboard>, request: &Parts, body: Incoming) -> R
         return Ok(redirect());
     };
     let answer = match (&request.method, path.strip_prefix("api/")) {
+        _ if request.uri.path().starts_with(operations::PATH) => {
+            dashboard.operations.answer(request, body).await?
+        }
         (&Method::GET | &Method::HEAD, None) => {
             let (media_type, text) = files::find(path).ok_or_else(not_found)?;
             return Ok(content(media_type, text));

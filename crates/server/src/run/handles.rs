@@ -10,7 +10,7 @@ use crate::{
     agent_sessions::{Greeting, Sessions, Wakes},
     alerts::{Alerts, Queues},
     authorize::Authorizer,
-    dashboard::{Dashboard, Links},
+    dashboard::{Dashboard, Links, Operations},
     grpc::{ClusterService, HistoryService, MetricsService, Tunneled},
     history::History,
     images::Images,
@@ -179,6 +179,11 @@ impl Handles {
             metrics: self.metrics_service(),
             history: self.history_service(),
             links: Links::default(),
+            operations: Operations::new(
+                self.replica.clone(),
+                self.authorizer.clone(),
+                self.tunneled.sender.clone(),
+            ),
             attempts: Default::default(),
             config: self.dashboard.clone(),
         };

@@ -1,0 +1,164 @@
+//! [`Action`]: the operations that change the cluster, or print the plan of a change.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::names::{AppName, Name};
+
+/// Contents in base64, by path. The paths are only keys: no such file is ever created or opened.
+pub type Files = BTreeMap<String, String>;
+
+/// A change. With `dry_run`, it only prints its plan.
+#[derive(Serialize, Deserialize)]
+#[serde(
+    rename_all = "camelCase",
+    rename_all_fields = "camelCase",
+    deny_unknown_fields
+)]
+#[expect(missing_docs, reason = "the fields are the flags of the named commands")]
+pub enum Action {
+    /// `skep stack deploy` for uploaded files.
+    DeployStack(Upload),
+    /// Installs uploaded manifests as a release.
+    DeployManifests(Upload),
+    /// `skep bundle install`.
+    InstallBundle(Bundle),
+    /// Deploys the last release with other files or values.
+    Edit(Edit),
+    /// Deploys the last release of a stack with the images that its tags mean now.
+    UpdateImages { app: AppName },
+    /// `skep stack stop`, `start` or `restart`.
+    Control(Control),
+    /// `skep app sync`.
+    Sync { app: AppName },
+    /// `skep app rollback`.
+    RollBack {
+        app: AppName,
+        release: u32,
+        dry_run: bool,
+    },
+    /// `skep app rm`.
+    Remove {
+        app: AppName,
+        delete_claims: bool,
+        dry_run: bool,
+    },
+    /// `skep drain --ignore-daemonsets`.
+    Drain {
+        node: Name,
+        force: bool,
+        delete_emptydir_data: bool,
+        dry_run: bool,
+    },
+    /// `skep invite`; its result is the line for the new machine.
+    Invite { role: Role },
+    /// `skep backup now`.
+    BackUp { schedule: Name },
+    /// `skep backup restore`.
+    Restore(Restore),
+}
+
+/// How a release is installed.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Policy {
+    /// Only prints the plan.
+    pub dry_run: bool,
+    /// Deletes the services or objects that the release no longer has, but never their claims.
+    pub prune: bool,
+    /// Goes back to the deployed release if this one fails.
+    pub roll_back: bool,
+}
+
+/// Files from the user's machine.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Upload {
+    /// A new application, or one that gets a further release.
+    pub app: AppName,
+    /// By their paths in the project.
+    pub files: Files,
+    /// How they are installed.
+    pub policy: Policy,
+}
+
+/// A bundle that the user has uploaded to this server.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Bundle {
+    /// A new application, or one that gets a further release.
+    pub app: AppName,
+    /// The id of the upload.
+    pub upload: Name,
+    /// The signer's public key, in PEM.
+    pub key: String,
+    /// How it is installed.
+    pub policy: Policy,
+}
+
+/// The texts of [`Query::Source`](crate::Query::Source) that the user has changed.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Edit {
+    /// It must have no source that the cluster pulls.
+    pub app: AppName,
+    /// The version that the query has returned: an edit of an older one is refused.
+    pub version: String,
+    /// By name.
+    pub texts: BTreeMap<String, String>,
+    /// How the result is installed.
+    pub policy: Policy,
+}
+
+/// A verb for the services of a stack.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Control {
+    /// Also the namespace.
+    pub stack: Name,
+    /// The subcommand of `skep stack`.
+    pub verb: Verb,
+    /// `None` for all.
+    pub service: Option<Name>,
+}
+
+/// A subcommand of `skep stack`.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Verb {
+    /// Ends the pods, and keeps the volumes.
+    Stop,
+    /// Starts what is stopped or has ended.
+    Start,
+    /// Replaces the pods.
+    Restart,
+}
+
+/// What an invited machine runs.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Role {
+    /// An agent.
+    Node,
+    /// A server and an agent.
+    Server,
+    /// A server that only votes.
+    Witness,
+}
+
+/// The restore of one namespace.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Restore {
+    /// The BackupSchedule.
+    pub schedule: Name,
+    /// As `skep backup ls` names it.
+    pub backup: Name,
+    /// It need not exist any more.
+    pub namespace: Name,
+    /// Reverts existing data to the backup's.
+    pub replace: bool,
+    /// Only prints the plan.
+    pub dry_run: bool,
+}
