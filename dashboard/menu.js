@@ -2,8 +2,11 @@
 
 /** @import { View } from "./types.js" */
 import { accountView } from "./views/account.js";
+import { activityView } from "./views/activity.js";
 import { applicationsView } from "./views/applications.js";
+import { backupsView } from "./views/backups.js";
 import { changesView } from "./views/changes.js";
+import { deployView } from "./views/deploy.js";
 import { eventsView } from "./views/events.js";
 import { fleetView } from "./views/fleet.js";
 import { nodesView } from "./views/nodes.js";
@@ -19,7 +22,10 @@ export const VIEWS = [
   { name: "applications", title: "Applications", group: "Site", key: "8", render: applicationsView },
   { name: "nodes", title: "Nodes", group: "Site", key: "2", needs: "Node", render: nodesView },
   { name: "storage", title: "Storage", group: "Site", spans: true, render: storageView },
+  { name: "backups", title: "Backups", group: "Site", needs: "BackupSchedule", render: backupsView },
   { name: "fleet", title: "Fleet", group: "Site", render: fleetView },
+  { name: "activity", title: "Activity", group: "Site", spans: true, render: activityView },
+  { name: "deploy", title: "Deploy", render: deployView },
   { name: "account", title: "Account", spans: true, render: accountView },
   { name: "workloads", title: "Workloads", group: "Details", key: "3", render: workloadsView },
   { name: "pods", title: "Pods", group: "Details", key: "4", render: podsView },

@@ -53,16 +53,11 @@ export interface Table {
   rows: { cells: unknown[]; object: { metadata: Metadata } }[];
 }
 
-interface Condition {
+export interface Condition {
   type: string;
   status: string;
   reason?: string;
   message?: string;
-}
-
-export interface Application extends ApiObject {
-  spec: { releases?: { number: number; source?: string; time?: string }[]; objects?: Reference[] };
-  status?: { conditions?: Condition[] };
 }
 
 interface PodSpec {
@@ -72,6 +67,8 @@ interface PodSpec {
 }
 
 interface ContainerStatus {
+  name: string;
+  containerID?: string;
   restartCount?: number;
   state?: { waiting?: { reason?: string; message?: string } };
 }

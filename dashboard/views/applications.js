@@ -1,29 +1,26 @@
 // Applications, each with its last release and its health.
 
-/** @import { Application, Tone, Visit } from "../types.js" */
+/** @import { Application } from "../operations/types.js" */
+/** @import { Visit } from "../types.js" */
 import { list } from "../api.js";
 import { h } from "../dom.js";
 import { age, count } from "../format.js";
 import { live } from "../live.js";
-import { badge, card, cutNotice, heading, link, matches, searchBox, table } from "../widgets.js";
-
-/** By the reason of a condition; any other is bad. @type {Record<string, Tone>} */
-const TONES = {
-  Healthy: "good",
-  Synced: "good",
-  Installing: "busy",
-  Progressing: "busy",
-  Waiting: "busy",
-  Drifted: "busy",
-  Empty: "idle",
-  Absent: "idle",
-  Suspended: "idle",
-};
+import { applicationHref, card, cutNotice, heading, href, matches, searchBox, table } from "../widgets.js";
+import { conditionOf, nameOf } from "./application/model.js";
+import { applicationPage } from "./application/page.js";
+import { mayDeploy } from "./deploy.js";
+import { statusCell } from "./workloads.js";
 
 /** @param {Visit} visit */
-export function applicationsView({ namespace, signal }) {
+export async function applicationsView(visit) {
+  if (visit.path.length === 2) return applicationPage(visit);
+  const { namespace, signal } = visit;
   const search = searchBox();
-  return [heading("Applications", search), live(signal, () => applications(namespace, search.value), [search])];
+  const deploy =
+    (await mayDeploy(namespace)) &&
+    h("button", { class: "primary", onclick: () => location.assign(href("deploy")) }, "Deploy");
+  return [heading("Applications", search, deploy), live(signal, () => applications(namespace, search.value), [search])];
 }
 
 /** @param {string} namespace @param {string} search */
@@ -39,14 +36,15 @@ async function applications(namespace, search) {
 }
 
 /** @param {Application} application */
-function row({ metadata: { name, namespace }, spec, status }) {
+function row(application) {
+  const { namespace, name } = nameOf(application);
+  const { spec } = application;
   const release = spec.releases?.at(-1);
-  const [health, source] = ["Ready", "Synced"].map((wanted) => {
-    const { reason, message } = status?.conditions?.find(({ type }) => type === wanted) ?? {};
-    return reason && [badge({ text: reason, tone: TONES[reason] ?? "bad" }), message && h("small", {}, message)];
-  });
+  const [health, source] = [conditionOf(application, "Ready"), conditionOf(application, "Synced")].map(
+    (one) => one && statusCell(one),
+  );
   return [
-    [link({ kind: "Application", apiVersion: "skep.io/v1", namespace, name }), h("small", {}, namespace)],
+    [h("a", { href: applicationHref(namespace, name) }, name), h("small", {}, namespace)],
     health,
     source,
     release && [String(release.number), h("small", {}, release.source)],

@@ -6,12 +6,13 @@ import { query } from "../api.js";
 import { h } from "../dom.js";
 import { count, hue, MEASURES } from "../format.js";
 import { live } from "../live.js";
+import { inviteButton } from "../operations/machines.js";
 import { badge, card, empty, heading, link, muted, objectHref, searchBox } from "../widgets.js";
 
 const LEGEND_MAX = 8;
 
 /** @param {Visit} visit */
-export function nodesView({ signal }) {
+export async function nodesView({ signal }) {
   const search = searchBox();
   const load = async () => {
     const { items, total } = await query("nodes", { search: search.value.trim().toLowerCase() });
@@ -19,7 +20,7 @@ export function nodesView({ signal }) {
     const notice = total > items.length && muted(`${items.length} of ${total} nodes: filter to find the others.`);
     return [h("div", { class: "grid" }, items.map(nodeCard)), notice];
   };
-  return [heading("Nodes", search), live(signal, load, [search])];
+  return [heading("Nodes", search, await inviteButton()), live(signal, load, [search])];
 }
 
 /** @param {FilledNode} node */

@@ -8,6 +8,7 @@ import { confirmDeletion } from "../deletion.js";
 import { h } from "../dom.js";
 import { age } from "../format.js";
 import { live } from "../live.js";
+import { drainButton, mayDrain } from "../operations/machines.js";
 import { podStatus, selectorText } from "../status.js";
 import { badge, card, cutNotice, kindLink, muted, objectHref } from "../widgets.js";
 import { changesTab } from "./changes.js";
@@ -31,6 +32,7 @@ export async function objectView({ parameters: { kind, apiVersion, in: namespace
   const links = tabs.map((one) =>
     h("a", { href: objectHref(reference, one.title), "aria-current": one === chosen && "page" }, one.title),
   );
+  const drains = isNode(object) && (await mayDrain(name));
   const head = live(signal, async () => {
     const current = await load(reference);
     if (isPod(current)) await explained({ items: [current], more: false }, namespace);
@@ -42,6 +44,7 @@ export async function objectView({ parameters: { kind, apiVersion, in: namespace
         "div",
         { class: "controls" },
         actionButtons(actions, current),
+        drains && drainButton(name),
         mayDelete && h("button", { onclick: () => confirmDeletion(current) }, "Delete"),
       ),
     );
