@@ -2,6 +2,7 @@
 
 mod crash_recovery;
 mod dashboard;
+mod dashboard_operations;
 mod failover;
 mod fleet;
 mod growth;
