@@ -140,3 +140,13 @@ COMPOSE_FILE names a missing file:
   refused:
   web: ""
   env: {COMPOSE_FILE: none.yaml}
+
+# Spellings of other tools
+
+a merge key with its tag:
+  files: {compose.yaml: "x-a: &a {restart: always}\nservices:\n  web:\n    !!merge <<: *a\n    image: web\n"}
+the empty profile:
+  files: {compose.yaml: "services: {a: {image: a}, b: {image: b, profiles: ['', b]}}"}
+the empty profile beside an enabled one:
+  files: {compose.yaml: "services: {a: {image: a}, b: {image: b, profiles: ['', b]}}"}
+  env: {COMPOSE_PROFILES: other}

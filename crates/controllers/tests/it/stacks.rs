@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 use skep_api::{
-    Condition, ConditionStatus, Deployment, PersistentVolume, PersistentVolumeClaim, Pod, ReplicaSet,
+    Condition, ConditionStatus, Deployment, Kind, PersistentVolume, PersistentVolumeClaim, Pod, ReplicaSet,
+    health::Health,
     stack::{COMPLETED, CONTAINER_OPTIONS, IMAGE_VOLUMES, SERVICE, anonymous_claim},
 };
 use skep_controllers::replaceable;
@@ -14,8 +15,7 @@ fn service(image: &str, options: &Value) -> Sim {
     let metadata = json!({"labels": {SERVICE: "db"}, "annotations": {CONTAINER_OPTIONS: json!({"db": options}).to_string()}});
     let template = json!({"metadata": metadata, "spec": {"containers": [{"name": "db", "image": image}]}});
     let spec = json!({"selector": {"matchLabels": {SERVICE: "db"}}, "template": template});
-    let deployment =
-        json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "db"}, "spec": spec});
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "db", "labels": {SERVICE: "db"}}, "spec": spec});
     let mut sim = Sim::new();
     sim.create(manifest(&deployment.to_string()));
     sim.advance(10);
@@ -102,4 +102,26 @@ fn a_completed_task_runs_again_only_on_request() {
     sim.edit::<ReplicaSet>(&set, |set| drop(set.metadata.annotations.remove(COMPLETED)));
     sim.advance(10);
     assert!(sim.pods()[0].is_ready());
+}
+
+#[test]
+fn a_service_that_has_ended_for_good_is_judged_by_its_exit_code() {
+    for (restart, code, expected) in [
+        ("never", 0, Health::Healthy),
+        ("never", 1, Health::Failed),
+        ("always", 0, Health::Unavailable),
+    ] {
+        let mut sim = service("db", &json!({"restart": restart}));
+        sim.kubelet.dead.insert(sim.pods()[0].spec.node_name.clone());
+        sim.status::<Pod>(&first_pod(&sim), |pod| {
+            pod.status
+                .conditions
+                .retain(|condition| condition.r#type != "Ready");
+            pod.status.container_statuses[0].state =
+                serde_json::from_value(json!({"terminated": {"exitCode": code}})).unwrap();
+        });
+        sim.advance(5);
+        let workload = sim.state.objects(Kind::Deployment, None).next().unwrap();
+        assert_eq!(workload.health(), expected, "{restart} {code}");
+    }
 }

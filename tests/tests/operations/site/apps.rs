@@ -45,18 +45,22 @@ impl Flavour {
         matches!(self, Self::StackPath | Self::StackDocker | Self::StackJob)
     }
 
-    /// Commands that write the files, install or update the application, and wait for it.
-    pub(super) fn install(self, name: &str, release: Release) -> String {
-        let timeout = if release.is_broken { "8s" } else { "90s" };
+    /// Commands that write the files, and change to their directory.
+    pub(super) fn files(self, name: &str, release: Release) -> String {
         let write = |file: &str, text: String| {
             format!("mkdir -p {name}/templates; cd {name}; cat >{file} <<END\n{text}\nEND\n")
         };
-        let files = if self.is_stack() {
+        if self.is_stack() {
             write("compose.yaml", self.compose(name, release))
         } else {
             write("templates/all.yaml", manifest(name, release))
-        };
-        files
+        }
+    }
+
+    /// Commands that write the files, install or update the application, and wait for it.
+    pub(super) fn install(self, name: &str, release: Release) -> String {
+        let timeout = if release.is_broken { "8s" } else { "90s" };
+        self.files(name, release)
             + &match self {
                 Self::Manifest => format!(
                     "skep get namespace {name} >/dev/null 2>&1 || skep create namespace {name}\nskep apply -f templates; skep rollout status deployment/db0 -n {name} --timeout {timeout}"

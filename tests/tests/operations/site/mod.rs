@@ -8,6 +8,7 @@ mod recovery;
 mod repositories;
 mod restores;
 mod shutdown;
+mod stacks;
 
 use skep_tests::Site;
 

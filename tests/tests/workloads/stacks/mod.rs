@@ -2,9 +2,11 @@
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod beside;
+mod beside_help;
 mod beside_networks;
 mod beside_verbs;
 mod config;
+mod daily;
 mod earlier;
 mod examples;
 mod lifecycle;

@@ -9,7 +9,7 @@ use skep_tests::{Cluster, Outcome, eventually, words};
 
 use super::SOON;
 
-const COMPOSE: &str = concat!(
+pub(super) const COMPOSE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../target/compose/bin/docker-compose"
 );

@@ -6,6 +6,7 @@ mod checks;
 mod machines;
 mod model;
 mod operations;
+mod stacks;
 
 use std::{
     env,
@@ -18,6 +19,7 @@ use self::{
     model::{Life, Violation},
     operations::{Operation, Step},
 };
+use super::apps::Flavour;
 
 #[test]
 fn a_short_life_keeps_its_promises() {
@@ -43,6 +45,25 @@ fn drawn_lives_keep_their_promises() {
         });
         panic!("{script}\n{violations:#?}");
     }
+}
+
+#[test]
+#[ignore = "a slice of the soak"]
+fn stacks_keep_their_rows_through_each_daily_command() {
+    let step = |operation, choices| Step {
+        operation,
+        choices,
+        killed_after: None,
+    };
+    let flavours = (0..Flavour::ALL.len()).filter(|index| Flavour::ALL[*index].is_stack());
+    let mut steps = Vec::from_iter(flavours.map(|flavour| step(Operation::Install, [flavour, 0])));
+    steps
+        .extend((0..stacks::COMMANDS.len()).map(|command| step(Operation::OperateStack, [command, command])));
+    steps.extend(
+        [Operation::UpdateImage, Operation::Reboot, Operation::BackUp].map(|last| step(last, [2, 0])),
+    );
+    let (violations, script) = live(&steps);
+    assert!(violations.is_empty(), "{script}\n{violations:#?}");
 }
 
 #[test]

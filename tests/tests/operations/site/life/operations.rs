@@ -41,10 +41,12 @@ pub(super) enum Operation {
     Reinstall,
     RemoveDead,
     Leave,
+    OperateStack,
+    UpdateImage,
 }
 
 impl Operation {
-    pub(super) const WEIGHTS: [(Self, usize); 23] = [
+    pub(super) const WEIGHTS: [(Self, usize); 25] = [
         (Self::Install, 3),
         (Self::Update, 4),
         (Self::BreakAndRollBack, 2),
@@ -68,6 +70,8 @@ impl Operation {
         (Self::Reinstall, 1),
         (Self::RemoveDead, 3),
         (Self::Leave, 2),
+        (Self::OperateStack, 4),
+        (Self::UpdateImage, 3),
     ];
 
     fn fits(self, app: &App) -> bool {
@@ -80,6 +84,7 @@ impl Operation {
                     has_plain_claim && app.flavour != Flavour::Git && !app.is_frozen
                 }
                 Self::Retain | Self::Move | Self::DeleteClaimInUse => has_plain_claim,
+                Self::OperateStack | Self::UpdateImage => app.flavour.is_stack(),
                 _ => true,
             }
     }
@@ -166,6 +171,8 @@ impl Life {
                     ..next
                 },
             ),
+            Operation::OperateStack => self.operate_stack(step, name),
+            Operation::UpdateImage => self.update_image(step, name),
             Operation::PauseRollouts => {
                 self.app(name).is_frozen = self
                     .run(&format!(
