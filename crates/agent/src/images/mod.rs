@@ -3,6 +3,7 @@
 pub(crate) mod exchange;
 pub(crate) mod gc;
 mod meaning;
+pub(crate) mod pins;
 pub(crate) mod registry;
 
 use std::{

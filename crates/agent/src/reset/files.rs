@@ -17,6 +17,7 @@ const AGENT: &[&str] = &[
     "pods",
     "seccomp",
     "images",
+    "pinned-images",
     "pulled-images.",
     "shipped-logs.",
     "programs",

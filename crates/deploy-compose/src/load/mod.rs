@@ -133,7 +133,7 @@ pub fn load_only(
     let file = Location::of_file(input.sources.first().map_or("", |source| &source.name));
     match project.root["services"].keys().count() {
         0 if project.disabled.is_empty() => {
-            report.error(&file, "there are no services: write them under `services`")
+            report.error(&file, "there are no services: write them under `services`");
         }
         0 => report.error(&file, "all services have profiles: enable one with --profile"),
         1..=SERVICES_MAX => {}

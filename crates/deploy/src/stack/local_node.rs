@@ -25,8 +25,8 @@ pub(super) async fn visible_nodes(ctx: &Context) -> anyhow::Result<Vec<Node>> {
 }
 
 /// As [`visible_nodes`], once [`is_this_machine`] can judge them.
-pub(super) async fn settled_nodes(ctx: &Context, mounts_paths: bool) -> anyhow::Result<Vec<Node>> {
-    if mounts_paths {
+pub(super) async fn settled_nodes(ctx: &Context, uses_machine: bool) -> anyhow::Result<Vec<Node>> {
+    if uses_machine {
         until_started(ctx).await?;
     }
     let start = Instant::now();

@@ -245,7 +245,8 @@ fn runs_already(service: &Service, pin: &ImagePin) -> bool {
     service.workload.template_pins().is_none()
         && match service.pin() {
             Some(old) => old == *pin,
-            None => running_ids(service).all(|id| id == pin.id),
+            // Nodes may have different ids for one image.
+            None => running_ids(service).next().is_none() || running_ids(service).any(|id| id == pin.id),
         }
 }
 

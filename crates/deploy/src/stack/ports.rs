@@ -24,6 +24,7 @@ pub(super) fn warn(ctx: &Context, site: &Site, wanted: &[Item], live: &[Item]) {
         };
         let id = &item.id;
         if !site.opens_localhost
+            && item.annotation(LOCALHOST).is_none()
             && live
                 .iter()
                 .any(|old| old.id == *id && old.annotation(LOCALHOST).is_some())

@@ -10,7 +10,7 @@ use super::{
     inventory::{Item, WORKLOADS},
     pinning::restore_images,
     requirements::check_requirements,
-    wait,
+    restricted, wait,
 };
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
@@ -73,8 +73,11 @@ pub(crate) async fn redeploy(
         is_deployed: true,
         ..Survey::default()
     };
-    // The objects state this themselves.
-    survey.site.opens_localhost = true;
+    survey.site.opens_localhost = restricted::opens_localhost(ctx).await?;
+    if !survey.site.opens_localhost {
+        restricted::keep_localhost(ctx, stack, &mut content.manifests).await?;
+    }
+    restricted::drop_hidden_storage(ctx, stack, &mut content.manifests).await?;
     let converted = Stack {
         objects: content.manifests,
         requirements: Vec::new(),

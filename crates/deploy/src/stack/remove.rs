@@ -22,6 +22,8 @@ pub struct RemoveOptions {
     pub detach: bool,
     /// Only prints what would be deleted, and what would be kept.
     pub dry_run: bool,
+    /// A stack that does not exist is no error, as for `docker compose down`.
+    pub may_be_absent: bool,
 }
 
 /// Removes a stack, and its namespace unless something remains in it.
@@ -43,7 +45,12 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     }
     let record = crate::app::forget(ctx, stack, options.dry_run).await?;
     if record.is_none() && own.is_empty() {
-        return Err(inventory::no_such_stack(stack));
+        let absent = inventory::no_such_stack(stack);
+        if !options.may_be_absent {
+            return Err(absent);
+        }
+        ctx.warn(absent);
+        return Ok(());
     }
     if options.volumes {
         // A pod that has just started may have got claims for its image's volumes meanwhile.

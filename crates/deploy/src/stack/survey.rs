@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail, ensure};
-use serde_json::{Value, json};
+use serde_json::Value;
 use skep_api::{
     ConditionStatus, Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
     stack::{CONTAINER_OPTIONS, DIRECTORY, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
@@ -17,7 +17,7 @@ use super::{
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
     local_node::{is_this_machine, settled_nodes, visible_nodes},
-    surroundings,
+    restricted, surroundings,
 };
 
 /// The state of the cluster and the engine before a deployment.
@@ -46,8 +46,10 @@ impl Survey {
         project: &Project,
         copy_to: Option<&str>,
     ) -> anyhow::Result<Self> {
-        let nodes = settled_nodes(ctx, copy_to.is_none() && mounts_paths(project)).await?;
-        Self::take(ctx, stack, project, copy_to, &nodes, is_this_machine).await
+        let nodes = settled_nodes(ctx, copy_to.is_none() && uses_machine(project)).await?;
+        let survey = Self::take(ctx, stack, project, copy_to, &nodes, is_this_machine).await?;
+        survey.warn_of_remote_directory(ctx);
+        Ok(survey)
     }
 
     /// For files that will not stay: their directory is not mounted, also if this machine is a node.
@@ -55,10 +57,25 @@ impl Survey {
     /// # Errors
     /// If the server fails.
     pub async fn of_cluster(ctx: &Context, stack: &str, project: &Project) -> anyhow::Result<Self> {
+        let survey = Self::of_stored(ctx, stack, project).await?;
+        survey.warn_of_remote_directory(ctx);
+        Ok(survey)
+    }
+
+    /// As [`Self::of_cluster`], for files that stand in for the stack's directory.
+    pub(super) async fn of_stored(ctx: &Context, stack: &str, project: &Project) -> anyhow::Result<Self> {
         let nodes = visible_nodes(ctx).await?;
         let mut survey = Self::take(ctx, stack, project, None, &nodes, |_| false).await?;
         survey.earlier.clear();
         Ok(survey)
+    }
+
+    fn warn_of_remote_directory(&self, ctx: &Context) {
+        if let Directory::On { node, path } = &self.site.directory
+            && self.site.node.as_ref() != Some(node)
+        {
+            ctx.warn(format_args!("the stack keeps its directory {path} on node {node}: only small read-only files are taken from here"));
+        }
     }
 
     async fn take(
@@ -71,9 +88,8 @@ impl Survey {
     ) -> anyhow::Result<Self> {
         let selector = format!("{},{SERVICE}", inventory::selector(stack));
         let id = ResourceId::new(Kind::Namespace, "", stack);
-        let everywhere = json!({"resourceAttributes": {"verb": "create", "resource": "services"}});
         let (access, volumes, claims, pods, workloads, namespace) = tokio::join!(
-            reads::review(ctx, "SelfSubjectAccessReview", everywhere),
+            restricted::opens_localhost(ctx),
             reads::list::<PersistentVolume>(ctx),
             live::list_as::<PersistentVolumeClaim>(ctx, stack, ""),
             live::list_as::<Pod>(ctx, stack, &selector),
@@ -93,7 +109,7 @@ impl Survey {
             directory: directory(ctx, node.as_deref(), project, recorded),
             node,
             is_restricted: volumes.is_none(),
-            opens_localhost: if_permitted(access)?.is_some_and(|access| access["allowed"] == true),
+            opens_localhost: access?,
             claims: known_claims(stack, &claims?, &volumes.unwrap_or_default()),
             services: known_services(&pods),
             ..Site::default()
@@ -177,11 +193,22 @@ impl Survey {
     }
 }
 
-fn mounts_paths(project: &Project) -> bool {
+/// True if the project has paths, devices or networks that may be those of this machine.
+fn uses_machine(project: &Project) -> bool {
     let document = project.document();
-    let services = document["services"].as_object().into_iter().flatten();
-    let mut mounts = services.flat_map(|(_, service)| crate::untyped::items(&service["volumes"]));
+    let section = |name: &str| {
+        document[name]
+            .as_object()
+            .into_iter()
+            .flat_map(serde_json::Map::values)
+    };
+    let mut mounts = section("services").flat_map(|service| crate::untyped::items(&service["volumes"]));
     mounts.any(|mount| mount["type"] == "bind")
+        || section("services").any(|service| service["devices"].is_array())
+        || section("secrets")
+            .chain(section("configs"))
+            .any(|content| content["file"].is_string())
+        || section("networks").any(|network| network["external"] == true)
 }
 
 /// A service without data may move to a node that cannot pull its image.
@@ -211,10 +238,7 @@ fn directory(ctx: &Context, here: Option<&str>, project: &Project, recorded: Opt
         path: path.to_owned(),
     };
     match (recorded.and_then(|text| text.split_once(':')), here) {
-        (Some((node, path)), here) if here != Some(node) => {
-            ctx.warn(format_args!("the stack keeps its directory {path} on node {node}: only small read-only files are taken from here"));
-            on(node, path)
-        }
+        (Some((node, path)), here) if here != Some(node) => on(node, path),
         (Some((node, path)), _) if path != project.directory() => {
             ctx.warn(format_args!(
                 "the stack has used the directory {path}, and now gets the data in {}",

@@ -104,7 +104,9 @@ fn node_of(service: &Service) -> Option<String> {
 /// image counts.
 pub(super) fn successor<'a>(pin: &ImagePin, meanings: &'a [ImagePin]) -> Option<&'a ImagePin> {
     meanings.iter().find(|new| {
-        !new.is_same_image(pin)
+        // A first push also ends the differences between nodes.
+        let is_pushed = new.node.is_empty() && pin.digest.is_empty();
+        (is_pushed || !new.is_same_image(pin))
             && (new.node.is_empty() || new.node == pin.node || new.created_millis > pin.created_millis)
     })
 }

@@ -160,7 +160,9 @@ pub async fn update_images(ctx: &Context, stack: &str, options: DeployOptions) -
         options,
     )
     .await?;
-    redeploy(ctx, stack, (Origin::stack(stack), content), options).await
+    let mut origin = Origin::stack(stack);
+    origin.source += ", images updated";
+    redeploy(ctx, stack, (origin, content), options).await
 }
 
 /// Takes a workload back to its tags.

@@ -17,7 +17,10 @@ use super::{
     job::{Job, secrets},
     outcome::{ActionResult, Observation, Problem},
 };
-use crate::pods::lifecycle::{IMAGE_LABEL, Image};
+use crate::{
+    images::pins::PinRecord,
+    pods::lifecycle::{IMAGE_LABEL, Image},
+};
 
 pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> ActionResult {
     let Some(container) = job.container(name) else {
@@ -93,19 +96,49 @@ async fn of_former_run(job: &Job, container: &Container, attempt: u32) -> Option
     Some(present(job, container, runtime.image(&id).await.ok()??))
 }
 
-/// Looks for the pinned image by its id, by its digest, and under its tag.
+/// The pinned image, or the one that stands for it on this node.
 async fn find_pinned(job: &Job, container: &Container, pin: &ImagePin) -> Result<ImageInfo, Problem> {
-    if policy(container) != ImagePullPolicy::Always && pin.id.parse::<Digest>().is_ok() {
-        let found = job.executor.runtime.image(&pin.id).await;
-        let found = found.map_err(|error| Problem::engine("ImageInspectError", &error))?;
-        // A policy has judged the name, and the author of a pod may write any id beside it.
-        if let Some(info) =
-            found.filter(|info| !image_policy::is_enforced(job) || is_of_repository(info, &pin.image))
-        {
-            return Ok(present(job, container, info));
-        }
+    let record = PinRecord::new(
+        &job.executor.config.data_dir,
+        &job.desired.pod.metadata.namespace,
+        pin,
+    );
+    let recorded = record.read().await;
+    if let Some(id) = &recorded
+        && let Some(info) = by_id(job, container, id).await?
+    {
+        return Ok(present(job, container, info));
     }
+    // A policy has judged the name, and the author of a pod may write any id beside it.
+    let is_allowed = |info: &ImageInfo| !image_policy::is_enforced(job) || is_of_repository(info, &pin.image);
+    let info = match by_id(job, container, &pin.id).await?.filter(is_allowed) {
+        Some(info) => present(job, container, info),
+        None => fetch_pinned(job, container, pin, recorded.as_ref() == Some(&pin.id)).await?,
+    };
+    if is_of_repository(&info, &pin.image) {
+        record.write(info.id.clone()).await;
+    }
+    Ok(info)
+}
+
+async fn by_id(job: &Job, container: &Container, id: &str) -> Result<Option<ImageInfo>, Problem> {
+    if policy(container) == ImagePullPolicy::Always || id.parse::<Digest>().is_err() {
+        return Ok(None);
+    }
+    let found = job.executor.runtime.image(id).await;
+    found.map_err(|error| Problem::engine("ImageInspectError", &error))
+}
+
+/// By its digest, or else under its tag. An image that is built on each node has another id on each, so a node that has
+/// never had it runs its own.
+async fn fetch_pinned(
+    job: &Job,
+    container: &Container,
+    pin: &ImagePin,
+    had_it: bool,
+) -> Result<ImageInfo, Problem> {
     let mut why = "it is from no registry".to_owned();
+    let mut has_registry = false;
     if let Some(reference) = pin.reference() {
         let by_digest = Container {
             image: reference.familiar(),
@@ -115,15 +148,32 @@ async fn find_pinned(job: &Job, container: &Container, pin: &ImagePin) -> Result
             Err(problem) if !problem.passing => why = problem.message,
             result => return result,
         }
+        has_registry = if pin.node.is_empty() {
+            job.executor.images.is_in_cluster(&by_digest.image).await
+        } else {
+            // The containerd store gives every image its id as a digest.
+            pin.digest != pin.id
+        };
     }
+    let tag = &pin.image;
+    let lack = format!(
+        "{tag} was deployed as the image {}, which this node cannot get ({why})",
+        pin.short_id()
+    );
     match find(job, container).await {
         Ok(info) if info.id == pin.id => Ok(info),
+        Ok(info) if !has_registry && !had_it => {
+            let message = format!(
+                "{lack}: it runs its own {}; `skep image push {tag}` gives all nodes the same",
+                info.id
+            );
+            job.emit_event(&container.name, true, "ImageDiffers", message);
+            Ok(info)
+        }
         Err(problem) if problem.passing => Err(problem),
         _ => {
-            let tag = &pin.image;
             let message = format!(
-                "{tag} was deployed as the image {}, which this node cannot get ({why}): run `skep image push {tag}` where that image is, or `skep stack deploy --force-recreate` for the tag's present image",
-                pin.short_id()
+                "{lack}: run `skep image push {tag}` where that image is, or `skep stack up --force-recreate` for the tag's present image"
             );
             job.emit_event(
                 &container.name,

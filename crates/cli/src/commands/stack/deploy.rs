@@ -70,7 +70,7 @@ pub(super) struct DeployArgs {
     /// Replace the pods that skep 0.4 or an earlier one has deployed, even if their services are unchanged
     #[arg(long)]
     renew: bool,
-    /// From a machine that is no node: copy the directories that services write to into volumes on a node, once
+    /// From a machine that is no node: copy the directories that services write to into volumes on a node, once. On a node: copy small read-only files instead of mounting them
     #[arg(long, value_name = "NODE", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     copy_files: Option<String>,
     /// Build the images of services with `build`, also those that exist

@@ -35,7 +35,7 @@ pub(super) async fn top(names: &Names, at: &Locator, ctx: &Context) -> anyhow::R
                 .chain(rows.next().unwrap_or_default());
             let table = table.get_or_insert_with(|| Table::new(titles));
             rows.for_each(|row| {
-                table.push([vec![service.name().to_owned(), format!("{index}")], row].concat())
+                table.push([vec![service.name().to_owned(), format!("{index}")], row].concat());
             });
         }
     }

@@ -122,7 +122,12 @@ pub(super) async fn services(args: &ListArgs, at: &Locator, ctx: &Context) -> an
 
 pub(super) async fn pods(args: &PsArgs, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
     let target = at.find(ctx, &args.list.names.words).await?;
-    let stack = Services::read(ctx, &target.stack).await?;
+    // As under Compose, a project that is down has an empty list.
+    let stack = if target.is_named {
+        Services::read(ctx, &target.stack).await?
+    } else {
+        Services::read_any(ctx, &target.stack).await?
+    };
     let services = stack.named(&target.rest)?;
     if args.services {
         let mut shown = services

@@ -71,6 +71,7 @@ async fn run(args: &RemoveArgs, stacks: &[String], ctx: &Context) -> ExitCode {
         volumes: args.volumes,
         detach: !args.wait.is_on_or(!args.detach),
         dry_run: args.dry_run.is_on(),
+        may_be_absent: args.stacks.is_empty(),
     };
     for stack in stacks {
         failures.keep(if args.hand_back {

@@ -23,7 +23,7 @@ use crate::{
         DeployOptions, Pull, Survey,
         images::TAG_DIGITS,
         inventory::{self, Item, WORKLOADS},
-        pin_images, release,
+        pin_images, release, restricted,
     },
 };
 
@@ -40,7 +40,7 @@ pub(crate) async fn deploy_stored(
     };
     let project = reported(ctx, |report| replay::load(stored, &variables, &parsed, report))?;
     let live = workloads(ctx, stack).await?;
-    let mut survey = Survey::of_cluster(ctx, stack, &project).await?;
+    let mut survey = Survey::of_stored(ctx, stack, &project).await?;
     let options = Options {
         name: stack.to_owned(),
         always_pull: stored.always_pull,
@@ -56,9 +56,15 @@ pub(crate) async fn deploy_stored(
         .map(Item::new)
         .collect::<Result<_, _>>()?;
     continuity::check(ctx, &options.site, &live, &wanted)?;
-    // The first path in the directory: the deployment has to note that.
-    if converted.mounts_directory && survey.site.directory != options.site.directory {
+    // The first path in the directory: the deployment notes that on the namespace, if the user may.
+    if converted.mounts_directory
+        && !survey.site.is_restricted
+        && survey.site.directory != options.site.directory
+    {
         survey.site.clone_from(&options.site);
+    }
+    if !options.site.opens_localhost {
+        restricted::keep_localhost(ctx, stack, &mut converted.objects).await?;
     }
     let how = DeployOptions {
         prune: !install.pruning.is_off,

@@ -10,7 +10,8 @@ use super::deploy::deploy_stored;
 use crate::{
     app::{Content, Draft, Origin, StoredProject, check_is_not_pulled},
     release::InstallOptions,
-    stack::project::{DEFAULT_FILES, OVERRIDE_FILES},
+    stack::project::DEFAULT_FILES,
+    stack::project_files::OVERRIDE_FILES,
 };
 
 /// Creates or updates a stack from files in memory, by their relative paths.

@@ -88,6 +88,23 @@ fn an_image_of_the_engine_stays_through_crashes_and_comes_back_with_a_rollback()
     assert_runs(&site, 3);
 }
 
+fn a_node_keeps_to_its_own_build(site: &Site) {
+    let service =
+        "{image: own, stop_grace_period: 0s, deploy: {placement: {constraints: [node.hostname == m2]}}}";
+    site.ok(2, &build("own", 2));
+    site.ok(
+        1,
+        &(build("own", 1)
+            + &format!("echo 'services: {{own: {service}}}' | skep stack deploy -c - --wait own")),
+    );
+    site.ok(2, &build("own", 3));
+    site.ok(
+        1,
+        "skep stack restart own; skep stack exec own own sh -c '[ $BUILD = 2 ]'",
+    );
+    site.until(1, "skep events -n own | grep ImageDiffers");
+}
+
 #[test]
 fn a_user_without_an_engine_updates_an_image_that_a_drain_leaves_as_it_is() {
     let mut site = founded();
@@ -113,6 +130,7 @@ fn a_user_without_an_engine_updates_an_image_that_a_drain_leaves_as_it_is() {
 
     assert!(join(&mut site, 1, 2, "node"));
     serve_registry(&site, 2);
+    a_node_keeps_to_its_own_build(&site);
     site.ok(1, "skep drain m1 --timeout 90s; skep uncordon m1");
     assert_runs(&site, 1);
     site.ok(1, &as_ann("up --wait"));
