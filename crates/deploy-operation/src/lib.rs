@@ -37,6 +37,8 @@ pub enum Operation {
     Query(Query),
     /// Continues without the browser.
     Action(Box<Action>),
+    /// The status of the channel in this directory. It is no [`Query`], as only the server may choose a path.
+    Channel(PathBuf),
 }
 
 /// A question whose answer is JSON.
@@ -51,4 +53,15 @@ pub enum Query {
     Difference(AppName, i32, i32),
     /// `skep backup ls` for this schedule.
     Backups(Name),
+    /// The data that goes if an object is deleted.
+    Losses {
+        /// The API group of its kind.
+        group: String,
+        /// The plural of its kind.
+        resource: String,
+        /// Empty for a kind without namespaces.
+        namespace: String,
+        /// Its name.
+        name: String,
+    },
 }

@@ -199,6 +199,21 @@ impl Losses<'_> {
     }
 }
 
+/// Names the data that goes if one object is deleted, including that object.
+///
+/// # Errors
+/// If the objects cannot be read.
+pub async fn data_deleted_with(ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<String>> {
+    let roots = std::slice::from_ref(id);
+    let cascade = Cascade::read(ctx, roots).await?;
+    let own = (DATA.contains(&id.kind) && id.kind != Kind::Namespace).then(|| id.to_string());
+    let unseen = cascade
+        .is_partial
+        .then(|| "any claims of it that you may not see".to_owned());
+    let names = Vec::from_iter(own.into_iter().chain(cascade.losses(roots).of(id).or(unseen)));
+    Ok((!names.is_empty()).then(|| names.join(", ")))
+}
+
 /// The object of a manifest or an owner reference; `None` if its kind is not served.
 pub(crate) fn resolve(kinds: &[Kind], typed: &Value, namespace: &str, name: &str) -> Option<ResourceId> {
     let header = Header::of(typed);

@@ -26,3 +26,5 @@ pub mod support_bundle;
 mod untyped;
 pub mod upgrade;
 pub mod volume;
+
+pub use cascade::data_deleted_with;

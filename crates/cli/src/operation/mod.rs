@@ -39,7 +39,7 @@ impl Process {
         let spec: OperationSpec = serde_json::from_str(&line).context("this command is for servers")?;
         let action = match &spec.operation {
             Operation::Action(action) => Some(&**action),
-            Operation::Query(_) => None,
+            Operation::Query(_) | Operation::Channel(_) => None,
         };
         let is_transfer = matches!(action, Some(Action::InstallBundle(_) | Action::Restore(_)));
         frame::limit(
@@ -64,6 +64,7 @@ impl Process {
     #[inline(never)]
     pub fn run(&self) -> Pin<Box<dyn Future<Output = anyhow::Result<Next>> + '_>> {
         match &self.spec.operation {
+            Operation::Channel(directory) => Box::pin(async move { queries::channel(directory) }),
             Operation::Query(query) => Box::pin(queries::answer(&self.ctx, query)),
             Operation::Action(action) => Box::pin(actions::run(&self.ctx, action, &self.spec.directory)),
         }

@@ -1,7 +1,10 @@
 //! Answers each [`Query`] with JSON on standard output.
 
+use std::path::Path;
+
+use anyhow::Context as _;
 use serde_json::{Value, json};
-use skep_client::Context;
+use skep_client::{Context, ResourceId, discovery};
 use skep_deploy::{app::Draft, stack::status};
 use skep_deploy_operation::{AppName, Query};
 
@@ -9,16 +12,33 @@ use super::{
     difference, releases,
     words::{Next, Words},
 };
-use crate::output;
+use crate::{commands::fleet::reports, output};
 
 pub(super) async fn answer(ctx: &Context, query: &Query) -> anyhow::Result<Next> {
     let answer = match query {
         Query::Services(stack) => status::read(ctx, stack).await?.iter().map(service).collect(),
         Query::Source(app) => source(ctx, app).await?,
         Query::Difference(app, from, to) => compare(ctx, app, *from, *to).await?,
+        Query::Losses {
+            group,
+            resource,
+            namespace,
+            name,
+        } => {
+            let mut kinds = discovery::kinds(ctx).await?.into_iter();
+            let kind = kinds
+                .find(|kind| kind.group() == group && kind.plural() == resource)
+                .context("the cluster no longer has this kind")?;
+            json!(skep_deploy::data_deleted_with(ctx, &ResourceId::new(kind, namespace, name)).await?)
+        }
         Query::Backups(schedule) => return Ok(Words::new("backup ls --output=json").name(schedule).into()),
     };
     output::write_data(&answer.to_string())?;
+    Ok(Next::Done)
+}
+
+pub(super) fn channel(directory: &Path) -> anyhow::Result<Next> {
+    output::write_data(&reports::page(directory)?.to_string())?;
     Ok(Next::Done)
 }
 

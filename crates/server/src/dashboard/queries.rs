@@ -52,6 +52,7 @@ pub(super) async fn answer(
     Ok(match name {
         "account" => query.scoped(|scope| account::account(dashboard, scope, &query.caller)),
         "disks" => query.scoped(|scope| storage::disks(scope, &dashboard.usage, search)),
+        "fleet" => query.fleet().await?,
         "images" => query.scoped(|scope| storage::images(scope, search)),
         "obstacles" => query.scoped(overview::obstacles),
         "overview" => {
@@ -100,6 +101,18 @@ impl Query<'_> {
             .run_until_cancelled(tokio::time::timeout(LONG_POLL, changed))
             .await;
         Ok(self.dashboard.replica.view().revision().into())
+    }
+
+    async fn fleet(&self) -> Result<Value, ApiError> {
+        self.dashboard
+            .authorizer
+            .authorize(&self.caller, &account::read_fleet())?;
+        let index = usize::try_from(self.number("channel")?).unwrap_or(usize::MAX);
+        let directory = self.dashboard.config.channels.get(index);
+        let directory = directory.ok_or_else(|| {
+            ApiError::not_found("this server has no such channel: start it with --dashboard-channel")
+        })?;
+        self.dashboard.operations.channel(&self.caller, directory).await
     }
 
     async fn describe(&self) -> Result<Value, ApiError> {

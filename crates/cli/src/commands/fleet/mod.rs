@@ -7,7 +7,7 @@ mod contexts;
 mod diff;
 mod members;
 mod release;
-mod reports;
+pub(crate) mod reports;
 mod status;
 
 use std::{path::PathBuf, process::ExitCode};

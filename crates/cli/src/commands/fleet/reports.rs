@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_api::duration;
 use skep_deploy::fleet::channel::{Channel, Plan, Progress, Site, Sites, Step};
 use skep_deploy_pull_plan::short_revision;
@@ -26,51 +26,74 @@ pub(super) fn show(directory: &Path, format: Option<&str>) -> anyhow::Result<boo
     Ok(!sites.is_empty() && progress.healthy == sites.len())
 }
 
+/// The parts of the text, for the dashboard.
+pub(crate) fn page(directory: &Path) -> anyhow::Result<Value> {
+    let (plan, sites) = Channel::open(directory)?.read()?;
+    let progress = plan.progress(&sites);
+    let rows = sites.iter().map(|(name, site)| {
+        json!({ "name": name, "step": plan.step(site), "cells": cells(site), "notes": notes(&plan, site) })
+    });
+    Ok(json!({
+        "summary": summary(&plan, &sites, progress),
+        "progress": progress,
+        "waves": plan.waves(&sites),
+        "sites": Vec::from_iter(rows),
+    }))
+}
+
 fn text(plan: &Plan, sites: &Sites, progress: Progress) -> String {
     let mut table = Table::new([
         "SITE", "STEP", "RELEASE", "HEALTH", "VERSION", "NODES", "REPORTED",
     ]);
-    let mut notes = String::new();
-    for (name, site @ Site { report, received, .. }) in sites {
-        // The health is that of the release that runs in its place.
-        let rejected = if report.rejection.is_empty() {
-            ""
-        } else {
-            " (rejected)"
-        };
-        let cells = [
-            name.clone(),
-            format!("{:?}", plan.step(site)),
-            short_revision(&report.revision) + rejected,
-            report.health.clone(),
-            report.version.clone(),
-            String::from_iter(received.map(|_| format!("{}/{}", report.ready_nodes, report.nodes))),
-            received.map_or_else(
-                || "never".to_owned(),
-                |time| format!("{} ago", duration::human(now().since(time))),
-            ),
-        ];
-        table.push(cells.map(|cell| {
-            if cell.is_empty() {
-                "-".to_owned()
-            } else {
-                unbroken(&cell)
-            }
-        }));
-        if site.is_shared {
-            notes += &format!(
-                "{name}: two clusters report under this name: give each a name and a new token with `skep fleet enroll`\n"
-            );
-        }
-        if !report.problem.is_empty() {
-            notes += &format!("{name}: {}\n", unbroken(&report.problem));
-        } else if plan.step(site) == Step::Installing && report.revision != plan.latest() {
-            notes += &format!(
-                "{name}: downloads or applies the release, and reports again afterwards; or it is off\n"
-            );
-        }
+    let mut below = String::new();
+    for (name, site) in sites {
+        let [release, health, version, nodes, reported] = cells(site);
+        let step = format!("{:?}", plan.step(site));
+        table.push([unbroken(name), step, release, health, version, nodes, reported]);
+        below.extend(notes(plan, site).iter().map(|note| format!("{name}: {note}\n")));
     }
-    format!("{}\n{notes}{}\n", table.render(), summary(plan, sites, progress))
+    format!("{}\n{below}{}\n", table.render(), summary(plan, sites, progress))
+}
+
+fn cells(Site { report, received, .. }: &Site) -> [String; 5] {
+    // The health is that of the release that runs in its place.
+    let rejected = if report.rejection.is_empty() {
+        ""
+    } else {
+        " (rejected)"
+    };
+    let cells = [
+        short_revision(&report.revision) + rejected,
+        report.health.clone(),
+        report.version.clone(),
+        String::from_iter(received.map(|_| format!("{}/{}", report.ready_nodes, report.nodes))),
+        received.map_or_else(
+            || "never".to_owned(),
+            |time| format!("{} ago", duration::human(now().since(time))),
+        ),
+    ];
+    cells.map(|cell| {
+        if cell.is_empty() {
+            "-".to_owned()
+        } else {
+            unbroken(&cell)
+        }
+    })
+}
+
+fn notes(plan: &Plan, site: &Site) -> Vec<String> {
+    let mut notes = Vec::new();
+    if site.is_shared {
+        notes.push(
+            "two clusters report under this name: give each a name and a new token with `skep fleet enroll`",
+        );
+    }
+    if !site.report.problem.is_empty() {
+        notes.push(&site.report.problem);
+    } else if plan.step(site) == Step::Installing && site.report.revision != plan.latest() {
+        notes.push("downloads or applies the release, and reports again afterwards; or it is off");
+    }
+    notes.into_iter().map(unbroken).collect()
 }
 
 fn summary(

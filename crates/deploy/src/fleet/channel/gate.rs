@@ -144,21 +144,30 @@ impl Plan {
         }
     }
 
+    /// The number of places in each wave.
+    pub fn waves(&self, sites: &Sites) -> Vec<usize> {
+        let first = (!self.first(sites).is_empty()).then(|| WaveSize::Clusters(self.first(sites).len()));
+        let sizes = Vec::from_iter(first.into_iter().chain(self.rollout.waves.iter().copied()));
+        let places = vec![(); sites.len()];
+        waves::split(&places, &sizes)
+            .into_iter()
+            .map(<[()]>::len)
+            .collect()
+    }
+
     /// The open wave is the first one with a place whose site has not passed or failed.
     pub fn progress(&self, sites: &Sites) -> Progress {
         let steps = Vec::from_iter(sites.values().map(|site| self.step(site)));
         let count = |wanted| steps.iter().filter(|step| **step == wanted).count();
         let healthy = count(Step::Healthy);
         let failed = count(Step::Failed);
-        let first = (!self.first(sites).is_empty()).then(|| WaveSize::Clusters(self.first(sites).len()));
-        let sizes = Vec::from_iter(first.into_iter().chain(self.rollout.waves.iter().copied()));
-        let waves = waves::split(&steps, &sizes);
+        let waves = self.waves(sites);
         let is_halted = failed > self.rollout.max_failures;
         let mut wave = 0;
         let mut slots = 0;
         // A halted rollout stays in the wave that has failed.
         while wave < waves.len() && slots + usize::from(is_halted) <= healthy + failed {
-            slots += waves[wave].len();
+            slots += waves[wave];
             wave += 1;
         }
         let free = slots.saturating_sub(steps.len() - count(Step::Waiting));

@@ -16,7 +16,7 @@ mod scratch;
 mod slots;
 mod uploads;
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use http::{Method, StatusCode, request::Parts};
 use http_body_util::BodyExt;
@@ -28,7 +28,12 @@ use skep_deploy_operation::{Action, Name, Operation, Query};
 use skep_server_rest::ApiError;
 use tokio::time::timeout;
 
-use self::{jobs::Jobs, process::Process, slots::Slots, uploads::Uploads};
+use self::{
+    jobs::Jobs,
+    process::Process,
+    slots::{Slot, Slots},
+    uploads::Uploads,
+};
 use crate::{
     authorize::{Authorizer, caller, no_credentials},
     blocking::long,
@@ -107,7 +112,18 @@ impl Operations {
         let slot = self.query_slots.take(&caller.user)?;
         let query: Query = parse(body).await?;
         self.authorizer.authorize(caller, &rights::of_query(&query))?;
-        let process = Process::prepare(&self.replica, caller, Operation::Query(query), slot).await?;
+        self.ask(caller, Operation::Query(query), slot).await
+    }
+
+    /// The status of a channel, for a caller that is authorized already.
+    pub(super) async fn channel(&self, caller: &Caller, directory: &Path) -> Result<Value, ApiError> {
+        let slot = self.query_slots.take(&caller.user)?;
+        self.ask(caller, Operation::Channel(directory.to_owned()), slot)
+            .await
+    }
+
+    async fn ask(&self, caller: &Caller, operation: Operation, slot: Slot) -> Result<Value, ApiError> {
+        let process = Process::prepare(&self.replica, caller, operation, slot).await?;
         let output = process
             .run(&self.connections, &|_| {})
             .await

@@ -118,7 +118,7 @@ impl Process {
 
 fn time_limit(operation: &Operation) -> Duration {
     match operation {
-        Operation::Query(_) => Duration::from_mins(2),
+        Operation::Query(_) | Operation::Channel(_) => Duration::from_mins(2),
         Operation::Action(action) => match **action {
             Action::BackUp { .. } | Action::Restore(_) => Duration::from_hours(12),
             _ => Duration::from_hours(1),

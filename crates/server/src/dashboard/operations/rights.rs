@@ -11,6 +11,17 @@ pub(super) fn of_query(query: &Query) -> Attributes {
         Query::Source(app) | Query::Difference(app, ..) => {
             Attributes::collection("get", Kind::Secret, &app.namespace)
         }
+        Query::Losses {
+            group,
+            resource,
+            namespace,
+            name,
+        } => {
+            let is_namespace = group.is_empty() && resource == Kind::Namespace.plural();
+            Attributes::resource("delete", group, resource)
+                .in_namespace(if is_namespace { name } else { namespace })
+                .named(name)
+        }
         Query::Backups(schedule) => on_schedule("get", schedule),
     }
 }
@@ -36,9 +47,10 @@ pub(super) fn to_deploy(namespace: &str) -> Attributes {
     Attributes::collection("create", Kind::Application, namespace)
 }
 
-/// True if the operation runs restic. A repository may be a directory, or need a key, that only the server's user can read.
+/// True if the operation runs restic or reads a channel. Either may be a directory, or need a key, that only the server's user can read.
 pub(super) fn reads_repository(operation: &Operation) -> bool {
     match operation {
+        Operation::Channel(_) => true,
         Operation::Query(query) => matches!(query, Query::Backups(_)),
         Operation::Action(action) => matches!(**action, Action::Restore(_)),
     }
