@@ -33,7 +33,8 @@ async function signsIn() {
     assert.doesNotMatch(page.url(), /code/);
     await page.reload();
     await page.getByRole("button", { name: "Sign out" }).click();
-    await inspect(page, "sign-in");
+    await sees(page, "h1", "Sign in");
+    assert.equal(await skep("user sessions -o json"), "[]");
     assert.equal(await page.evaluate(() => localStorage.length), 0);
   });
   await visit(link, (page) => sees(page, "[role=alert]", "was used already"));
@@ -98,11 +99,19 @@ async function listsResources(page) {
   await follow(page, "database");
   await sees(page, "pre", /password: +9 bytes/);
   assert.doesNotMatch(await page.content(), /swordfish|c3dvcmRmaXNo|JSON/);
+  await follow(page, "YAML");
+  await page.getByRole("button", { name: "Show the values" }).click();
+  const editor = page.getByLabel("YAML");
+  await editor.fill(`${await editor.inputValue()}stringData: {password: marlin}`);
+  assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+  await page.getByRole("button", { name: "Save" }).click();
+  await sees(page, "[role=status]", "database is saved.");
+  assert.equal(atob(await skep("get secret database -o jsonpath={.data.password}")), "marlin");
 }
 
 /** @param {Page} page */
 async function obeysRoles(page) {
-  await sees(page, "tr", "trainer");
+  await sees(page, ".groups li", "trainer");
   await inspect(page, "reader");
   await follow(page, "Pods", WEB_POD, "JSON");
   await sees(page, "pre", '"kind": "Pod"');
@@ -112,9 +121,10 @@ async function obeysRoles(page) {
     "Logs",
     "Events",
     "Changes",
+    "YAML",
     "JSON",
   ]);
-  await follow(page, "Nodes");
+  await page.goto(new URL("#/nodes", page.url()).href);
   await sees(page, "[role=alert]", /reader.*cannot list/);
   const headers = { authorization: `Bearer ${await page.evaluate(() => localStorage.getItem("skep-token"))}` };
   for (const query of ["describe?kind=secrets&name=database", "changes?seconds=60", "usage?kind=nodes", "summary"]) {
@@ -176,7 +186,7 @@ async function survivesOutage(page) {
   await page.context().setOffline(false);
   await sees(page, "pre", "seen=later");
   await confirm(page, "Delete");
-  await sees(page, "[role=alert]", "not found");
+  await skep("wait pod/trainer --for=delete");
 }
 
 /** Runs an action through its dialog. @param {Page} page @param {string} name */

@@ -1,6 +1,10 @@
 //! The dashboard in Chromium (the scripts of `tests/dashboard`), and the history behind `--at` and `skep changes`.
 
-use std::{fs::File, process::Command, time::SystemTime};
+use std::{
+    fs::{self, File},
+    process::Command,
+    time::SystemTime,
+};
 
 use nix::sched::{CloneFlags, setns};
 use skep_api::Time;
@@ -29,22 +33,68 @@ fn the_terminal_interprets_control_sequences() {
     assert_passes(&mut Command::new("node"), "screen.test.js");
 }
 
+/// A cluster that is yet to start. It and this thread get a network namespace of their own: Chromium aborts requests when an
+/// interface changes, as with other tests' pods.
+fn isolated(engine: Engine) -> Cluster {
+    let mut cluster = Cluster::prepare(engine);
+    let name = cluster.engine.namespace().expect("a private engine");
+    let namespace = File::open(format!("/run/netns/{name}")).expect("its namespace");
+    setns(namespace, CloneFlags::CLONE_NEWNET).expect("the rights of root");
+    cluster.listen();
+    cluster
+}
+
+fn assert_passes_on(cluster: &Cluster, script: &str) {
+    let mut node = Command::new("node");
+    node.env("SKEP", cluster.command(&[]).get_program())
+        .env("SKEP_CONFIG", cluster.path("config"))
+        .env("SITE", cluster.path(""))
+        .env("DOCKER_HOST", cluster.engine.host());
+    assert_passes(&mut node, script);
+}
+
 #[test]
 fn every_view_works_in_a_browser() {
-    // A network namespace of its own: Chromium aborts requests when an interface changes, as with other tests' pods.
-    let mut cluster = Cluster::prepare(Engine::own("dashboard", 57));
-    let name = cluster.engine.namespace().unwrap();
-    let namespace = File::open(format!("/run/netns/{name}")).unwrap();
-    setns(namespace, CloneFlags::CLONE_NEWNET).unwrap();
-    cluster.listen();
+    let mut cluster = isolated(Engine::own("dashboard", 57));
     cluster.up_and_wait();
     cluster.apply(include_str!("../../dashboard/cluster.yaml"));
     ok(&cluster, "rollout status deployment/web --timeout=120s");
     assert_refused(&cluster, "dashboard --duration 13h", "from 1m to 12h");
-    let mut node = Command::new("node");
-    node.env("SKEP", cluster.command(&[]).get_program())
-        .env("SKEP_CONFIG", cluster.path("config"));
-    assert_passes(&mut node, "views.test.js");
+    assert_passes_on(&cluster, "views.test.js");
+}
+
+#[test]
+fn a_browser_signs_in_with_a_password_or_a_provider() {
+    let mut cluster = isolated(Engine::empty("login", 57));
+    let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    fs::write(cluster.path("tls.crt"), own.cert.pem()).unwrap();
+    fs::write(cluster.path("tls.key"), own.signing_key.serialize_pem()).unwrap();
+    fs::write(cluster.path("secret"), "of-the-client\n").unwrap();
+    let flags = format!(
+        "--dashboard-listen 0.0.0.0:8443 --oidc-issuer-url https://127.0.0.1:9443 --oidc-client-id skep \
+         --oidc-username-claim email --oidc-ca-file {} --oidc-client-secret-file {}",
+        cluster.path("tls.crt").display(),
+        cluster.path("secret").display()
+    );
+    cluster.set_args(&words(&flags));
+    cluster.up_and_wait();
+    assert_passes_on(&cluster, "login.test.js");
+}
+
+#[test]
+fn each_user_finds_problems_edits_and_deletes() {
+    let mut cluster = isolated(Engine::own("overview", 57));
+    let channel = cluster.path("stores");
+    cluster.set_args(&["--dashboard-channel", channel.to_str().unwrap()]);
+    cluster.up_and_wait();
+    assert_passes_on(&cluster, "site.test.js");
+}
+
+#[test]
+fn the_first_page_of_5000_pods_takes_under_a_second() {
+    let mut cluster = isolated(Engine::empty("scale", 57));
+    cluster.up_and_wait();
+    assert_passes_on(&cluster, "scale.test.js");
 }
 
 #[test]

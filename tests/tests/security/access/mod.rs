@@ -3,6 +3,7 @@
 
 mod audit;
 mod clock;
+mod login;
 mod oidc;
 mod privileges;
 mod secrets;
