@@ -1,6 +1,6 @@
 //! The one answer to "what needs attention?": a list of findings, each with its remedy. Causes come before their effects.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use skep_api::{
     Application, BackupSchedule, Certificate, ClaimPhase, Condition, ConditionStatus, DeliveryState,
@@ -12,7 +12,7 @@ use skep_state::State;
 use super::{
     Finding, FullDisk, Summary,
     count::{awake_nodes, is_failing},
-    obstacle::{pod_obstacle, workload_problem},
+    obstacle::{pod_obstacle, relapse, workload_of, workload_problem},
     shutdown::{is_shut_down, shut_down_node_of},
 };
 
@@ -258,6 +258,8 @@ impl Findings {
     }
 
     fn add_workloads(&mut self, state: &State, now: Time) {
+        // These wait for another service, whose finding is their cause.
+        let mut gated = Vec::new();
         for kind in [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet] {
             for object in state.objects(kind, None).filter(|object| is_failing(object)) {
                 let key = object.key();
@@ -267,7 +269,9 @@ impl Findings {
                     || describe(kind.plural(), &key),
                     |pod| describe("pod", &pod.key()),
                 );
-                self.0.push(Finding::new(Some((kind, key)), problem, remedy));
+                let is_gated = pod.is_some_and(|pod| !pod.spec.scheduling_gates.is_empty());
+                let list = if is_gated { &mut gated } else { &mut self.0 };
+                list.push(Finding::new(Some((kind, key)), problem, remedy));
             }
         }
         for pod in state
@@ -279,6 +283,26 @@ impl Findings {
                 format_args!("Pod {}: {}", pod.key(), pod_obstacle(pod, now)),
                 describe("pod", &pod.key()),
             );
+        }
+        self.add_relapses(state, now);
+        self.0.extend(gated);
+    }
+
+    /// Between its crashes, a workload has all its pods. One finding for each.
+    fn add_relapses(&mut self, state: &State, now: Time) {
+        let mut reported = BTreeSet::from_iter(self.0.iter().filter_map(|finding| finding.subject.clone()));
+        for pod in state.list::<Pod>(None) {
+            let Some((container, how)) = relapse(pod, now) else {
+                continue;
+            };
+            let (kind, key) = workload_of(state, pod);
+            if reported.insert((kind, key.clone())) {
+                let name = &pod.metadata.name;
+                let problem =
+                    format!("{kind} {key}: container {container} runs again, but keeps crashing: {how}");
+                let remedy = format!("skep logs {name} -c {container} --previous -n {}", key.namespace);
+                self.0.push(Finding::new(Some((kind, key)), problem, remedy));
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::json;
-use skep_api::Certificate;
+use skep_api::{Certificate, Pod};
 use skep_observe_metrics::{
     Summary, Window,
     summary::{Health, StoreHealth},
@@ -55,4 +55,27 @@ fn disks_certificates_and_tolerance_need_attention_before_they_fail() {
         certificate default/stuck expires in 60s, and is not renewed: rate limited
     "#]]
     .assert_eq(&of_status);
+}
+
+#[test]
+fn a_container_needs_attention_between_its_crashes_until_it_has_outlived_them() {
+    let findings = |restarts: i32, code: i32, seconds| {
+        let container = json!({
+            "name": "db", "ready": true, "restartCount": restarts,
+            "state": { "running": { "startedAt": at(100) } },
+            "lastState": { "terminated": { "exitCode": code, "startedAt": at(0), "finishedAt": at(60) } },
+        });
+        let state = state([object::<Pod>(
+            "shop",
+            json!({ "status": { "containerStatuses": [container] } }),
+        )]);
+        Summary::default().findings(&state, at(seconds))
+    };
+    assert_eq!(
+        findings(3, 1, 219)[0].problem,
+        "Pod default/shop: container db runs again, but keeps crashing: exited with code 1"
+    );
+    for (restarts, code, seconds) in [(3, 1, 220), (2, 1, 110), (3, 255, 110), (3, 0, 110)] {
+        assert_eq!(findings(restarts, code, seconds), []);
+    }
 }
