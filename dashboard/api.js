@@ -5,6 +5,7 @@
 export const LIST_LIMIT = 500;
 
 const TOKEN_KEY = "skep-token";
+const NEW_PASSWORD = "api/session/new-password";
 const TIMEOUT_MS = 30_000;
 
 /** The signed-in user. Filled by `loadAccount`. @type {Account} */
@@ -37,14 +38,20 @@ export function forgetToken(reason = "") {
 /** Settles once the token is no longer being replaced. @type {Promise<unknown>} */
 let renewal = Promise.resolve();
 
-/** The server revokes the old token before the new one arrives, which must not sign the page out. @param {Promise<{token: string}>} session */
-export function replaceToken(session) {
-  const replaced = session.then(keepToken);
+/**
+ * The server revokes the old token before the new one arrives, which must not sign the page out.
+ * @param {string} password @param {string} newPassword
+ */
+export function replacePassword(password, newPassword) {
+  const replaced = send("POST", NEW_PASSWORD, { password, newPassword }).then(keepToken);
   renewal = Promise.allSettled([replaced]);
   return replaced;
 }
 
-/** Throws an `ApiError` unless the answer is a success. @param {string} url @param {RequestInit} options */
+/**
+ * Throws an `ApiError` unless the answer is a success.
+ * @param {string} url @param {RequestInit} options @returns {Promise<Response>}
+ */
 export async function request(url, options = {}, token = localStorage.getItem(TOKEN_KEY)) {
   const headers = { ...options.headers, ...(token && { authorization: `Bearer ${token}` }) };
   const signal = options.signal ?? AbortSignal.timeout(TIMEOUT_MS);
@@ -54,7 +61,10 @@ export async function request(url, options = {}, token = localStorage.getItem(TO
   if (response.ok) return response;
   const status = await response.json().catch(() => ({}));
   if (response.status === 401 && token) {
-    renewal.then(() => token === localStorage.getItem(TOKEN_KEY) && forgetToken(status.message));
+    if (!url.startsWith(NEW_PASSWORD)) await renewal;
+    const current = localStorage.getItem(TOKEN_KEY);
+    if (current === token) forgetToken(status.message);
+    else if (current) return request(url, options);
   }
   throw new ApiError(
     response.status,

@@ -58,13 +58,21 @@ async function navigate() {
   // The arrow keys go through the namespaces one by one.
   if (!document.activeElement?.matches("aside select")) main.focus({ preventScroll: true });
   try {
-    const content = await view.render({ namespace, path, parameters, signal });
+    const render = await view.load().catch(() => reloadLater(signal));
+    if (signal.aborted) return;
+    const content = await render({ namespace, path, parameters, signal });
     if (!signal.aborted) main.replaceChildren(...content);
   } catch (error) {
     if (signal.aborted) return;
     main.replaceChildren(failure(messageOf(error)));
     addEventListener("refresh", navigate, { signal });
   }
+}
+
+/** A browser never repeats a failed import, and an upgrade may have changed the modules. @param {AbortSignal} signal @returns {never} */
+function reloadLater(signal) {
+  addEventListener("refresh", () => location.reload(), { signal, once: true });
+  throw new Error("This view could not be loaded. The page reloads when the server answers.");
 }
 
 /** A user without a role in the whole cluster gets one of their namespaces. @returns {{view: View, namespace: string}} */

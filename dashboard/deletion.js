@@ -71,7 +71,7 @@ async function dataWarning(object) {
     return (
       data && [
         "This deletes ",
-        h("strong", {}, data),
+        h("strong", {}, data.replaceAll("persistentvolumeclaim/", "the volume ")),
         ". The data is erased for good, unless its reclaim policy is Retain.",
       ]
     );

@@ -4,7 +4,7 @@
 import { ApiError } from "./api.js";
 import { h } from "./dom.js";
 import { messageOf } from "./format.js";
-import { failure } from "./widgets.js";
+import { failure, prose } from "./widgets.js";
 
 /**
  * @typedef {object} FormOptions
@@ -74,7 +74,7 @@ export function form({ content, action, submit, danger, buttons }) {
       await submit();
     } catch (error) {
       outcome.replaceChildren(refusal(error));
-      outcome.scrollIntoView({ block: "nearest" });
+      for (const part of [button, outcome]) part.scrollIntoView({ block: "nearest" });
     }
     button.ariaDisabled = null;
   };
@@ -85,7 +85,7 @@ export function form({ content, action, submit, danger, buttons }) {
 export function refusal(error) {
   const causes = error instanceof ApiError ? error.causes.filter((cause) => cause.field) : [];
   if (causes.length === 0) return failure(messageOf(error));
-  const lines = causes.map((cause) => h("li", {}, h("code", {}, cause.field), `: ${cause.message}`));
+  const lines = causes.map((cause) => h("li", {}, h("code", {}, cause.field), ": ", prose(cause.message)));
   return h("div", { class: "callout bad", role: "alert" }, "Correct these fields:", h("ul", {}, lines));
 }
 

@@ -1,36 +1,89 @@
-// The views. One with a `group` is listed in the menu; `key` is its shortcut.
+// The views. One with a `group` is listed in the menu; `key` is its shortcut. All but the first load on demand.
 
 /** @import { View } from "./types.js" */
-import { accountView } from "./views/account.js";
-import { activityView } from "./views/activity.js";
-import { applicationsView } from "./views/applications.js";
-import { backupsView } from "./views/backups.js";
-import { changesView } from "./views/changes.js";
-import { deployView } from "./views/deploy.js";
-import { eventsView } from "./views/events.js";
-import { fleetView } from "./views/fleet.js";
-import { nodesView } from "./views/nodes.js";
-import { objectView } from "./views/object.js";
 import { overviewView } from "./views/overview.js";
-import { resourcesView } from "./views/resources.js";
-import { storageView } from "./views/storage.js";
-import { podsView, workloadsView } from "./views/workloads.js";
 
 /** @type {View[]} */
 export const VIEWS = [
-  { name: "overview", title: "Overview", group: "Site", key: "1", spans: true, render: overviewView },
-  { name: "applications", title: "Applications", group: "Site", key: "8", render: applicationsView },
-  { name: "nodes", title: "Nodes", group: "Site", key: "2", needs: "Node", render: nodesView },
-  { name: "storage", title: "Storage", group: "Site", spans: true, render: storageView },
-  { name: "backups", title: "Backups", group: "Site", needs: "BackupSchedule", render: backupsView },
-  { name: "fleet", title: "Fleet", group: "Site", render: fleetView },
-  { name: "activity", title: "Activity", group: "Site", spans: true, render: activityView },
-  { name: "deploy", title: "Deploy", render: deployView },
-  { name: "account", title: "Account", spans: true, render: accountView },
-  { name: "workloads", title: "Workloads", group: "Details", key: "3", render: workloadsView },
-  { name: "pods", title: "Pods", group: "Details", key: "4", render: podsView },
-  { name: "events", title: "Events", group: "Details", key: "5", render: eventsView },
-  { name: "changes", title: "Changes", group: "Details", key: "6", render: changesView },
-  { name: "resources", title: "Resources", group: "Details", key: "7", render: resourcesView },
-  { name: "object", title: "Object", render: objectView },
+  { name: "overview", title: "Overview", group: "Site", key: "1", spans: true, load: async () => overviewView },
+  {
+    name: "applications",
+    title: "Applications",
+    group: "Site",
+    key: "8",
+    load: async () => (await import("./views/applications.js")).applicationsView,
+  },
+  {
+    name: "nodes",
+    title: "Nodes",
+    group: "Site",
+    key: "2",
+    needs: "Node",
+    load: async () => (await import("./views/nodes.js")).nodesView,
+  },
+  {
+    name: "storage",
+    title: "Storage",
+    group: "Site",
+    spans: true,
+    load: async () => (await import("./views/storage.js")).storageView,
+  },
+  {
+    name: "backups",
+    title: "Backups",
+    group: "Site",
+    needs: "BackupSchedule",
+    load: async () => (await import("./views/backups.js")).backupsView,
+  },
+  { name: "fleet", title: "Fleet", group: "Site", load: async () => (await import("./views/fleet.js")).fleetView },
+  {
+    name: "activity",
+    title: "Activity",
+    group: "Site",
+    spans: true,
+    load: async () => (await import("./views/activity.js")).activityView,
+  },
+  { name: "deploy", title: "Deploy", load: async () => (await import("./views/deploy.js")).deployView },
+  {
+    name: "account",
+    title: "Account",
+    spans: true,
+    load: async () => (await import("./views/account.js")).accountView,
+  },
+  {
+    name: "workloads",
+    title: "Workloads",
+    group: "Details",
+    key: "3",
+    load: async () => (await import("./views/workloads.js")).workloadsView,
+  },
+  {
+    name: "pods",
+    title: "Pods",
+    group: "Details",
+    key: "4",
+    load: async () => (await import("./views/workloads.js")).podsView,
+  },
+  {
+    name: "events",
+    title: "Events",
+    group: "Details",
+    key: "5",
+    load: async () => (await import("./views/events.js")).eventsView,
+  },
+  {
+    name: "changes",
+    title: "Changes",
+    group: "Details",
+    key: "6",
+    load: async () => (await import("./views/changes.js")).changesView,
+  },
+  {
+    name: "resources",
+    title: "Resources",
+    group: "Details",
+    key: "7",
+    load: async () => (await import("./views/resources.js")).resourcesView,
+  },
+  { name: "object", title: "Object", load: async () => (await import("./views/object.js")).objectView },
 ];

@@ -10,13 +10,14 @@ import { badge, brand, currentRoute, href } from "./widgets.js";
 const connection = h("span", { role: "status" });
 const toggle = h("button", { class: "toggle", "aria-expanded": "false", "aria-controls": "menu" }, "Menu");
 const picker = h("select", { "aria-label": "Namespace", onchange: chooseNamespace });
+const chosen = h("small", { class: "chosen" });
 const links = h("nav", { "aria-label": "Views" });
 const footer = h("footer");
 
 export const sidebar = h(
   "aside",
   {},
-  h("div", { class: "row" }, brand(), connection, toggle),
+  h("div", { class: "row" }, brand(), chosen, connection, toggle),
   h("div", { id: "menu" }, picker, links, footer),
 );
 
@@ -36,6 +37,7 @@ export function updateSidebar(current, namespace) {
     [...names].map((name) => h("option", { value: name }, name || "All namespaces")),
   );
   picker.value = namespace;
+  chosen.textContent = namespace;
   const entry = (/** @type {View} */ view) =>
     h(
       "a",

@@ -294,5 +294,5 @@ export interface View {
   needs?: string;
   /** True if the view shows all of the user's namespaces at once, also without a role in the whole cluster. */
   spans?: boolean;
-  render(visit: Visit): Node[] | Promise<Node[]>;
+  load(): Promise<(visit: Visit) => Node[] | Promise<Node[]>>;
 }

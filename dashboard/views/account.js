@@ -1,7 +1,7 @@
 // The user's password and sessions; for an administrator, everybody's sessions.
 
 /** @import { Session, Visit } from "../types.js" */
-import { account, query, replaceToken, send } from "../api.js";
+import { account, query, replacePassword, send } from "../api.js";
 import { h } from "../dom.js";
 import { age } from "../format.js";
 import { dialog, field, notify } from "../forms.js";
@@ -63,7 +63,7 @@ function changePassword() {
   ];
   const submit = async () => {
     if (next.value !== again.value) throw new Error("The two new passwords differ.");
-    await replaceToken(send("POST", "api/session/new-password", { password: current.value, newPassword: next.value }));
+    await replacePassword(current.value, next.value);
     notify("The password is changed.");
   };
   return dialog({ title: "Change password", content, action: "Change password", submit });

@@ -99,7 +99,7 @@ function askToOverwrite(conflicts) {
       "div",
       { class: "callout busy" },
       h("code", {}, field),
-      live === null ? " was removed" : [" is now", h("pre", { tabindex: 0 }, live)],
+      live === null ? " was removed" : [" is now", h("pre", { class: "wrapped" }, live)],
     ),
   );
   const content = [fields, "Overwrite replaces these values with yours. Cancel leads back to your text."];

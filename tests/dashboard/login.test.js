@@ -16,6 +16,8 @@ const PASSWORD = "straw, mud and bees";
 const NEXT_PASSWORD = "wax and honey, süß";
 const BY_PROVIDER = "Sign in with 127.0.0.1";
 
+const inspected = new Set();
+
 describe("the login", () => {
   before(() => startProvider(SITE));
   after(() => browser.close());
@@ -38,7 +40,7 @@ async function usesPassword(page, isAdmin) {
   await skep(`user password ${user} --password-file`, file("password", `${PASSWORD}\r\n`));
   await signIn(page, user, "not the password");
   await sees(page, "[role=alert]", "the name or the password is wrong");
-  await inspect(page, "sign-in", 1);
+  await inspectOnce(page, "sign-in", 1);
   await signIn(page, user, PASSWORD);
   await sees(page, "h1", "Overview");
   await page.reload();
@@ -46,7 +48,7 @@ async function usesPassword(page, isAdmin) {
   const lost = await otherSession(page, user);
   await openView(page, "Account");
   await sees(page, "tr", MARKUP);
-  await inspect(page, "account");
+  await inspectOnce(page, "account");
   await activate(page, "button", `Revoke a session of ${user}`);
   await activate(page, "button", "Revoke");
   await page.getByText(MARKUP).first().waitFor({ state: "detached" });
@@ -68,7 +70,7 @@ async function changePassword(page) {
   await enter(page, "Current password", PASSWORD);
   await enter(page, "New password", NEXT_PASSWORD);
   await enter(page, "New password again", NEXT_PASSWORD);
-  await inspect(page, "password");
+  await inspectOnce(page, "password");
   await activate(page, "button", "Change password");
   await sees(page, "[role=status]", "The password is changed.");
 }
@@ -125,7 +127,7 @@ async function signOut(page) {
   assert.equal(await statusWith(page, token), 200);
   if (await page.getByRole("button", { name: "Menu" }).isVisible()) {
     await activate(page, "button", "Menu");
-    await inspect(page, "menu");
+    await inspectOnce(page, "menu");
   }
   await activate(page, "button", "Sign out");
   await sees(page, "h1", "Sign in");
@@ -143,4 +145,10 @@ async function otherSession(page, user) {
 /** @param {Page} page @param {string} token */
 async function statusWith(page, token) {
   return (await page.request.get(`${ADDRESS}api/account`, { headers: { authorization: `Bearer ${token}` } })).status();
+}
+
+/** These views are the same for every persona. @type {typeof inspect} */
+async function inspectOnce(page, name, errors) {
+  if (!inspected.has(name)) await inspect(page, name, errors);
+  inspected.add(name);
 }

@@ -69,6 +69,9 @@ fn editable(mut object: Value) -> String {
     if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
         metadata.retain(|name, _| !HIDDEN_METADATA.contains(&name.as_str()));
     }
+    if let Some(Value::Object(annotations)) = object.pointer_mut("/metadata/annotations") {
+        annotations.retain(|name, _| name != "kubectl.kubernetes.io/last-applied-configuration");
+    }
     yaml::to_string(&object)
 }
 
@@ -88,7 +91,10 @@ fn merge(path: &str, versions: [Option<&Value>; 3], conflicts: &mut Vec<Value>) 
     if edited == base {
         return live.cloned();
     }
-    if let (Some(Value::Object(edited)), Some(Value::Object(live))) = (edited, live) {
+    // Removing all annotations spares the hidden one.
+    let none = json!({});
+    let fields = edited.or((path == ".metadata.annotations").then_some(&none));
+    if let (Some(Value::Object(edited)), Some(Value::Object(live))) = (fields, live) {
         let names = BTreeSet::from_iter(edited.keys().chain(live.keys()));
         let fields = names.into_iter().filter_map(|name| {
             let field = merge(
