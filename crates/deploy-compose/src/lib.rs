@@ -14,7 +14,9 @@ mod site;
 mod units;
 
 pub use build::{Build, BuildPolicy};
-pub use convert::{CONTAINER_NAME, NO_ENTRYPOINT, Options, Requirement, SPEC_HASH, Stack, convert};
+pub use convert::{
+    CONTAINER_NAME, MOUNTED_FILES, NO_ENTRYPOINT, Options, Requirement, SPEC_HASH, Stack, convert,
+};
 pub use files::{Entry, FILE_BYTES_MAX, Files};
 pub use load::{Input, Outline, Project, Source, Variables, load, load_only, split_command, variables};
 pub use report::{Diagnostic, Location, Report, Severity};

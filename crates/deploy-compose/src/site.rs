@@ -60,6 +60,8 @@ pub struct ExistingWorkload {
     pub paths: BTreeSet<String>,
     /// True if it mounts a Secret or ConfigMap.
     pub has_copies: bool,
+    /// Its annotation [`MOUNTED_FILES`](crate::MOUNTED_FILES).
+    pub mounted_files: Option<String>,
 }
 
 /// Where the nodes find the relative paths of a project.

@@ -100,7 +100,7 @@ impl Converter<'_> {
     }
 
     /// True if the files that the client sees are those of the service's node.
-    fn is_on_own_machine(&self, service: &Service<'_>) -> bool {
+    pub(super) fn is_on_own_machine(&self, service: &Service<'_>) -> bool {
         let site = &self.options.site;
         let around = &site.surroundings;
         let is_here =
@@ -167,7 +167,7 @@ impl Converter<'_> {
         if (is_reachable || is_uploaded) && binds(self.project).any(writes) {
             return None;
         }
-        let copies = self.read_tree(entry.node)?;
+        let copies = self.read_tree(&entry.node["source"])?;
         if is_reachable && copies.iter().any(ProjectFile::is_private) {
             return None;
         }
@@ -186,7 +186,7 @@ impl Converter<'_> {
     }
 
     /// True if a service writes at, above or below an absolute path.
-    fn is_written(&self, path: &str) -> bool {
+    pub(super) fn is_written(&self, path: &str) -> bool {
         let below = format!("{path}/");
         files::ancestors(path).any(|above| self.written.contains(above))
             || self

@@ -25,6 +25,10 @@ pub(super) struct ProjectFile {
 }
 
 impl ProjectFile {
+    pub(super) fn hash(&self) -> String {
+        hash(&json!([self.path, STANDARD.encode(&self.content)]))
+    }
+
     /// True if a copy that belongs to root could not be read by the same users.
     pub(super) fn is_private(&self) -> bool {
         self.mode & 0o004 == 0 && self.owner != 0
@@ -142,17 +146,13 @@ impl Converter<'_> {
     }
 
     /// The files at and below a mount's source; `None` unless there are some, and a Secret can hold them.
-    pub(super) fn read_tree(&mut self, entry: &Node) -> Option<Vec<ProjectFile>> {
+    pub(super) fn read_tree(&mut self, source: &Node) -> Option<Vec<ProjectFile>> {
         let mut copies = Vec::new();
         let mut pending = vec![String::new()];
         let mut entries = 0;
         let mut bytes = 0;
         while let Some(path) = pending.pop() {
-            match self
-                .files
-                .read(&format!("{}{path}", entry["source"].str()))
-                .ok()?
-            {
+            match self.files.read(&format!("{}{path}", source.str())).ok()? {
                 None => {}
                 Some(Entry::File { content, mode, owner }) => {
                     bytes += content.len();
@@ -173,7 +173,7 @@ impl Converter<'_> {
             }
         }
         self.report
-            .spend(&entry.at, bytes + copies.len() * size_of::<ProjectFile>())?;
+            .spend(&source.at, bytes + copies.len() * size_of::<ProjectFile>())?;
         (!copies.is_empty()).then_some(copies)
     }
 

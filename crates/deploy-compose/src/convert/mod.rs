@@ -7,6 +7,7 @@ mod content;
 mod dependencies;
 mod devices;
 mod discovery;
+mod edits;
 mod engine_networks;
 mod fields;
 mod health;
@@ -39,8 +40,11 @@ use std::{
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, names, stack::member_name};
 
-pub use self::hints::{CONTAINER_NAME, NO_ENTRYPOINT};
 use self::{dependencies::Dependencies, output::Output};
+pub use self::{
+    edits::MOUNTED_FILES,
+    hints::{CONTAINER_NAME, NO_ENTRYPOINT},
+};
 use crate::{Adopted, Files, Location, Project, Report, Site, Upload, node::Node};
 
 /// Job annotation: a hash of its spec. Jobs are immutable, so one with another hash has to be replaced.
@@ -56,6 +60,8 @@ pub struct Options {
     pub name: String,
     /// Pull images at every start, unless a service has a `pull_policy`.
     pub always_pull: bool,
+    /// Replace the pods whose small read-only files have changed, also if those are mounted. Compose does not.
+    pub restarts_for_edits: bool,
     /// Credentials for registries, in the format of Docker's `config.json`.
     pub registry_auth: Option<Json>,
     /// By the names of services in the files: the images that they run instead of their `image`, because they were built.

@@ -79,6 +79,7 @@ impl Converter<'_> {
         all[CONTAINER_OPTIONS] = json!(options).to_string().into();
         all[NETWORK_OPTIONS] =
             json!((network != NetworkOptions::default()).then(|| json!(network).to_string()));
+        all[super::MOUNTED_FILES] = json!(self.mounted_files(pod));
         all[STAYS_WITH] = json!(homes::reason(pod));
         json!({"metadata": {"labels": labels, "annotations": all}, "spec": spec})
     }

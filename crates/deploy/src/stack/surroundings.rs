@@ -8,7 +8,7 @@ use skep_api::{
     stack::{ALLOW_NETWORKS, NetworkOptions, STACK},
 };
 use skep_client::{Context, Header, errors::if_permitted, live, reads};
-use skep_deploy_compose::{ExistingNetwork, ExistingWorkload, Surroundings};
+use skep_deploy_compose::{ExistingNetwork, ExistingWorkload, MOUNTED_FILES, Surroundings};
 
 use super::{
     docker,
@@ -73,6 +73,7 @@ fn workload(item: &Item) -> Option<(String, ExistingWorkload)> {
             .volumes
             .iter()
             .any(|volume| volume.secret.is_some() || volume.config_map.is_some()),
+        mounted_files: template.metadata.annotations.get(MOUNTED_FILES).cloned(),
         paths: paths.map(|source| source.path.clone()).collect(),
     };
     Some((item.id.name.clone(), workload))

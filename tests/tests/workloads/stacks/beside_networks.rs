@@ -149,6 +149,13 @@ fn names_addresses_devices_and_files_are_as_under_compose() {
         (observe(cluster, "ours", true), expected.join().unwrap())
     });
     assert_eq!(seen, expected);
+    // Only `deploy` restarts a service for its edited file.
+    let ours = create(cluster, "ours", true, SHOP);
+    assert!(!ours.ok("up --dry-run").stdout.contains("restarts"));
+    assert_contains(
+        &ours.ok("deploy --dry-run").stdout,
+        "gateway configured, restarts",
+    );
     assert!(
         cluster
             .engine

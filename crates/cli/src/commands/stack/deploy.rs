@@ -30,6 +30,9 @@ const DEFAULT_TIMEOUT: &str = "15m";
 pub(super) struct DeployArgs {
     #[command(flatten)]
     names: Names,
+    /// False for `up`, which leaves a service with an edited file running, as Compose does.
+    #[arg(skip)]
+    restarts_for_edits: bool,
     #[command(flatten)]
     files: FileArgs,
     /// Return at once; --detach=false is the same as --wait
@@ -94,7 +97,8 @@ pub(super) struct DeployArgs {
 
 impl DeployArgs {
     /// The first argument is the stack, unless `-p` names that.
-    pub(super) async fn deploy(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+    pub(super) async fn deploy(mut self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+        self.restarts_for_edits = true;
         let files = at.and(&self.files).read()?;
         let words = &self.names.words;
         let target = if words.is_empty() || at.project_name.is_some() {
@@ -107,7 +111,7 @@ impl DeployArgs {
     }
 
     /// The first argument may be a service.
-    pub(super) async fn up(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
+    pub(super) async fn up(self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
         if self.files.is_swarms() {
             return self.deploy(at, ctx).await;
         }
@@ -172,6 +176,7 @@ impl DeployArgs {
         let mut options = Options {
             name: name.to_owned(),
             always_pull: self.resolve_image == "always",
+            restarts_for_edits: self.restarts_for_edits,
             site: survey.site.clone(),
             ..Options::default()
         };

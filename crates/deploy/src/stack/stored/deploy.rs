@@ -44,6 +44,7 @@ pub(crate) async fn deploy_stored(
     let options = Options {
         name: stack.to_owned(),
         always_pull: stored.always_pull,
+        restarts_for_edits: false,
         registry_auth: registry_auth(ctx, stack, &live).await?,
         images: built_images(ctx, &project, &live)?,
         site: site_of(stored, &survey.site),
