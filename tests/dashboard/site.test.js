@@ -43,7 +43,7 @@ async function findsProblems({ page, isAdmin, look }) {
   await sees(page, ".groups li", /web.*waiting until db is healthy/);
   assert.match(await skep("stack services shop"), /waiting until db is healthy/);
   assert.deepEqual(await page.locator(".groups h3").allInnerTexts(), isAdmin ? ["shop", "wiki"] : ["shop"]);
-  await sees(page, ".attention li:last-child", "shop/web");
+  await sees(page, ".attention", /shop\/db.*shop\/web/);
   await agreesWithStatus(page, isAdmin ? "" : "shop/");
   if (isAdmin) await sees(page, ".attention li", "BackupSchedule nightly: its last attempt has failed");
   assert.equal(/wiki|nightly/.test(await answer(page, "overview")), isAdmin);

@@ -100,6 +100,25 @@ fn a_session_holds_at_every_server_until_it_is_revoked() {
 }
 
 #[test]
+fn sessions_and_links_work_without_a_quorum() {
+    let mut site = Site(ControlPlane::on_loopback(3));
+    site.add_ann();
+    let token = site.session();
+    site.0.servers[1].kill();
+    site.0.servers[2].kill();
+    assert_eq!(site.account(0, &token)["user"], "ann");
+    let link = site.ok("dashboard");
+    let code = format!("skep-sign-in-code: {}", link.split(['=', '&']).nth(1).unwrap());
+    let session = site.call(0, "session", &["-X", "POST", "-H", &code]);
+    let overview = site.call(
+        0,
+        "overview",
+        &["--oauth2-bearer", session["token"].as_str().unwrap()],
+    );
+    assert_contains(&overview["attention"].to_string(), "no quorum");
+}
+
+#[test]
 fn failures_are_limited_and_audited_alike_for_unknown_names() {
     let log = tempfile::NamedTempFile::new().unwrap();
     let site = Site::start(&["--audit-log-path", log.path().to_str().unwrap()]);
