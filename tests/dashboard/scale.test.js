@@ -9,7 +9,7 @@ import { apply, read } from "./fixtures.js";
 const SERVICES = ["api", "cache", "db", "queue", "web"];
 const LIMIT_MS = 1000;
 
-/** Other tests share the machine, so the best load counts. */
+/** Other programs share the machine, so the best load counts. */
 const LOADS = { least: 5, most: 40 };
 
 after(() => browser.close());
