@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 
-use skep_api::{EmptyDirVolumeSource, StorageMedium, Volume};
+use skep_api::{Container, EmptyDirVolumeSource, Pod, StorageMedium, Volume, stack::ContainerOptions};
 
 use super::{
     VolumeError, ownership, tmpfs,
@@ -51,6 +51,32 @@ pub(super) fn set_up(
     let mode = MODE | sticky | fs_group.map_or(0, |_| SET_GID);
     fs::set_permissions(path, fs::Permissions::from_mode(mode))
         .map_err(|error| VolumeError::io("open up", path, &error))
+}
+
+/// The `tmpfs` mounts that a Compose service has for itself. As in Docker, a restart must not find the old pid files there.
+pub(super) fn of_one_run<'a>(pod: &'a Pod, container: &'a Container) -> impl Iterator<Item = &'a Volume> {
+    let is_service = ContainerOptions::of(&pod.metadata, &container.name).is_some();
+    pod.spec.volumes.iter().filter(move |volume| {
+        let users = pod
+            .spec
+            .all_containers()
+            .filter(|user| user.volume_mounts.iter().any(|mount| mount.name == volume.name));
+        is_service
+            && volume
+                .empty_dir
+                .as_ref()
+                .is_some_and(|source| source.medium == StorageMedium::Memory)
+            && users.map(|user| &user.name).eq([&container.name])
+    })
+}
+
+/// Replaces an emptyDir in memory with an empty one.
+pub(super) fn renew(path: &Path, volume: &Volume, fs_group: Option<u32>) -> Result<(), VolumeError> {
+    let Some(source) = &volume.empty_dir else {
+        return Ok(());
+    };
+    tmpfs::unmount_all(path)?;
+    set_up(path, source, fs_group)
 }
 
 /// True for an emptyDir on disk, not in memory.

@@ -86,9 +86,18 @@ impl Volumes {
     }
 
     /// The mounts for a run of a container: its volume mounts, and the file for its termination message. The volumes have
-    /// to be set up.
+    /// to be set up. The `tmpfs` mounts of a Compose service are emptied.
     pub fn mounts(&self, pod: &Pod, container: &Container, attempt: u32) -> Result<Vec<Mount>, VolumeError> {
         let mut mounts = Vec::new();
+        if attempt > 0 {
+            for volume in empty_dir::of_one_run(pod, container) {
+                empty_dir::renew(
+                    &self.pod_paths.volume(pod, volume)?,
+                    volume,
+                    ownership::fs_group(pod),
+                )?;
+            }
+        }
         for (index, wanted) in container.volume_mounts.iter().enumerate() {
             mounts.push(self.mount(pod, container, index, wanted)?);
         }

@@ -154,7 +154,7 @@ fn the_daily_verbs_do_what_those_of_compose_do() {
     assert_refused(&ours.run("up --detach=false", "2"), "sick is unhealthy");
     assert_contains(
         &ours.ok("deploy --dry-run --copy-files").stderr,
-        "--copy-files copies nothing new",
+        "--copy-files copies only small read-only files",
     );
 
     // Compose runs the project again, on other volumes than those that the stack has left.

@@ -14,7 +14,8 @@ services:
     image: {image}
     restart: always
     stop_grace_period: 0s
-    entrypoint: [sh, -c, 'until [ -e /crash ]; do sleep 0.2; done; exit 1']
+    tmpfs: [/run]
+    entrypoint: [sh, -c, 'until [ -e /run/crash ]; do sleep 0.2; done; exit 1']
 END
 "
     )
@@ -22,7 +23,10 @@ END
 
 #[track_caller]
 fn assert_runs(site: &Site, build: u32) {
-    let seen = site.until(1, "skep stack exec shop db sh -ec '[ ! -e /crash ]; echo $BUILD'");
+    let seen = site.until(
+        1,
+        "skep stack exec shop db sh -ec '[ ! -e /run/crash ]; echo $BUILD'",
+    );
     assert_eq!(seen.trim(), build.to_string());
 }
 
@@ -40,7 +44,10 @@ fn an_image_of_the_engine_stays_through_crashes_and_comes_back_with_a_rollback()
             + &project("db")
             + "skep stack up --wait --resolve-image never; docker tag db first"),
     );
-    site.ok(1, &(build("db", 2) + "skep stack exec -d shop db touch /crash"));
+    site.ok(
+        1,
+        &(build("db", 2) + "skep stack exec -d shop db touch /run/crash"),
+    );
     site.until(1, "skep stack ps shop -o yaml | grep 'restarts: 1'");
     assert_runs(&site, 1);
     assert!(has_newer(&site));
@@ -131,7 +138,10 @@ fn a_user_without_an_engine_updates_an_image_that_a_drain_leaves_as_it_is() {
     assert!(join(&mut site, 1, 2, "node"));
     serve_registry(&site, 2);
     a_node_keeps_to_its_own_build(&site);
-    site.ok(1, "skep drain m1 --timeout 90s; skep uncordon m1");
+    site.ok(
+        1,
+        "skep drain m1 --delete-emptydir-data --timeout 90s; skep uncordon m1",
+    );
     assert_runs(&site, 1);
     site.ok(1, &as_ann("up --wait"));
     assert_runs(&site, 2);
