@@ -40,6 +40,8 @@ pub struct Surroundings {
     pub forbids_host_paths: bool,
     /// True if the cluster has one node.
     pub has_one_node: bool,
+    /// True if the client's node is cordoned or tainted.
+    pub is_closed: bool,
 }
 
 /// A network of the engine.

@@ -105,7 +105,12 @@ impl Converter<'_> {
         let around = &site.surroundings;
         let is_here =
             matches!(&site.directory, Directory::On { node, .. } if site.node.as_ref() == Some(node));
-        let stays = self.reaches_directory(service) || around.has_one_node && !service.is_global();
+        let has_mounts = around
+            .workloads
+            .get(&service.name)
+            .is_some_and(|old| old.mounted_files.is_some());
+        let can_run_here = self.other_node(service).is_none() && (has_mounts || !around.is_closed);
+        let stays = can_run_here && !service.is_swarms() || around.has_one_node && !service.is_global();
         is_here && stays && site.copy_to.is_none() && !around.forbids_host_paths
     }
 

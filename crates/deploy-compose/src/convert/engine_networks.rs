@@ -60,9 +60,6 @@ impl Converter<'_> {
             self.project.root["networks"][key]["driver"].str() == "overlay",
             |network| !network.is_local,
         );
-        let elsewhere = self
-            .former_node(service)
-            .filter(|former| site.node.as_ref().is_some_and(|node| node != former));
         Some(if service.node["labels"][CHOICE].str() == "false" {
             format!("its label {CHOICE} is false")
         } else if around.forbids_host_paths {
@@ -76,7 +73,7 @@ impl Converter<'_> {
         } else if self.is_shared_network(key) && !self.is_allowed_network(&name) {
             format!("no administrator has allowed the network {name}")
         } else {
-            format!("it runs on node {}", elsewhere?)
+            format!("it runs on node {}", self.other_node(service)?)
         })
     }
 

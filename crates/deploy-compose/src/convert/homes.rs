@@ -6,7 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
-use skep_api::well_known::SELECTED_NODE;
+use skep_api::{
+    stack::{anonymous_claim, member_name},
+    well_known::SELECTED_NODE,
+};
 
 use super::{
     Converter, Service, ports,
@@ -69,6 +72,31 @@ impl Converter<'_> {
             location: DataLocation::Address(text),
             node: None,
         })
+    }
+
+    /// The node of a service's pod or claims, if that is not the client's.
+    pub(super) fn other_node(&self, service: &Service<'_>) -> Option<&str> {
+        let site = &self.options.site;
+        let here = site.node.as_deref()?;
+        let volumes = service.node["volumes"]
+            .items()
+            .iter()
+            .filter(|entry| entry["type"].str() != "bind");
+        let claims = volumes.map(|entry| {
+            entry["source"].filled().map_or_else(
+                || anonymous_claim(&service.name, entry["target"].str()),
+                member_name,
+            )
+        });
+        let listed = claims
+            .chain([home_of(service)])
+            .filter_map(|name| site.claims.get(&name));
+        let of_image = site
+            .claims
+            .values()
+            .filter(|claim| claim.image_volume_of.as_ref() == Some(&service.name));
+        let nodes = listed.chain(of_image).filter_map(|claim| claim.node.as_deref());
+        nodes.chain(self.former_node(service)).find(|node| *node != here)
     }
 
     /// The node that a pod's data is known to be on.

@@ -129,7 +129,8 @@ fn only_what_nobody_writes_is_a_copy() {
           reader: {image: a, volumes: ['./data/out:/d:ro']}
           writer: {image: a, volumes: ['./data:/d']}",
     );
-    let project = project.file("conf/a", "a").file("data/out/b", "b").on_node();
+    let mut project = project.file("conf/a", "a").file("data/out/b", "b").on_node();
+    project.site.copy_to = Some("a".to_owned());
     assert_eq!(project.sources("web"), ["copy"]);
     assert_eq!(project.sources("reader"), ["/srv/shop/data/out", "reader-home"]);
     assert_eq!(project.sources("writer"), ["/srv/shop/data", "reader-home"]);
@@ -334,4 +335,27 @@ fn an_images_volume_stays_with_a_service_that_gets_more_replicas() {
             .report()
             .contains("the data stays in claim web-state")
     );
+}
+
+#[test]
+fn a_read_only_file_is_mounted_if_its_service_can_run_beside_it() {
+    let project = || {
+        web("volumes: ['./conf:/c:ro', 'data:/d']")
+            .file("conf", "a")
+            .on_node()
+    };
+    assert_eq!(project().sources("web"), ["/srv/shop/conf", "data", "web-home"]);
+    let mut cordoned = project();
+    cordoned.site.surroundings.is_closed = true;
+    let mut guarded = project();
+    guarded.site.surroundings.forbids_host_paths = true;
+    for apart in [
+        project().with_claim("data", "b"),
+        project().ran("web", "b", &[]),
+        cordoned,
+        guarded,
+    ] {
+        assert_eq!(apart.sources("web"), ["copy", "data"]);
+        assert!(apart.report().contains("a copy of ./conf"));
+    }
 }

@@ -33,7 +33,26 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
+    skep.io/all-ports: "true"
+  labels:
+    skep.io/stack: shop
+  name: my-db-vip
+  namespace: shop
+spec:
+  ports:
+  - name: all
+    port: 9
+  publishNotReadyAddresses: true
+  selector:
+    name.skep.io/my-db: "true"
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
     skep.io/compose-name: my_db,-my_db-,._back,_my_db_
+    skep.io/networks: shop_back
+    skep.io/stable-address: my-db-vip
   labels:
     skep.io/stack: shop
   name: my-db
@@ -49,6 +68,8 @@ kind: Service
 metadata:
   annotations:
     skep.io/compose-name: sql,._back
+    skep.io/networks: shop_back
+    skep.io/stable-address: my-db-vip
   labels:
     skep.io/stack: shop
   name: sql
@@ -63,7 +84,25 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
+    skep.io/all-ports: balanced
+  labels:
+    skep.io/stack: shop
+  name: web-vip
+  namespace: shop
+spec:
+  ports:
+  - name: all
+    port: 9
+  selector:
+    name.skep.io/web: "true"
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
     skep.io/compose-name: web,-web-,._back,._default,_web_
+    skep.io/networks: shop_back,shop_default
+    skep.io/stable-address: web-vip
   labels:
     skep.io/stack: shop
   name: web

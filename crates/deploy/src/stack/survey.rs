@@ -117,6 +117,9 @@ impl Survey {
         site.surroundings =
             surroundings::of_cluster(ctx, stack, &namespace, &workloads, site.opens_localhost).await?;
         site.surroundings.has_one_node = nodes.len() == 1;
+        site.surroundings.is_closed = nodes
+            .iter()
+            .any(|node| is_here(node) && (node.spec.unschedulable || !node.spec.taints.is_empty()));
         if let (Some(_), Directory::On { node, path }) = (copy_to, &site.directory) {
             ctx.warn(format_args!(
                 "--copy-files copies only small read-only files: the stack mounts the project's directory {path} on node {node}"
