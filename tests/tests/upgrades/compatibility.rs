@@ -302,6 +302,34 @@ fn a_node_of_format_18_keeps_its_blocks_and_its_engine() {
 }
 
 #[test]
+fn a_password_and_the_files_of_a_stack_of_format_19_still_open() {
+    let cluster = opened(19);
+    let post = |path: &str, body: &str| {
+        let mut curl = Command::new("curl");
+        curl.args(["-s", "--noproxy", "*", "--json", body, "--unix-socket"])
+            .arg(cluster.path("data/skep.sock"));
+        let answer = curl
+            .arg(format!("http://skep/dashboard/api/{path}"))
+            .output()
+            .expect("curl is installed");
+        serde_json::from_slice::<Value>(&answer.stdout).expect("JSON")
+    };
+    let session = post(
+        "session/password",
+        r#"{"user": "keeper", "password": "bees keep their honey"}"#,
+    );
+    assert!(session["token"].is_string(), "{session}");
+    let source = post(
+        "operations/query",
+        r#"{"source": {"namespace": "hive", "name": "hive"}}"#,
+    );
+    assert!(
+        source["texts"][0]["text"].to_string().contains("# The hive"),
+        "{source}"
+    );
+}
+
+#[test]
 fn an_application_of_format_12_goes_back_to_its_stored_release() {
     let cluster = opened(12);
     let value = || cluster.object("configmap/about")["data"].take();
