@@ -184,7 +184,10 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
     );
     assert_eq!(
         rows(cluster, "ps", "ours", "service=db")[0]["data"],
-        "volume data, the image's volume /state"
+        format!(
+            "volume data, {}, the image's volume /state",
+            cluster.path("ours/key").display()
+        )
     );
     ours.ok("up --detach=false");
     eventually("the seed is shown as completed", SOON, || {

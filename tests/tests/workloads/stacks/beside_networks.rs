@@ -68,7 +68,7 @@ services:
     networks: {default: , edge: {aliases: [docs]}}
   names:
     <<: *web
-    entrypoint: [/dnsmasq, --no-daemon, --no-resolv, --address=/printer.test/192.0.2.44]
+    entrypoint: [/dnsmasq, --no-daemon, --user=, --group=, --no-resolv, --address=/printer.test/192.0.2.44]
     volumes: ['/usr/sbin/dnsmasq:/dnsmasq:ro', '/lib:/lib:ro', '/lib64:/lib64:ro']
     networks: {default: {ipv4_address: 172.29.7.53}}
 ";

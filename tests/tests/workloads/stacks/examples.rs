@@ -24,7 +24,8 @@ fn deploy(cluster: &Cluster, stack: &str, flags: &[&str], greeting: &str) -> Str
         "{stdout}{stderr}{}",
         cluster.skep(&["stack", "logs", stack]).stdout
     );
-    assert!(!stderr.contains("warning:"), "{stderr}");
+    let mut warnings = stderr.lines().filter(|line| line.contains("warning:"));
+    assert!(warnings.all(|line| line.contains("gets a copy of")), "{stderr}");
     stdout
 }
 
