@@ -49,6 +49,7 @@ async function findsProblems({ page, isAdmin, look }) {
   assert.equal(/wiki|nightly/.test(await answer(page, "overview")), isAdmin);
   await look("overview");
   await activate(page, "link", /shop\/web:/);
+  await sees(page, ".callout", "db to be healthy");
   await sees(page, "tr", "waiting until db is healthy");
 }
 

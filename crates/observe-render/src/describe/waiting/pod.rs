@@ -3,7 +3,7 @@
 use skep_api::{
     Condition, ConditionStatus, Container, ContainerState, ContainerStateTerminated, ContainerStateWaiting,
     ContainerStatus, Event, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, Probe, Time,
-    duration, stack::Ending,
+    duration, stack::Ending, stack::StartCondition,
 };
 use skep_proto::pod_messages::{back_off, is_about_probe, is_pull_failed, parse_back_off, parse_pull_cause};
 use skep_state::State;
@@ -78,6 +78,14 @@ fn ending(pod: &Pod, now: Time) -> String {
 }
 
 fn placement(pod: &Pod) -> String {
+    let gates = pod.spec.scheduling_gates.iter();
+    let awaited: Vec<String> = gates
+        .filter_map(|gate| StartCondition::of_gate(&gate.name))
+        .map(|(condition, service)| format!("{service} to be {}", condition.as_str()))
+        .collect();
+    if !awaited.is_empty() {
+        return awaited.join(" and ");
+    }
     let scheduled = Condition::find(&pod.status.conditions, "PodScheduled");
     match scheduled.filter(|condition| condition.status != ConditionStatus::True) {
         Some(condition) if !condition.message.is_empty() => {
