@@ -51,6 +51,7 @@ def proofs() -> list[Slice]:
         tests("replication-model", "--test model", 5, "SKEP_MODEL_FAULTS=3"),
         tests("site-lives", "--test operations --run-ignored only site::life", 18, "SKEP_SEED=$SEED"),
         tests("compose-days", "--test operations --run-ignored only site::stacks", 10, "SKEP_SEED=$SEED"),
+        tests("dashboard-personas", "--test operations dashboard_operations --test-threads 2", 12, "PERSONAS=0,1,2,3"),
         tests("policy-pairs", "-p skep-net-kernel --run-ignored only", 6),
         tests("policy-matrix", f"{ignored} policy::", 10),
         tests("containerd-store", "--engine 28 --test docker", 3, "SKEP_IMAGE_STORE=containerd"),

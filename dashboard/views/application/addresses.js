@@ -1,4 +1,4 @@
-// Links to an application: the Ingresses that lead to it, and its published TCP ports.
+// Links to an application: the Ingresses and routers of Traefik that lead to it, and its published TCP ports.
 
 /** @import { Application, Ingress, PublishingPod, Service } from "../../operations/types.js" */
 /** @import { ApiObject } from "../../types.js" */
@@ -29,7 +29,12 @@ export async function addressCard(application, objects) {
       ([, target]) => isStack(application) || near.some(({ metadata }) => metadata.name === target),
     );
   });
-  const all = new Map([...routed, ...services.flatMap((service) => ofService(service, node)), ...pods.flatMap(ofPod)]);
+  const all = new Map([
+    ...routed,
+    ...services.flatMap((service) => ofService(service, node)),
+    ...pods.flatMap(ofPod),
+    ...pods.flatMap(ofTraefik),
+  ]);
   const lines = [...all].slice(0, ADDRESSES_MAX).map(([url, target]) => {
     const address = url.includes("*")
       ? url
@@ -64,6 +69,21 @@ function ofService({ metadata, spec, status }, node) {
       `${origin(isSecure, balancer ?? node)}:${balancer ? port : nodePort}/`,
       metadata.labels?.["skep.io/service"] ?? metadata.name,
     ];
+  });
+}
+
+/** The hosts in a service's labels, which are annotations of its pods. @param {PublishingPod} pod @returns {Address[]} */
+function ofTraefik({ metadata: { annotations = {} } }) {
+  if (annotations["traefik.enable"] === "false") return [];
+  return Object.entries(annotations).flatMap(([key, rule]) => {
+    const [, prefix, router] = /^(traefik\.http\.routers\.([^.]+))\.rule$/.exec(key) ?? [];
+    if (!router) return [];
+    const hasTls = Object.entries(annotations).some(
+      ([name, value]) => name.startsWith(`${prefix}.tls`) && value !== "false",
+    );
+    const isSecure = hasTls || /websecure|https/.test(annotations[`${prefix}.entrypoints`] ?? "");
+    const hosts = [...rule.matchAll(/(?<!!)Host\([`"]([\w.-]+)[`"]/g)];
+    return hosts.map(([, host]) => /** @type {Address} */ ([`${origin(isSecure, host)}/`, router]));
   });
 }
 

@@ -22,6 +22,9 @@ import {
   tick,
 } from "./steps.js";
 
+/** These also put the stack on a network of the engine, which an edit has to keep. */
+const ROUTER = "    labels: ['traefik.http.routers.web.rule=Host(`shop.test`)', traefik.http.routers.web.tls=true]\n";
+
 /** @typedef {{name: string, directory: string, url: string}} Stack */
 
 /** It is built, has a private key, and crashes once. */
@@ -46,7 +49,7 @@ describe("a stack's page", () => {
 async function livesWithStack(persona, index) {
   const name = `shop${index}`;
   const directory = directoryWith({
-    "compose.yaml": shop(8100 + index, `localhost/${name}:latest`) + WORKER,
+    "compose.yaml": shop(8100 + index, `localhost/${name}:latest`) + ROUTER + WORKER,
     ".env": "WORD=hello\r\n",
     Dockerfile: `FROM ${BUSYBOX}\nENV BUILD=worker\n`,
     "conf/motd": "open",
@@ -70,6 +73,7 @@ async function livesWithStack(persona, index) {
 async function looks(page, { name }) {
   const [web] = JSON.parse(await skep(`stack services ${name} -o json`));
   await sees(page, "tr", `${web.state}1/1${web.ports[0]}`);
+  await sees(page, "a.address", "https://shop.test/");
   await inspectOnce(page, "application");
   await openTab(page, "Logs");
   await sees(page, ".log div", "working");
