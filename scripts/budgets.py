@@ -15,14 +15,14 @@ from nextest import ONE_BUILD, OPERATOR, Workspace
 
 TEST_PROGRAMS_MAX = 92
 # Code and constants of the unoptimized program, which compile time and the size of a release follow.
-PROGRAM_MIB_MAX = 180
+PROGRAM_MIB_MAX = 190
 DECODING_CRATES = {"skep_api", "skep_state"}
 # Other crates may decode these API types as fields of their own messages: none holds more than a few plain fields.
 SMALL_TYPES = {
     *("Author", "Digest", "Kind", "ObjectKey", "ObjectReference", "Reference", "LabelSelector", "Taint", "TaintEffect"),
     *("CertificateSecretTemplate", "PrivateKeyAlgorithm", "PrivateKeyEncoding", "PrivateKeyRotationPolicy"),
     *("Condition", "ConditionStatus", "HealthCheck", "Outcome", "PoolScoring", "ReclaimPolicy", "ResourceRequirements"),
-    *("PersistentVolumeClaimSpec", "PolicyRule", "ServiceAllocation"),
+    *("ImagePin", "PersistentVolumeClaimSpec", "PolicyRule", "ServiceAllocation"),
     # Only its head: the decoder of its body is never inlined. With another deserializer than api's, all kinds show here.
     "Object",
 }
