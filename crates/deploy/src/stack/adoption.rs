@@ -7,11 +7,12 @@ use skep_client::{Context, Header, ResourceId, errors, live, reads};
 use skep_deploy_compose::{Adopted, Directory};
 
 use super::{
-    DeployOptions, RemoveOptions, Survey,
+    DeployOptions, RemoveOptions, Services, Survey, docker,
     former::{self, Former, Undo},
     inventory::{Item, STORAGE},
     remove,
     starts::Starts,
+    status::Service,
 };
 
 /// Namespace annotation: a list of [`Undo`], as JSON.
@@ -34,7 +35,7 @@ impl Survey {
             ));
         }
         let running = self.running();
-        if self.is_deployed && !options.adopt {
+        if self.is_deployed && !options.adopt && running.iter().all(|former| former.has_pod) {
             for former in running {
                 ctx.warn(format_args!(
                     "{} runs beside the stack: --adopt stops it",
@@ -133,7 +134,7 @@ impl Survey {
     pub(super) fn running(&self) -> Vec<&Former> {
         self.former
             .iter()
-            .filter(|former| former.undo.is_some())
+            .filter(|former| former.undo.is_some() && !self.scope.untouched.contains(&former.service))
             .collect()
     }
 }
@@ -153,6 +154,7 @@ pub async fn hand_back(ctx: &Context, stack: &str) -> anyhow::Result<()> {
         })?;
     }
     let starts = Starts::of(&record).await?;
+    warn_of_old_images(ctx, stack, &record).await?;
     remove(ctx, stack, RemoveOptions::default()).await?;
     starts.run(ctx).await.with_context(|| {
         format!("stack {stack} is removed, but the project is not up: start it with `docker compose up -d`")
@@ -161,6 +163,26 @@ pub async fn hand_back(ctx: &Context, stack: &str) -> anyhow::Result<()> {
         Err(error) if !errors::is_not_found(&error) => Err(error),
         _ => ctx.print(&format!("stack {stack} handed back\n")),
     }
+}
+
+/// An old program may damage data that a newer one has migrated.
+async fn warn_of_old_images(ctx: &Context, stack: &str, record: &[Undo]) -> anyhow::Result<()> {
+    let services = Services::read_any(ctx, stack).await?;
+    let containers = record
+        .iter()
+        .filter(|undo| matches!(undo, Undo::Container { .. }));
+    let containers =
+        docker::inspect("container", &Vec::from_iter(containers.map(Undo::id)).join(" ")).await?;
+    for former in containers.iter().filter_map(former::of_container) {
+        let pin = services.find(&former.service).and_then(Service::pin);
+        if pin.is_some_and(|pin| !pin.id.is_empty() && Some(pin.id) != former.image_id) {
+            ctx.warn(format_args!(
+                "{} has another image than the stack has run on its data: `docker compose up -d` updates it",
+                former.title
+            ));
+        }
+    }
+    Ok(())
 }
 
 async fn record(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Undo>> {

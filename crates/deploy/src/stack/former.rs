@@ -33,6 +33,10 @@ pub(super) struct Former {
     pub(super) title: String,
     /// Swarm's names of the machines that run it; none for a container of this machine.
     pub(super) hosts: Vec<String>,
+    /// The id of a container's image.
+    pub(super) image_id: Option<String>,
+    /// True if the stack has a pod of its service.
+    pub(super) has_pod: bool,
     /// Docker volumes by path.
     pub(super) volumes: BTreeMap<String, String>,
     /// The project's directory, if its container was started in one.
@@ -91,7 +95,7 @@ pub(super) async fn find(project: &Project) -> anyhow::Result<Vec<Former>> {
     Ok(found)
 }
 
-fn of_container(container: &Value) -> Option<Former> {
+pub(super) fn of_container(container: &Value) -> Option<Former> {
     let labels = &container["Config"]["Labels"];
     let policy = &container["HostConfig"]["RestartPolicy"];
     if labels["com.docker.compose.oneoff"] == "True" {
@@ -107,6 +111,8 @@ fn of_container(container: &Value) -> Option<Former> {
         service: member_name(labels["com.docker.compose.service"].as_str()?),
         title: format!("container {}", text(&container["Name"]).trim_start_matches('/')),
         hosts: Vec::new(),
+        image_id: container["Image"].as_str().map(str::to_owned),
+        has_pod: false,
         volumes: volumes(&container["Mounts"], "Destination", "Name"),
         directory: labels[DIRECTORY].as_str().map(str::to_owned),
         undo: (ran || restart == "always").then(|| Undo::Container {
@@ -153,6 +159,8 @@ async fn of_service(stack: &str, service: &Value) -> anyhow::Result<Former> {
         )
     });
     Ok(Former {
+        image_id: None,
+        has_pod: false,
         service: member_name(name.strip_prefix(stack).unwrap_or(name)),
         title: format!("service {name} of Swarm"),
         hosts,

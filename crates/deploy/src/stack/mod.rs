@@ -10,6 +10,7 @@ mod earlier;
 mod former;
 mod images;
 pub mod inventory;
+mod local_images;
 mod local_node;
 mod one_off;
 mod options;

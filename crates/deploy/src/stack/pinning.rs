@@ -110,7 +110,10 @@ impl Pinning<'_> {
         let resolved = stream::iter(tags).map(|tag| async move {
             let users = Vec::from_iter(containers.iter().copied().filter(|user| user.image == tag));
             let meanings = match self.resolve(&tag, &users).await {
-                Err(error) if matches!(self.pull, Pull::Policy | Pull::Missing) => {
+                Err(error)
+                    if matches!(self.pull, Pull::Policy | Pull::Missing)
+                        && !self.causes_outage(&tag, &users).await =>
+                {
                     self.warn(&tag, &users, &error);
                     Meanings::default()
                 }
@@ -149,6 +152,42 @@ impl Pinning<'_> {
         Ok(Meanings { pins, is_pulled })
     }
 
+    /// True if a service that runs would be stopped for an image that its node lacks. Of several nodes, another may have it.
+    async fn causes_outage(&self, tag: &str, users: &[&Container]) -> bool {
+        let survey = self.survey;
+        let adopts = self.options.adopt && survey.running().iter().any(|former| former.image_id.is_some());
+        let is_replaced = |user: &&Container| {
+            self.tags
+                .deployed
+                .find(&user.name)
+                .is_some_and(|service| service.image() != tag)
+        };
+        let replaces = survey.scope.requires_images
+            && survey.site.surroundings.has_one_node
+            && users.iter().any(is_replaced);
+        (adopts || replaces)
+            && self
+                .tags
+                .look_up(tag, ImageLookup::Present)
+                .await
+                .is_ok_and(|pins| pins.is_empty())
+    }
+
+    /// The image that a service has had so far, under skep or under Compose.
+    fn former_image(&self, container: &Container) -> Option<ImagePin> {
+        self.former_pin(container).or_else(|| {
+            let former = self
+                .survey
+                .running()
+                .into_iter()
+                .find(|former| former.service == container.name)?;
+            Some(ImagePin {
+                id: former.image_id.clone()?,
+                ..ImagePin::default()
+            })
+        })
+    }
+
     fn warn(&self, tag: &str, users: &[&Container], error: &anyhow::Error) {
         let effect = if users.iter().all(|user| self.former_pin(user).is_some()) {
             "stays as it was deployed"
@@ -180,7 +219,10 @@ impl Pinning<'_> {
                 object["spec"]["template"]["spec"]["containers"][index]["imagePullPolicy"] =
                     "IfNotPresent".into();
             }
-            if let Some(old) = self.former_pin(container).filter(|old| !old.is_same_image(&pin)) {
+            if let Some(old) = self
+                .former_image(container)
+                .filter(|old| !old.is_same_image(&pin))
+            {
                 let change = format!("from {} to {}", old.short_id(), pin.short_id());
                 self.report(&format!(
                     "image {} of {} moves {change}",

@@ -21,6 +21,8 @@ pub struct Scope {
     pub untouched: BTreeSet<String>,
     /// Their pods are replaced, also if nothing has changed.
     pub recreated: BTreeSet<String>,
+    /// As under Compose, no service is replaced unless its new image is there.
+    pub requires_images: bool,
 }
 
 impl Scope {

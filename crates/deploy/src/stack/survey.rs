@@ -1,9 +1,8 @@
 //! Finds out, before a conversion, where a stack's data is: in the cluster, and on the client's machine if that is a node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail, ensure};
-use serde_json::Value;
 use skep_api::{
     ConditionStatus, Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
     stack::{CONTAINER_OPTIONS, DIRECTORY, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
@@ -16,6 +15,7 @@ use super::{
     Scope, docker,
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
+    local_images::warn_of_local_images,
     local_node::{is_this_machine, settled_nodes, visible_nodes},
     restricted, surroundings,
 };
@@ -174,14 +174,27 @@ impl Survey {
             .flatten()
             .map(|(key, _)| member_name(key))
             .collect();
-        self.former = former?;
-        self.former.retain(|former| wanted.contains(&former.service));
+        for mut former in former? {
+            former.has_pod = self.site.services.contains_key(&former.service);
+            if wanted.contains(&former.service) {
+                self.former.push(former);
+            } else if former.undo.is_some() && !self.is_deployed {
+                ctx.warn(format_args!(
+                    "{} is not among the deployed services, and keeps running",
+                    former.title
+                ));
+            }
+        }
         self.site.surroundings.networks = surroundings::engine_networks(stack, &self.former).await?;
         if nodes.len() > 1 && !self.is_deployed && !self.former.is_empty() {
             warn_of_local_images(ctx, project).await;
         }
         // The pods have gone on with data of their own.
-        for former in self.former.iter().filter(|_| !self.is_deployed) {
+        for former in self
+            .former
+            .iter()
+            .filter(|former| !self.is_deployed || !former.has_pod && former.undo.is_some())
+        {
             let node = node_of(ctx, former, &self.site, nodes)?;
             self.site
                 .services
@@ -212,26 +225,6 @@ fn uses_machine(project: &Project) -> bool {
             .chain(section("configs"))
             .any(|content| content["file"].is_string())
         || section("networks").any(|network| network["external"] == true)
-}
-
-/// A service without data may move to a node that cannot pull its image.
-async fn warn_of_local_images(ctx: &Context, project: &Project) {
-    let builds = project.builds();
-    let mut images: BTreeSet<&str> = project.images().collect();
-    images.retain(|image| builds.iter().all(|build| build.image != *image));
-    for image in images {
-        let inspected = docker::run(&["image", "inspect", "--", image]).await.ok();
-        let found = inspected.and_then(|text| serde_json::from_str::<Value>(&text).ok());
-        if found.is_some_and(|found| is_from_no_registry(&found[0])) {
-            ctx.warn(format_args!("the image {image} is from no registry: if other nodes lack it, run `skep image push {image}` first"));
-        }
-    }
-}
-
-/// The containerd store has a digest for every image. There, only a recent Docker 29 tells, and only of images that it has built.
-fn is_from_no_registry(image: &Value) -> bool {
-    let identity = &image["Identity"];
-    image["RepoDigests"][0].is_null() || (identity.is_object() && identity["Pull"][0].is_null())
 }
 
 /// A stack keeps the directory that it mounts, also when it is deployed from another machine.
@@ -380,21 +373,4 @@ fn is_earlier(workload: &Item) -> bool {
         .is_none_or(|template| !template.metadata.annotations.contains_key(CONTAINER_OPTIONS))
         && !workload.is_deleting()
         && workload.condition("Failed", ConditionStatus::True).is_none()
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn a_digest_proves_a_registry_unless_the_engine_knows_better() {
-        let with =
-            |identity| is_from_no_registry(&json!({"RepoDigests": ["web@sha256:1"], "Identity": identity}));
-        assert!(is_from_no_registry(&json!({"RepoDigests": []})));
-        assert!(with(json!({"Build": [{}]})));
-        assert!(!with(json!({"Build": [{}], "Pull": [{}]})));
-        assert!(!with(Value::Null));
-    }
 }

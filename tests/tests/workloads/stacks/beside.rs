@@ -132,7 +132,7 @@ impl Project<'_> {
 }
 
 /// The service has a dependency and a claim, for which its pod would wait first.
-fn a_service_without_a_node_stops_nothing(adopted: Project<'_>, theirs: Project<'_>) {
+fn a_service_without_a_node_or_an_image_stops_nothing(adopted: Project<'_>, theirs: Project<'_>) {
     let path = theirs.cluster.path(theirs.name).join("compose.yaml");
     let file = fs::read_to_string(&path).unwrap();
     let seed = "  seed:\n    deploy: {placement: {constraints: [node.labels.rack == none]}}\n";
@@ -141,6 +141,8 @@ fn a_service_without_a_node_stops_nothing(adopted: Project<'_>, theirs: Project<
         &adopted.run("deploy --adopt", "2"),
         "no node can run service seed",
     );
+    fs::write(&path, file.replace("image: state", "image: 127.0.0.1:1/typo")).unwrap();
+    assert_refused(&adopted.run("deploy --adopt", "2"), "nothing was deployed");
     assert!(theirs.try_shell("db", "true").is_some());
     fs::write(path, file).unwrap();
 }
@@ -206,7 +208,7 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
         &adopted.ok("deploy --dry-run second").stderr,
         "port 8002 of this machine is in use",
     );
-    a_service_without_a_node_stops_nothing(adopted, theirs);
+    a_service_without_a_node_or_an_image_stops_nothing(adopted, theirs);
     assert!(cluster.object("namespace/theirs").is_null());
     assert_contains(
         &adopted.ok("deploy --adopt --detach=false").stderr,
@@ -235,6 +237,11 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
     assert_eq!(engine.docker_lines(&policy), ["always"]);
     theirs.ok("down --timeout=0");
 
+    files_are_copied_from_another_machine(ours);
+}
+
+fn files_are_copied_from_another_machine(ours: Project<'_>) {
+    let cluster = ours.cluster;
     // Outside the node's network namespace, the client is on another machine.
     let from_afar = |line: &str| {
         let mut command = cluster.command(&words(line));

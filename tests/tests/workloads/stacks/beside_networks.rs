@@ -5,7 +5,7 @@ use std::{
     os::unix::fs::{PermissionsExt, chown},
 };
 
-use skep_tests::{Cluster, Engine, WEB_V1, assert_contains, eventually, words};
+use skep_tests::{Cluster, Engine, WEB_V1, assert_contains, assert_refused, eventually, words};
 
 use super::{SOON, get, project::Project};
 
@@ -149,6 +149,13 @@ fn names_addresses_devices_and_files_are_as_under_compose() {
         (observe(cluster, "ours", true), expected.join().unwrap())
     });
     assert_eq!(seen, expected);
+    let typo = create(
+        cluster,
+        "ours",
+        true,
+        &format!("{SHOP}    image: 127.0.0.1:1/typo"),
+    );
+    assert_refused(&typo.run("up", "2"), "nothing was deployed");
     // Only `deploy` restarts a service for its edited file.
     let ours = create(cluster, "ours", true, SHOP);
     assert!(!ours.ok("up --dry-run").stdout.contains("restarts"));
@@ -204,6 +211,8 @@ fn projects_behind_traefik_move_in_one_at_a_time() {
     assert_contains(&plan, "proxy-traefik-1");
 
     let wiki = create(cluster, "wiki", true, WIKI);
+    deploy(wiki, "--adopt names", "1");
+    assert_refused(&wiki.run("up", "1"), "pass --adopt");
     deploy(wiki, "--adopt", "1");
     assert_connected(proxy, wiki, "wiki 1\n");
     proxy.is_skeps = true;

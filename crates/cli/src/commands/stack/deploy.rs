@@ -30,9 +30,9 @@ const DEFAULT_TIMEOUT: &str = "15m";
 pub(super) struct DeployArgs {
     #[command(flatten)]
     names: Names,
-    /// False for `up`, which leaves a service with an edited file running, as Compose does.
+    /// False for `up`, which treats edited files and missing images as Compose does.
     #[arg(skip)]
-    restarts_for_edits: bool,
+    is_deploy: bool,
     #[command(flatten)]
     files: FileArgs,
     /// Return at once; --detach=false is the same as --wait
@@ -98,7 +98,7 @@ pub(super) struct DeployArgs {
 impl DeployArgs {
     /// The first argument is the stack, unless `-p` names that.
     pub(super) async fn deploy(mut self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
-        self.restarts_for_edits = true;
+        self.is_deploy = true;
         let files = at.and(&self.files).read()?;
         let words = &self.names.words;
         let target = if words.is_empty() || at.project_name.is_some() {
@@ -176,7 +176,7 @@ impl DeployArgs {
         let mut options = Options {
             name: name.to_owned(),
             always_pull: self.resolve_image == "always",
-            restarts_for_edits: self.restarts_for_edits,
+            restarts_for_edits: self.is_deploy,
             site: survey.site.clone(),
             ..Options::default()
         };
@@ -204,7 +204,10 @@ impl DeployArgs {
     }
 
     fn scope(&self, selection: &Selection, named: &[String]) -> Scope {
-        let mut scope = Scope::default();
+        let mut scope = Scope {
+            requires_images: !self.is_deploy,
+            ..Scope::default()
+        };
         if !self.prune || !named.is_empty() {
             scope.untouched = selection.others();
         }
