@@ -12,7 +12,7 @@ use skep_image_transfer::Cluster;
 use super::{DeployOptions, builder::Builder, options::Building};
 
 /// The digits of an ID that make a tag, as `docker images` shows them.
-pub(super) const TAG_DIGITS: usize = 12;
+const TAG_DIGITS: usize = 12;
 
 /// Makes the images available to the nodes, and returns them by the names of their services.
 ///

@@ -21,7 +21,7 @@ use crate::{
     release::InstallOptions,
     stack::{
         DeployOptions, Pull, Survey,
-        images::TAG_DIGITS,
+        images::is_build_tag,
         inventory::{self, Item, WORKLOADS},
         pin_images, release, restricted,
     },
@@ -224,12 +224,6 @@ fn running_image(build: &Build, workloads: &[Item]) -> Option<String> {
                 .familiar(),
         )
     };
-    (!build.is_named || is_built(&image) && repository(&image) == repository(&build.image)).then_some(image)
-}
-
-/// A built image is tagged with its ID.
-fn is_built(image: &str) -> bool {
-    image
-        .rsplit_once(':')
-        .is_some_and(|(_, tag)| tag.len() == TAG_DIGITS && tag.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    (!build.is_named || is_build_tag(&image) && repository(&image) == repository(&build.image))
+        .then_some(image)
 }
