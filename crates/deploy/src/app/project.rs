@@ -42,7 +42,7 @@ pub(crate) struct StoredFile {
     pub owner: u32,
 }
 
-/// All about a path that decides how it is mounted.
+/// A path's metadata, which decides whether it is mounted or copied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub(crate) enum Outline {

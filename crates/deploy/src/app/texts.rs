@@ -20,7 +20,7 @@ const PATCHES: &str = "Patches of this site";
 pub struct Text {
     /// A path, or a title.
     pub name: String,
-    /// Its syntax and its effect, unless it is a file.
+    /// Help shown above the editor; empty for a file.
     pub hint: &'static str,
     /// Decoded.
     pub text: String,

@@ -26,7 +26,7 @@ use super::{
 /// The most images that are looked up or pulled at once.
 pub(super) const CONCURRENCY: usize = 4;
 
-/// Which images a deployment pulls.
+/// The pull policy of a deployment: `--pull`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Pull {
     /// As the `pull_policy` of each service says.
