@@ -29,6 +29,7 @@ mod json;
 mod key;
 mod kind;
 pub mod kinds;
+pub mod kubernetes;
 pub mod labels;
 pub mod merge;
 mod meta;

@@ -308,5 +308,6 @@ fn status(set: &ReplicaSet, count: Count) -> ReplicaSetStatus {
         available_replicas: count.available,
         observed_generation: set.metadata.generation,
         conditions: Vec::<Condition>::clone(&set.status.conditions),
+        terminating_replicas: None,
     }
 }

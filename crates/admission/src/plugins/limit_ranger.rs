@@ -113,6 +113,7 @@ pub fn check(state: &State, pod: &Pod) -> Vec<FieldError> {
         let whole = ResourceRequirements {
             requests: pod.spec.requests(),
             limits: pod.spec.limits(),
+            ..ResourceRequirements::default()
         };
         errors.extend(beyond(range, item, &whole, "spec"));
     }
@@ -199,6 +200,7 @@ pub(crate) fn check_claim(state: &State, claim: &PersistentVolumeClaim, path: &s
     let resources = ResourceRequirements {
         requests: size.clone(),
         limits: size.clone(),
+        ..ResourceRequirements::default()
     };
     let items = named_items(state, &claim.metadata.namespace, LimitType::PersistentVolumeClaim);
     items

@@ -51,6 +51,7 @@ pub fn pod_cgroup(pod: &Pod) -> Option<CgroupSpec> {
     let whole = ResourceRequirements {
         requests: spec.requests(),
         limits: spec.resources.limits.clone(),
+        ..ResourceRequirements::default()
     };
     Some(CgroupSpec {
         cpu_shares: cpu_shares(&whole),

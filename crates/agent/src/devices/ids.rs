@@ -65,5 +65,6 @@ fn one(id: String) -> ResourceHealth {
     ResourceHealth {
         resource_id: id,
         health: ResourceHealthStatus::Healthy,
+        message: None,
     }
 }

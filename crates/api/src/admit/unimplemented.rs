@@ -7,7 +7,7 @@ use serde_json::Value;
 pub(super) enum Foreign {
     /// Dropped silently: the value describes what skep does anyway, or was written by a Kubernetes server.
     Harmless,
-    /// Dropped with a warning: Kubernetes 1.33 drops it too, unless a feature gate is opened.
+    /// Dropped with a warning: Kubernetes drops it too, unless a feature gate is opened.
     Disabled,
     /// Refused or dropped with a warning, depending on the validation.
     NotImplemented,
@@ -32,38 +32,19 @@ const POINTLESS: &[(&str, &[&str])] = &[
 const SECURITY: &[(&str, &[&str])] = &[("CertificateSpec", &["nameConstraints"])];
 
 const DISABLED: &[(&str, &[&str])] = &[
-    ("ContainerStatus", &["stopSignal"]),
-    ("CSIDriverSpec", &["nodeAllocatableUpdatePeriodSeconds"]),
-    ("DeploymentStatus", &["terminatingReplicas"]),
     ("LeaseSpec", &["preferredHolder", "strategy"]),
-    ("Lifecycle", &["stopSignal"]),
     ("NodeSpec", &["configSource"]),
     ("NodeStatus", &["config", "phase"]),
-    ("NodeSystemInfo", &["swap"]),
-    ("PersistentVolumeClaimSpec", &["volumeAttributesClassName"]),
-    (
-        "PersistentVolumeClaimStatus",
-        &["currentVolumeAttributesClassName", "modifyVolumeStatus"],
-    ),
-    ("PersistentVolumeSpec", &["volumeAttributesClassName"]),
-    ("PodSpec", &["resourceClaims"]),
-    (
-        "PodStatus",
-        &["observedGeneration", "resize", "resourceClaimStatuses"],
-    ),
-    ("ReplicaSetStatus", &["terminatingReplicas"]),
-    ("ResourceRequirements", &["claims"]),
+    ("PodSpec", &["schedulingGroup"]),
+    ("PodStatus", &["nodeAllocatableResourceClaimStatuses", "resize"]),
     ("VolumeDataSource", &["namespace"]),
-    ("VolumeError", &["errorCode"]),
-    ("VolumeProjection", &["clusterTrustBundle"]),
+    ("VolumeMountStatus", &["volumeStatus"]),
+    ("VolumeProjection", &["clusterTrustBundle", "podCertificate"]),
 ];
 
 /// Fields of earlier and later versions of Kubernetes, of cert-manager, and of snapshots.
 const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
-    ("PodSpec", &["hostnameOverride", "workloadRef"]),
-    ("Container", &["restartPolicyRules"]),
-    ("EnvVarSource", &["fileKeyRef"]),
-    ("VolumeProjection", &["podCertificate"]),
+    ("PodSpec", &["workloadRef"]),
     ("ServiceSpec", &["topologyKeys"]),
     (
         "CertificateSpec",

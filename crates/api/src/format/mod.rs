@@ -18,7 +18,7 @@ use self::table::BUILT_IN;
 use crate::{Object, rollout};
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 19;
+pub const NEWEST: u32 = 20;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -40,6 +40,9 @@ pub const NODE_DATA_SINCE: u32 = 17;
 
 /// The first format whose servers store, and whose agents route, the additional address blocks of nodes.
 pub const ADDITIONAL_BLOCKS_SINCE: u32 = 18;
+
+/// The first format whose servers and agents follow the rules of Kubernetes 1.36.
+pub const KUBERNETES_1_36_SINCE: u32 = 20;
 
 /// A part of a document that needs a newer format.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,8 +5,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ImagePullPolicy, Lifecycle, ObjectFieldSelector, Probe, ResourceFieldSelector, ResourceList,
-    SecurityContext, VolumeMount, is_default,
+    ContainerResourceClaim, ContainerRestartPolicy, ContainerRestartRule, ImagePullPolicy, Lifecycle,
+    ObjectFieldSelector, Probe, ResourceFieldSelector, ResourceList, SecurityContext, VolumeMount,
+    is_default,
 };
 
 /// One container of a pod.
@@ -45,8 +46,8 @@ pub struct Container {
     /// Resource requests and limits.
     #[serde(skip_serializing_if = "is_default")]
     pub resources: ResourceRequirements,
-    /// `Always` makes an init container a sidecar: the containers after it start once it has started, it is restarted
-    /// whenever it exits, and it is stopped after the others. Other containers leave it out.
+    /// Overrides the pod's restart policy. `Always` makes an init container a sidecar: the containers after it start once
+    /// it has started, it is restarted whenever it exits, and it is stopped after the others.
     #[serde(skip_serializing_if = "is_default")]
     pub restart_policy: Option<ContainerRestartPolicy>,
     /// Volumes mounted into the container.
@@ -93,6 +94,9 @@ pub struct Container {
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "devicePath")))]
     pub volume_devices: Vec<VolumeDevice>,
+    /// Restarts by exit code. The first rule that matches decides; if none does, the container's `restartPolicy`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub restart_policy_rules: Vec<ContainerRestartRule>,
 }
 
 impl Default for Container {
@@ -123,6 +127,7 @@ impl Default for Container {
             target_container_name: String::new(),
             resize_policy: Vec::default(),
             volume_devices: Vec::default(),
+            restart_policy_rules: Vec::new(),
         }
     }
 }
@@ -158,14 +163,6 @@ pub struct VolumeDevice {
     pub name: String,
     /// The device's path in the container.
     pub device_path: String,
-}
-
-/// Restart policy of a single container, overriding the pod's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub enum ContainerRestartPolicy {
-    /// Restarted whenever it exits.
-    Always,
 }
 
 /// Source of a container's termination message.
@@ -264,6 +261,26 @@ pub struct EnvVarSource {
     /// A container's request or limit.
     #[serde(skip_serializing_if = "is_default")]
     pub resource_field_ref: Option<ResourceFieldSelector>,
+    /// A variable in a file that an earlier container has written.
+    #[serde(skip_serializing_if = "is_default")]
+    pub file_key_ref: Option<FileKeySelector>,
+}
+
+/// A variable in a file of an emptyDir volume. The file is read when the container starts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+#[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
+pub struct FileKeySelector {
+    /// The volume's name; the container need not mount it.
+    pub volume_name: String,
+    /// The file's path within the volume.
+    pub path: String,
+    /// The variable's name in the file.
+    pub key: String,
+    /// True where the file or the variable may be missing.
+    #[serde(skip_serializing_if = "is_default")]
+    pub optional: Option<bool>,
 }
 
 /// A key of a config map or secret.
@@ -319,4 +336,7 @@ pub struct ResourceRequirements {
     /// Reserved for the container on its node; the limits where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub requests: ResourceList,
+    /// The entries of the pod's `resourceClaims` that the container uses.
+    #[serde(skip_serializing_if = "is_default")]
+    pub claims: Vec<ContainerResourceClaim>,
 }

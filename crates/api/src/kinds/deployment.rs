@@ -138,4 +138,7 @@ pub struct DeploymentStatus {
     /// How often a replica set needed another name; written by Kubernetes only.
     #[serde(skip_serializing_if = "is_default")]
     pub collision_count: Option<i32>,
+    /// Number of pods that are being deleted and have not ended yet.
+    #[serde(skip_serializing_if = "is_default")]
+    pub terminating_replicas: Option<i32>,
 }

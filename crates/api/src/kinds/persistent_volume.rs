@@ -61,6 +61,9 @@ pub struct PersistentVolumeSpec {
     /// A volume of a storage driver.
     #[serde(skip_serializing_if = "is_default")]
     pub csi: Option<CsiVolumeSource>,
+    /// The VolumeAttributesClass whose parameters the volume has.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_attributes_class_name: Option<String>,
     /// A source for which skep has no driver.
     #[serde(flatten)]
     pub foreign: ForeignPersistentSource,

@@ -22,7 +22,7 @@ pub struct PersistentVolumeClaim {
     pub status: PersistentVolumeClaimStatus,
 }
 
-/// Desired state of a claim. Only the size may change.
+/// Desired state of a claim. Only the size and the attributes class may change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -48,6 +48,9 @@ pub struct PersistentVolumeClaimSpec {
     /// The same as `dataSource`.
     #[serde(skip_serializing_if = "is_default")]
     pub data_source_ref: Option<VolumeDataSource>,
+    /// The VolumeAttributesClass whose parameters a CSI driver is to give the volume.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_attributes_class_name: Option<String>,
 }
 
 /// The size that a claim requests.
@@ -99,6 +102,24 @@ pub struct PersistentVolumeClaimStatus {
     /// The progress of that expansion.
     #[serde(skip_serializing_if = "is_default")]
     pub allocated_resource_statuses: BTreeMap<String, String>,
+    /// The VolumeAttributesClass that is in effect.
+    #[serde(skip_serializing_if = "is_default")]
+    pub current_volume_attributes_class_name: Option<String>,
+    /// The progress of a change of that class.
+    #[serde(skip_serializing_if = "is_default")]
+    pub modify_volume_status: Option<ModifyVolumeStatus>,
+}
+
+/// The progress of a change of a volume's attributes class, as the driver's resizer reports it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct ModifyVolumeStatus {
+    /// The new class.
+    #[serde(skip_serializing_if = "is_default")]
+    pub target_volume_attributes_class_name: String,
+    /// Pending, InProgress or Infeasible.
+    pub status: String,
 }
 
 /// Whether a claim has a volume.
@@ -151,6 +172,13 @@ impl PersistentVolumeClaimSpec {
     /// The requested size.
     pub fn size(&self) -> Quantity {
         self.resources.requests.get(STORAGE).copied().unwrap_or_default()
+    }
+
+    /// The name of the VolumeAttributesClass, if there is one.
+    pub fn attributes_class(&self) -> Option<&str> {
+        self.volume_attributes_class_name
+            .as_deref()
+            .filter(|name| !name.is_empty())
     }
 
     /// The name of the storage class; empty if there is none.

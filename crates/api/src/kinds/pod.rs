@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Affinity, Container, ObjectMeta, PodSchedulingGate, PodSecurityContext, PodStatus, PreemptionPolicy,
-    ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint, Volume, is_default,
+    Affinity, Container, ObjectMeta, PodResourceClaim, PodSchedulingGate, PodSecurityContext, PodStatus,
+    PreemptionPolicy, ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint,
+    Volume, is_default,
 };
 
 /// Containers that run on one node and share its lifetime, address and volumes.
@@ -162,6 +163,14 @@ pub struct PodSpec {
     /// The operating system that the containers need.
     #[serde(skip_serializing_if = "is_default")]
     pub os: Option<PodOs>,
+    /// The host name that the containers see, in place of `hostname` and `subdomain`. DNS records do not follow it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hostname_override: Option<String>,
+    /// Claims of devices. skep allocates none, so the pod waits.
+    #[serde(skip_serializing_if = "is_default")]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "retainKeys")))]
+    pub resource_claims: Vec<PodResourceClaim>,
 }
 
 impl PodSpec {
@@ -211,6 +220,8 @@ impl Default for PodSpec {
             runtime_class_name: None,
             host_users: None,
             os: None,
+            hostname_override: None,
+            resource_claims: Vec::new(),
         }
     }
 }

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use crate::{
-    Condition, ConditionStatus, Container, ContainerPort, Kind, Pod, PodPhase, PodSpec, QosClass, Quantity,
-    ResourceList, ResourceRequirements, Taint, Time, Toleration, TolerationOperator,
+    Condition, ConditionStatus, Container, ContainerPort, ContainerRestartPolicy, Kind, Pod, PodPhase,
+    PodSpec, QosClass, Quantity, ResourceList, ResourceRequirements, Taint, Time, Toleration,
+    TolerationOperator,
 };
 
 impl Pod {
@@ -193,9 +194,9 @@ impl Container {
             .is_some_and(|context| context.privileged == Some(true))
     }
 
-    /// True for an init container that runs as long as the pod does.
+    /// True if this init container runs as long as the pod does. Meaningless for other containers.
     pub fn is_sidecar(&self) -> bool {
-        self.restart_policy.is_some()
+        self.restart_policy == Some(ContainerRestartPolicy::Always)
     }
 
     /// The request for one resource, or the limit if none is stated.
@@ -250,6 +251,7 @@ mod tests {
         let resources = ResourceRequirements {
             requests: list(requests),
             limits: list(limits),
+            ..ResourceRequirements::default()
         };
         Container {
             resources,
@@ -283,7 +285,7 @@ mod tests {
     #[test]
     fn sidecars_count_with_what_runs_beside_them() {
         let sidecar = |cpu: &str| Container {
-            restart_policy: Some(crate::ContainerRestartPolicy::Always),
+            restart_policy: Some(ContainerRestartPolicy::Always),
             ..container(&[("cpu", cpu)], &[("memory", "64Mi")])
         };
         // As in Kubernetes: an init container runs beside the sidecars before it, regular containers beside all of them.

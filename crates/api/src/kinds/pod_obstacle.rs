@@ -13,6 +13,11 @@ impl PodSpec {
         if self.os.as_ref().is_some_and(|os| os.name != OsName::Linux) {
             return Some("os.name: skep's nodes run Linux".to_owned());
         }
+        if !self.resource_claims.is_empty() {
+            return Some(
+                "resourceClaims: skep allocates no devices by claims; request a node's device in resources.limits, such as nvidia.com/gpu: 1".to_owned(),
+            );
+        }
         self.volumes.iter().enumerate().find_map(|(index, volume)| {
             if let Some(source) = volume.foreign.unsupported() {
                 return Some(format!(

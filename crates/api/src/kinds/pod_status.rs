@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, RecursiveReadOnly, ResourceList, ResourceRequirements, Time, is_default};
+use crate::{
+    Condition, PodExtendedResourceClaimStatus, PodResourceClaimStatus, RecursiveReadOnly, ResourceList,
+    ResourceRequirements, Time, is_default,
+};
 
 /// Observed state of a pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +56,23 @@ pub struct PodStatus {
     #[serde(skip_serializing_if = "is_default", rename = "hostIPs")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "ip")))]
     pub host_ips: Vec<PodIp>,
+    /// The generation that this status describes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub observed_generation: i64,
+    /// The requests that the node has granted to a pod with its own `resources`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allocated_resources: ResourceList,
+    /// The pod's own requests and limits that are in effect.
+    #[serde(skip_serializing_if = "is_default")]
+    pub resources: Option<Box<ResourceRequirements>>,
+    /// The ResourceClaims that were made from templates.
+    #[serde(skip_serializing_if = "is_default")]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "retainKeys")))]
+    pub resource_claim_statuses: Vec<PodResourceClaimStatus>,
+    /// The ResourceClaim that another scheduler made for extended resources.
+    #[serde(skip_serializing_if = "is_default")]
+    pub extended_resource_claim_status: Option<Box<PodExtendedResourceClaimStatus>>,
 }
 
 impl PodStatus {
@@ -149,6 +169,9 @@ pub struct ContainerStatus {
     /// The user of the first process.
     #[serde(skip_serializing_if = "is_default")]
     pub user: Option<Box<ContainerUser>>,
+    /// The signal that stops the container.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stop_signal: Option<String>,
 }
 
 /// A mounted volume.
@@ -214,6 +237,9 @@ pub struct ResourceHealth {
     pub resource_id: String,
     /// Health of the device or CPU.
     pub health: ResourceHealthStatus,
+    /// The cause of that health, for people.
+    #[serde(skip_serializing_if = "is_default")]
+    pub message: Option<String>,
 }
 
 /// Health of a device or CPU.

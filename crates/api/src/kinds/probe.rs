@@ -144,6 +144,9 @@ pub struct Lifecycle {
     /// Runs before the container is stopped; counts towards the grace period.
     #[serde(skip_serializing_if = "is_default")]
     pub pre_stop: Option<LifecycleHandler>,
+    /// The signal that stops the container, such as `SIGQUIT`; the image's where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stop_signal: Option<String>,
 }
 
 /// Action of a lifecycle hook. Exactly one field is set.

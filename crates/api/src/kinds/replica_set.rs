@@ -68,4 +68,7 @@ pub struct ReplicaSetStatus {
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
+    /// Number of pods that are being deleted and have not ended yet.
+    #[serde(skip_serializing_if = "is_default")]
+    pub terminating_replicas: Option<i32>,
 }

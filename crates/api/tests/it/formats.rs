@@ -9,7 +9,7 @@ use skep_api::{Object, format};
 const RELEASED: [u32; 18] = [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19];
 
 /// The program's version when each format came. Members and upgrades distinguish programs by it.
-const VERSIONS: [(u32, &str); 14] = [
+const VERSIONS: [(u32, &str); 15] = [
     (6, "0.1.0"),
     (7, "0.2.0"),
     (8, "0.3.0"),
@@ -24,6 +24,7 @@ const VERSIONS: [(u32, &str); 14] = [
     (17, "0.16.0"),
     (18, "0.17.0"),
     (19, "0.18.0"),
+    (20, "0.19.0"),
 ];
 
 /// True for the members whose type has changed to one that holds all their valid values: the data of revisions in format 7,

@@ -61,6 +61,7 @@ fn counted(deployment: &Deployment, sets: &Sets<'_>) -> DeploymentStatus {
         conditions: deployment.status.conditions.clone(),
         rollout: None,
         collision_count: None,
+        terminating_replicas: None,
     }
 }
 

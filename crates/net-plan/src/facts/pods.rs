@@ -149,10 +149,7 @@ impl NamedPort {
 
 /// The named ports of containers and sidecars.
 pub(super) fn named_ports(spec: &PodSpec) -> impl Iterator<Item = &ContainerPort> {
-    let sidecars = spec
-        .init_containers
-        .iter()
-        .filter(|init| init.restart_policy.is_some());
+    let sidecars = spec.init_containers.iter().filter(|init| init.is_sidecar());
     let containers = spec.containers.iter().chain(sidecars);
     containers
         .flat_map(|container| &container.ports)
