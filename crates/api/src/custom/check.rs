@@ -114,6 +114,8 @@ impl<'a> Validator<'a, '_> {
 
     fn list(&mut self, items: &[Value], old: Option<&Value>, schema: Schema<'a>, path: &Path<'_>) {
         self.length(items.len(), ["minItems", "maxItems"], "items", schema, path);
+        // Only the items of a keyed list have a counterpart.
+        let old = old.filter(|_| schema.text("x-kubernetes-list-type") == "map");
         let old = old.and_then(Value::as_array).into_iter().flatten();
         let old: BTreeMap<_, _> = old
             .filter_map(|item| Some((item_key(item, schema)?, item)))

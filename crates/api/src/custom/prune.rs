@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::Schema;
 use crate::{
+    Kind,
     path::Path,
     value::{OBJECT_BYTES_MAX, json_bytes},
 };
@@ -29,6 +30,10 @@ fn prune_node(
         // A mapping in the place of another type is left for validation to report.
         Value::Object(fields) if schema.text("type") == "object" || preserve => {
             fields.retain(|name, field| match schema.field(name) {
+                _ if name == "metadata" && schema.is_embedded_resource() => {
+                    prune_metadata(field, &path.field(name), pruned);
+                    true
+                }
                 _ if schema.is_implicit(name) => true,
                 Some(inner) if field.is_null() => inner.flag("nullable") || inner.get("default").is_some(),
                 Some(inner) => {
@@ -53,6 +58,23 @@ fn prune_node(
         }
         _ => {}
     }
+}
+
+/// The metadata of an embedded object has the fields of any object's, whatever the schema says.
+fn prune_metadata(metadata: &mut Value, path: &Path<'_>, pruned: &mut Pruned<'_>) {
+    let known = crate::schema::of(Kind::ConfigMap).fields["metadata"]
+        .shape
+        .inner_struct();
+    let (Value::Object(fields), Some(known)) = (metadata, known) else {
+        return;
+    };
+    fields.retain(|name, _| {
+        let is_known = known.fields.contains_key(name) || name == "selfLink";
+        if !is_known {
+            pruned(&path.field(name), name, Schema::root(&Value::Null));
+        }
+        is_known
+    });
 }
 
 /// Fills in defaults, also within defaults. Stops once they alone exceed the size of an object: the defaults of list items
