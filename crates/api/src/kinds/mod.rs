@@ -41,6 +41,7 @@ mod issuer;
 mod job;
 mod job_policy;
 mod limit_range;
+mod mutating_policy;
 mod namespace;
 mod network_policy;
 mod node;
@@ -133,6 +134,7 @@ pub use issuer::*;
 pub use job::*;
 pub use job_policy::*;
 pub use limit_range::*;
+pub use mutating_policy::*;
 pub use namespace::*;
 pub use network_policy::*;
 pub use node::*;
@@ -362,6 +364,14 @@ kinds! {
     ValidatingAdmissionPolicyBinding: ValidatingAdmissionPolicyBinding =
         row("validatingadmissionpolicybindings", "validatingadmissionpolicybinding")
             .api("admissionregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(8);
+    /// Expressions that change objects before they are stored.
+    MutatingAdmissionPolicy: MutatingAdmissionPolicy =
+        row("mutatingadmissionpolicies", "mutatingadmissionpolicy")
+            .api("admissionregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(20);
+    /// Puts a mutating admission policy into effect.
+    MutatingAdmissionPolicyBinding: MutatingAdmissionPolicyBinding =
+        row("mutatingadmissionpolicybindings", "mutatingadmissionpolicybinding")
+            .api("admissionregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(20);
     /// Has a Service answer the requests for a version of an API group.
     APIService: APIService { status } =
         row("apiservices", "apiservice")

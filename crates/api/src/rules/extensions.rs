@@ -1,9 +1,10 @@
 //! The rules of the kinds of `admissionregistration.k8s.io`, `apiextensions.k8s.io` and `apiregistration.k8s.io`.
 
 use crate::{
-    APIService, CustomResourceDefinition, MutatingWebhookConfiguration, ReinvocationPolicy,
-    ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, ValidatingWebhookConfiguration, default,
-    errors::Errors, kind::Rules, names, path::Path, validate,
+    APIService, CustomResourceDefinition, MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding,
+    MutatingWebhookConfiguration, ReinvocationPolicy, ValidatingAdmissionPolicy,
+    ValidatingAdmissionPolicyBinding, ValidatingWebhookConfiguration, default, errors::Errors, kind::Rules,
+    names, path::Path, validate,
 };
 
 impl Rules for ValidatingAdmissionPolicy {
@@ -15,6 +16,18 @@ impl Rules for ValidatingAdmissionPolicy {
 impl Rules for ValidatingAdmissionPolicyBinding {
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::admission_policy::binding(&self.spec, &root.field("spec"), errors);
+    }
+}
+
+impl Rules for MutatingAdmissionPolicy {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::admission_policy::mutating_policy(&self.spec, &root.field("spec"), errors);
+    }
+}
+
+impl Rules for MutatingAdmissionPolicyBinding {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::admission_policy::mutating_binding(&self.spec, &root.field("spec"), errors);
     }
 }
 

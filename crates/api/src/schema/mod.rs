@@ -5,6 +5,7 @@ pub(crate) mod derived;
 #[cfg(test)]
 mod generate;
 mod markers;
+mod structural;
 
 use std::{
     collections::BTreeMap,
@@ -14,6 +15,7 @@ use std::{
 use serde_json::{Map, Value};
 
 pub(crate) use self::markers::{ListMerge, Markers};
+pub use self::structural::structural;
 use crate::{Kind, kind::stored};
 
 /// The type of a value.

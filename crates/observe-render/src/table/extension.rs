@@ -1,7 +1,8 @@
 //! Runtime classes, admission policies and API services as table rows.
 
 use skep_api::{
-    APIService, Condition, ConditionStatus, RuntimeClass, Time, ValidatingAdmissionPolicy,
+    APIService, Condition, ConditionStatus, MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding,
+    ObjectMeta, ParamKind, ParamRef, RuntimeClass, Time, ValidatingAdmissionPolicy,
     ValidatingAdmissionPolicyBinding,
 };
 
@@ -19,6 +20,13 @@ pub(super) const RUNTIME_CLASS_COLUMNS: &[Column] = &[
 pub(super) const POLICY_COLUMNS: &[Column] = &[
     NAME,
     shown("VALIDATIONS", "integer", "How many it has."),
+    shown("PARAMKIND", "string", "The kind of its parameters."),
+    AGE,
+];
+
+pub(super) const MUTATING_POLICY_COLUMNS: &[Column] = &[
+    NAME,
+    shown("MUTATIONS", "integer", "How many it has."),
     shown("PARAMKIND", "string", "The kind of its parameters."),
     AGE,
 ];
@@ -50,35 +58,55 @@ pub(super) fn runtime_class_row(class: &RuntimeClass, now: Time) -> Vec<String> 
     ]
 }
 
-pub(super) fn policy_row(policy: &ValidatingAdmissionPolicy, now: Time) -> Vec<String> {
-    let meta = &policy.metadata;
+pub(super) fn mutating_policy_row(policy: &MutatingAdmissionPolicy, now: Time) -> Vec<String> {
     let spec = &policy.spec;
-    let kind = spec
-        .param_kind
-        .as_ref()
-        .map(|kind| format!("{}/{}", kind.api_version, kind.kind));
+    policy_row(
+        &policy.metadata,
+        spec.mutations.len(),
+        spec.param_kind.as_ref(),
+        now,
+    )
+}
+
+pub(super) fn mutating_binding_row(binding: &MutatingAdmissionPolicyBinding, now: Time) -> Vec<String> {
+    let spec = &binding.spec;
+    binding_row(&binding.metadata, &spec.policy_name, spec.param_ref.as_ref(), now)
+}
+
+pub(super) fn validating_policy_row(policy: &ValidatingAdmissionPolicy, now: Time) -> Vec<String> {
+    let spec = &policy.spec;
+    policy_row(
+        &policy.metadata,
+        spec.validations.len(),
+        spec.param_kind.as_ref(),
+        now,
+    )
+}
+
+pub(super) fn validating_binding_row(binding: &ValidatingAdmissionPolicyBinding, now: Time) -> Vec<String> {
+    let spec = &binding.spec;
+    binding_row(&binding.metadata, &spec.policy_name, spec.param_ref.as_ref(), now)
+}
+
+fn policy_row(meta: &ObjectMeta, count: usize, kind: Option<&ParamKind>, now: Time) -> Vec<String> {
+    let kind = kind.map(|kind| format!("{}/{}", kind.api_version, kind.kind));
     vec![
         meta.name.clone(),
-        spec.validations.len().to_string(),
+        count.to_string(),
         kind.unwrap_or_else(|| UNSET.to_owned()),
         age(now, meta.creation_timestamp),
     ]
 }
 
-pub(super) fn binding_row(binding: &ValidatingAdmissionPolicyBinding, now: Time) -> Vec<String> {
-    let meta = &binding.metadata;
-    let spec = &binding.spec;
-    let parameters = spec
-        .param_ref
-        .as_ref()
-        .map(|named| match (&named.selector, named.namespace.as_str()) {
-            (Some(selector), _) => selector.to_string(),
-            (None, "") => format!("*/{}", named.name),
-            (None, namespace) => format!("{namespace}/{}", named.name),
-        });
+fn binding_row(meta: &ObjectMeta, policy: &str, params: Option<&ParamRef>, now: Time) -> Vec<String> {
+    let parameters = params.map(|named| match (&named.selector, named.namespace.as_str()) {
+        (Some(selector), _) => selector.to_string(),
+        (None, "") => format!("*/{}", named.name),
+        (None, namespace) => format!("{namespace}/{}", named.name),
+    });
     vec![
         meta.name.clone(),
-        spec.policy_name.clone(),
+        policy.to_owned(),
         parameters.unwrap_or_else(|| UNSET.to_owned()),
         age(now, meta.creation_timestamp),
     ]

@@ -68,7 +68,10 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::PodTemplate => workload::POD_TEMPLATE_COLUMNS,
         Kind::RuntimeClass => extension::RUNTIME_CLASS_COLUMNS,
         Kind::ValidatingAdmissionPolicy => extension::POLICY_COLUMNS,
-        Kind::ValidatingAdmissionPolicyBinding => extension::BINDING_COLUMNS,
+        Kind::MutatingAdmissionPolicy => extension::MUTATING_POLICY_COLUMNS,
+        Kind::MutatingAdmissionPolicyBinding | Kind::ValidatingAdmissionPolicyBinding => {
+            extension::BINDING_COLUMNS
+        }
         Kind::APIService => extension::API_SERVICE_COLUMNS,
         Kind::Deployment => workload::DEPLOYMENT_COLUMNS,
         Kind::StatefulSet => sets::STATEFUL_SET_COLUMNS,
@@ -135,8 +138,10 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::Pod(pod) => pod::row(pod, now),
         Object::PodTemplate(one) => workload::pod_template_row(one),
         Object::RuntimeClass(class) => extension::runtime_class_row(class, now),
-        Object::ValidatingAdmissionPolicy(policy) => extension::policy_row(policy, now),
-        Object::ValidatingAdmissionPolicyBinding(binding) => extension::binding_row(binding, now),
+        Object::MutatingAdmissionPolicy(one) => extension::mutating_policy_row(one, now),
+        Object::MutatingAdmissionPolicyBinding(one) => extension::mutating_binding_row(one, now),
+        Object::ValidatingAdmissionPolicy(one) => extension::validating_policy_row(one, now),
+        Object::ValidatingAdmissionPolicyBinding(one) => extension::validating_binding_row(one, now),
         Object::APIService(api) => extension::api_service_row(api, now),
         Object::Deployment(deployment) => workload::deployment_row(deployment, now),
         Object::StatefulSet(set) => sets::stateful_set_row(set, now),

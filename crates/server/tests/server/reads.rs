@@ -174,7 +174,7 @@ async fn every_kind_is_listed() {
         deployments egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \
         grpcroutes horizontalpodautoscalers httproutes imagepolicies images ingressclasses ingresses \
         ipaddresses ipaddresspools issuers jobs l2advertisements \
-        leases mutatingwebhookconfigurations networkpolicies nodepools \
+        leases mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations networkpolicies nodepools \
         poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
         referencegrants replicasets rolebindings roles runtimeclasses scanreports sealedsecrets \
         secretsources servicecidrs statefulsets storageclasses tcproutes telemetryexports tlsroutes udproutes upgrades \

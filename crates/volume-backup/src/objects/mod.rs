@@ -51,8 +51,9 @@ const FIRST: [&str; 12] = [
 ];
 
 /// Kinds that could refuse the others, or depend on pods that do not run yet.
-const LAST: [&str; 5] = [
+const LAST: [&str; 6] = [
     "ResourceQuota",
+    "MutatingAdmissionPolicyBinding",
     "ValidatingAdmissionPolicyBinding",
     "APIService",
     "MutatingWebhookConfiguration",

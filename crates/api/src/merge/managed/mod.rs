@@ -5,6 +5,7 @@
 mod apply;
 mod entry;
 mod field_set;
+mod overlay;
 mod topology;
 mod walk;
 
@@ -21,6 +22,7 @@ pub use self::{
     apply::{Apply, Conflicts},
     entry::{ManagedFieldsEntry, ManagedFieldsOperation},
     field_set::FieldSet,
+    overlay::overlay,
 };
 use crate::{FieldError, Kind, Object, Reason, Time, value::OBJECT_BYTES_MAX};
 

@@ -9,9 +9,10 @@ use skep_client::{Header, ResourceId};
 use crate::untyped::items;
 
 /// Rules for pods. They hold nothing that a rollback would not bring back.
-const RULES: [Kind; 7] = [
+const RULES: [Kind; 8] = [
     Kind::HorizontalPodAutoscaler,
     Kind::LimitRange,
+    Kind::MutatingAdmissionPolicyBinding,
     Kind::MutatingWebhookConfiguration,
     Kind::NetworkPolicy,
     Kind::ResourceQuota,
