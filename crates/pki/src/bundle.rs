@@ -5,7 +5,7 @@ use rustls::{
     pki_types::{CertificateDer, pem::PemObject},
 };
 
-use crate::{CaHash, TrustError, certificate::to_pem};
+use crate::{CaHash, TrustError, pem};
 
 /// The most CAs in a bundle; a cluster never has as many at once.
 const CAS_MAX: usize = 16;
@@ -42,7 +42,10 @@ impl Bundle {
 
     /// The certificates in PEM.
     pub fn to_pem(&self) -> String {
-        self.0.iter().map(|certificate| to_pem(certificate)).collect()
+        self.0
+            .iter()
+            .map(|certificate| pem::certificate(certificate))
+            .collect()
     }
 
     /// The certificates.

@@ -13,8 +13,8 @@ use zeroize::Zeroizing;
 
 use crate::{
     Bundle, CaHash, Identity, KeyPairFile, TrustError, Validity,
-    certificate::{parse, to_pem, validity_of},
-    random,
+    certificate::{parse, validity_of},
+    pem, random,
 };
 
 /// Validity of a CA.
@@ -115,7 +115,7 @@ impl Ca {
 
     /// The certificate and the cross-certificates in PEM, as [`Ca::from_pem`] reads them.
     pub fn certificates_pem(&self) -> String {
-        to_pem(&self.certificate) + &self.links_pem()
+        pem::certificate(&self.certificate) + &self.links_pem()
     }
 
     /// The private key in PEM.
@@ -202,7 +202,7 @@ impl Ca {
         let issued = request
             .signed_by(&self.issuer()?)
             .map_err(|error| TrustError::Refused(error.to_string()))?;
-        Ok(to_pem(issued.der()) + &self.links_pem())
+        Ok(pem::certificate(issued.der()) + &self.links_pem())
     }
 
     /// Signs a JSON Web Token (ES256). The input is base64, so the signature can never be that of a certificate.
@@ -216,7 +216,7 @@ impl Ca {
     }
 
     fn links_pem(&self) -> String {
-        self.links.iter().map(|link| to_pem(link)).collect()
+        self.links.iter().map(|link| pem::certificate(link)).collect()
     }
 
     fn issuer(&self) -> Result<Issuer<'static, &rcgen::KeyPair>, TrustError> {

@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rustls::pki_types::{CertificateDer, CertificateSigningRequestDer, pem::PemObject};
 use skep_api::Time;
 use x509_parser::{
@@ -11,8 +10,6 @@ use x509_parser::{
 };
 
 use crate::{Identity, TrustError, Validity, identity::Subject};
-
-const PEM_LINE_CHARS: usize = 64;
 
 /// A parsed leaf certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,16 +143,4 @@ fn subject_of(name: &X509Name<'_>) -> Option<Subject> {
         unit: unit.map_or(Some(""), |value| value.as_str().ok())?.to_owned(),
         common_name,
     })
-}
-
-/// Encodes the certificate in PEM.
-pub(crate) fn to_pem(certificate: &CertificateDer<'_>) -> String {
-    let text = STANDARD.encode(certificate);
-    let mut pem = "-----BEGIN CERTIFICATE-----\n".to_owned();
-    for line in text.as_bytes().chunks(PEM_LINE_CHARS) {
-        pem.extend(line.iter().map(|byte| char::from(*byte)));
-        pem.push('\n');
-    }
-    pem.push_str("-----END CERTIFICATE-----\n");
-    pem
 }

@@ -119,7 +119,10 @@ impl Credentials {
 
     /// The leaf certificate and the cross-certificates, in PEM.
     pub fn certificate_pem(&self) -> String {
-        self.chain.iter().map(crate::certificate::to_pem).collect()
+        self.chain
+            .iter()
+            .map(|der| crate::pem::certificate(der))
+            .collect()
     }
 
     /// The key and the certificate, in PEM.

@@ -10,7 +10,7 @@ use ring::{
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use zeroize::Zeroizing;
 
-use crate::{TrustError, files};
+use crate::{TrustError, files, key_forms};
 
 /// An ECDSA P-256 key, in memory or in a file of mode 0600.
 pub struct KeyPairFile {
@@ -38,20 +38,25 @@ impl KeyPairFile {
         Ok(key)
     }
 
-    /// Parses a key in PEM (PKCS #8).
+    /// Parses a key in PEM (PKCS #8 or SEC 1).
     ///
     /// # Errors
     /// If it is not a P-256 key.
     pub fn from_pem(pem: &str) -> Result<Self, TrustError> {
-        let unreadable = |error| TrustError::unreadable("the private key", error);
-        let pair =
-            KeyPair::from_pkcs8_pem_and_sign_algo(pem, &rcgen::PKCS_ECDSA_P256_SHA256).map_err(unreadable)?;
+        let pair = key_forms::parse(pem)
+            .filter(|pair| pair.algorithm() == &rcgen::PKCS_ECDSA_P256_SHA256)
+            .ok_or_else(|| TrustError::unreadable("the private key", "it is no key of ECDSA P-256 in PEM"))?;
         Ok(Self { pair })
     }
 
     /// The key in PEM (PKCS #8); only to be written to files of mode 0600.
     pub fn pem(&self) -> Zeroizing<String> {
         Zeroizing::new(self.pair.serialize_pem())
+    }
+
+    /// The key for a kubeconfig (SEC 1): Java's clients take any key in PKCS #8 for RSA.
+    pub fn kubeconfig_pem(&self) -> Zeroizing<String> {
+        key_forms::traditional(&self.pair).map_or_else(|| self.pem(), Zeroizing::new)
     }
 
     /// A certificate signing request (PKCS #10, PEM). It contains no name: the issuer decides on the identity.
@@ -101,5 +106,23 @@ impl KeyPairFile {
 impl fmt::Debug for KeyPairFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("KeyPairFile(..)")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_read_in_both_forms() {
+        let key = KeyPairFile::generate();
+        assert!(key.kubeconfig_pem().starts_with("-----BEGIN EC PRIVATE KEY-----"));
+        for pem in [key.pem(), key.kubeconfig_pem()] {
+            let read = KeyPairFile::from_pem(&pem).unwrap();
+            assert_eq!(read.pair.der_bytes(), key.pair.der_bytes());
+            assert_eq!(read.sign_fixed(b"message").len(), 64);
+        }
+        let other = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
+        assert!(KeyPairFile::from_pem(&other.serialize_pem()).is_err());
     }
 }

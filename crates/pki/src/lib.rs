@@ -16,6 +16,8 @@ mod error;
 mod files;
 mod identity;
 mod key;
+pub mod key_forms;
+pub mod pem;
 mod pin;
 mod proof;
 mod random;

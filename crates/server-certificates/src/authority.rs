@@ -9,11 +9,12 @@ use rcgen::{
 use ring::rand::{SecureRandom, SystemRandom};
 use rustls::pki_types::CertificateDer;
 use skep_api::{CertificateSpec, PrivateKeyAlgorithm, PrivateKeyEncoding, Secret, Time, duration};
+use skep_pki::pem;
 use time::OffsetDateTime;
 use x509_parser::certificate::X509Certificate;
 
 use crate::{
-    CA, CERTIFICATE, Error, Issued, KEY, PrivateKey, entry, pem,
+    CA, CERTIFICATE, Error, Issued, KEY, PrivateKey, entry,
     request::params,
     x509::{chain, parse},
 };

@@ -8,7 +8,6 @@ mod authority;
 mod content;
 mod error;
 mod key;
-mod pem;
 mod request;
 #[cfg(test)]
 mod tests;

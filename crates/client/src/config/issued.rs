@@ -34,7 +34,7 @@ pub fn entries(issued: &RenewResponse, key: &KeyPairFile) -> (ClusterEntry, User
     let user = UserEntry {
         token: String::new(),
         client_certificate_data: STANDARD.encode(&issued.certificate_pem),
-        client_key_data: STANDARD.encode(key.pem().as_bytes()),
+        client_key_data: STANDARD.encode(key.kubeconfig_pem().as_bytes()),
         ..UserEntry::default()
     };
     (cluster, user)

@@ -64,7 +64,7 @@ pub(crate) async fn renew(ctx: &Context) -> anyhow::Result<Option<String>> {
     let mut user = user.clone();
     cluster.certificate_authority_data = STANDARD.encode(&issued.ca_bundle_pem);
     user.client_certificate_data = STANDARD.encode(&issued.certificate_pem);
-    user.client_key_data = STANDARD.encode(key.pem().as_bytes());
+    user.client_key_data = STANDARD.encode(key.kubeconfig_pem().as_bytes());
     let certificate = credentials(&cluster, &user)?.certificate().validity;
     config.replace_cluster(&context.cluster, cluster);
     config.replace_user(&context.user, user);

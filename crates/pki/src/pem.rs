@@ -19,6 +19,6 @@ pub(crate) fn encode(label: &str, der: &[u8]) -> String {
 }
 
 /// Encodes a certificate.
-pub(crate) fn certificate(der: &[u8]) -> String {
+pub fn certificate(der: &[u8]) -> String {
     encode("CERTIFICATE", der)
 }
