@@ -73,7 +73,7 @@ async fn dispatch(mut call: Call, body: Body) -> Result<Response> {
         (_, Some(Action::Evict), _) => verbs::evict(&call).await,
         (Source::Binding, ..) | (_, Some(Action::Bind), _) => verbs::bind(&call).await,
         (.., "list") => verbs::list(&call).await,
-        (.., "watch") => verbs::watch(&call).await,
+        (.., "watch") => verbs::watch(&mut call).await,
         (Source::Stored(_), _, "create") => verbs::create(&call).await,
         (Source::Stored(kind), _, "update") => verbs::update(&call, kind).await,
         (Source::Stored(kind), _, "patch") => verbs::patch(&call, kind).await,

@@ -8,8 +8,7 @@ use futures::{StreamExt, future::join_all};
 use tokio::{sync::mpsc, time::sleep};
 
 use super::{
-    Subresource,
-    pod::{Command, CommandOutput, Event, Ports, Received},
+    pod::{CHUNK_BYTES, Command, CommandOutput, Event, Ports, Received},
     transport::Transport,
 };
 
@@ -21,8 +20,12 @@ const RESIZE: u8 = 4;
 /// From version 5: closes the channel in the next byte.
 const CLOSE: u8 = 255;
 
-/// How long a pod may go on with its input after the client has left. Before version 5, leaving is the only way to end it.
-const DRAIN: Duration = Duration::from_secs(30);
+/// How long a pod may go on with its input after the client has left. Ansible leaves as soon as it has sent an archive, when
+/// a busy node may not even have started `tar`.
+const DRAIN: Duration = Duration::from_secs(300);
+
+/// How long a forwarded connection may go on after the client has left.
+const PORT_DRAIN: Duration = Duration::from_secs(30);
 
 /// A variant of the protocol.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +63,12 @@ impl Sender {
         drop(self.outgoing.send(message.into()).await);
     }
 
+    async fn send_data(&self, channel: u8, data: &[u8]) {
+        for chunk in data.chunks(CHUNK_BYTES) {
+            self.send(channel, chunk).await;
+        }
+    }
+
     /// Runs both directions until the output ends, or `drain` after the client has left.
     async fn relay(&self, input: impl Future<Output = ()>, output: impl Future, drain: Duration) {
         tokio::select! {
@@ -77,8 +86,7 @@ pub(super) async fn exec(transport: Transport, dialect: Dialect, command: Comman
     } = transport;
     let Command { stdin, output } = command;
     let sender = Sender { outgoing, dialect };
-    let is_piped = output.subresource == Subresource::Exec && output.stdio.stdin && !output.stdio.tty;
-    let drains = is_piped && dialect.version < 5;
+    let drains = output.stdio.stdin && !output.stdio.tty;
     let input = async {
         while let Some(message) = incoming.recv().await {
             match dialect.decode(&message) {
@@ -108,8 +116,8 @@ async fn send_output(sender: &Sender, mut output: CommandOutput) {
     }
     let status = loop {
         match output.next().await {
-            Event::Stdout(data) => sender.send(STDOUT, &data).await,
-            Event::Stderr(data) => sender.send(STDERR, &data).await,
+            Event::Stdout(data) => sender.send_data(STDOUT, &data).await,
+            Event::Stderr(data) => sender.send_data(STDERR, &data).await,
             Event::End(status) => break status,
         }
     };
@@ -150,13 +158,13 @@ pub(super) async fn forward(transport: Transport, dialect: Dialect, ports: Ports
             stdin.close().await;
         }
     };
-    sender.relay(input, join_all(outputs), DRAIN).await;
+    sender.relay(input, join_all(outputs), PORT_DRAIN).await;
 }
 
 async fn send_received(sender: &Sender, channel: u8, mut received: Received) {
     while let Some(next) = received.next().await {
         match next {
-            Ok(data) => sender.send(channel, &data).await,
+            Ok(data) => sender.send_data(channel, &data).await,
             Err(status) => sender.send(channel + 1, status.message().as_bytes()).await,
         }
     }

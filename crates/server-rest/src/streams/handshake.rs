@@ -59,10 +59,22 @@ pub(super) const LOG: Supported = Supported {
     spdy: &[],
 };
 
+/// The subprotocol has no effect on a watch. Browsers have to name one beside their token.
+pub(super) const WATCH: Supported = Supported {
+    websocket: &[
+        ("binary.k8s.io", V1.1),
+        ("base64.binary.k8s.io", V1.1),
+        V1,
+        V4,
+        V5,
+    ],
+    spdy: &[],
+};
+
 /// An accepted upgrade, which completes once the response is sent.
 pub(super) struct Handshake {
     pub(super) protocol: Protocol,
-    framing: Framing,
+    pub(super) framing: Framing,
     upgrade: OnUpgrade,
 }
 

@@ -8,7 +8,7 @@
 
 mod channels;
 mod handshake;
-mod log;
+mod one_way;
 mod options;
 mod pod;
 pub mod spdy;
@@ -22,7 +22,10 @@ use http::{Request, Response};
 use skep_proto::{ExecInput, ExecOutput};
 use tonic::Status;
 
-pub(crate) use self::{handshake::is_websocket, log::log};
+pub(crate) use self::{
+    handshake::is_websocket,
+    one_way::{log, watch},
+};
 use self::{
     handshake::{Handshake, Protocol},
     pod::{Command, Ports},

@@ -13,8 +13,9 @@ use tonic::Status;
 use super::{Connect, Outputs, Subresource, Target, options::Stdio};
 use crate::{error::ApiError, query::Query};
 
-/// The most input in a message, and the most messages that wait for a pod.
-const CHUNK_BYTES: usize = 32 << 10;
+/// The most data in a message, as in Kubernetes. Some clients close the connection at 64 KiB.
+pub(super) const CHUNK_BYTES: usize = 32 << 10;
+/// The most messages that wait for a pod.
 const QUEUE: usize = 16;
 
 /// Sends input to a pod. Input after the end of the stream is discarded.

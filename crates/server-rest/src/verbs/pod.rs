@@ -7,7 +7,7 @@ use futures::{
 };
 use http::{Request, StatusCode};
 use serde_json::json;
-use skep_api::{ObjectKey, Time};
+use skep_api::{Object, ObjectKey, Time};
 use skep_proto::{LogsRequest, request::Bind};
 
 use super::{input, read, success};
@@ -59,6 +59,10 @@ pub(crate) async fn log(mut call: Call) -> Result<Response> {
         since_seconds: since_seconds(&call)?.map(signed),
         timestamps: query.flag("timestamps"),
     };
+    // An error would keep `kubectl logs -l` from the other pods.
+    if matches!(&*read::stored(&call, None).await?, Object::Pod(pod) if pod.spec.node_name.is_empty()) {
+        return Ok(response::bytes(StatusCode::NO_CONTENT, response::TEXT, ""));
+    }
     let mut chunks = call.backend.logs(request).await?;
     // An agent's refusal is the first item. A followed log may stay silent, so its headers cannot wait for that.
     let first = if follow { None } else { chunks.try_next().await? };

@@ -1,4 +1,4 @@
-//! Watches. The response body pulls the changes, so a watch has no task and no queue of its own.
+//! Watches. The response body pulls the changes, so only a watch over a WebSocket has a task and a queue.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use super::{
     read::{Match, state_from},
 };
 use crate::{
-    ChangeType, Response, Result, WatchItem, WatchStream, call::Call, present::Presenter, query::refuse,
-    response,
+    ChangeType, Response, Result, WatchItem, WatchStream, call::Call, present::Presenter, protobuf,
+    query::refuse, response, streams,
 };
 
 /// Clients resume a watch that has ended, and are then authorized again.
 const SECONDS_MAX: u64 = 3600;
 
-pub(crate) async fn watch(call: &Call) -> Result<Response> {
+pub(crate) async fn watch(call: &mut Call) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
     let seconds = call
         .query
@@ -37,7 +37,13 @@ pub(crate) async fn watch(call: &Call) -> Result<Response> {
     let media_type = presenter.watch_media_type();
     let frames = items.filter_map(move |item| future::ready(frame(&presenter, item, marks_sync)));
     let timeout = tokio::time::sleep(Duration::from_secs(seconds.unwrap_or(SECONDS_MAX)));
-    Ok(response::streamed(media_type, frames.take_until(timeout)))
+    let frames = frames.take_until(timeout);
+    if streams::is_websocket(&call.head.headers) {
+        let is_protobuf = media_type == protobuf::WATCH_MEDIA_TYPE;
+        let upgraded = streams::watch(&mut call.head, frames.boxed(), is_protobuf)?;
+        return Ok(response::whole(upgraded, false));
+    }
+    Ok(response::streamed(media_type, frames))
 }
 
 async fn start(call: &Call) -> Result<WatchStream> {

@@ -161,18 +161,6 @@ async fn base64_channels_are_text_and_unrequested_output_is_dropped() {
     assert_eq!(client.read_to_end().await, ["1", "1b3V0"]);
 }
 
-#[tokio::test(start_paused = true)]
-async fn before_version_5_leaving_ends_the_input_and_later_the_command() {
-    let mut client = Client::open(Exec, "command=tar&stdin=1", V4).await.unwrap();
-    let (mut pod, _) = client.pod().await;
-    client.send("\0archive").await;
-    client.socket.close(None).await.unwrap();
-    assert_eq!(pod.read().await, Input::Stdin("archive".into()));
-    assert_eq!(pod.read().await, Input::StdinClosed(true));
-    assert!(!pod.outputs.is_closed());
-    pod.outputs.closed().await;
-}
-
 #[tokio::test]
 async fn a_lost_node_is_not_taken_for_success() {
     let mut client = Client::open(Exec, "command=sh&stderr=1", V4).await.unwrap();
@@ -222,4 +210,33 @@ async fn bad_requests_are_refused_before_the_upgrade() {
         let refusal = Client::open(subresource, query, protocol).await.err().unwrap();
         assert!(refusal.contains(why), "{refusal}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn input_reaches_a_command_that_starts_after_the_client_has_left() {
+    for protocol in [V4, "v5.channel.k8s.io"] {
+        let mut client = Client::open(Exec, "command=tar&stdin=1", protocol).await.unwrap();
+        let (mut pod, _) = client.pod().await;
+        client.send("\0archive").await;
+        client.socket.close(None).await.unwrap();
+        tokio::time::sleep(std::time::Duration::from_secs(60)).await;
+        assert!(!pod.outputs.is_closed());
+        assert_eq!(pod.read().await, Input::Stdin("archive".into()));
+        assert_eq!(pod.read().await, Input::StdinClosed(true));
+        pod.outputs.closed().await;
+    }
+}
+
+#[tokio::test]
+async fn messages_are_no_larger_than_those_of_kubernetes() {
+    let mut client = Client::open(PortForward, "ports=80", V4).await.unwrap();
+    let (pod, _) = client.pod().await;
+    pod.write([
+        Output::Opened(Opened::default()),
+        Output::Stdout(vec![b'x'; 70_000]),
+        Output::StdoutClosed(true),
+    ])
+    .await;
+    let lengths: Vec<usize> = client.read_to_end().await.iter().map(String::len).collect();
+    assert_eq!(lengths, [3, 3, 32_769, 32_769, 4465]);
 }
