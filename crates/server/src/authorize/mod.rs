@@ -57,6 +57,11 @@ pub(crate) fn caller(extensions: &http::Extensions) -> Caller {
         .unwrap_or_else(|| Caller::new(User::anonymous()))
 }
 
+/// The caller on the Unix socket, or with the server's own token.
+pub(crate) fn local_caller() -> Caller {
+    Caller::new(User::master("system:admin"))
+}
+
 pub(crate) fn no_credentials() -> Failure {
     let message = "a certificate of this cluster is needed for this, or a bearer token: send `authorization: Bearer TOKEN`";
     Failure::Unauthenticated(message.to_owned())

@@ -136,6 +136,9 @@ async fn token_status(authorizer: &Authorizer, spec: TokenSpec) -> Result<Value,
 
 async fn holder(authorizer: &Authorizer, token: &str, audience: &str) -> Result<Caller, Failure> {
     if API_AUDIENCES.contains(&audience) {
+        if authorizer.is_own_token(token) {
+            return Ok(super::local_caller());
+        }
         return bearer::authenticate(authorizer, token).await;
     }
     bearer::of_cluster(

@@ -14,9 +14,6 @@ use crate::{
     failure::Failure,
 };
 
-/// The user of the Unix socket and of the server's own token.
-const LOCAL_USER: &str = "system:admin";
-
 /// The identity of a client, as far as its connection proves it.
 pub(super) enum Client {
     /// On the Unix socket, which only the server's own user can open.
@@ -70,7 +67,7 @@ impl Client {
         authorizer: &Authorizer,
         request: &Parts,
     ) -> Result<(Caller, Proof<'_>), Failure> {
-        let local = || (Caller::new(User::master(LOCAL_USER)), Proof::Local);
+        let local = || (authorize::local_caller(), Proof::Local);
         let anonymous = || (Caller::new(User::anonymous()), Proof::None);
         match self {
             Self::Local => Ok(local()),

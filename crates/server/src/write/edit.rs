@@ -106,7 +106,12 @@ fn patched(view: &View<'_>, patch: impl FnOnce(Value) -> Result<Value, Failure>)
     if let Some(conversion) = view.target.conversion {
         (conversion.to_client)(&mut before);
     }
-    view.addressed(patch(before)?)
+    let mut after = patch(before)?;
+    // Ansible's patch of a Scale names the kind of the workload.
+    if view.is_scale() && after["kind"] == view.target.kind.as_str() {
+        after["kind"] = Value::Null;
+    }
+    view.addressed(after)
 }
 
 fn three_way<'a>(
