@@ -57,14 +57,38 @@ pub(super) async fn exec(
         resize(client, &terminal, columns, rows).await;
     }
     let input = input_of(client, terminal, input);
+    let mut output = output_of(output, spec.tty);
+    if !spec.tty {
+        output = with_failure_on_stderr(client.clone(), exec_id.clone(), output);
+    }
     let client = client.clone();
-    Ok(process(input, output_of(output, spec.tty), async move {
+    Ok(process(input, output, async move {
         let code = exit_code_of(&client, &exec_id).await;
         if let Some(kill_guard) = kill_guard {
             kill_guard.release();
         }
         code
     }))
+}
+
+/// The engine reports a command that it cannot start as one line of standard output, where it would pass for data.
+fn with_failure_on_stderr(client: Client, exec_id: String, mut output: Outputs) -> Outputs {
+    let checked = async move {
+        let first = match output.next().await {
+            Some(Ok(Output::Stdout(line))) if line.ends_with(b"\r\n") => {
+                let found = client.inspect_exec(&exec_id).await;
+                let never_ran = found.is_ok_and(|found| found.running == Some(false) && found.pid == Some(0));
+                Ok(if never_ran {
+                    Output::Stderr(line)
+                } else {
+                    Output::Stdout(line)
+                })
+            }
+            first => first?,
+        };
+        Some(stream::iter([first]).chain(output))
+    };
+    stream::once(checked).filter_map(future::ready).flatten().boxed()
 }
 
 /// Whose terminal is resized, by id.
