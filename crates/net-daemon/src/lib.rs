@@ -5,6 +5,7 @@
 //! which takes over pods and listening sockets; the predecessor ends with its last connection.
 
 mod balancer;
+mod dns_listener;
 mod handover;
 mod mesh;
 mod mtls;

@@ -13,17 +13,15 @@ use std::{
 
 use async_trait::async_trait;
 use skep_api::EgressPolicy;
-use skep_net_dns::{
-    BindTarget, Client, Cluster, DomainServers, PodServers, Resolver, Serving, Settings, Sockets,
-};
+use skep_net_dns::{BindTarget, Client, Cluster, DomainServers, PodServers, Resolver, Settings};
 use skep_net_plan::names::{self, Answer, NotReady, RecordType, ResolvConf};
 use skep_sys::{Locked, with_causes};
 use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
     DnsClient, Process, Report,
+    dns_listener::{Listener, Place},
     node::{Node, blocking},
-    sockets::Group,
 };
 
 /// How long an answer waits for the agent to allow its addresses; clients give up after 5 s.
@@ -49,11 +47,6 @@ struct Served {
     /// The name of the sockets, which differs for each place.
     socket_group: String,
     listeners: Vec<Listener>,
-}
-
-struct Listener {
-    serving: Serving,
-    _sockets: Group,
 }
 
 /// The resolver's view of the cluster.
@@ -95,9 +88,10 @@ impl Names {
         if self.served.locked().get(&dns_client.uid).is_some_and(is_served) {
             return Ok(());
         }
-        self.end(&dns_client.uid);
+        let replaced = self.served.locked().remove(&dns_client.uid);
         let node = Arc::clone(&self.cluster.node);
         let opened = blocking(move || {
+            drop(replaced);
             open(&node, &resolver, address, dns_client, socket_group).map_err(|error| with_causes(&*error))
         });
         if let Some(served) = opened.await? {
@@ -108,13 +102,16 @@ impl Names {
 
     /// Open sockets would keep the pod's network namespace.
     pub(crate) fn end(&self, uid: &str) {
-        self.served.locked().remove(uid);
+        self.served.locked().remove(uid).into_iter().for_each(close);
     }
 
     /// Ends the clients whose process has ended.
     pub(crate) fn prune(&self) {
         let mut served = self.served.locked();
-        served.retain(|_, served| served.dns_client.process.is_none_or(Process::is_running));
+        let ended = served.extract_if(.., |_, served| {
+            !served.dns_client.process.is_none_or(Process::is_running)
+        });
+        ended.for_each(|(_, served)| close(served));
     }
 
     pub(crate) fn dns_clients(&self) -> Vec<DnsClient> {
@@ -154,6 +151,13 @@ impl Names {
     }
 }
 
+/// Removing a listener's rules blocks, which would delay the answers to other pods.
+fn close(served: Served) {
+    for rules in served.listeners.into_iter().filter_map(|listener| listener.rules) {
+        tokio::task::spawn_blocking(move || drop(rules));
+    }
+}
+
 /// A socket is bound to the index of an interface, and a recreated interface has another one.
 fn socket_group(dns_client: &DnsClient, address: IpAddr) -> Option<String> {
     Some(match &dns_client.interface {
@@ -173,33 +177,24 @@ fn open(
     dns_client: DnsClient,
     socket_group: String,
 ) -> Result<Option<Served>, Box<dyn std::error::Error>> {
-    let namespace = dns_client.process.map(Process::open).transpose()?.flatten();
-    let namespace = namespace.as_ref().map(AsFd::as_fd);
+    let opened = dns_client.process.map(Process::open).transpose()?.flatten();
+    let namespace = opened.as_ref().map(AsFd::as_fd);
     let target = match (&dns_client.interface, namespace) {
         (Some(interface), _) => BindTarget::Interface(interface),
         (None, Some(namespace)) => BindTarget::Namespace(namespace),
         (None, None) => return Ok(None),
     };
     let client = client(&dns_client, address, namespace)?;
-    let listen = |resolver: &Resolver, group: String| -> Result<Listener, Box<dyn std::error::Error>> {
-        let sockets = match node.sockets.take(&group) {
-            Some([udp, tcp]) => Sockets {
-                udp: udp.into(),
-                tcp: tcp.into(),
-            },
-            None => resolver.open(target)?,
-        };
-        Ok(Listener {
-            _sockets: node
-                .sockets
-                .keep(group, &[sockets.udp.as_fd(), sockets.tcp.as_fd()])?,
-            serving: resolver.serve_at(client.clone(), sockets)?,
-        })
+    let place = Place {
+        sockets: &node.sockets,
+        target,
+        inside: opened.as_ref().filter(|_| dns_client.interface.is_none()),
     };
-    let mut listeners = vec![listen(resolver, socket_group.clone())?];
+    let listen = |address, group| place.listen(resolver, address, client.clone(), group);
+    let mut listeners = vec![listen(address, socket_group.clone())?];
     if dns_client.at_docker_address && dns_client.interface.is_none() {
         // A pod that runs already may have a name server of its own there.
-        match listen(&resolver.at(DOCKER_ADDRESS), format!("{socket_group} docker")) {
+        match listen(DOCKER_ADDRESS, format!("{socket_group} docker")) {
             Ok(listener) => listeners.push(listener),
             Err(error) => tracing::warn!(%error, pod = dns_client.name, "cannot answer at {DOCKER_ADDRESS}"),
         }

@@ -93,6 +93,14 @@ impl Resolver {
         }
     }
 
+    /// The same resolver, listening on another port.
+    #[must_use]
+    pub fn on_port(&self, port: u16) -> Self {
+        let mut moved = self.clone();
+        moved.address.set_port(port);
+        moved
+    }
+
     /// Answers the queries that arrive at `target` on behalf of `client`. Requires a Tokio runtime.
     ///
     /// # Errors

@@ -4,7 +4,7 @@ use std::{
     fs::File,
     io,
     os::{
-        fd::{AsFd, BorrowedFd},
+        fd::{AsFd, BorrowedFd, OwnedFd},
         unix::fs::MetadataExt,
     },
     panic, thread,
@@ -50,17 +50,23 @@ impl Namespace {
 
     /// Replaces skep's table in a pod's namespace atomically.
     pub fn replace_rules(&self, family: IpFamily, rules: &[Change]) -> Result<(), Error> {
-        self.filter(family)?.replace(rules)
+        self.filter(family, TABLE)?.replace(rules)
     }
 
     /// Removes that table; without one, no transaction is started.
     pub fn remove_rules(&self, family: IpFamily) -> Result<(), Error> {
-        let mut filter = self.filter(family)?;
+        let mut filter = self.filter(family, TABLE)?;
         if filter.exists()? { filter.remove() } else { Ok(()) }
     }
 
-    fn filter(&self, family: IpFamily) -> Result<Filter, Error> {
-        self.run(|| Filter::open(family, TABLE, 0))
+    /// Adds a table that other programs cannot change or flush, and that goes with the last copy of the returned socket.
+    /// Needs Linux 5.12. Closing the socket blocks for some milliseconds.
+    pub fn own_rules(&self, family: IpFamily, table: &str, rules: &[Change]) -> Result<OwnedFd, Error> {
+        self.filter(family, table)?.into_owner(rules)
+    }
+
+    fn filter(&self, family: IpFamily, table: &str) -> Result<Filter, Error> {
+        self.run(|| Filter::open(family, table, 0))
             .doing("enter the pod's network namespace")?
     }
 

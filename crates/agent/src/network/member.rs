@@ -26,7 +26,7 @@ impl Member {
             .spec
             .lasting_containers()
             .flat_map(|container| &container.ports);
-        // Linux lets nobody listen on port 53 of all addresses where one of them has a listener. In Compose files, name
+        // Before Linux 5.12, a resolver inside the pod occupies port 53. In Compose files, name
         // servers have a fixed address rather than a declared port.
         let may_serve_dns = ports.any(|port| port.container_port == DNS_PORT)
             || networks.iter().any(|network| !network.addresses.is_empty());

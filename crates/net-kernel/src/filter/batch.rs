@@ -89,6 +89,13 @@ impl<'a> Batch<'a> {
         self.message(NEW_TABLE, CREATE, |_| {});
     }
 
+    /// A table that belongs to the socket which sends the transaction.
+    pub(super) fn add_owned_table(&mut self) {
+        const FLAGS: u16 = 2;
+        const OWNER: u32 = 2;
+        self.message(NEW_TABLE, CREATE, |table| table.big(FLAGS, OWNER));
+    }
+
     /// Succeeds if the table does not exist.
     pub(super) fn remove_table(&mut self) {
         self.add_table();

@@ -7,7 +7,7 @@ mod features;
 mod table;
 mod values;
 
-use std::{collections::BTreeSet, mem};
+use std::{collections::BTreeSet, mem, os::fd::OwnedFd};
 
 use nix::{errno::Errno, sys::socket::SockProtocol};
 use skep_net_plan::{
@@ -129,6 +129,15 @@ impl Filter {
             }
             result => result.map_err(Error::from),
         }
+    }
+
+    /// Creates a table that lasts as long as the returned socket.
+    pub(crate) fn into_owner(mut self, rules: &[Change]) -> Result<OwnedFd, Error> {
+        let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
+        batch.add_owned_table();
+        rules.iter().for_each(|change| batch.add(change));
+        self.socket.execute(batch.finish()).map_err(refused)?;
+        Ok(self.socket.into_file())
     }
 
     /// Removes the table if it exists.

@@ -13,7 +13,7 @@ use super::{
         NewLink, SourceCheck, bring_up, remove_link, rename, set_address, set_alias, set_forwarding, set_mtu,
         set_neighbour, unset_address,
     },
-    routes::unset_route,
+    routes::{set_local_route, unset_route},
     set_route, socket,
 };
 use crate::{
@@ -124,7 +124,7 @@ pub(crate) fn fit(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error> {
     ignore_not_found(on_node.execute(outside)).doing(&doing)?;
     route_from_pod(&mut inside, address, inner.index);
     if let Some(resolver) = pod.resolver.filter(IpAddr::is_ipv6) {
-        set_address(&mut inside, LOOPBACK, resolver, false);
+        set_local_route(&mut inside, resolver);
     }
     ignore_not_found(in_pod.execute(inside)).doing(&doing)
 }
@@ -228,7 +228,7 @@ fn pod_side(node: &Node, pod: &Interface, eth0: u32) -> Messages {
     let mut messages = Messages::default();
     bring_up(&mut messages, LOOPBACK);
     if let Some(resolver) = pod.resolver.filter(IpAddr::is_ipv4) {
-        set_address(&mut messages, LOOPBACK, resolver, false);
+        set_local_route(&mut messages, resolver);
     }
     bring_up(&mut messages, eth0);
     if !node.network.primary.is_ipv6() {

@@ -61,6 +61,23 @@ pub(crate) fn set_route(messages: &mut Messages, route: &Route) {
     change(messages, NEW_ROUTE, CREATE | REPLACE, route);
 }
 
+/// Delivers packets for an address to local sockets. No interface lists it, so programs do not take it for their own.
+pub(super) fn set_local_route(messages: &mut Messages, address: IpAddr) {
+    let mut fixed = [0; 12];
+    fixed[0] = family(address);
+    fixed[1] = super::host(address).prefix;
+    fixed[4..8].copy_from_slice(&[
+        libc::RT_TABLE_LOCAL,
+        PROTOCOL,
+        libc::RT_SCOPE_HOST,
+        libc::RTN_LOCAL,
+    ]);
+    messages.add(NEW_ROUTE, CREATE | REPLACE, &fixed, |attributes| {
+        attributes.put(libc::RTA_DST, &bytes(address));
+        attributes.number(libc::RTA_OIF, super::LOOPBACK);
+    });
+}
+
 pub(crate) fn unset_route(socket: &mut Socket, route: &Route) -> Result<(), NetlinkError> {
     let mut messages = Messages::default();
     change(&mut messages, REMOVE_ROUTE, 0, route);

@@ -44,7 +44,7 @@ fn a_command_starts_once_its_pod_is_connected() {
             .await
             .unwrap();
         expect![[r#"
-            lo               UNKNOWN        127.0.0.1/8 10.96.0.10/32
+            lo               UNKNOWN        127.0.0.1/8
             eth0@if2         UP             10.64.1.2/32
             default via 169.254.1.1 dev eth0 proto 73 onlink
             169.254.1.1 dev eth0 lladdr 06:73:00:00:00:01 PERMANENT

@@ -7,5 +7,6 @@ mod gate;
 mod links;
 mod matrix;
 mod rules;
+mod side_port;
 mod support;
 mod underlay;

@@ -11,6 +11,7 @@ mod record;
 mod resolv_conf;
 mod reverse;
 mod services;
+pub mod side_port;
 mod stack_client;
 
 #[cfg(test)]

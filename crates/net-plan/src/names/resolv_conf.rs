@@ -18,7 +18,7 @@ const SEARCHES_CHARACTERS_MAX: usize = 2048;
 const NDOTS: &str = "ndots:5";
 const NDOTS_MAX: usize = 15;
 
-const DNS_PORT: u16 = 53;
+pub(super) const DNS_PORT: u16 = 53;
 
 /// The name servers that systemd-resolved asks itself. `/etc/resolv.conf` then names only its own address, which no pod can
 /// reach, and which must not be queried for a cluster's names in a loop.

@@ -5,7 +5,7 @@ mod rule;
 mod script;
 
 pub use element::{Data, Element, Field, Key, Value, Verdict};
-pub use rule::{ConnectionState, Rule, Step, Target, Test};
+pub use rule::{ConnectionState, PortRewrite, Rule, Step, Target, Test};
 pub use script::Script;
 
 use std::time::Duration;

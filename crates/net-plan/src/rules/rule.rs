@@ -64,6 +64,8 @@ pub enum Step {
     Source(IpAddr),
     /// Source NAT to the address whose octets are the bytes of the packet's mark; for IPv6, after the first 96 bits of this one.
     SourceFromMark(Option<std::net::Ipv6Addr>),
+    /// Matches a protocol and a port, and replaces the port.
+    RewritePort(PortRewrite),
     /// Rejects with a TCP reset; only after a match for TCP.
     Reset,
     /// Rejects with ICMP port unreachable.
@@ -112,4 +114,17 @@ pub enum Target {
         /// The map.
         map: Name,
     },
+}
+
+/// A change of a port in single packets, without connection tracking.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PortRewrite {
+    /// False for UDP.
+    pub is_tcp: bool,
+    /// False for the destination port.
+    pub is_source: bool,
+    /// The port to match.
+    pub from: u16,
+    /// The port to write.
+    pub to: u16,
 }

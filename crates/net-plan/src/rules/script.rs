@@ -181,6 +181,15 @@ impl Display for Step {
             Self::Source(address) => write!(f, "snat to {address} fully-random"),
             Self::SourceFromMark(None) => f.write_str("snat to meta mark"),
             Self::SourceFromMark(Some(prefix)) => write!(f, "snat to {prefix}/96 . meta mark"),
+            Self::RewritePort(rewrite) => {
+                let protocol = if rewrite.is_tcp { "tcp" } else { "udp" };
+                let port = if rewrite.is_source { "sport" } else { "dport" };
+                write!(
+                    f,
+                    "{protocol} {port} {} {protocol} {port} set {}",
+                    rewrite.from, rewrite.to
+                )
+            }
             Self::Count => f.write_str("counter"),
             Self::Remember(set) => write!(f, "update @{set} {{ ip saddr }}"),
             Self::Log(prefix) => write!(f, "log prefix \"{prefix}\""),

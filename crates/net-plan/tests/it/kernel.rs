@@ -256,7 +256,9 @@ impl Traversal<'_> {
                 },
                 Step::Syn => true,
                 Step::Marked(_) | Step::Vxlan(_) => false,
-                Step::SourceFromMark(_) => unreachable!("only the tables of pods have it"),
+                Step::SourceFromMark(_) | Step::RewritePort(_) => {
+                    unreachable!("only the tables of pods have it")
+                }
                 Step::Masquerade | Step::Source(_) => {
                     self.is_masqueraded = true;
                     return Next::Chain(Some(End::Accept));

@@ -1,13 +1,13 @@
 //! Encodes rules as nftables expressions, which load values into registers, compare them, and act.
 
-use std::net::IpAddr;
+mod translate;
 
 use skep_net_plan::{
     Cidr, IpFamily,
-    rules::{ConnectionState, Field, Name, Step, Target, Test, Value, Verdict},
+    rules::{ConnectionState, Field, Name, Step, Test, Value, Verdict},
 };
 
-use super::values::{family_number, length, value_bytes};
+use super::values::{length, value_bytes};
 use crate::netlink::Attributes;
 
 /// The verdict register.
@@ -75,6 +75,7 @@ impl Expressions<'_, '_> {
                 self.translate_source(None);
             }
             Step::Source(address) => self.source(*address),
+            Step::RewritePort(rewrite) => self.rewrite_port(*rewrite),
             Step::Count => self.expression("counter", |_| {}),
             Step::Remember(set) => self.remember(set),
             Step::Log(prefix) => self.log(prefix),
@@ -173,30 +174,6 @@ impl Expressions<'_, '_> {
         });
     }
 
-    fn source(&mut self, address: IpAddr) {
-        let address = value_bytes(&Value::Address(address));
-        self.immediate(FIRST, |data| data.put(VALUE, &address));
-        self.translate_source(Some(FULLY_RANDOM_PORT));
-    }
-
-    /// Source NAT to the address in the first register.
-    fn translate_source(&mut self, flags: Option<u32>) {
-        const KIND: u16 = 1;
-        const SOURCE: u32 = 0;
-        const FAMILY: u16 = 2;
-        const ADDRESS: u16 = 3;
-        const FLAGS: u16 = 7;
-        let family = family_number(self.family) as u32;
-        self.expression("nat", |nat| {
-            if let Some(flags) = flags {
-                nat.big(FLAGS, flags);
-            }
-            nat.big(KIND, SOURCE);
-            nat.big(FAMILY, family);
-            nat.big(ADDRESS, FIRST);
-        });
-    }
-
     fn limit(&mut self, per_minute: u32, burst: u32) {
         const RATE: u16 = 1;
         const SECONDS: u16 = 2;
@@ -230,35 +207,6 @@ impl Expressions<'_, '_> {
             log.put(GROUP, &group.to_be_bytes());
             log.text(PREFIX, prefix);
             log.put(QUEUE, &1_u16.to_be_bytes());
-        });
-    }
-
-    fn redirect(&mut self, target: &Target) {
-        const KIND: u16 = 1;
-        const DESTINATION: u32 = 1;
-        const FAMILY: u16 = 2;
-        const ADDRESS: u16 = 3;
-        const PORT: u16 = 5;
-        let after_address = FIRST + length(self.family, Field::Destination) / 4;
-        match target {
-            Target::One(address, port) => {
-                let address = value_bytes(&Value::Address(*address));
-                self.immediate(FIRST, |data| data.put(VALUE, &address));
-                self.immediate(after_address, |data| data.put(VALUE, &port.to_be_bytes()));
-            }
-            Target::Address(address) => self.immediate(FIRST, |data| {
-                data.put(VALUE, &value_bytes(&Value::Address(*address)));
-            }),
-            Target::Mapped { key, map } => self.lookup(key, map, Some(FIRST)),
-        }
-        let family = family_number(self.family) as u32;
-        self.expression("nat", |nat| {
-            nat.big(KIND, DESTINATION);
-            nat.big(FAMILY, family);
-            nat.big(ADDRESS, FIRST);
-            if !matches!(target, Target::Address(_)) {
-                nat.big(PORT, after_address);
-            }
         });
     }
 
