@@ -100,6 +100,11 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> ActionResult {
             if run.state != RunState::Created {
                 return Ok(vec![Observation::Run(name.to_owned(), run)]);
             }
+            // An agent that ended in between may not have added it to all networks.
+            let options = skep_api::stack::NetworkOptions::of(&job.desired.pod.metadata).unwrap_or_default();
+            if options.engine_networks.len() > 1 && job.executor.runtime.remove(id).await.is_ok() {
+                return Ok(vec![Observation::Gone(id.to_owned())]);
+            }
             let _volumes = hold_volumes(job).await?;
             let _permit = job.executor.starts.acquire().await;
             let result = start(job, &run.id, container.network != ContainerNetwork::Shared).await;
