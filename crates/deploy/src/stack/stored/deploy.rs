@@ -41,6 +41,7 @@ pub(crate) async fn deploy_stored(
     let project = reported(ctx, |report| replay::load(stored, &variables, &parsed, report))?;
     let live = workloads(ctx, stack).await?;
     let mut survey = Survey::of_stored(ctx, stack, &project).await?;
+    survey.scope.requires_images = true;
     let options = Options {
         name: stack.to_owned(),
         always_pull: stored.always_pull,
