@@ -93,6 +93,10 @@ impl Ipam {
         Ok(Ipv4Addr::from(address))
     }
 
+    pub(crate) fn address_of(&self, uid: &str) -> Option<Ipv4Addr> {
+        self.addresses.get(uid).copied().map(Ipv4Addr::from)
+    }
+
     /// Releases the pod's address.
     pub(crate) fn free(&mut self, uid: &str) {
         let Some(address) = self.addresses.remove(uid) else {

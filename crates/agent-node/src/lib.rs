@@ -24,6 +24,7 @@ mod pod_addresses;
 mod power;
 mod roster;
 pub mod spec;
+mod succession;
 pub mod volumes;
 
 pub use address::Uplink;

@@ -5,11 +5,12 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
+use skep_api::Pod;
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use super::{Ipam, Machine, NodeHealth, NodeIdentity};
-use crate::config::AgentConfig;
+use crate::{clock, config::AgentConfig, succession::Succession};
 
 /// The node's addresses for pods, and their bridge.
 pub struct PodAddresses {
@@ -26,6 +27,7 @@ pub struct PodAddresses {
 struct Net {
     block: Option<(String, Ipam)>,
     bridge: Bridge,
+    succession: Succession,
     /// The network of an earlier cluster that is used as the bridge, as its containers are on it.
     borrowed: Option<String>,
     /// Addresses of load balancers that the node announces.
@@ -157,27 +159,63 @@ impl PodAddresses {
         self.net().announced.clone()
     }
 
+    /// Lets the successors of the terminating pods among these wait for their addresses.
+    pub fn note_ending(&self, pods: &[Arc<Pod>]) {
+        let Net {
+            block: Some((_, ipam)),
+            succession,
+            ..
+        } = &mut *self.net()
+        else {
+            return;
+        };
+        for pod in pods {
+            if pod.metadata.deletion_timestamp.is_some() && ipam.address_of(&pod.metadata.uid).is_some() {
+                succession.note_ending(pod, clock::now());
+            }
+        }
+    }
+
+    /// True while the pod of a stack should wait for the address of the one that it replaces.
+    pub fn has_predecessor(&self, pod: &Pod) -> bool {
+        self.net().succession.has_predecessor(pod, clock::now())
+    }
+
     /// An address for a pod.
     ///
     /// # Errors
     /// In words, where there is none.
-    pub fn take_address(&self, uid: &str, wanted: Option<Ipv4Addr>) -> Result<Ipv4Addr, String> {
-        let Net { block, bridge, .. } = &mut *self.net();
+    pub fn take_address(&self, pod: &Pod, wanted: Option<Ipv4Addr>) -> Result<Ipv4Addr, String> {
+        let Net {
+            block,
+            bridge,
+            succession,
+            ..
+        } = &mut *self.net();
         match (block, bridge) {
             (None, _) => Err("the node has no podCIDR yet".to_owned()),
             (_, Bridge::Untried) => Err("the node has no bridge for pods yet".to_owned()),
             (_, Bridge::Failed(why)) => Err(format!("the node has no bridge for pods: {why}")),
             (_, Bridge::ReplacementFailed(why)) => Err(format!("the node has no network for pods: {why}")),
             (Some((_, ipam)), Bridge::Ready | Bridge::Replaced) => {
-                ipam.take(uid, wanted).map_err(|error| error.to_string())
+                let wanted = wanted.or_else(|| succession.inherited(pod));
+                ipam.take(&pod.metadata.uid, wanted)
+                    .inspect(|address| succession.note_taken(*address))
+                    .map_err(|error| error.to_string())
             }
         }
     }
 
     /// Gives a pod's address back.
-    pub fn free_address(&self, uid: &str) {
-        if let Some((_, ipam)) = &mut self.net().block {
-            ipam.free(uid);
+    pub fn free_address(&self, pod: &Pod) {
+        let Net {
+            block, succession, ..
+        } = &mut *self.net();
+        if let Some((_, ipam)) = block
+            && let Some(address) = ipam.address_of(&pod.metadata.uid)
+        {
+            ipam.free(&pod.metadata.uid);
+            succession.note_released(pod, address);
         }
     }
 

@@ -28,6 +28,7 @@ services:
     environment: {PAGE: 'back $VERSION'}
     container_name: NAME-till
     networks: {default: {aliases: [private]}, shared: {aliases: [api.shop.test]}}
+  pair: {<<: *web, environment: {PAGE: pair}, deploy: {replicas: 2}}
   gateway:
     <<: *web
     hostname: mail.example.com
@@ -121,8 +122,25 @@ fn observe(cluster: &Cluster, name: &str, is_skeps: bool) -> Vec<String> {
 
     // As nginx does, the gateway resolves the name once.
     let address = shop.shell("gateway", RESOLVE_BACK);
+    let replicas = || {
+        shop.shell(
+            "gateway",
+            "nslookup -type=a pair. 127.0.0.11 | sed -n 's/^Address: //p'",
+        )
+    };
+    eventually("both replicas have the name", SOON, || {
+        (replicas().lines().count() == 2).then_some(())
+    });
+    let replicas = replicas();
     assert_eq!(shop.verb("restart", &["back"]).code, 0);
     seen.push(fetch(shop, "gateway", address.trim()));
+    assert_eq!(shop.verb("restart", &["pair"]).code, 0);
+    for replica in replicas.lines() {
+        seen.push(shop.shell(
+            "gateway",
+            &format!("timeout 30 sh -c 'until wget -qO- {replica}; do sleep 0.2; done'"),
+        ));
+    }
     deploy(shop, "", "2");
     seen.push(fetch(shop, "gateway", address.trim()));
 

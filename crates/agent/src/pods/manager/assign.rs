@@ -76,6 +76,7 @@ impl Manager {
             self.retry();
         }
         self.set_up_network_for(&pods).await;
+        self.handles.addresses.note_ending(&pods);
         let before = self.source;
         if update.snapshot {
             self.keep_only(&pods);

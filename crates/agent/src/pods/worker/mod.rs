@@ -1,5 +1,6 @@
 //! One task for each pod: it gathers observations, calls [`crate::pods::lifecycle::step`] and executes the actions.
 
+mod address;
 mod build;
 mod connect;
 mod connector;

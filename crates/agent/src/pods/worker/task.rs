@@ -7,7 +7,7 @@ use std::{
 };
 
 use skep_agent_node::{
-    Bridge, Events, Link, NodeHealth, Outbox, PodAddresses, PodEvent,
+    Events, Link, NodeHealth, Outbox, PodAddresses,
     checkpoint::Checkpoint,
     clock,
     config::AgentConfig,
@@ -29,7 +29,7 @@ use crate::{
     devices::Devices,
     network::Network,
     pods::{
-        lifecycle::{self, Action, Address, Desired, Failure, HOLDER, Observed, VolumeState, Work},
+        lifecycle::{self, Action, Address, Desired, HOLDER, Observed, VolumeState, Work},
         probe::Prober,
     },
 };
@@ -237,9 +237,7 @@ impl Worker {
                 if self.handles.config.connects_pods() {
                     self.handles.network.leave(&self.desired.pod.metadata.uid);
                 }
-                self.handles
-                    .addresses
-                    .free_address(&self.desired.pod.metadata.uid);
+                self.handles.addresses.free_address(&self.desired.pod);
                 self.observed.address = Address::None;
                 return false;
             }
@@ -293,45 +291,6 @@ impl Worker {
                 .collect(),
             volumes_ready: matches!(self.observed.volumes, VolumeState::Ready { .. }),
             tokens: Arc::clone(&self.tokens),
-        }
-    }
-
-    /// True where the pod has an address now.
-    fn take_address(&mut self) -> bool {
-        let meta = &self.desired.pod.metadata;
-        let wanted = self.observed.status.address_number();
-        match self.handles.addresses.take_address(&meta.uid, wanted) {
-            Ok(address) => {
-                self.observed.address = Address::Held(address);
-                self.observed.failed.remove(&Work::Address);
-                true
-            }
-            Err(message) => {
-                let count = self
-                    .observed
-                    .failed
-                    .get(&Work::Address)
-                    .map_or(0, |failure| failure.count)
-                    + 1;
-                if count == 1 && matches!(self.handles.addresses.bridge(), Bridge::Ready | Bridge::Replaced) {
-                    let event = PodEvent {
-                        warning: true,
-                        reason: "FailedCreatePodSandBox",
-                        message: message.clone(),
-                        ..PodEvent::default()
-                    };
-                    self.handles.events.pod(&self.desired.pod, event);
-                }
-                let failure = Failure {
-                    reason: "FailedCreatePodSandBox",
-                    message,
-                    at: clock::now(),
-                    count,
-                    engine: false,
-                };
-                self.observed.failed.insert(Work::Address, failure);
-                false
-            }
         }
     }
 
