@@ -46,6 +46,8 @@ def simulations() -> list[Slice]:
 
 def proofs() -> list[Slice]:
     ignored = "--test network --run-ignored only"
+    judge = "--test kubernetes_api judge"
+    install_recorder = "scripts/install kubelet engine-28"
     return [
         tests("extremes", "--test extremes", 4, "SKEP_EXTREME_SEEDS=$SEED..$((SEED + 150))"),
         tests("replication-model", "--test model", 5, "SKEP_MODEL_FAULTS=3"),
@@ -58,6 +60,7 @@ def proofs() -> list[Slice]:
         tests("many-pods", f"{ignored} single_node::", 5),
         tests("gateway-traefik", f"{ignored} gateway_api::", 3),
         Slice("beside", "./dev beside", 4, "./dev test --no-run --test kubernetes_api kube_apiserver"),
+        Slice("recordings", f"tests/beside/judge/record && ./dev test {judge}", 8, f"{install_recorder} && ./dev test --no-run {judge}"),
     ]
 
 
