@@ -27,6 +27,14 @@ pub struct Budget {
 /// # Errors
 /// If the patch is malformed or exceeds a limit, or an operation does not fit the document.
 pub fn apply(document: &mut Value, patch: &Value) -> Result<(), String> {
+    apply_until_test_fails(document, patch)?.map_or(Ok(()), Err)
+}
+
+/// As [`apply`], but a `test` that fails is no error: it ends the patch, and its message is returned.
+///
+/// # Errors
+/// As [`apply`], for the other operations.
+pub fn apply_until_test_fails(document: &mut Value, patch: &Value) -> Result<Option<String>, String> {
     let Patch(operations) =
         serde_json::from_value(patch.clone()).map_err(|error| format!("it is no JSON patch: {error}"))?;
     if operations.len() > OPERATIONS_MAX {
@@ -41,9 +49,14 @@ pub fn apply(document: &mut Value, patch: &Value) -> Result<(), String> {
             continue;
         };
         budget.charge(document, &operation)?;
-        json_patch::patch(document, &[operation]).map_err(|error| error.to_string())?;
+        let is_test = matches!(operation, PatchOperation::Test(_));
+        match json_patch::patch(document, &[operation]) {
+            Ok(()) => {}
+            Err(error) if is_test => return Ok(Some(error.to_string())),
+            Err(error) => return Err(error.to_string()),
+        }
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Translates an operation as Kubernetes and kustomize read it to RFC 6902; `None` if it has succeeded already.
