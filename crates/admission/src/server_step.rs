@@ -3,7 +3,7 @@
 /// A step that needs I/O, the clock, or the request: its author, its subresource or the stored object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServerStep {
-    /// Calls the mutating webhooks, which see a new object with its defaults.
+    /// Runs the mutating admission policies and webhooks, which see a new object with its defaults.
     MutatingAdmissionWebhook,
     /// Records the field managers, as they were before the webhooks' changes.
     ManagedFields,
@@ -21,7 +21,7 @@ pub enum ServerStep {
     ObjectIdentity,
     /// Annotates the audit event. It also runs after a refusal by a step from `PrivilegeEscalation` on.
     PodSecurityAudit,
-    /// Evaluates the CEL rules of the object's schema, and compiles the object's own expressions.
+    /// Evaluates the CEL rules of the object's schema, and checks the object's own expressions.
     ValidationRules,
     /// Checks the ports, addresses and hosts that the object takes beyond its namespace.
     NamespacePrivileges,

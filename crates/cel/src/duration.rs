@@ -5,10 +5,11 @@ use jiff::SignedDuration;
 use crate::Result;
 
 /// The units of a duration in nanoseconds.
-const UNITS: [(&str, f64); 7] = [
+const UNITS: [(&str, f64); 8] = [
     ("ns", 1.0),
     ("us", 1e3),
     ("µs", 1e3),
+    ("\u{3bc}s", 1e3),
     ("ms", 1e6),
     ("s", 1e9),
     ("m", 6e10),

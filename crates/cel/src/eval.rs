@@ -3,7 +3,7 @@
 use std::{mem, rc::Rc};
 
 use cel::common::ast::{
-    CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, ListExpr, LiteralValue, MapExpr, operators,
+    CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedEntryExpr, IdedExpr, ListExpr, LiteralValue, operators,
 };
 use serde_json::Value;
 
@@ -11,13 +11,15 @@ use crate::{
     Program, Result,
     authorizer::{Access, Authorizer},
     library,
-    program::TYPES,
+    program::{TYPES, qualified_type},
     value::{self, Val},
 };
 
 /// Kubernetes' budgets: for one expression, and for all of a request. A step costs 1, as do ten bytes of text.
 const EXPRESSION_COST_MAX: usize = 1_000_000;
 const TOTAL_COST_MAX: usize = 10_000_000;
+
+pub(crate) const OVER_BUDGET: &str = "operation cancelled: actual cost limit exceeded";
 
 /// The accumulator of the parser's macros.
 const ACCUMULATOR: &str = "@result";
@@ -102,12 +104,12 @@ impl<'a> Scope<'a> {
         if self.spent > self.limit {
             // Work that was refused has not been done.
             self.spent = self.limit + 1;
-            return Err("operation cancelled: actual cost limit exceeded".to_owned());
+            return Err(OVER_BUDGET.to_owned());
         }
         Ok(())
     }
 
-    fn run(&mut self, program: &'a Program) -> Result<Val<'a>> {
+    pub(crate) fn run(&mut self, program: &'a Program) -> Result<Val<'a>> {
         self.limit = (self.spent + EXPRESSION_COST_MAX).min(TOTAL_COST_MAX);
         let value = self.eval(&program.root);
         // `||` and `&&` may have swallowed the failure.
@@ -120,6 +122,9 @@ impl<'a> Scope<'a> {
             Expr::Literal(literal) => Ok(literal_value(literal)),
             Expr::Ident(name) => self.variable(name),
             Expr::Select(select) => {
+                if let Some(name) = qualified_type(select) {
+                    return Ok(Val::Type(name));
+                }
                 let operand = self.eval(&select.operand)?;
                 let key = Val::Text(select.field.as_str().into());
                 if select.test {
@@ -128,10 +133,11 @@ impl<'a> Scope<'a> {
                 self.select(&operand, &key, false)
             }
             Expr::List(list) => self.list(list),
-            Expr::Map(map) => self.map(map),
+            Expr::Map(map) => self.map(&map.entries),
+            Expr::Struct(object) => self.map(&object.entries),
             Expr::Comprehension(all) => self.comprehension(all),
             Expr::Call(call) => self.call(call),
-            Expr::Struct(_) | Expr::Unspecified => Err("it constructs a message".to_owned()),
+            Expr::Unspecified => Err("it is incomplete".to_owned()),
         }
     }
 
@@ -205,16 +211,21 @@ impl<'a> Scope<'a> {
         Ok(Val::list(items))
     }
 
-    fn map(&mut self, map: &'a MapExpr) -> Result<Val<'a>> {
-        let mut entries = Vec::with_capacity(map.entries.len());
-        for entry in &map.entries {
-            if let EntryExpr::MapEntry(entry) = &entry.expr {
-                let key = self.eval(&entry.key)?;
-                entries.extend(
-                    self.element(&entry.value, entry.optional)?
-                        .map(|value| (key, value)),
-                );
-            }
+    /// `Object{}` and `JSONPatch{}` are maps too.
+    fn map(&mut self, nodes: &'a [IdedEntryExpr]) -> Result<Val<'a>> {
+        let mut entries = Vec::with_capacity(nodes.len());
+        for node in nodes {
+            let (key, value) = match &node.expr {
+                EntryExpr::MapEntry(entry) => (
+                    self.eval(&entry.key)?,
+                    self.element(&entry.value, entry.optional)?,
+                ),
+                EntryExpr::StructField(entry) => {
+                    let name = value::unescaped(&entry.field).unwrap_or_else(|| entry.field.clone());
+                    (Val::text(name), self.element(&entry.value, entry.optional)?)
+                }
+            };
+            entries.extend(value.map(|value| (key, value)));
         }
         Ok(Val::Map(Rc::new(entries)))
     }

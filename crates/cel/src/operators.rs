@@ -75,6 +75,7 @@ impl<'a> Scope<'a> {
             (Val::Type(left), Val::Type(right)) => left == right,
             (Val::Ip(left), Val::Ip(right)) => left == right,
             (Val::Cidr(left), Val::Cidr(right)) => left == right,
+            (Val::Format(left), Val::Format(right)) => left == right,
             (Val::Url(left), Val::Url(right)) => left == right,
             (Val::List(left, one), Val::List(right, other)) => {
                 left.len() == right.len()
@@ -121,6 +122,7 @@ pub(crate) fn order(left: &Val<'_>, right: &Val<'_>) -> Result<Ordering> {
         (Val::Bytes(left), Val::Bytes(right)) => Some(left.cmp(right)),
         (Val::Time(left), Val::Time(right)) => Some(left.cmp(right)),
         (Val::Duration(left), Val::Duration(right)) => Some(left.cmp(right)),
+        (Val::Semver(left), Val::Semver(right)) => Some(left.cmp(right)),
         (Val::Quantity(left), Val::Quantity(right)) => Some(left.cmp(right)),
         _ => match (whole(left), whole(right)) {
             (Some(left), Some(right)) => Some(left.cmp(&right)),

@@ -3,7 +3,7 @@
 use std::{panic::resume_unwind, thread};
 
 use cel::{
-    common::ast::{EntryExpr, Expr, IdedExpr},
+    common::ast::{EntryExpr, Expr, IdedExpr, SelectExpr},
     parser::PrattParser,
 };
 
@@ -19,7 +19,7 @@ const OPERATORS_IN_PLACE_MAX: usize = 48;
 const PARSER_STACK_BYTES: usize = 64 << 20;
 
 /// The names of types, which are values too.
-pub(crate) const TYPES: [&str; 10] = [
+pub(crate) const TYPES: [&str; 11] = [
     "bool",
     "bytes",
     "double",
@@ -27,6 +27,7 @@ pub(crate) const TYPES: [&str; 10] = [
     "list",
     "map",
     "null_type",
+    "optional_type",
     "string",
     "type",
     "uint",
@@ -42,10 +43,10 @@ pub struct Program {
 /// Why an expression cannot be evaluated.
 #[derive(Debug, PartialEq, Eq)]
 pub enum CompileError {
-    /// A syntax error, an undeclared variable, or an exceeded limit.
+    /// A syntax error, or an exceeded limit of size.
+    Syntax(String),
+    /// An unknown name, or a wrong type.
     Invalid(String),
-    /// The name of a function that is missing from the library.
-    Unsupported(String),
 }
 
 impl Program {
@@ -61,7 +62,7 @@ impl Program {
             return Self::parse(source, variables);
         }
         if operators > NODES_MAX {
-            return Err(CompileError::Invalid(format!(
+            return Err(CompileError::Syntax(format!(
                 "it has more than {NODES_MAX} operators and marks of punctuation: split it"
             )));
         }
@@ -69,7 +70,7 @@ impl Program {
             let builder = thread::Builder::new().stack_size(PARSER_STACK_BYTES);
             let parser = builder.spawn_scoped(scope, || Self::parse(source, variables));
             let parser =
-                parser.map_err(|error| CompileError::Invalid(format!("no thread to parse it: {error}")))?;
+                parser.map_err(|error| CompileError::Syntax(format!("no thread to parse it: {error}")))?;
             parser.join().unwrap_or_else(|panic| resume_unwind(panic))
         })
     }
@@ -83,8 +84,9 @@ impl Program {
             .parse(source)
             .map_err(|all| {
                 let first = all.errors.first();
-                CompileError::Invalid(first.map_or_else(String::new, |error| {
-                    format!("{}:{}: {}", error.pos.0, error.pos.1, error.msg)
+                CompileError::Syntax(first.map_or_else(String::new, |error| {
+                    let problem = error.msg.trim_start_matches("Syntax error: ");
+                    format!("{}:{}: Syntax error: {problem}", error.pos.0, error.pos.1)
                 }))
             })?;
         let mut names = Names {
@@ -105,11 +107,23 @@ impl Program {
 
 impl std::fmt::Display for CompileError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Invalid(why) => write!(f, "compilation failed: {why}"),
-            Self::Unsupported(name) => write!(f, "compilation failed: skep has no function `{name}`"),
-        }
+        let (Self::Syntax(why) | Self::Invalid(why)) = self;
+        write!(f, "compilation failed: {why}")
     }
+}
+
+/// The type that a selection such as `google.protobuf.Duration` names.
+pub(crate) fn qualified_type(select: &SelectExpr) -> Option<&'static str> {
+    let name = match select.field.as_str() {
+        "Duration" => "duration",
+        "Timestamp" => "timestamp",
+        _ => return None,
+    };
+    let Expr::Select(package) = &select.operand.expr else {
+        return None;
+    };
+    let is_googles = matches!(&package.operand.expr, Expr::Ident(root) if root == "google");
+    (is_googles && package.field == "protobuf").then_some(name)
 }
 
 struct Names<'a> {
@@ -121,7 +135,7 @@ struct Names<'a> {
 impl<'a> Names<'a> {
     fn check(&mut self, node: &'a IdedExpr, depth: usize) -> Result<(), CompileError> {
         if depth > DEPTH_MAX {
-            return Err(CompileError::Invalid(format!(
+            return Err(CompileError::Syntax(format!(
                 "it is nested more than {DEPTH_MAX} levels deep"
             )));
         }
@@ -130,6 +144,7 @@ impl<'a> Names<'a> {
         match &node.expr {
             Expr::Literal(_) => {}
             Expr::Ident(name) => self.identifier(name)?,
+            Expr::Select(select) if qualified_type(select).is_some() => {}
             Expr::Select(select) => inner.push(&select.operand),
             Expr::List(list) => inner.extend(&list.elements),
             Expr::Map(map) => {
@@ -147,16 +162,24 @@ impl<'a> Names<'a> {
             Expr::Call(call) => {
                 let (name, target) = library::resolve(call);
                 if !library::has(&name) {
-                    return Err(CompileError::Unsupported(name.into_owned()));
+                    return Err(CompileError::Invalid(format!(
+                        "undeclared reference to '{name}': there is no such function"
+                    )));
                 }
                 target.map_or(Ok(()), |target| self.check(target, depth + 1))?;
                 let (names, rest) = library::binders(call);
                 self.bound.extend(names);
                 inner.extend(rest);
             }
-            Expr::Struct(_) | Expr::Unspecified => {
-                return Err(CompileError::Invalid("it constructs a message".to_owned()));
+            Expr::Struct(object) => {
+                self.identifier(object.type_name.split('.').next().unwrap_or_default())?;
+                for entry in &object.entries {
+                    if let EntryExpr::StructField(entry) = &entry.expr {
+                        inner.push(&entry.value);
+                    }
+                }
             }
+            Expr::Unspecified => return Err(CompileError::Syntax("it is incomplete".to_owned())),
         }
         inner
             .into_iter()

@@ -2,37 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 use skep_api::{FieldError, Reason};
 
 use crate::{
-    CompileError, Program, Scope,
+    Program, Scope,
+    eval::OVER_BUDGET,
     value::{Val, schema_of},
 };
 
-const RULES: &str = "x-kubernetes-validations";
+pub(crate) const KEYWORD: &str = "x-kubernetes-validations";
 const VARIABLES: [&str; 2] = ["self", "oldSelf"];
 const ERRORS_MAX: usize = 100;
 const MESSAGE_BYTES_MAX: usize = 5 << 10;
-
-/// The expressions of a schema that do not compile, with their paths below it.
-pub fn faults(schema: &Value) -> Vec<(String, CompileError)> {
-    let mut faults = Vec::new();
-    for_each_expression(schema, &mut String::new(), &mut |path, source| {
-        faults.extend(
-            Program::compile(source, &VARIABLES)
-                .err()
-                .map(|fault| (path.to_owned(), fault)),
-        );
-    });
-    faults
-}
 
 /// The rules that a document breaks. A value that equals its counterpart in `old` passes, so that a new rule does not freeze the
 /// objects that exist. Rules that do not compile are left out: the author of the definition got a warning.
 pub fn violations(schema: &Value, document: &Value, old: Option<&Value>) -> Vec<FieldError> {
     let mut programs = BTreeMap::new();
-    for_each_expression(schema, &mut String::new(), &mut |_, source| {
+    for_each_expression(schema, &mut |source| {
         programs
             .entry(source)
             .or_insert_with(|| Program::compile(source, &VARIABLES).ok());
@@ -49,28 +37,22 @@ pub fn violations(schema: &Value, document: &Value, old: Option<&Value>) -> Vec<
     walk.errors
 }
 
-fn rules(schema: &Value) -> &[Value] {
-    schema[RULES].as_array().map(Vec::as_slice).unwrap_or_default()
+/// The rules of one node of a schema.
+pub(crate) fn of(schema: &Value) -> &[Value] {
+    schema[KEYWORD].as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-fn for_each_expression<'a>(schema: &'a Value, path: &mut String, visit: &mut dyn FnMut(&str, &'a str)) {
-    for (index, rule) in rules(schema).iter().enumerate() {
-        for field in ["rule", "messageExpression"] {
-            if let Some(source) = rule[field].as_str() {
-                visit(&format!("{path}.{RULES}[{index}].{field}"), source);
-            }
-        }
-    }
-    let named = schema["properties"].as_object().into_iter().flatten();
-    let named = named.map(|(name, inner)| ([".properties[", name, "]"], inner));
-    let others = ["items", "additionalProperties"]
-        .into_iter()
-        .filter_map(|word| Some(([".", word, ""], schema.get(word)?)));
-    for (step, inner) in named.chain(others) {
-        let length = path.len();
-        path.extend(step);
-        for_each_expression(inner, path, visit);
-        path.truncate(length);
+fn for_each_expression<'a>(schema: &'a Value, visit: &mut dyn FnMut(&'a str)) {
+    let fields = of(schema)
+        .iter()
+        .flat_map(|rule| [&rule["rule"], &rule["messageExpression"]]);
+    fields.filter_map(Value::as_str).for_each(&mut *visit);
+    let named = schema["properties"].as_object().into_iter().flat_map(Map::values);
+    for inner in named
+        .chain(schema.get("items"))
+        .chain(schema.get("additionalProperties"))
+    {
+        for_each_expression(inner, visit);
     }
 }
 
@@ -90,17 +72,21 @@ impl<'a> Walk<'a> {
             return;
         }
         let old = old.filter(|old| !old.is_null());
-        for rule in rules(schema) {
+        for rule in of(schema) {
             self.rule(rule, schema, value, old, path);
         }
         match value {
             Value::Object(fields) => {
                 for (name, field) in fields {
+                    let path = match schema["properties"].get(name) {
+                        Some(_) => format!("{path}.{name}"),
+                        None => format!("{path}[{name}]"),
+                    };
                     self.value(
                         schema_of(schema, name),
                         field,
                         old.and_then(|old| old.get(name)),
-                        &format!("{path}.{name}"),
+                        &path,
                     );
                 }
             }
@@ -172,6 +158,10 @@ impl<'a> Walk<'a> {
                             .unwrap_or_else(|| format!("failed rule: {source}")),
                     )
                 }
+                Err(why) if why == OVER_BUDGET => Some(format!(
+                    "{why}: call cost exceeds limit for rule: {}",
+                    stated.unwrap_or(source)
+                )),
                 Err(why) => Some(format!("{why} evaluating rule: {}", stated.unwrap_or(source))),
             },
         );

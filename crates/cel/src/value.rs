@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Map, Value};
 use skep_api::{Cidr, Quantity};
 
-use crate::{Access, Result, duration::duration};
+use crate::{Access, Result, duration::duration, url::Url};
 
 /// The spellings of characters that an identifier cannot have.
 const ESCAPES: [(&str, &str); 4] = [
@@ -38,7 +38,9 @@ pub(crate) enum Val<'a> {
     Quantity(Quantity),
     Ip(IpAddr),
     Cidr(Cidr),
-    Url(Rc<http::Uri>),
+    Url(Rc<Url>),
+    /// Without build metadata, which does not count in comparisons.
+    Semver(Rc<semver::Version>),
     /// A syntax of names, such as `dns1123Label`.
     Format(Rc<str>),
     /// A question to the authorizer, while it is put together.
@@ -127,6 +129,8 @@ impl<'a> Val<'a> {
             Self::Bytes(bytes) => bytes.len() / 10,
             Self::List(items, _) => items.len(),
             Self::Map(entries) => entries.len(),
+            Self::Url(url) => url.bytes() / 10,
+            Self::Semver(version) => version.pre.len() / 10,
             _ => 0,
         }
     }
@@ -144,12 +148,13 @@ impl<'a> Val<'a> {
             Self::Map(_) | Self::Object(..) | Self::Variables => "map",
             Self::Time(_) => "timestamp",
             Self::Duration(_) => "duration",
-            Self::Optional(_) => "optional",
+            Self::Optional(_) => "optional_type",
             Self::Type(_) => "type",
             Self::Quantity(_) => "quantity",
             Self::Ip(_) => "ip",
             Self::Cidr(_) => "cidr",
             Self::Url(_) => "url",
+            Self::Semver(_) => "semver",
             Self::Format(_) => "format",
             Self::Access(_) => "authorizer",
             Self::Decision(..) => "decision",
@@ -172,7 +177,8 @@ pub(crate) fn schema_of<'a>(schema: &'a Value, field: &str) -> &'a Value {
         .unwrap_or(&schema["additionalProperties"])
 }
 
-fn unescaped(name: &str) -> Option<String> {
+/// The name of the field that an identifier with escapes stands for.
+pub(crate) fn unescaped(name: &str) -> Option<String> {
     let escaped = ESCAPES
         .iter()
         .fold(name.to_owned(), |name, (from, to)| name.replace(from, to));

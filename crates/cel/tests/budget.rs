@@ -24,6 +24,9 @@ fn work_and_memory_end_at_the_budget() {
         "self.list.map(a, 'a').join(self.text) != ''",
         "self.text.matches(self.text)",
         "self.text.findAll('a.*b|a').size() > 0",
+        "lists.range(9223372036854775807).size() > 0",
+        "lists.range(200000).sort().size() > 0",
+        "self.list.transformMapEntry(index, a, {index: a}).size() > 0",
         &format!("{doubled} != ''"),
     ] {
         let outcome = holds(source, &value);
@@ -51,16 +54,15 @@ fn no_expression_exhausts_the_stack() {
 }
 
 #[test]
-fn unknown_variables_and_functions_are_distinguished() {
+fn unknown_variables_and_functions_are_named() {
     let fault = |source| Program::compile(source, &["self"]).err();
     assert!(matches!(fault("other > 1"), Some(CompileError::Invalid(why)) if why.contains("'other'")));
     assert!(matches!(
         fault("self.all(a, true) && a"),
         Some(CompileError::Invalid(_))
     ));
-    assert_eq!(
-        fault("math.sqrt(self) > 1.0"),
-        Some(CompileError::Unsupported("math.sqrt".to_owned()))
+    assert!(
+        matches!(fault("math.sqrt(self) > 1.0"), Some(CompileError::Invalid(why)) if why.contains("'math.sqrt'"))
     );
     assert_eq!(fault("self.all(ip, ip.size() > 0)"), None);
 }

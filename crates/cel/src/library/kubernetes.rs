@@ -1,34 +1,24 @@
-//! Kubernetes' own types: quantities, addresses, URLs, syntaxes of names, and the authorizer.
+//! Kubernetes' quantities, semantic versions, and the authorizer.
 
-use std::{net::IpAddr, rc::Rc};
+use std::rc::Rc;
 
-use http::Uri;
-use skep_api::names;
+use semver::{BuildMetadata, Version};
 
 use crate::{
     Access, Result, Scope,
-    value::Val::{self, Bool, Cidr, Decision, Int, Ip, Quantity, Text, Url},
+    operators::{OVERFLOW, order},
+    value::Val::{self, Bool, Decision, Int, Quantity, Semver, Text},
 };
-
-pub(super) const NAMES: &str = "add asApproximateFloat asInteger compareTo isGreaterThan isInteger isLessThan isQuantity quantity sign sub \
-    cidr containsCIDR containsIP family ip ip.isCanonical isCIDR isIP isLoopback isUnspecified prefixLength \
-    getEscapedPath getHost getHostname getPort getScheme isURL url \
-    format.dns1035Label format.dns1123Label format.dns1123Subdomain format.labelValue format.qualifiedName validate \
-    allowed check error errored group name namespace path reason resource serviceAccount subresource";
 
 /// Kubernetes' price, which allows two questions in an expression.
 const CHECK_COST: usize = 350_000;
 
 pub(super) fn call<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
-    let found = [quantity, address, url, format]
+    let found = [quantity, version]
         .into_iter()
         .map(|library| library(name, arguments))
         .find_map(Result::transpose);
     found.map_or_else(|| authorizer(scope, name, arguments), |found| found.map(Some))
-}
-
-fn parsed<T: std::str::FromStr>(text: &str, what: &str) -> Result<T> {
-    text.parse().map_err(|_| format!("{text:.80?} is not {what}"))
 }
 
 fn quantity<'a>(name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
@@ -38,7 +28,10 @@ fn quantity<'a>(name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
         other => Err(format!("no such overload: {name} of {}", other.type_name())),
     };
     Ok(Some(match (name, arguments) {
-        ("quantity", [Text(text)]) => Quantity(parsed(text, "a quantity")?),
+        ("quantity", [Text(text)]) => Quantity(
+            text.parse()
+                .map_err(|_| format!("`{text:.80}` is not a quantity"))?,
+        ),
         ("isQuantity", [Text(text)]) => Bool(text.parse::<skep_api::Quantity>().is_ok()),
         ("isInteger", [Quantity(own)]) => Bool(own.is_whole()),
         ("asInteger", [Quantity(own)]) => Int(own
@@ -49,77 +42,44 @@ fn quantity<'a>(name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
         ("sign", [Quantity(own)]) => Int(own.millis().cmp(&0) as i64),
         ("add", [Quantity(own), other]) => Quantity(*own + amount(other)?),
         ("sub", [Quantity(own), other]) => Quantity(*own - amount(other)?),
-        ("isGreaterThan", [Quantity(own), Quantity(other)]) => Bool(own > other),
-        ("isLessThan", [Quantity(own), Quantity(other)]) => Bool(own < other),
-        ("compareTo", [Quantity(own), Quantity(other)]) => Int(own.cmp(other) as i64),
+        ("isGreaterThan", [own @ (Quantity(_) | Semver(_)), other]) => Bool(order(own, other)?.is_gt()),
+        ("isLessThan", [own @ (Quantity(_) | Semver(_)), other]) => Bool(order(own, other)?.is_lt()),
+        ("compareTo", [own @ (Quantity(_) | Semver(_)), other]) => Int(order(own, other)? as i64),
         _ => return Ok(None),
     }))
 }
 
-fn address<'a>(name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
-    let range =
-        |text: &str| parsed::<skep_api::Cidr>(if text.contains('/') { text } else { "" }, "a network");
+fn version<'a>(name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
+    let parse = |text: &str| match arguments {
+        [_, Bool(true)] => Version::parse(&normalized(text)),
+        _ => Version::parse(text),
+    };
+    let number = |part: u64| i64::try_from(part).map(Int).map_err(|_| OVERFLOW);
     Ok(Some(match (name, arguments) {
-        ("ip", [Text(text)]) => Ip(parsed(text, "an IP address")?),
-        ("isIP", [Text(text)]) => Bool(text.parse::<IpAddr>().is_ok()),
-        ("ip.isCanonical", [Text(text)]) => {
-            Bool(parsed::<IpAddr>(text, "an IP address")?.to_string() == *text)
+        ("isSemver", [Text(text), ..]) => Bool(parse(text).is_ok()),
+        ("semver", [Text(text), ..]) => {
+            let mut version = parse(text).map_err(|why| format!("`{text:.80}` is not a version: {why}"))?;
+            version.build = BuildMetadata::EMPTY;
+            Semver(Rc::new(version))
         }
-        ("family", [Ip(address)]) => Int(if address.is_ipv4() { 4 } else { 6 }),
-        ("isLoopback", [Ip(address)]) => Bool(address.is_loopback()),
-        ("isUnspecified", [Ip(address)]) => Bool(address.is_unspecified()),
-        ("cidr", [Text(text)]) => Cidr(range(text)?),
-        ("isCIDR", [Text(text)]) => Bool(range(text).is_ok()),
-        ("ip", [Cidr(own)]) => Ip(own.address),
-        ("prefixLength", [Cidr(own)]) => Int(own.prefix.into()),
-        ("containsIP", [Cidr(own), Ip(address)]) => Bool(own.contains(*address)),
-        ("containsIP", [Cidr(own), Text(text)]) => {
-            Bool(own.contains(parsed::<IpAddr>(text, "an IP address")?))
-        }
-        ("containsCIDR", [Cidr(own), Cidr(other)]) => Bool(own.covers(*other)),
-        ("containsCIDR", [Cidr(own), Text(text)]) => Bool(own.covers(range(text)?)),
+        ("major", [Semver(own)]) => number(own.major)?,
+        ("minor", [Semver(own)]) => number(own.minor)?,
+        ("patch", [Semver(own)]) => number(own.patch)?,
         _ => return Ok(None),
     }))
 }
 
-fn url<'a>(name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
-    let absolute = |text: &str| {
-        text.parse::<Uri>()
-            .ok()
-            .filter(|url| url.scheme().is_some() || text.starts_with('/'))
-    };
-    Ok(Some(match (name, arguments) {
-        ("url", [Text(text)]) => Url(Rc::new(absolute(text).ok_or("URL parse error")?)),
-        ("isURL", [Text(text)]) => Bool(absolute(text).is_some()),
-        ("getScheme", [Url(url)]) => Val::text(url.scheme_str().unwrap_or_default()),
-        ("getHost", [Url(url)]) => Val::text(
-            url.authority()
-                .and_then(|all| all.as_str().rsplit('@').next())
-                .unwrap_or_default(),
-        ),
-        ("getHostname", [Url(url)]) => Val::text(url.host().unwrap_or_default().trim_matches(['[', ']'])),
-        ("getPort", [Url(url)]) => Val::text(url.port().map(|port| port.to_string()).unwrap_or_default()),
-        ("getEscapedPath", [Url(url)]) => Val::text(url.path()),
-        _ => return Ok(None),
-    }))
-}
-
-fn format<'a>(name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
-    let ("validate", [Val::Format(syntax), Text(text)]) = (name, arguments) else {
-        return Ok(name
-            .strip_prefix("format.")
-            .map(|syntax| Val::Format(syntax.into())));
-    };
-    let problem = match &**syntax {
-        "dns1035Label" => names::service_name(text),
-        "dns1123Label" => names::dns_label(text),
-        "dns1123Subdomain" => names::dns_subdomain(text),
-        "labelValue" => names::label_value(text),
-        _ => names::qualified_name(text),
-    };
-    Ok(Some(Val::optional(
-        problem.map(|problem| Val::list([Val::text(problem)])),
-    )))
+/// `v01.2` becomes `1.2.0`.
+fn normalized(version: &str) -> String {
+    let mut parts = ["0"; 3];
+    let stated = version.strip_prefix('v').unwrap_or(version).splitn(3, '.');
+    for (slot, mut part) in parts.iter_mut().zip(stated) {
+        while matches!(part.as_bytes(), [b'0', b'0'..=b'9', ..]) {
+            part = &part[1..];
+        }
+        *slot = part;
+    }
+    parts.join(".")
 }
 
 fn authorizer<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
@@ -146,6 +106,8 @@ fn authorizer<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> R
         "subresource" => access.subresource = text,
         "namespace" => access.namespace = text,
         "name" => access.name = text,
+        // Roles grant the same with any selector.
+        "fieldSelector" | "labelSelector" => {}
         "check" => {
             scope.charge(CHECK_COST)?;
             access.verb = text;

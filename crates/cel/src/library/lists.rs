@@ -1,15 +1,12 @@
-//! Lists, sets and optional values.
+//! Lists and sets.
 
 use std::cmp::Ordering;
 
 use crate::{
     Result, Scope,
     operators::order,
-    value::Val::{self, Bool, Int, List, Optional},
+    value::Val::{self, Bool, Int, List},
 };
-
-pub(super) const NAMES: &str = "distinct flatten hasValue isSorted max min optional.none optional.of optional.ofNonZeroValue or orValue \
-    sets.contains sets.equivalent sets.intersects size slice sum value";
 
 pub(super) fn call<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
     Ok(Some(match (name, arguments) {
@@ -45,12 +42,19 @@ pub(super) fn call<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>])
                     .cloned(),
             )
         }
-        ("flatten", [List(items, _)]) => {
+        ("flatten", [List(items, _)]) => flattened(scope, items, 1)?,
+        ("flatten", [List(items, _), Int(depth @ 0..)]) => flattened(scope, items, *depth)?,
+        ("reverse", [List(items, _)]) => {
             scope.charge(items.iter().map(Val::weight).sum())?;
-            Val::list(items.iter().flat_map(|item| match item {
-                List(inner, _) => inner.to_vec(),
-                other => vec![other.clone()],
-            }))
+            Val::list(items.iter().rev().cloned())
+        }
+        ("sort", [List(items, _)]) => sorted(
+            scope,
+            items.iter().map(|item| (item.clone(), item.clone())).collect(),
+        )?,
+        ("lists.range", [Int(end)]) => {
+            scope.charge(usize::try_from(*end.max(&0)).unwrap_or(usize::MAX))?;
+            Val::list((0..*end).map(Int))
         }
         ("distinct", [List(items, _)]) => {
             let mut distinct = Vec::new();
@@ -72,24 +76,11 @@ pub(super) fn call<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>])
                 .collect::<Result<_>>()?;
             Bool(positions.iter().any(Option::is_some))
         }
-        ("optional.none", []) => Optional(None),
-        ("optional.of", [value]) => Val::optional(Some(value.clone())),
-        ("optional.ofNonZeroValue", [value]) => {
-            let is_zero = matches!(
-                size(scope, value)?.as_ref().unwrap_or(value),
-                Val::Null | Bool(false) | Int(0) | Val::Uint(0)
-            );
-            Val::optional((!is_zero).then(|| value.clone()))
-        }
-        ("hasValue", [Optional(inner)]) => Bool(inner.is_some()),
-        ("value", [Optional(inner)]) => inner.as_deref().ok_or("optional.none() dereference")?.clone(),
-        ("orValue", [Optional(inner), otherwise]) => inner.as_deref().unwrap_or(otherwise).clone(),
-        ("or", [Optional(one), Optional(other)]) => Optional(one.clone().or_else(|| other.clone())),
         _ => return Ok(None),
     }))
 }
 
-fn size<'a>(scope: &mut Scope<'a>, value: &Val<'a>) -> Result<Option<Val<'a>>> {
+pub(super) fn size<'a>(scope: &mut Scope<'a>, value: &Val<'a>) -> Result<Option<Val<'a>>> {
     Ok(Some(Val::count(match value {
         Val::Text(text) => scope.charge(value.weight()).map(|()| text.chars().count())?,
         Val::Bytes(bytes) => bytes.len(),
@@ -108,4 +99,32 @@ fn extreme<'a>(items: &[Val<'a>], wanted: Ordering) -> Result<Val<'a>> {
         }
     }
     Ok(best.clone())
+}
+
+fn flattened<'a>(scope: &mut Scope<'a>, items: &[Val<'a>], depth: i64) -> Result<Val<'a>> {
+    let mut flat = Vec::new();
+    let mut pending = Vec::from_iter(items.iter().rev().map(|item| (item, depth)));
+    while let Some((item, depth)) = pending.pop() {
+        scope.charge(item.weight())?;
+        match item {
+            List(inner, _) if depth > 0 => pending.extend(inner.iter().rev().map(|item| (item, depth - 1))),
+            other => flat.push(other.clone()),
+        }
+    }
+    Ok(Val::list(flat))
+}
+
+/// The second value of each pair, in the order of the first.
+pub(super) fn sorted<'a>(scope: &mut Scope<'a>, mut keyed: Vec<(Val<'a>, Val<'a>)>) -> Result<Val<'a>> {
+    let rounds = 1 + keyed.len().max(1).ilog2() as usize;
+    // Sorting may panic unless the order is total, which it is not across types or with NaN.
+    for (key, _) in &keyed {
+        scope.charge(rounds * (1 + key.weight()))?;
+        order(key, key)?;
+        if key.type_name() != keyed[0].0.type_name() {
+            return Err("list elements must have the same type".to_owned());
+        }
+    }
+    keyed.sort_by(|(one, _), (other, _)| order(one, other).unwrap_or(Ordering::Equal));
+    Ok(Val::list(keyed.into_iter().map(|(_, item)| item)))
 }

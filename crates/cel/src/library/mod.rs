@@ -1,8 +1,11 @@
 //! The functions of CEL and of Kubernetes' libraries. A method is a function whose first argument is its receiver.
 
 mod binding;
+mod formats;
 mod kubernetes;
 mod lists;
+mod network;
+mod optionals;
 mod scalars;
 mod text;
 
@@ -10,23 +13,34 @@ use std::borrow::Cow;
 
 use cel::common::ast::{CallExpr, Expr, IdedExpr};
 
-pub(crate) use self::{binding::binders, scalars::shown};
-use crate::{Result, Scope, value::Val};
+pub(crate) use self::{binding::binders, scalars::shown, text::compiled_regex};
+use crate::{Result, Scope, signatures, value::Val};
 
 /// `None` if the library has no such function for these arguments.
 type Library = for<'a> fn(&mut Scope<'a>, &str, &[Val<'a>]) -> Result<Option<Val<'a>>>;
 
-/// Each library with the names of its functions.
-const LIBRARIES: [(Library, &str); 4] = [
-    (text::call, text::NAMES),
-    (lists::call, lists::NAMES),
-    (scalars::call, scalars::NAMES),
-    (kubernetes::call, kubernetes::NAMES),
+const LIBRARIES: [Library; 7] = [
+    text::call,
+    lists::call,
+    optionals::call,
+    scalars::call,
+    network::call,
+    formats::call,
+    kubernetes::call,
 ];
 
 /// Prefixes of functions that look like receivers.
-const NAMESPACES: [&str; 9] = [
-    "base64", "cel", "format", "ip", "lists", "math", "optional", "sets", "strings",
+const NAMESPACES: [&str; 10] = [
+    "base64",
+    "cel",
+    "format",
+    "ip",
+    "jsonpatch",
+    "lists",
+    "math",
+    "optional",
+    "sets",
+    "strings",
 ];
 
 /// The function's whole name, and its receiver.
@@ -46,12 +60,7 @@ pub(crate) fn resolve(call: &CallExpr) -> (Cow<'_, str>, Option<&IdedExpr>) {
 
 pub(crate) fn has(name: &str) -> bool {
     let is_operator = !name.starts_with(char::is_alphabetic);
-    let mut names = LIBRARIES
-        .iter()
-        .map(|(_, names)| *names)
-        .chain([binding::NAMES])
-        .flat_map(str::split_whitespace);
-    is_operator || names.any(|known| known == name)
+    is_operator || !signatures::overloads(name).is_empty() || binding::is_macro(name)
 }
 
 pub(crate) fn call<'a>(scope: &mut Scope<'a>, call: &'a CallExpr) -> Result<Val<'a>> {
@@ -68,7 +77,7 @@ pub(crate) fn call<'a>(scope: &mut Scope<'a>, call: &'a CallExpr) -> Result<Val<
         scope.charge(arguments.iter().map(Val::weight).sum())?;
     }
     let mut value = scope.operate(&name, &arguments)?;
-    for (library, _) in LIBRARIES {
+    for library in LIBRARIES {
         if value.is_none() {
             value = library(scope, &name, &arguments)?;
         }

@@ -1,6 +1,6 @@
 //! Conversions, times and durations.
 
-use jiff::{Timestamp, tz::TimeZone};
+use jiff::{Timestamp, fmt::temporal::DateTimeParser, tz::TimeZone};
 
 use crate::{
     Result, Scope,
@@ -8,9 +8,6 @@ use crate::{
     operators::{OVERFLOW, double},
     value::Val::{self, Bool, Bytes, Double, Duration, Int, Text, Time, Uint},
 };
-
-pub(super) const NAMES: &str = "bool bytes double duration dyn getDate getDayOfMonth getDayOfWeek getDayOfYear getFullYear getHours \
-    getMilliseconds getMinutes getMonth getSeconds int string timestamp type uint";
 
 pub(super) fn call<'a>(_: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
     let wrong = |text: &str| format!("type conversion error from 'string' to '{name}': {text:.80}");
@@ -20,7 +17,11 @@ pub(super) fn call<'a>(_: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> 
         ("string", [Bytes(bytes)]) => Val::text(str::from_utf8(bytes).map_err(|error| error.to_string())?),
         ("string", [value]) => return Ok(shown(value).map(Val::text)),
         ("bytes", [Text(text)]) => Bytes(text.as_bytes().into()),
-        ("bool", [Text(text)]) => Bool(text.to_ascii_lowercase().parse().map_err(|_| wrong(text))?),
+        ("bool", [Text(text)]) => match text.to_ascii_lowercase().as_str() {
+            "true" | "t" | "1" => Bool(true),
+            "false" | "f" | "0" => Bool(false),
+            _ => return Err(wrong(text)),
+        },
         ("int", [Text(text)]) => Int(text.parse().map_err(|_| wrong(text))?),
         ("uint", [Text(text)]) => Uint(text.parse().map_err(|_| wrong(text))?),
         ("double", [Text(text)]) => Double(text.parse().map_err(|_| wrong(text))?),
@@ -29,6 +30,8 @@ pub(super) fn call<'a>(_: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> 
         ("int", [Double(number)]) if number.abs() < i64::MAX as f64 => Int(*number as i64),
         ("uint", [Double(number)]) if (0.0..u64::MAX as f64).contains(number) => Uint(*number as u64),
         ("int", [Time(time)]) => Int(time.as_second()),
+        ("int", [Duration(span)]) => Int(i64::try_from(span.as_nanos()).map_err(|_| OVERFLOW)?),
+        ("timestamp", [Int(seconds)]) => Time(Timestamp::from_second(*seconds).map_err(|_| OVERFLOW)?),
         ("double", [value]) => return Ok(double(value).map(Double)),
         ("timestamp", [Text(text)]) => Time(text.parse().map_err(|_| wrong(text))?),
         ("duration", [Text(text)]) => Duration(duration(text)?),
@@ -38,11 +41,7 @@ pub(super) fn call<'a>(_: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> 
         ("getMilliseconds", [Duration(span)]) => Int(i64::try_from(span.as_millis()).map_err(|_| OVERFLOW)?),
         (_, [Time(time)]) => return Ok(part(name, *time, TimeZone::UTC)),
         (_, [Time(time), Text(zone)]) => {
-            return Ok(part(
-                name,
-                *time,
-                TimeZone::get(zone).map_err(|error| error.to_string())?,
-            ));
+            return Ok(part(name, *time, time_zone(zone)?));
         }
         _ => return Ok(None),
     }))
@@ -82,4 +81,16 @@ fn part<'a>(name: &str, time: Timestamp, zone: TimeZone) -> Option<Val<'a>> {
         "getMilliseconds" => local.millisecond().into(),
         _ => return None,
     }))
+}
+
+/// A name such as `Europe/Paris`, or an offset such as `-03:30`.
+fn time_zone(text: &str) -> Result<TimeZone> {
+    let sign = if text.starts_with(|c: char| c.is_ascii_digit()) {
+        "+"
+    } else {
+        ""
+    };
+    DateTimeParser::new()
+        .parse_time_zone(format!("{sign}{text}"))
+        .map_err(|error| error.to_string())
 }

@@ -10,9 +10,6 @@ use crate::{
     value::Val::{self, Bool, Bytes, Int, List, Text},
 };
 
-pub(super) const NAMES: &str = "base64.decode base64.encode charAt contains endsWith find findAll format indexOf join lastIndexOf \
-    lowerAscii matches replace split startsWith strings.quote substring trim upperAscii";
-
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 const PRECISION_MAX: usize = 100;
 
@@ -25,6 +22,7 @@ pub(super) fn call<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>])
         ("upperAscii", [Text(text)]) => Val::text(text.to_ascii_uppercase()),
         ("trim", [Text(text)]) => Val::text(text.trim()),
         ("strings.quote", [Text(text)]) => Val::text(format!("{text:?}")),
+        ("jsonpatch.escapeKey", [Text(text)]) => Val::text(text.replace('~', "~0").replace('/', "~1")),
         ("charAt", [Text(text), Int(at)]) => {
             Val::text(String::from_iter(text[offset(text, *at)?..].chars().next()))
         }
@@ -39,6 +37,13 @@ pub(super) fn call<'a>(scope: &mut Scope<'a>, name: &str, arguments: &[Val<'a>])
             position(text, text[from..].find(&**part).map(|at| from + at))
         }
         ("lastIndexOf", [Text(text), Text(part)]) => position(text, text.rfind(&**part)),
+        ("lastIndexOf", [Text(text), Text(part), Int(last)]) => {
+            let end = offset(text, *last)? + part.len();
+            let end = (0..=end)
+                .rfind(|at| text.is_char_boundary(*at))
+                .unwrap_or_default();
+            position(text, text[..end].rfind(&**part))
+        }
         ("replace", [Text(text), Text(old), Text(new), most @ ..]) => {
             scope.charge(text.matches(&**old).count().saturating_mul(new.len()) / 10)?;
             Val::text(text.replacen(&**old, new, limit(most)))
@@ -101,6 +106,10 @@ fn position<'a>(text: &str, offset: Option<usize>) -> Val<'a> {
 
 fn regex(scope: &mut Scope<'_>, pattern: &str, text: &str) -> Result<Regex> {
     scope.charge((1 + pattern.len() / 4).saturating_mul(2 + text.len() / 10))?;
+    compiled_regex(pattern)
+}
+
+pub(crate) fn compiled_regex(pattern: &str) -> Result<Regex> {
     let regex = RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build();
     regex.map_err(|error| format!("error parsing regexp: {error}"))
 }
@@ -117,7 +126,7 @@ fn join<'a>(scope: &mut Scope<'a>, items: &[Val<'a>], separator: &str) -> Result
     Ok(Val::text(parts.join(separator)))
 }
 
-/// The verbs `%s`, `%d`, `%f` and `%.Nf`.
+/// The verbs `%s`, `%d`, `%b`, `%o`, `%x` and `%X`, and with an optional precision `%f` and `%e`.
 fn format<'a>(scope: &mut Scope<'a>, mut template: &str, items: &[Val<'a>]) -> Result<String> {
     let mut text = String::new();
     let mut items = items.iter();
@@ -138,6 +147,18 @@ fn format<'a>(scope: &mut Scope<'a>, mut template: &str, items: &[Val<'a>]) -> R
                 "{:.precision$}",
                 double(next()?).ok_or("%f needs a number")?
             )),
+            Some('e') => text.push_str(&scientific(
+                double(next()?).ok_or("%e needs a number")?,
+                precision,
+            )),
+            Some(verb @ ('b' | 'o' | 'x' | 'X')) => {
+                let value = next()?;
+                scope.charge(2 * value.weight())?;
+                text.push_str(
+                    &digits(verb, value)
+                        .ok_or_else(|| format!("%{verb} cannot format {}", value.type_name()))?,
+                );
+            }
             other => return Err(format!("unrecognized formatting clause {other:?}")),
         }
         template = letters.as_str();
@@ -156,11 +177,52 @@ fn show<'a>(scope: &mut Scope<'a>, value: &Val<'a>, text: &mut String) -> Result
     for (index, (key, item)) in scope.pairs(value)?.iter().enumerate() {
         text.push_str(if index == 0 { "" } else { ", " });
         if !is_list {
-            show(scope, key, text)?;
-            text.push_str(": ");
+            show_element(scope, key, text)?;
+            text.push(':');
         }
-        show(scope, item, text)?;
+        show_element(scope, item, text)?;
     }
     text.push(if is_list { ']' } else { '}' });
     Ok(())
+}
+
+fn show_element<'a>(scope: &mut Scope<'a>, value: &Val<'a>, text: &mut String) -> Result<()> {
+    let literal = match value {
+        Text(inner) => format!("{inner:?}"),
+        Val::Double(number) => format!("{number:.6}"),
+        _ => return show(scope, value, text),
+    };
+    text.push_str(&literal);
+    scope.charge(1 + literal.len() / 10)
+}
+
+fn scientific(number: f64, precision: usize) -> String {
+    let text = format!("{number:.precision$e}");
+    match text.split_once('e') {
+        Some((digits, exponent)) => format!("{digits}e{:+03}", exponent.parse::<i32>().unwrap_or_default()),
+        None => text,
+    }
+}
+
+fn digits(verb: char, value: &Val<'_>) -> Option<String> {
+    let hex = |bytes: &[u8]| Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).concat();
+    let whole = |number: u64| match verb {
+        'b' => format!("{number:b}"),
+        'o' => format!("{number:o}"),
+        _ => format!("{number:x}"),
+    };
+    let text = match (verb, value) {
+        (_, Int(number @ ..0)) => format!("-{}", whole(number.unsigned_abs())),
+        (_, Int(number)) => whole(number.unsigned_abs()),
+        (_, Val::Uint(number)) => whole(*number),
+        ('b', Bool(flag)) => whole(u64::from(*flag)),
+        ('x' | 'X', Text(text)) => hex(text.as_bytes()),
+        ('x' | 'X', Bytes(bytes)) => hex(bytes),
+        _ => return None,
+    };
+    Some(if verb == 'X' {
+        text.to_ascii_uppercase()
+    } else {
+        text
+    })
 }

@@ -10,7 +10,10 @@ use skep_state::State;
 
 use super::{
     expressions::{self, Compiled, Subject},
-    policies::{self, Bound},
+    policies::{
+        mutating::{self, Complete, Input},
+        validating,
+    },
     request::Request,
     webhooks::{self, Hook, WebhookResponse},
 };
@@ -21,8 +24,9 @@ pub(crate) struct Chain<'a> {
     streams: &'a Arc<Streams>,
     state: &'a State,
     request: Request<'a>,
+    mutations: Vec<mutating::Bound>,
     mutating: Vec<Hook>,
-    policies: Vec<Bound>,
+    policies: Vec<validating::Bound>,
     validating: Vec<Hook>,
     /// The object before the request; `null` if there is none.
     old: Value,
@@ -40,11 +44,13 @@ impl<'a> Chain<'a> {
     ) -> Option<Self> {
         let committed = streams.replica.view();
         let [mutating, validating] = webhooks::hooks(&committed, &request);
-        let policies = policies::bound(&committed, &request);
-        (!mutating.is_empty() || !policies.is_empty() || !validating.is_empty()).then(|| Self {
+        let mutations = mutating::bound(&committed, &request);
+        let policies = validating::bound(&committed, &request);
+        (mutations.len() + mutating.len() + policies.len() + validating.len() > 0).then(|| Self {
             streams,
             state,
             request,
+            mutations,
             mutating,
             policies,
             validating,
@@ -53,9 +59,14 @@ impl<'a> Chain<'a> {
         })
     }
 
-    /// Calls the mutating webhooks in turn; true if they have changed the object.
-    pub(crate) async fn mutate(&mut self, object: &mut Value) -> Result<bool, Failure> {
-        let mut changes = 0;
+    /// Runs the mutating policies and then the webhooks, and a second round for those that ask for it. True if they have changed
+    /// the object.
+    pub(crate) async fn mutate(
+        &mut self,
+        object: &mut Value,
+        complete: &Complete<'_>,
+    ) -> Result<bool, Failure> {
+        let mut changes = self.mutate_by_policies(object, complete)?;
         let mut again = Vec::new();
         for hook in std::mem::take(&mut self.mutating) {
             changes += u32::from(self.mutate_by(&hook, object).await?);
@@ -63,6 +74,10 @@ impl<'a> Chain<'a> {
                 again.push((hook, changes));
             }
         }
+        if changes > 0 {
+            changes += self.mutate_by_policies(object, complete)?;
+        }
+        self.mutations.clear();
         for (hook, seen) in again {
             if seen < changes {
                 changes += u32::from(self.mutate_by(&hook, object).await?);
@@ -93,6 +108,24 @@ impl<'a> Chain<'a> {
     /// The warnings of all webhooks and policies.
     pub(crate) fn into_warnings(self) -> Vec<String> {
         self.warnings
+    }
+
+    /// Returns how many have changed the object, and keeps those that ask for a second round.
+    fn mutate_by_policies(&mut self, object: &mut Value, complete: &Complete<'_>) -> Result<u32, Failure> {
+        let input = Input {
+            state: self.state,
+            request: self.request,
+            old: &self.old,
+            complete,
+        };
+        let mut changes = 0;
+        for policy in std::mem::take(&mut self.mutations) {
+            let outcome = policy.mutate(&input, object)?;
+            changes += u32::from(outcome.has_changed);
+            self.mutations.extend(outcome.is_reinvocable.then_some(policy));
+            self.warnings.extend(outcome.warnings);
+        }
+        Ok(changes)
     }
 
     async fn mutate_by(&mut self, hook: &Hook, object: &mut Value) -> Result<bool, Failure> {
@@ -165,7 +198,8 @@ pub(crate) async fn review(
     for step in STEPS {
         match step {
             Step::Server(ServerStep::MutatingAdmissionWebhook) => {
-                let is_patched = chain.mutate(&mut object).await?;
+                let refuse = |_: Value| Err("this request can only be allowed or denied".to_owned());
+                let is_patched = chain.mutate(&mut object, &refuse).await?;
                 if is_patched {
                     let message =
                         "an admission webhook sent a patch, but this request can only be allowed or denied"

@@ -2,29 +2,16 @@
 
 use serde_json::Value;
 use skep_access::{Attributes, User};
-use skep_api::{MatchCondition, ObjectKey};
-use skep_cel::{Access, Authorizer, CompileError, Program, Scope};
+use skep_api::{Kind, MatchCondition, ObjectKey, Variable};
+use skep_cel::{Access, Authorizer, CompileError, Program, Scope, check::MUTATION_VARIABLES};
 use skep_state::State;
 
 use super::request::{Request, admission_request};
 
-/// The variables of a webhook's conditions.
-pub(crate) const OF_WEBHOOKS: &[&str] = &["object", "oldObject", "request", "authorizer"];
-
-/// The variables of a policy's expressions.
-pub(crate) const OF_POLICIES: &[&str] = &[
-    "object",
-    "oldObject",
-    "request",
-    "authorizer",
-    "params",
-    "namespaceObject",
-    "variables",
-];
-
 /// A request as the values of variables.
 pub(super) struct Subject<'a> {
     pub request: Value,
+    namespace: Value,
     authorizer: Box<Authorizer<'a>>,
     own: Access,
 }
@@ -38,7 +25,9 @@ impl<'a> Subject<'a> {
         [object, old]: [&Value; 2],
     ) -> Self {
         let user = request.user;
+        let namespace = state.object(Kind::Namespace, &ObjectKey::cluster(&request.key.namespace));
         Self {
+            namespace: namespace.map_or(Value::Null, |namespace| skep_server_rest::document(namespace)),
             request: admission_request(version, request, object, old),
             authorizer: Box::new(move |access| decide(state, user, access)),
             own: Access {
@@ -52,12 +41,13 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// A scope with the variables [`OF_WEBHOOKS`].
+    /// A scope with the variables that webhooks and policies share.
     pub(super) fn scope(&self) -> Scope<'_> {
         let mut scope = Scope::default();
         scope.set("object", &self.request["object"]);
         scope.set("oldObject", &self.request["oldObject"]);
         scope.set("request", &self.request);
+        scope.set("namespaceObject", &self.namespace);
         scope.authorize_by(&self.authorizer, self.own.clone());
         scope
     }
@@ -73,7 +63,7 @@ impl<'a> Compiled<'a> {
     pub(super) fn new(source: &'a str) -> Self {
         Self {
             source: source.trim(),
-            program: Program::compile(source, OF_POLICIES),
+            program: Program::compile(source, MUTATION_VARIABLES),
         }
     }
 
@@ -81,6 +71,13 @@ impl<'a> Compiled<'a> {
         conditions
             .iter()
             .map(|condition| Self::new(&condition.expression))
+            .collect()
+    }
+
+    pub(super) fn variables(variables: &'a [Variable]) -> Vec<(&'a str, Self)> {
+        variables
+            .iter()
+            .map(|one| (one.name.as_str(), Self::new(&one.expression)))
             .collect()
     }
 
@@ -95,6 +92,15 @@ impl<'a> Compiled<'a> {
             .map_err(ToString::to_string)
             .and_then(evaluate);
         value.map_err(|why| format!("expression '{}' resulted in error: {why}", self.source))
+    }
+}
+
+/// Evaluates a policy's variables. One that does not compile stays undefined, and its users fail.
+pub(super) fn define<'a>(scope: &mut Scope<'a>, variables: &'a [(&str, Compiled<'_>)]) {
+    for (name, variable) in variables {
+        if let Ok(program) = &variable.program {
+            scope.define(name, program);
+        }
     }
 }
 

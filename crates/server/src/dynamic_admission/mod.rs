@@ -1,8 +1,8 @@
-//! Dynamic admission control: the webhooks and the validating admission policies that objects of the cluster configure.
+//! Dynamic admission control: the webhooks and the admission policies that objects of the cluster configure.
 
 mod chain;
 mod connect;
-pub(crate) mod expressions;
+mod expressions;
 mod matching;
 pub(crate) mod policies;
 mod request;

@@ -15,6 +15,7 @@ mod format;
 mod images;
 mod journal;
 mod pod_api;
+mod policy_types;
 mod queue;
 mod runner;
 mod secrets;
@@ -46,6 +47,7 @@ use self::{
     extensions::Extensions,
     images::ImageCopies,
     pod_api::PodApi,
+    policy_types::PolicyTypes,
     secrets::SecretSync,
     signer::Signer,
     wireguard::Wireguard,
@@ -129,6 +131,7 @@ impl Leader {
                 server: self.membership.identity.as_ref().map(|_| String::new()),
             }),
             runner.run(PodApi(replica.clone())),
+            runner.run(PolicyTypes(replica.clone())),
             runner.run(Wireguard(replica.clone())),
         ];
         select_all(tasks).await.0

@@ -128,6 +128,7 @@ impl<'a> Attempt<'a> {
             &self.view,
             self.webhooks.take(),
             managers,
+            self.editor.validation,
         );
         warnings.extend(admission.run(&mut new).await?);
         let change = match self.converted {
@@ -156,7 +157,8 @@ impl<'a> Attempt<'a> {
             return self.view.decode(document, validation);
         };
         let decoded = self.view.decode(document.clone(), validation);
-        if matches!(decoded, Err(Failure::Invalid { .. })) && webhooks.mutate(&mut document).await? {
+        // Its faults may be the author's, so a policy is not blamed for them.
+        if matches!(decoded, Err(Failure::Invalid { .. })) && webhooks.mutate(&mut document, &Ok).await? {
             return self.view.decode(document, validation);
         }
         decoded

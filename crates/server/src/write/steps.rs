@@ -23,6 +23,7 @@ pub(super) struct Admission<'a> {
     view: &'a View<'a>,
     chain: Option<Chain<'a>>,
     managers: Vec<ManagedFieldsEntry>,
+    validation: Validation,
     /// The final object, encoded once for validating policies and webhooks.
     document: Option<Value>,
     /// True while a refusal still has to pass [`ServerStep::PodSecurityAudit`].
@@ -39,6 +40,7 @@ impl<'a> Admission<'a> {
         view: &'a View<'a>,
         chain: Option<Chain<'a>>,
         managers: Vec<ManagedFieldsEntry>,
+        validation: Validation,
     ) -> Self {
         Self {
             writer,
@@ -47,6 +49,7 @@ impl<'a> Admission<'a> {
             view,
             chain,
             managers,
+            validation,
             document: None,
             audits_refusal: false,
             operation: view.live.map_or(Operation::Create, |_| Operation::Update),
@@ -113,7 +116,7 @@ impl<'a> Admission<'a> {
                 self.audits_refusal = false;
                 pod_security::annotate(state, caller, new);
             }
-            ServerStep::ValidationRules => return expressions::admit(view, new),
+            ServerStep::ValidationRules => return expressions::admit(view, new, self.validation),
             ServerStep::NamespacePrivileges
                 if target.subresource.is_none() || view.is_status_with_metadata(new) =>
             {
@@ -152,7 +155,11 @@ impl<'a> Admission<'a> {
             shown = new.clone();
         }
         let mut document = self.view.encode(&shown)?;
-        if !chain.mutate(&mut document).await? {
+        let view = self.view;
+        if !chain
+            .mutate(&mut document, &|mutated| view.defaulted(mutated))
+            .await?
+        {
             return Ok(Vec::new());
         }
         let decoded = self
@@ -212,7 +219,7 @@ fn blame_webhooks(mut failure: Failure) -> Failure {
         for cause in causes {
             cause
                 .message
-                .push_str(" (after the changes of a mutating webhook)");
+                .push_str(" (after the changes of a mutating webhook or policy)");
         }
     }
     failure

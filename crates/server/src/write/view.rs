@@ -144,6 +144,18 @@ impl<'a> View<'a> {
         Ok(Decoded { object, warnings })
     }
 
+    /// A policy's result with its defaults. It may be invalid, as a later mutation may complete it, but has to fit the schema.
+    pub(super) fn defaulted(&self, document: Value) -> Result<Value, String> {
+        match self.decode(document.clone(), Validation::Strict) {
+            Ok(decoded) => Ok(self.encode(&decoded.object).unwrap_or(document)),
+            Err(Failure::Invalid { causes, .. }) => causes
+                .iter()
+                .find(|cause| matches!(cause.reason, Reason::Unknown | Reason::WrongType))
+                .map_or(Ok(document), |cause| Err(cause.to_string())),
+            Err(_) => Ok(document),
+        }
+    }
+
     fn decode_status(
         &self,
         live: &Object,

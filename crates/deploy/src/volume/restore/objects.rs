@@ -24,6 +24,15 @@ const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
 /// The field manager of a restored object until it has its own ones back, by this run or a repeated one.
 const MANAGER: &str = "skep-restore";
 
+/// Kinds with CEL. Expressions that were stored without a check of their types and cost come back as they were.
+const WITH_EXPRESSIONS: [&str; 5] = [
+    "CustomResourceDefinition",
+    "MutatingAdmissionPolicy",
+    "MutatingWebhookConfiguration",
+    "ValidatingAdmissionPolicy",
+    "ValidatingWebhookConfiguration",
+];
+
 /// Kinds of which a cluster creates objects by itself, and that people adjust.
 const ADJUSTED: [&str; 7] = [
     "ClusterRole",
@@ -157,9 +166,15 @@ impl<'a> Creator<'a> {
         done: &mut RestoreCounts,
     ) -> anyhow::Result<()> {
         let ctx = self.restore.ctx;
+        let has_expressions = WITH_EXPRESSIONS.contains(&object.kind());
+        let validation = if has_expressions {
+            Validation::Ignore
+        } else {
+            Validation::Strict
+        };
         let options = WriteOptions {
             field_manager: MANAGER.to_owned(),
-            ..write_options(Validation::Strict, false)
+            ..write_options(validation, false)
         };
         if object.owners().next().is_some() {
             document["metadata"]["annotations"][LACKS_OWNERS] = "true".into();

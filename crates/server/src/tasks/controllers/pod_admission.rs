@@ -50,7 +50,7 @@ impl PodAdmission {
         let any = ObjectKey::cluster("");
         let request = Request::new(OperationType::Create, Kind::Pod, &any, &self.caller.user);
         let hooks = webhooks::hooks(moment.state, &request);
-        let policies = policies::bound(moment.state, &request);
+        let policies = policies::selections(moment.state, &request);
         let is_bound = |pod: &Pod| {
             let key = pod.metadata.key();
             let labelled = json!({ "metadata": { "labels": pod.metadata.labels } });
