@@ -14,8 +14,11 @@ use zeroize::Zeroizing;
 use crate::{
     Bundle, CaHash, Identity, KeyPairFile, TrustError, Validity,
     certificate::{parse, validity_of},
-    pem, random,
+    issue_time, pem, random,
 };
+
+/// Kubernetes backdates the certificate of a signing request by this much.
+const REQUESTED_BACKDATING_MILLIS: i64 = 5 * 60 * 1000;
 
 /// Validity of a CA.
 const CA_LIFETIME: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
@@ -161,6 +164,34 @@ impl Ca {
             return Err(TrustError::Refused(problem));
         }
         self.sign(csr_pem, leaf_params(identity, names)?, validity)
+    }
+
+    /// As [`Ca::issue`], for a CertificateSigningRequest: backdated by five minutes only. Servers before format 20 would misjudge
+    /// when it was issued, and so miss its revocation.
+    ///
+    /// # Errors
+    /// As [`Ca::issue`].
+    pub fn issue_requested(
+        &self,
+        csr_pem: &str,
+        user: &Identity,
+        validity: Validity,
+    ) -> Result<String, TrustError> {
+        if let Some(problem) = user.problem() {
+            return Err(TrustError::Refused(problem));
+        }
+        let issued = validity.issued();
+        let mut params = leaf_params(user, &[])?;
+        params.custom_extensions.push(issue_time::extension(issued));
+        let not_before = Time::from_millis(issued.as_millis() - REQUESTED_BACKDATING_MILLIS);
+        self.sign(
+            csr_pem,
+            params,
+            Validity {
+                not_before,
+                ..validity
+            },
+        )
     }
 
     /// As [`Ca::issue`], for mutual TLS between workloads. The certificate has neither a common name nor a host name, so it is no

@@ -9,7 +9,7 @@ use x509_parser::{
     parse_x509_certificate, prelude::FromDer, x509::X509Name,
 };
 
-use crate::{Identity, TrustError, Validity, identity::Subject};
+use crate::{Identity, TrustError, Validity, identity::Subject, issue_time};
 
 /// A parsed leaf certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct Certificate {
     pub identity: Option<Identity>,
     /// Validity period.
     pub validity: Validity,
+    /// When it was issued, by the clock of its issuer.
+    pub issued: Time,
     /// Serial number in hexadecimal.
     pub serial: String,
     der: CertificateDer<'static>,
@@ -29,17 +31,16 @@ impl Certificate {
     /// # Errors
     /// If it is not an X.509 certificate.
     pub fn from_der(der: CertificateDer<'static>) -> Result<Self, TrustError> {
-        let (identity, validity, serial) = {
-            let parsed = parse(&der)?;
-            (
-                identity_in(&parsed),
-                validity_of(&parsed),
-                format!("{:x}", parsed.tbs_certificate.serial),
-            )
-        };
+        let parsed = parse(&der)?;
+        let identity = identity_in(&parsed);
+        let validity = validity_of(&parsed);
+        let issued = issue_time::stated_in(&parsed).unwrap_or_else(|| validity.issued());
+        let serial = format!("{:x}", parsed.tbs_certificate.serial);
+        drop(parsed);
         Ok(Self {
             identity,
             validity,
+            issued,
             serial,
             der,
         })

@@ -15,6 +15,7 @@ mod enroll;
 mod error;
 mod files;
 mod identity;
+mod issue_time;
 mod key;
 pub mod key_forms;
 pub mod pem;

@@ -27,7 +27,7 @@ impl Validity {
         }
     }
 
-    /// When the certificate was issued, by the clock of its issuer.
+    /// The `now` of [`Validity::from`]. For a parsed certificate, see [`Certificate::issued`](crate::Certificate::issued).
     pub fn issued(&self) -> Time {
         self.not_before.plus(CLOCKS_DIFFER)
     }

@@ -75,8 +75,7 @@ impl Membership {
             Ok(renewed) => {
                 self.check(&renewed.credentials)?;
                 // By the time of another server that is ahead, the new certificate would be due again.
-                self.clock
-                    .set(renewed.credentials.certificate().validity.issued());
+                self.clock.set(renewed.credentials.certificate().issued);
                 self.take(renewed.credentials)?;
                 self.servers.learn(&renewed.servers);
                 tracing::info!("the certificate is renewed");

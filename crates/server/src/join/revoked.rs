@@ -59,7 +59,7 @@ pub(crate) fn check(state: &State, certificate: &Certificate) -> Result<(), Revo
         state,
         certificate.identity.as_ref(),
         &certificate.serial,
-        certificate.validity.issued(),
+        certificate.issued,
     )
 }
 

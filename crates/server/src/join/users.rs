@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_api::{CertificateSigningRequest, CertificateSigningRequestCondition};
+use skep_api::{
+    CertificateSigningRequest, CertificateSigningRequestCondition, format::KUBERNETES_1_36_SINCE,
+};
 use skep_pki::{Ca, Identity, TrustError, Validity, identity_of_csr};
 use skep_state::{Change, State};
 
@@ -21,16 +23,15 @@ pub(crate) fn issue(
     user: &Identity,
     lifetime_seconds: u64,
 ) -> Result<String, TrustError> {
+    ca.issue(csr_pem, user, &[], validity(state, user, lifetime_seconds))
+}
+
+fn validity(state: &State, user: &Identity, lifetime_seconds: u64) -> Validity {
     let lifetime = match lifetime_seconds {
         0 => USER_LIFETIME,
         seconds => Duration::from_secs(seconds).min(USER_LIFETIME),
     };
-    ca.issue(
-        csr_pem,
-        user,
-        &[],
-        Validity::from(revoked::issued_at(state, user, now()), lifetime),
-    )
+    Validity::from(revoked::issued_at(state, user, now()), lifetime)
 }
 
 /// Gives an approved request its certificate, or the condition Failed; `None` if it is not this signer's turn.
@@ -70,5 +71,11 @@ fn certificate_for(state: &State, ca: &Ca, request: &CertificateSigningRequest) 
         .filter(|identity| matches!(identity, Identity::User { .. }) && !identity.is_admin())
         .ok_or("spec.request: the subject must be a user (CN=NAME, O=GROUP) outside system:masters, and no machine")?;
     let seconds = request.spec.expiration_seconds.unwrap_or(0).unsigned_abs();
-    issue(state, ca, &pem, &user, seconds.into()).map_err(|error| format!("spec.request: {error}"))
+    let validity = validity(state, &user, seconds.into());
+    let issued = if state.format() >= KUBERNETES_1_36_SINCE {
+        ca.issue_requested(&pem, &user, validity)
+    } else {
+        ca.issue(&pem, &user, &[], validity)
+    };
+    issued.map_err(|error| format!("spec.request: {error}"))
 }

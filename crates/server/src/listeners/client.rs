@@ -47,7 +47,7 @@ impl Client {
         let credential = Arc::new(Credential {
             source: Source::Certificate {
                 serial: certificate.serial.clone(),
-                issued: certificate.validity.issued(),
+                issued: certificate.issued,
             },
             expires: Some(certificate.validity.not_after),
         });
