@@ -94,7 +94,7 @@ def check_models(api: Any) -> None:
 
 def main(image: str) -> None:
     config.load_kube_config()
-    assert client.VersionApi().get_code().minor == "33"
+    assert client.VersionApi().get_code().minor == "36"
     client.CoreV1Api().create_namespace({"metadata": {"name": NAMESPACE}})
     check_streams(deploy(image))
     check_writes()

@@ -35,6 +35,7 @@ const WORKLOADS: Resources = &[
     ),
     ("networking.k8s.io", "ingresses networkpolicies"),
     ("policy", "poddisruptionbudgets"),
+    ("resource.k8s.io", "resourceclaims resourceclaimtemplates"),
     ("skep.io", "applications"),
     ("skep.io", "egresspolicies"),
     ("skep.io", "externalsecrets sealedsecrets"),
@@ -59,6 +60,7 @@ const READ_ONLY: Resources = &[
     ("metrics.k8s.io", "nodes pods"),
     ("networking.k8s.io", "ingresses/status"),
     ("policy", "poddisruptionbudgets/status"),
+    ("resource.k8s.io", "resourceclaims/status"),
 ];
 
 /// Read and written by `edit`.
@@ -81,6 +83,7 @@ const INFRASTRUCTURE: Resources = &[
     ("metallb.io", "ipaddresspools l2advertisements"),
     ("networking.k8s.io", "ipaddresses servicecidrs"),
     ("node.k8s.io", "runtimeclasses"),
+    ("resource.k8s.io", "deviceclasses resourceslices"),
     ("scheduling.k8s.io", "priorityclasses"),
     ("skep.io", "addresspools nodepools workloadtiers"),
     (
@@ -92,6 +95,7 @@ const INFRASTRUCTURE: Resources = &[
         "volumesnapshotclasses volumesnapshotcontents",
     ),
     ("storage.k8s.io", "storageclasses"),
+    ("storage.k8s.io", "volumeattributesclasses"),
     (
         "storage.k8s.io",
         "csidrivers csinodes csistoragecapacities volumeattachments",

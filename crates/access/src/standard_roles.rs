@@ -152,6 +152,14 @@ fn scheduler() -> Vec<PolicyRule> {
         ),
         on_resources("create", "authentication.k8s.io", "tokenreviews"),
         on_resources("create", "authorization.k8s.io", "subjectaccessreviews"),
+        on_resources(READ, "resource.k8s.io", "deviceclasses resourceslices"),
+        on_resources(
+            "get list patch update watch",
+            "resource.k8s.io",
+            "resourceclaims resourceclaims/status",
+        ),
+        on_resources("create delete", "resource.k8s.io", "resourceclaims"),
+        on_resources("update", "", "pods/finalizers"),
     ]
 }
 

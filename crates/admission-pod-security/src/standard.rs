@@ -7,7 +7,7 @@ use skep_api::{PodSpec, SecurityLevel, SecurityVersion};
 use crate::{CONTROLS, Control};
 
 /// The version of Kubernetes that skep serves. The controls of later ones apply only where such a version is named.
-const SERVED: SecurityVersion = SecurityVersion(33);
+const SERVED: SecurityVersion = SecurityVersion(skep_api::kubernetes::MINOR);
 
 /// A level at a version, written as `restricted:v1.30`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -68,6 +68,7 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
             .volumes
             .retain(|volume| !volume.name.starts_with("kube-api-access-"));
     }
+    pod.status = Default::default();
     pod.metadata.managed_fields = Default::default();
     format::requested_beyond(&pod.into(), format).map(|newer| newer.field)
 }

@@ -12,6 +12,9 @@ pub const CLAIM_PROTECTION: &str = "kubernetes.io/pvc-protection";
 /// Finalizer that keeps a volume while it is in use.
 pub const VOLUME_PROTECTION: &str = "kubernetes.io/pv-protection";
 
+/// Finalizer that keeps a VolumeAttributesClass while a claim or volume names it.
+pub const ATTRIBUTES_CLASS_PROTECTION: &str = "kubernetes.io/vac-protection";
+
 /// The label that distinguishes a deployment's replica sets and their pods.
 pub const POD_TEMPLATE_HASH: &str = "pod-template-hash";
 

@@ -32,12 +32,10 @@ pub fn dns_label(text: &str) -> Option<String> {
     })
 }
 
-/// RFC 1035 label: a service, whose name becomes part of DNS names and of variables' names.
+/// RFC 1035 label: a DNS label that starts with a letter.
 pub fn service_name(text: &str) -> Option<String> {
     let starts_with_letter = text.starts_with(|c: char| c.is_ascii_lowercase());
-    dns_label(text).or_else(|| {
-        (!starts_with_letter).then(|| "must start with a letter, as names of services do".to_owned())
-    })
+    dns_label(text).or_else(|| (!starts_with_letter).then(|| "must start with a letter".to_owned()))
 }
 
 /// RFC 1123 subdomain: labels joined by dots; most objects' names.

@@ -52,6 +52,9 @@ pub const REBALANCE_AFTER: &str = "skep.io/rebalance-after";
 /// The node's zone.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 
+/// Node label: its region.
+pub const REGION: &str = "topology.kubernetes.io/region";
+
 /// The node's host name.
 pub const HOSTNAME: &str = "kubernetes.io/hostname";
 

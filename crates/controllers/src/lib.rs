@@ -72,7 +72,7 @@ pub use event_note::EventNote;
 pub use forecast::{Forecast, Placed, Preempted, forecast};
 pub use job::retries_at;
 pub use manager::{Draft, Manager, Moment, Observer, Origin, Work, WriteOutcome};
-pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_renewal};
+pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_kubelet_term, with_renewal};
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use pods::status_change;
 pub use ready_pods::ready_pods;
@@ -118,6 +118,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(storage::CsiNodeController),
         Box::new(storage::AttachmentController),
         Box::new(storage::EphemeralController),
+        Box::new(storage::AttributesClassController),
         Box::new(storage::ImageVolumeController),
         Box::new(pod_garbage::PodGarbageCollector),
         Box::new(event_garbage::EventGarbageCollector),

@@ -9,7 +9,7 @@ use http::{
 };
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use skep_api::{APIService, Kind, custom::version_priority};
+use skep_api::{APIService, Kind, custom::version_priority, kubernetes};
 use skep_state::State;
 
 use crate::{
@@ -20,9 +20,6 @@ use crate::{
     resource::{Resource, api_version},
     response,
 };
-
-/// The release of Kubernetes whose API is served is 1.33.
-const MINOR: &str = "33";
 
 /// The `versionPriority` of the versions that skep serves itself; that of custom resources in Kubernetes.
 const VERSION_PRIORITY: i32 = 100;
@@ -48,10 +45,10 @@ pub(crate) fn version() -> Value {
     };
     json!({
         "major": "1",
-        "minor": MINOR,
+        "minor": kubernetes::MINOR.to_string(),
         "emulationMajor": "1",
-        "emulationMinor": MINOR,
-        "gitVersion": format!("v1.{MINOR}.0+skep.{}", env!("CARGO_PKG_VERSION")),
+        "emulationMinor": kubernetes::MINOR.to_string(),
+        "gitVersion": format!("{}+skep.{}", kubernetes::version(), env!("CARGO_PKG_VERSION")),
         "gitCommit": "",
         "gitTreeState": "",
         "buildDate": "",

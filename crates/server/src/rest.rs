@@ -95,7 +95,7 @@ impl Backend for ServerBackend {
     }
 
     fn current(&self, object: Arc<Object>) -> Arc<Object> {
-        skep_controllers::with_renewal(object, now())
+        skep_controllers::with_kubelet_term(object, now())
     }
 
     fn list(&self, state: &State, selection: Selection<'_>, paging: Paging<'_>) -> Result<Page> {

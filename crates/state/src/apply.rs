@@ -181,7 +181,7 @@ impl State {
             }
             Verb::Bind { pod, node } => {
                 let current = rules::present(self, Kind::Pod, &pod, only_if)?;
-                rules::bind(current, &node, now)
+                rules::bind(self, current, &node, now)
             }
             // Handled before.
             Verb::Raise(_) => Err(Refusal::Invalid("the format is raised by itself".to_owned())),

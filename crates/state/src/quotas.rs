@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
-use skep_api::{Kind, Object, ObjectKey, Pod, Quantity, Resource, ResourceList, ResourceQuota};
+use skep_api::{
+    Kind, Object, ObjectKey, Pod, Quantity, Resource, ResourceList, ResourceQuota,
+    format::KUBERNETES_1_36_SINCE,
+};
 
 use crate::{Refusal, State};
 
@@ -67,6 +70,10 @@ impl State {
     /// The object's usage of a quota. Since format 2, pods that cannot terminate because their node is lost no longer
     /// count: otherwise they would block their replacements.
     fn charge(&self, quota: &ResourceQuota, object: &Object) -> ResourceList {
+        // Scopes used to select pods only.
+        if self.format() < KUBERNETES_1_36_SINCE && quota.has_scopes() && object.kind() != Kind::Pod {
+            return ResourceList::new();
+        }
         let overdue = Pod::from_object(object).is_some_and(Pod::is_overdue);
         if overdue && self.format() >= 2 {
             return quota.usage_as_ended(object);

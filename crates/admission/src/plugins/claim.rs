@@ -21,10 +21,23 @@ pub(crate) fn default_class(review: &mut Review<'_>, object: &mut Object) {
 
 /// Checks the size of a new claim, or the new size of a stored one.
 pub(crate) fn check(review: &Review<'_>, object: &Object) -> Outcome {
-    if let Object::PersistentVolumeClaim(claim) = object {
-        check_size(review.state, claim)?;
-    }
-    Ok(Vec::new())
+    let Object::PersistentVolumeClaim(claim) = object else {
+        return Ok(Vec::new());
+    };
+    check_size(review.state, claim)?;
+    Ok(Vec::from_iter(ignored_attributes(review.state, claim)))
+}
+
+/// Only a warning: a manifest that was written for a cloud's disks still gets its volume.
+fn ignored_attributes(state: &State, claim: &PersistentVolumeClaim) -> Option<String> {
+    let name = claim.spec.attributes_class()?;
+    let is_ignored = match state.volume_of(claim) {
+        Some(volume) => volume.external().is_none(),
+        None => class_of(state, claim)?.driver().is_some(),
+    };
+    is_ignored.then(|| {
+        format!("spec.volumeAttributesClassName: {name} has no effect, since only the volumes of CSI drivers have attributes")
+    })
 }
 
 fn check_size(state: &State, claim: &PersistentVolumeClaim) -> Result<(), Vec<FieldError>> {

@@ -1,20 +1,21 @@
-//! The finalizers of new claims and volumes.
+//! The finalizers of new claims, volumes and attributes classes.
 
-use skep_api::Object;
+use skep_api::{Kind, Object};
 
 use crate::{
     review::Review,
-    well_known::{ADDITIONS_SINCE, CLAIM_PROTECTION, VOLUME_PROTECTION},
+    well_known::{ADDITIONS_SINCE, ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION},
 };
 
-/// Gives a claim or volume the finalizer that keeps it while it is in use.
+/// Gives an object the finalizer that keeps it while it is in use.
 pub(crate) fn protect(review: &mut Review<'_>, object: &mut Object) {
     if review.state.format() < ADDITIONS_SINCE {
         return;
     }
-    let finalizer = match object {
-        Object::PersistentVolumeClaim(_) => CLAIM_PROTECTION,
-        Object::PersistentVolume(_) => VOLUME_PROTECTION,
+    let finalizer = match object.kind() {
+        Kind::PersistentVolumeClaim => CLAIM_PROTECTION,
+        Kind::PersistentVolume => VOLUME_PROTECTION,
+        Kind::VolumeAttributesClass => ATTRIBUTES_CLASS_PROTECTION,
         _ => return,
     };
     let meta = object.meta_mut();

@@ -164,7 +164,7 @@ impl Checker {
             Some(Foreign::Harmless) => return,
             Some(Foreign::Disabled) => {
                 return self.warn(format!(
-                    "{path}: is dropped, as in Kubernetes 1.33 without its feature gate"
+                    "{path}: is dropped, as in Kubernetes without its feature gate"
                 ));
             }
             Some(Foreign::Security) => {

@@ -32,6 +32,8 @@ const POINTLESS: &[(&str, &[&str])] = &[
 const SECURITY: &[(&str, &[&str])] = &[("CertificateSpec", &["nameConstraints"])];
 
 const DISABLED: &[(&str, &[&str])] = &[
+    ("Device", &["nodeAllocatableResourceMappings"]),
+    ("DeviceAttribute", &["bools", "ints", "strings", "versions"]),
     ("LeaseSpec", &["preferredHolder", "strategy"]),
     ("NodeSpec", &["configSource"]),
     ("NodeStatus", &["config", "phase"]),

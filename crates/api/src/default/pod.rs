@@ -135,6 +135,13 @@ fn default_pod_requests(spec: &mut PodSpec) {
 }
 
 fn default_container(container: &mut Container) {
+    let sources = container
+        .env
+        .iter_mut()
+        .filter_map(|variable| variable.value_from.as_mut());
+    for file in sources.filter_map(|source| source.file_key_ref.as_mut()) {
+        file.optional.get_or_insert(false);
+    }
     if container.termination_message_path.is_empty() {
         container.termination_message_path = Container::default().termination_message_path;
     }

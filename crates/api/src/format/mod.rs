@@ -78,6 +78,11 @@ pub fn requested_beyond(object: &Object, format: u32) -> Option<Newer> {
         let since = rollout::TRAFFIC_SINCE;
         return Some(Newer { field, since });
     }
+    if format < KUBERNETES_1_36_SINCE && has_own_restart_policy(object) {
+        let field = "the restartPolicy of a container".to_owned();
+        let since = KUBERNETES_1_36_SINCE;
+        return Some(Newer { field, since });
+    }
     if !BUILT_IN.has_newer(format) {
         return None;
     }
@@ -86,6 +91,19 @@ pub fn requested_beyond(object: &Object, format: u32) -> Option<Newer> {
         object.drop_implied();
     }
     BUILT_IN.requested_beyond(&object, format)
+}
+
+/// The table cannot state this: earlier formats have the field, but for init containers only.
+fn has_own_restart_policy(object: &Object) -> bool {
+    let spec = match object {
+        Object::Pod(pod) => Some(&pod.spec),
+        _ => object.pod_template().map(|(template, _)| &template.spec),
+    };
+    spec.is_some_and(|spec| {
+        spec.containers
+            .iter()
+            .any(|container| container.restart_policy.is_some())
+    })
 }
 
 /// The object without the fields that need a newer format.

@@ -103,6 +103,9 @@ fn was_ignored(member: &str, value: &Value) -> bool {
         "PodSpec.serviceAccountName" | "PodSpec.serviceAccount" => value == "default",
         "PodSpec.automountServiceAccountToken" => value == false,
         "JobSpec.managedBy" => value == "kubernetes.io/job-controller",
+        "CSIDriverSpec.nodeAllocatableUpdatePeriodSeconds"
+        | "PersistentVolumeClaimSpec.volumeAttributesClassName"
+        | "PersistentVolumeSpec.volumeAttributesClassName" => true,
         _ => false,
     }
 }

@@ -84,7 +84,7 @@ macro_rules! typed {
                 match self {
                     $(Self::$kind => $kind::SELECTABLE.iter().map(|(path, _)| *path).collect(),)*
                     Self::Custom(custom) => custom.selectable_fields().to_vec(),
-                    _ => Vec::new(),
+                    _ => self.stored_selectable_fields(),
                 }
             }
 

@@ -2,6 +2,7 @@
 //! [`CustomObject`]s, so they add no encoders to the program.
 //!
 //! Admission checks names and types against the schema as for any kind. The schema may refer to the Rust types of [`Borrowed`].
+//! `kinds/stored/generate.py` adds the fields of a new version of Kubernetes.
 //!
 //! | keyword | on | meaning |
 //! |---|---|---|
@@ -9,9 +10,11 @@
 //! | `nullable` | a field | a zero value is stored, as in a pointer of Go; elsewhere it counts as not set |
 //! | `format` | a string | a syntax of [`problem`] |
 //! | `x-skep-microseconds` | a time | its precision |
+//! | `x-skep-default-if` | a field | the values of other fields that its default needs |
 //! | `x-skep-immutable` | a field | it may not change |
 //! | `x-skep-unique` | a list | the field in which its items differ; empty for the whole item |
 //! | `x-skep-one-of`, `x-skep-any-of` | a type | fields of which exactly one, or at least one, is set |
+//! | `x-skep-selectable` | the kind | the paths for field selectors |
 //! | `x-skep-columns` | the kind | as the printer columns of a definition |
 
 use std::sync::OnceLock;
@@ -37,6 +40,13 @@ impl Kind {
         let columns = Schema::of(self).and_then(|schema| schema.root.get("x-skep-columns"));
         let columns = columns.map(|columns| Vec::deserialize(columns).expect("printer columns"));
         columns.unwrap_or_default()
+    }
+
+    pub(crate) fn stored_selectable_fields(self) -> Vec<&'static str> {
+        let schema = Schema::of(self).into_iter();
+        schema
+            .flat_map(|schema| schema.words("x-skep-selectable"))
+            .collect()
     }
 }
 
@@ -77,6 +87,11 @@ impl Schema {
     /// and quantities in one form.
     pub(crate) fn normalize(self, fields: &mut Map<String, Value>) {
         let Some(properties) = self.node["properties"].as_object() else {
+            if let Some(entry) = self.node.get("additionalProperties") {
+                fields
+                    .values_mut()
+                    .for_each(|value| self.at(entry).normalize_value(value));
+            }
             return;
         };
         fields.retain(|name, value| {
@@ -89,7 +104,10 @@ impl Schema {
             properties.get(name).is_some_and(is_kept)
         });
         for (name, property) in properties {
-            if let Some(default) = property.get("default") {
+            let mut needed = property["x-skep-default-if"].as_object().into_iter().flatten();
+            if let Some(default) = property.get("default")
+                && needed.all(|(other, value)| fields.get(other) == Some(value))
+            {
                 fields.entry(name).or_insert_with(|| default.clone());
             }
             if let Some(value) = fields.get_mut(name) {
@@ -133,7 +151,8 @@ impl Schema {
             validate::meta::exactly_one(alternatives, path, errors);
         }
         for (name, value) in fields {
-            self.at(&self.node["properties"][name])
+            let node = self.node["properties"].get(name);
+            self.at(node.unwrap_or(&self.node["additionalProperties"]))
                 .validate_value(value, &path.field(name), errors);
         }
     }
@@ -253,6 +272,7 @@ fn problem(format: &str, text: &str) -> Option<String> {
         "dns-subdomain" => names::dns_subdomain(text),
         "qualified-name" => names::qualified_name(text),
         "csi-driver" => names::csi_driver(text),
+        "provisioner" => names::qualified_name(&text.to_ascii_lowercase()),
         "cidr" => names::cidr(text),
         "quantity" => text.starts_with('-').then(|| "is below 0".to_owned()),
         "iscsi-name" => {

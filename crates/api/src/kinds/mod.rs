@@ -280,6 +280,10 @@ kinds! {
     /// Describes how volumes are provisioned.
     StorageClass: StorageClass =
         row("storageclasses", "storageclass").short(&["sc"]).api("storage.k8s.io/v1").cluster_scoped().since(4);
+    /// Parameters that a CSI driver can change in a volume that is in use.
+    VolumeAttributesClass: "volume_attributes_class.json" =
+        row("volumeattributesclasses", "volumeattributesclass")
+            .api("storage.k8s.io/v1").short(&["vac"]).cluster_scoped().since(20);
     /// The abilities of a CSI driver.
     CSIDriver: "csi_driver.json" =
         row("csidrivers", "csidriver").api("storage.k8s.io/v1").cluster_scoped().conditional_updates().since(8);
@@ -306,6 +310,22 @@ kinds! {
     /// A copy of a volume at one moment.
     VolumeSnapshot: VolumeSnapshot { status } =
         row("volumesnapshots", "volumesnapshot").short(&["vs"]).api("snapshot.storage.k8s.io/v1").since(4);
+    /// A class of devices that claims can ask for; without effect in skep.
+    DeviceClass: "device_class.json" =
+        row("deviceclasses", "deviceclass")
+            .api("resource.k8s.io/v1").cluster_scoped().since(20);
+    /// Devices that a driver offers; without effect in skep.
+    ResourceSlice: "resource_slice.json" =
+        row("resourceslices", "resourceslice")
+            .api("resource.k8s.io/v1").cluster_scoped().since(20);
+    /// A template for claims of devices; without effect in skep.
+    ResourceClaimTemplate: "resource_claim_template.json" =
+        row("resourceclaimtemplates", "resourceclaimtemplate")
+            .api("resource.k8s.io/v1").since(20);
+    /// Asks for devices; without effect in skep.
+    ResourceClaim: "resource_claim.json" =
+        row("resourceclaims", "resourceclaim")
+            .api("resource.k8s.io/v1").with_status().since(20);
     /// A stable name and address for a changing set of pods.
     Service: Service { status } = row("services", "service").short(&["svc"]).in_all().since(3);
     /// Where a service's traffic goes, for clients that do not know EndpointSlices.

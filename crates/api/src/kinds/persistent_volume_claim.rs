@@ -199,6 +199,17 @@ impl PersistentVolumeClaim {
         Condition::find(&self.status.conditions, Self::RESIZE_PENDING).is_some()
     }
 
+    /// The attributes classes that the claim asks for, has, or is changing to.
+    pub fn attributes_classes(&self) -> impl Iterator<Item = &str> {
+        let change = self.status.modify_volume_status.as_ref();
+        let names = [
+            self.spec.attributes_class(),
+            self.status.current_volume_attributes_class_name.as_deref(),
+            change.map(|change| change.target_volume_attributes_class_name.as_str()),
+        ];
+        names.into_iter().flatten().filter(|name| !name.is_empty())
+    }
+
     /// The message of [`Self::WAITING`].
     pub fn waits_for(&self) -> Option<&str> {
         Condition::find(&self.status.conditions, Self::WAITING).map(|condition| condition.message.as_str())

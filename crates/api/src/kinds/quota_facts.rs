@@ -21,10 +21,43 @@ impl ResourceQuota {
         self.usage(object, true)
     }
 
+    /// True if only the pods or claims of certain scopes count.
+    pub fn has_scopes(&self) -> bool {
+        !self.spec.scopes.is_empty() || self.spec.scope_selector.is_some()
+    }
+
+    fn is_in_scopes(&self, object: &Object) -> bool {
+        match object {
+            Object::Pod(pod) => self.covers(pod),
+            Object::PersistentVolumeClaim(claim) => self.covers_claim(claim),
+            _ => false,
+        }
+    }
+
+    fn covers_claim(&self, claim: &PersistentVolumeClaim) -> bool {
+        let has_class = claim.attributes_classes().next().is_some();
+        let selector = self.spec.scope_selector.iter();
+        self.spec
+            .scopes
+            .iter()
+            .all(|scope| *scope == Scope::VolumeAttributesClass && has_class)
+            && selector
+                .flat_map(|selector| &selector.match_expressions)
+                .all(|requirement| {
+                    let is_listed = |class: &str| requirement.values.iter().any(|value| value == class);
+                    requirement.scope_name == Scope::VolumeAttributesClass
+                        && match requirement.operator {
+                            Operator::Exists => has_class,
+                            Operator::DoesNotExist => !has_class,
+                            Operator::In => claim.attributes_classes().any(is_listed),
+                            Operator::NotIn => !has_class || !claim.attributes_classes().all(is_listed),
+                        }
+                })
+    }
+
     fn usage(&self, object: &Object, ended: bool) -> ResourceList {
-        let scoped = !self.spec.scopes.is_empty() || self.spec.scope_selector.is_some();
         let pod = Pod::from_object(object);
-        if scoped && !pod.is_some_and(|pod| self.covers(pod)) {
+        if self.has_scopes() && !self.is_in_scopes(object) {
             return ResourceList::new();
         }
         let kind = object.kind();

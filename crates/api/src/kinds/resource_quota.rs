@@ -52,7 +52,7 @@ pub enum ResourceQuotaScope {
     PriorityClass,
     /// Pods with affinity to pods of other namespaces.
     CrossNamespacePodAffinity,
-    /// Claims of certain volume attributes classes. skep has none, so nothing counts.
+    /// Claims of certain volume attributes classes.
     VolumeAttributesClass,
 }
 

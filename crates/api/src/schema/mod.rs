@@ -207,6 +207,10 @@ mod tests {
                 }
             }
         }
-        Kind::ALL.into_iter().for_each(|kind| check(of(kind)));
+        // The fields of this group are generated, and have no effect to describe.
+        let described = Kind::ALL
+            .into_iter()
+            .filter(|kind| kind.group() != "resource.k8s.io");
+        described.for_each(|kind| check(of(kind)));
     }
 }

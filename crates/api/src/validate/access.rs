@@ -135,6 +135,7 @@ pub(crate) fn account(account: &ServiceAccount, root: &Path<'_>, errors: &mut Er
 pub(crate) fn signing_request(request: &CertificateSigningRequest, root: &Path<'_>, errors: &mut Errors) {
     let path = root.field("spec");
     let spec = &request.spec;
+    meta::base64(&spec.request, &path.field("request"), errors);
     let pem = request.pem();
     if pem.len() > CSR_BYTES_MAX || !pem.contains("BEGIN CERTIFICATE REQUEST") {
         let message = format!(

@@ -23,6 +23,9 @@ pub(crate) fn spec(spec: &PersistentVolumeClaimSpec, path: &Path<'_>, errors: &m
     if !spec.class().is_empty() {
         meta::reference(spec.class(), &path.field("storageClassName"), errors);
     }
+    if let Some(class) = spec.attributes_class() {
+        meta::reference(class, &path.field("volumeAttributesClassName"), errors);
+    }
     if !spec.volume_name.is_empty() {
         meta::loose_reference(&spec.volume_name, &path.field("volumeName"), errors);
     }
@@ -92,7 +95,7 @@ pub(crate) fn snapshot(snapshot: &VolumeSnapshot, path: &Path<'_>, errors: &mut 
     }
 }
 
-/// Until it has a volume, a claim may change freely; then only its size, and not below that of the volume.
+/// Until it has a volume, a claim may change freely; then only its attributes class and its size, and that not below that of the volume.
 pub(crate) fn update(
     old: &PersistentVolumeClaim,
     new: &PersistentVolumeClaim,
@@ -118,6 +121,15 @@ pub(crate) fn update(
             errors.immutable(&path.field(field), message);
         }
     }
+    if before.attributes_class().is_some()
+        && after.attributes_class().is_none()
+        && old.status.current_volume_attributes_class_name.is_some()
+    {
+        errors.forbidden(
+            &path.field("volumeAttributesClassName"),
+            storage::KEEPS_ATTRIBUTES,
+        );
+    }
     if let Some(capacity) = old.status.capacity.get(STORAGE)
         && after.size() < before.size().min(*capacity)
     {
@@ -129,7 +141,7 @@ pub(crate) fn update(
     }
 }
 
-/// Templates may be added, and their sizes changed.
+/// Templates may be added, and their sizes and attributes classes changed.
 pub(crate) fn update_templates(
     old: &[PersistentVolumeClaimTemplate],
     new: &[PersistentVolumeClaimTemplate],
@@ -147,6 +159,7 @@ pub(crate) fn update_templates(
         };
         let resized = PersistentVolumeClaimSpec {
             resources: new[index].spec.resources.clone(),
+            volume_attributes_class_name: new[index].spec.volume_attributes_class_name.clone(),
             ..before.spec.clone()
         };
         same(

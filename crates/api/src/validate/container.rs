@@ -8,9 +8,9 @@ use crate::{
 };
 
 use super::{
-    env,
+    container_restart, env,
     meta::{self, exactly_one},
-    probe, resources, security,
+    probe, resource_claims, resources, security,
 };
 
 /// Checks all containers of the pod spec found at `path`.
@@ -34,10 +34,6 @@ pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     for (index, container) in spec.containers.iter().enumerate() {
         name(container, &main.index(index), &mut seen, errors);
         check(container, spec, &main.index(index), errors);
-        if container.is_sidecar() {
-            let message = "must be left out: only init containers may have one of their own";
-            errors.forbidden(&main.index(index).field("restartPolicy"), message);
-        }
     }
     let ephemeral = path.field("ephemeralContainers");
     for (index, container) in spec.ephemeral_containers.iter().enumerate() {
@@ -110,6 +106,8 @@ fn check(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Er
     ports(container, spec.host_network, &path.field("ports"), errors);
     env::check(container, spec, path, errors);
     resources::requirements(&container.resources, &path.field("resources"), errors);
+    resource_claims::of_container(container, spec, &path.field("resources").field("claims"), errors);
+    container_restart::rules(container, path, errors);
     mounts(container, spec, &path.field("volumeMounts"), errors);
     devices(container, spec, &path.field("volumeDevices"), errors);
     resize_policy(container, spec, &path.field("resizePolicy"), errors);
@@ -303,6 +301,9 @@ fn lifecycle(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mu
     let Some(lifecycle) = &container.lifecycle else {
         return;
     };
+    if let Some(signal) = &lifecycle.stop_signal {
+        container_restart::stop_signal(signal, &path.field("stopSignal"), errors);
+    }
     for (field, handler) in [
         ("postStart", &lifecycle.post_start),
         ("preStop", &lifecycle.pre_stop),

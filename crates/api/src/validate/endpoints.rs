@@ -45,6 +45,12 @@ fn endpoint(endpoint: &Endpoint, r#type: AddressType, path: &Path<'_>, errors: &
         errors,
     );
     node_name(endpoint.node_name.as_deref(), &path.field("nodeName"), errors);
+    let nodes = endpoint.hints.as_ref().map_or(&[][..], |hints| &hints.for_nodes);
+    let list = path.field("hints.forNodes");
+    meta::distinct(nodes, |node| node.name.clone(), &list, errors);
+    for (index, node) in nodes.iter().enumerate() {
+        meta::reference(&node.name, &list.index(index).field("name"), errors);
+    }
     let zones = endpoint.hints.as_ref().map_or(&[][..], |hints| &hints.for_zones);
     let list = path.field("hints.forZones");
     meta::distinct(zones, |zone| zone.name.clone(), &list, errors);

@@ -1,7 +1,7 @@
 //! Validates environment variables and references to fields.
 
 use crate::{
-    Container, EnvVarSource, KeySelector, ObjectFieldSelector, PodSpec, Quantity, Reason,
+    Container, EnvVarSource, FileKeySelector, KeySelector, ObjectFieldSelector, PodSpec, Quantity, Reason,
     ResourceFieldSelector, errors::Errors, names, path::Path,
 };
 
@@ -104,8 +104,12 @@ fn value_from(source: &EnvVarSource, spec: &PodSpec, path: &Path<'_>, errors: &m
         ("secretKeyRef", source.secret_key_ref.is_some()),
         ("fieldRef", source.field_ref.is_some()),
         ("resourceFieldRef", source.resource_field_ref.is_some()),
+        ("fileKeyRef", source.file_key_ref.is_some()),
     ];
     exactly_one(&set, path, errors);
+    if let Some(reference) = &source.file_key_ref {
+        file_ref(reference, spec, &path.field("fileKeyRef"), errors);
+    }
     if let Some(reference) = &source.config_map_key_ref {
         key_ref(reference, &path.field("configMapKeyRef"), errors);
     }
@@ -123,6 +127,31 @@ fn value_from(source: &EnvVarSource, spec: &PodSpec, path: &Path<'_>, errors: &m
             &path.field("resourceFieldRef"),
             errors,
         );
+    }
+}
+
+fn file_ref(reference: &FileKeySelector, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    let name = &reference.volume_name;
+    if !spec
+        .volumes
+        .iter()
+        .any(|volume| volume.name == *name && volume.empty_dir.is_some())
+    {
+        errors.invalid(
+            &path.field("volumeName"),
+            format!("`{name}` is not an emptyDir volume of this pod"),
+        );
+    }
+    meta::required(&reference.path, &path.field("path"), errors);
+    meta::relative_path(
+        reference.path.trim_start_matches('/'),
+        &path.field("path"),
+        errors,
+    );
+    let key = &reference.key;
+    meta::required(key, &path.field("key"), errors);
+    if !key.is_empty() {
+        errors.about(&path.field("key"), key, names::env_name(key));
     }
 }
 

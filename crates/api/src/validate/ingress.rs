@@ -172,7 +172,7 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
         errors.about(
             &path.field("name"),
             &service.name,
-            names::service_name(&service.name),
+            names::dns_label(&service.name),
         );
     }
     let port = &service.port;

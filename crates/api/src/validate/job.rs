@@ -6,8 +6,8 @@ use super::{
     pod, selector,
 };
 use crate::{
-    IndexSet, Job, JobSpec, PodTemplateSpec, Reason, RestartPolicy, SuccessPolicy, SuccessPolicyRule,
-    errors::Errors, names, path::Path,
+    Condition, IndexSet, Job, JobSpec, PodTemplateSpec, Reason, RestartPolicy, SuccessPolicy,
+    SuccessPolicyRule, errors::Errors, names, path::Path,
 };
 
 /// The longest name of a job, which is a label of its pods.
@@ -267,20 +267,26 @@ pub(crate) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors)
         &per_index,
         errors,
     );
-    let has_run = old.status.start_time.is_some() || !was.is_suspended();
-    let allowed = if has_run {
-        was.template.clone()
-    } else {
+    let allowed = if is_at_rest(old) {
         with_placement_of(&was.template, &is.template)
+    } else {
+        was.template.clone()
     };
     if !allowed.is_equivalent(&is.template) {
-        let message = "field is immutable: delete the job and create it again; labels and placement may change while the job is \
-                       suspended and has not started";
+        let message = "field is immutable: delete the job and create it again; labels, placement and resources may change while the job is \
+                       suspended and has no active pods";
         errors.immutable(&path.field("template"), message);
     }
 }
 
-/// The old template with the labels and placement of the new one.
+/// True if the job is suspended, and has never started or has stopped its pods.
+fn is_at_rest(job: &Job) -> bool {
+    let status = &job.status;
+    let has_stopped = status.active == 0 && Condition::is_true(&status.conditions, "Suspended");
+    job.spec.is_suspended() && (status.start_time.is_none() || has_stopped)
+}
+
+/// The old template with the labels, placement and resources of the new one.
 fn with_placement_of(old: &PodTemplateSpec, new: &PodTemplateSpec) -> PodTemplateSpec {
     let mut template = old.clone();
     template.metadata.labels.clone_from(&new.metadata.labels);
@@ -290,6 +296,10 @@ fn with_placement_of(old: &PodTemplateSpec, new: &PodTemplateSpec) -> PodTemplat
         .clone_from(&new.metadata.annotations);
     let spec = &mut *template.spec;
     let wanted = &*new.spec;
+    let containers = spec.containers.iter_mut().zip(&wanted.containers);
+    for (old, new) in containers.chain(spec.init_containers.iter_mut().zip(&wanted.init_containers)) {
+        old.resources.clone_from(&new.resources);
+    }
     spec.node_selector.clone_from(&wanted.node_selector);
     spec.tolerations.clone_from(&wanted.tolerations);
     spec.scheduling_gates.clone_from(&wanted.scheduling_gates);

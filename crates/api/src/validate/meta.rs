@@ -29,8 +29,7 @@ pub(super) fn template(meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) 
 
 fn name(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
     let check = match kind {
-        Kind::Namespace => names::dns_label,
-        Kind::Service => names::service_name,
+        Kind::Namespace | Kind::Service => names::dns_label,
         Kind::Role
         | Kind::ClusterRole
         | Kind::RoleBinding

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::{affinity, container, meta, resources, scheduling, security, volume};
+use super::{affinity, container, meta, resource_claims, resources, scheduling, security, volume};
 use crate::{
     DnsPolicy, HostAlias, Pod, PodSpec, PodTemplateSpec, Reason, RestartPolicy, TaintEffect, Toleration,
     TolerationOperator, errors::Errors, names, path::Path,
 };
 
+/// The kernel's limit.
+const HOSTNAME_BYTES_MAX: usize = 64;
 const NAMESERVERS_MAX: usize = 3;
 const SEARCHES_MAX: usize = 32;
 /// Their statuses, with termination messages, have to fit into an agent's report.
@@ -25,6 +27,16 @@ const OWN_CONDITIONS: [&str; 6] = [
 /// Checks a pod, whose spec is found at `path`.
 pub(crate) fn pod(pod: &Pod, path: &Path<'_>, errors: &mut Errors) {
     common(&pod.spec, path, errors);
+    // A template may leave it to a webhook.
+    for (index, volume) in pod.spec.volumes.iter().enumerate() {
+        if let Some(image) = &volume.image {
+            meta::required(
+                &image.reference,
+                &path.field("volumes").index(index).field("image.reference"),
+                errors,
+            );
+        }
+    }
     let lists = [
         ("initContainers", &pod.spec.init_containers),
         ("containers", &pod.spec.containers),
@@ -93,6 +105,8 @@ fn common(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     }
     scheduling::check(spec, path, errors);
     resources::of_pod(spec, path, errors);
+    resource_claims::of_pod(spec, path, errors);
+    hostname_override(spec, &path.field("hostnameOverride"), errors);
     dns(spec, path, errors);
     if let Some(seconds) = spec.active_deadline_seconds {
         meta::between(
@@ -127,6 +141,17 @@ fn common(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         );
     }
     host_aliases(&spec.host_aliases, &path.field("hostAliases"), errors);
+}
+
+fn hostname_override(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    let Some(name) = &spec.hostname_override else {
+        return;
+    };
+    let problem = names::too_long(name, HOSTNAME_BYTES_MAX).or_else(|| names::dns_subdomain(name));
+    errors.about(path, name, problem);
+    if spec.host_network || spec.set_hostname_as_fqdn == Some(true) {
+        errors.forbidden(path, "must be left out with hostNetwork or setHostnameAsFQDN");
+    }
 }
 
 fn readiness_gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {

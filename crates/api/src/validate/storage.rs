@@ -12,6 +12,9 @@ use crate::{
     errors::Errors, names, path::Path,
 };
 
+pub(super) const KEEPS_ATTRIBUTES: &str =
+    "may not be removed, since the volume keeps its attributes: name another class";
+
 /// The largest volume: 1 EiB.
 const SIZE_MAX: Quantity = Quantity::from_bytes(1 << 60);
 
@@ -78,6 +81,15 @@ pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Er
     size(&spec.capacity, &path.field("capacity"), errors);
     access_modes(&spec.access_modes, &path.field("accessModes"), errors);
     source(spec, path, errors);
+    if let Some(class) = &spec.volume_attributes_class_name {
+        meta::reference(class, &path.field("volumeAttributesClassName"), errors);
+        if spec.csi.is_none() {
+            errors.required(
+                &path.field("csi"),
+                "is missing; only such a volume has a volumeAttributesClassName",
+            );
+        }
+    }
     if !spec.storage_class_name.is_empty() {
         meta::reference(&spec.storage_class_name, &path.field("storageClassName"), errors);
     }
@@ -142,6 +154,9 @@ pub(crate) fn update_volume(
     path: &Path<'_>,
     errors: &mut Errors,
 ) {
+    if old.volume_attributes_class_name.is_some() && new.volume_attributes_class_name.is_none() {
+        errors.forbidden(&path.field("volumeAttributesClassName"), KEEPS_ATTRIBUTES);
+    }
     same(&old.host_path, &new.host_path, &path.field("hostPath"), errors);
     same(
         &old.local.as_ref().map(|local| &local.path),

@@ -23,8 +23,21 @@ const OPEN_SECS: u64 = 10 * 365 * 24 * 60 * 60;
 /// The interval at which a kubelet renews its Lease.
 const RENEWAL_MILLIS: i64 = 10_000;
 
-/// The object as a read shows it: the Lease of a node that counts as alive has just been renewed.
+/// The term of a kubelet's Lease.
+const KUBELET_TERM_SECS: u64 = 40;
+
+/// The object as a list shows it: the Lease of a node that counts as alive has just been renewed. It keeps its long term, since
+/// a list fills caches that see no further renewals.
 pub fn with_renewal(object: Arc<Object>, now: Time) -> Arc<Object> {
+    renewed(object, now, OPEN_SECS)
+}
+
+/// As [`with_renewal`], for a get: its client asks again to see the next renewal.
+pub fn with_kubelet_term(object: Arc<Object>, now: Time) -> Arc<Object> {
+    renewed(object, now, KUBELET_TERM_SECS)
+}
+
+fn renewed(object: Arc<Object>, now: Time, term_secs: u64) -> Arc<Object> {
     let Object::Custom(lease) = &*object else {
         return object;
     };
@@ -32,6 +45,7 @@ pub fn with_renewal(object: Arc<Object>, now: Time) -> Arc<Object> {
         return object;
     }
     let mut document = object.to_value();
+    document["spec"]["leaseDurationSeconds"] = term_secs.into();
     document["spec"]["renewTime"] = json!(Time::from_millis(
         now.as_millis() - now.as_millis() % RENEWAL_MILLIS
     ));

@@ -22,7 +22,7 @@ pub(crate) use eviction::{outage_deadline, stranded_pods};
 pub use eviction_forecast::Evictions;
 pub(crate) use free_blocks::FreeBlocks;
 pub(crate) use lease::NodeLeaseController;
-pub use lease::{LEASE_NAMESPACE, with_renewal};
+pub use lease::{LEASE_NAMESPACE, with_kubelet_term, with_renewal};
 pub use outages::Outages;
 pub(crate) use outages::is_retired;
 pub(crate) use trial_placement::TrialPlacement;

@@ -13,7 +13,7 @@ use skep_api::{
 use skep_state::{Change, State};
 
 use super::{
-    csi, external,
+    attributes_class, csi, external,
     provision::{Provision, check_topology, is_from_backup, is_populated},
     transaction, with_finalizer,
 };
@@ -285,6 +285,9 @@ fn mismatch(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Option<
             "volume {name} has the volumeMode {:?}",
             volume.spec.volume_mode
         ));
+    }
+    if attributes_class::differs(volume, claim) {
+        return Some(format!("volume {name} has another volumeAttributesClassName"));
     }
     let selector = spec
         .selector

@@ -8,8 +8,8 @@ use skep_api::{
 use skep_state::{Change, State, StateEvent};
 
 use super::{
-    binding::Candidates, copies, csi, external, has_finalizer, is_node_change, placement::stranded,
-    transaction, volume, with_finalizer, without_finalizer,
+    attributes_class, binding::Candidates, copies, csi, external, has_finalizer, is_node_change,
+    placement::stranded, transaction, volume, with_finalizer, without_finalizer,
 };
 use crate::{
     Context, Controller, EventNote, Reconciled,
@@ -168,6 +168,8 @@ fn status(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> P
         conditions: claim.status.conditions.clone(),
         allocated_resources: claim.status.allocated_resources.clone(),
         allocated_resource_statuses: claim.status.allocated_resource_statuses.clone(),
+        current_volume_attributes_class_name: attributes_class::current(claim, volume),
+        modify_volume_status: claim.status.modify_volume_status.clone(),
         ..PersistentVolumeClaimStatus::default()
     };
     status

@@ -3,6 +3,7 @@
 //! The data of skep's own drivers is erased in one way only: the transaction that removes the finalizer of a deleted claim or snapshot also sets its volume to
 //! `Erasing`. An object that disappears in any other way leaves the data where it is.
 
+mod attributes_class;
 mod binding;
 mod claim;
 mod copies;
@@ -25,6 +26,7 @@ use skep_state::{Change, StateEvent, Verb};
 use crate::pods::versions;
 
 pub(crate) use self::{
+    attributes_class::AttributesClassController,
     claim::ClaimController,
     csi::{AttachmentController, CsiNodeController},
     ephemeral::EphemeralController,

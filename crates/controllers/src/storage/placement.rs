@@ -36,6 +36,12 @@ impl<'a> Restriction<'a> {
     /// # Errors
     /// Why the pod can run nowhere for now, for people.
     pub(crate) fn of(state: &'a State, pod: &'a Pod) -> Result<Self, String> {
+        // On a node, it would hold resources for ever.
+        if !pod.spec.resource_claims.is_empty()
+            && let Some(obstacle) = pod.spec.obstacle()
+        {
+            return Err(obstacle);
+        }
         let mut found = Self {
             pod: Cow::Borrowed(pod),
             reasons: Vec::new(),

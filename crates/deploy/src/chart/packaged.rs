@@ -14,9 +14,6 @@ use super::{
     unpacked::Unpacked,
 };
 
-/// The version of Kubernetes that servers report.
-const KUBERNETES_VERSION: &str = "1.33.0";
-
 /// A Helm release as a bundle holds it.
 pub struct Packaged {
     /// Its entry in the table of contents.
@@ -84,7 +81,12 @@ impl Packaged {
             "--namespace",
             self.chart.namespace.as_deref().unwrap_or("default"),
         ]);
-        command.args(["--kube-version", KUBERNETES_VERSION, "--api-versions", &served]);
+        command.args([
+            "--kube-version",
+            &skep_api::kubernetes::version(),
+            "--api-versions",
+            &served,
+        ]);
         let installed = capture(&mut command).await?;
         self.objects = yaml::manifests(&installed)?;
         self.files.insert(self.chart.rendered_file(), installed.into());

@@ -17,8 +17,8 @@ from pathlib import Path
 KINDS = {
     "v1": "Binding ConfigMap Endpoints Event LimitRange Namespace Node PersistentVolume PersistentVolumeClaim Pod "
     "PodTemplate ReplicationController ResourceQuota Secret Service ServiceAccount",
-    "admissionregistration.k8s.io/v1": "MutatingWebhookConfiguration ValidatingAdmissionPolicy "
-    "ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration",
+    "admissionregistration.k8s.io/v1": "MutatingAdmissionPolicy MutatingAdmissionPolicyBinding "
+    "MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration",
     "apiextensions.k8s.io/v1": "CustomResourceDefinition",
     "apiregistration.k8s.io/v1": "APIService",
     "apps/v1": "ControllerRevision DaemonSet Deployment ReplicaSet StatefulSet",
@@ -38,12 +38,15 @@ KINDS = {
     "node.k8s.io/v1": "RuntimeClass",
     "policy/v1": "Eviction PodDisruptionBudget",
     "rbac.authorization.k8s.io/v1": "ClusterRole ClusterRoleBinding Role RoleBinding",
+    "resource.k8s.io/v1": "DeviceClass ResourceClaim ResourceClaimTemplate ResourceSlice",
     "scheduling.k8s.io/v1": "PriorityClass",
-    "storage.k8s.io/v1": "CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment",
+    "storage.k8s.io/v1": "CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment VolumeAttributesClass",
 }
 
+SCALARS = ["string", "bytes", "bool", "int32", "int64", "double"]
+
 # Scalars, and messages whose JSON is not an object of their fields.
-LEAVES = {name: name for name in ["string", "bytes", "bool", "int32", "int64", "double"]} | {
+LEAVES = {name: name for name in SCALARS} | {
     "Time": "time",
     "MicroTime": "microtime",
     "Quantity": "quantity",
@@ -66,6 +69,7 @@ class GoField:
 
     json_name: str
     is_pointer: bool
+    options: str = ""
 
 
 @cache
@@ -85,10 +89,16 @@ def go_fields(package: str, name: str) -> dict[str, GoField]:
     """The fields that have a JSON tag, by number."""
     fields = {}
     for line in body(f"type {name} struct", source(package, "*.go")).splitlines():
-        number, json = re.search(r'protobuf:"\w+,(\d+)', line), re.search(r'json:"([^,"]*)', line)
+        number, json = re.search(r'protobuf:"\w+,(\d+)', line), re.search(r'json:"([^,"]*)([^"]*)', line)
         if number and json:
-            fields[number[1]] = GoField(json[1], "*" in line)
+            fields[number[1]] = GoField(json[1], "*" in line, json[2])
     return fields
+
+
+def is_always_written(field: GoField, prefix: str, value: str) -> bool:
+    """True if Go's JSON has the field while it is not set. `omitempty` has no effect on a struct."""
+    is_struct = not prefix and value not in SCALARS
+    return bool(field.json_name) and "omitzero" not in field.options and (is_struct or "omitempty" not in field.options)
 
 
 def add(message: str, lines: dict[str, str]) -> None:
@@ -108,6 +118,8 @@ def add(message: str, lines: dict[str, str]) -> None:
         field = go[number] if go else GoField(f"|{number}", is_pointer=True)
         prefix = {"repeated": "[]", "map": "{}", "optional": "*" if field.is_pointer else ""}[label]
         lines[message] += f" {number}:{field.json_name}:{prefix}{value}"
+        if go and is_always_written(field, prefix, value):
+            lines[message] += "!"
 
 
 def main() -> None:

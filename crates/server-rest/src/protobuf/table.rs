@@ -2,9 +2,13 @@
 //!
 //! A line `= API_VERSION KIND MESSAGE` names a kind. Any other line is a message with its fields, each
 //! `NUMBER:JSON_NAME:TYPE`. A type may begin with `*` (pointer), `[]` (list) or `{}` (map). An empty name marks an
-//! inlined struct, and names that begin with `|` the variants of a union.
+//! inlined struct, and names that begin with `|` the variants of a union. A `!` after the type marks a field that
+//! Go's JSON has even while it is not set.
 
-use std::{collections::HashMap, sync::LazyLock};
+use std::{
+    collections::HashMap,
+    sync::{LazyLock, OnceLock},
+};
 
 /// A protobuf message.
 #[derive(Debug)]
@@ -14,6 +18,7 @@ pub(crate) struct Message {
     /// The type of fields that hold this message.
     pub(crate) r#type: Type,
     pub(super) fields: Vec<Field>,
+    always_written: OnceLock<Vec<&'static Field>>,
 }
 
 #[derive(Debug)]
@@ -23,6 +28,7 @@ pub(crate) struct Field {
     pub(crate) name: &'static str,
     pub(crate) label: Label,
     pub(crate) r#type: Type,
+    is_always_written: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +100,15 @@ impl Message {
         self.fields.iter().flat_map(expand).flat_map(expand)
     }
 
+    /// Those of [`Message::json_fields`] that Go's encoder never leaves out.
+    pub(crate) fn always_written(&'static self) -> &'static [&'static Field] {
+        self.always_written.get_or_init(|| {
+            self.json_fields()
+                .filter(|field| field.is_always_written)
+                .collect()
+        })
+    }
+
     /// One of [`Message::json_fields`].
     pub(crate) fn field(&'static self, name: &str) -> Option<&'static Field> {
         self.locate(name).map(|(_, field)| field)
@@ -124,7 +139,7 @@ impl Field {
     }
 
     fn parse(text: &'static str, indexes: &HashMap<&str, usize>) -> Option<Self> {
-        let (number, rest) = text.split_once(':')?;
+        let (number, rest) = text.trim_end_matches('!').split_once(':')?;
         let (name, rest) = rest.split_once(':')?;
         let labels = [
             ("*", Label::Pointer),
@@ -153,6 +168,7 @@ impl Field {
             number: number.parse().ok()?,
             name,
             label,
+            is_always_written: text.ends_with('!'),
             r#type,
         })
     }
@@ -182,6 +198,7 @@ impl Table {
             let fields = words[1..].iter().map(|field| Field::parse(field, &indexes));
             Some(Message {
                 name: words[0],
+                always_written: OnceLock::new(),
                 r#type: Type::Message(indexes[words[0]]),
                 fields: fields.collect::<Option<_>>()?,
             })

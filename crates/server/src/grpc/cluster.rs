@@ -57,7 +57,7 @@ impl ClusterService {
         let object = state
             .object(kind, &key)
             .filter(|object| caller.sees(object))
-            .map(|object| skep_controllers::with_renewal(object.clone(), now()));
+            .map(|object| skep_controllers::with_kubelet_term(object.clone(), now()));
         let mut object = object.ok_or(Failure::NotFound(kind, key))?;
         conversion::convert(&self.streams, kind.version(), vec![&mut object]).await?;
         Ok((state, object))

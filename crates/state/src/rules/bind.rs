@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use skep_api::{Condition, ConditionStatus, Object, Time};
+use skep_api::{
+    Condition, ConditionStatus, Node, Object, ObjectKey, Pod, Time, format::KUBERNETES_1_36_SINCE, well_known,
+};
 
 use super::{Step, conflict, invalid};
-use crate::Refusal;
+use crate::{Refusal, State};
 
-pub(crate) fn bind(current: &Arc<Object>, node: &str, now: Time) -> Result<Step, Refusal> {
+pub(crate) fn bind(state: &State, current: &Arc<Object>, node: &str, now: Time) -> Result<Step, Refusal> {
     let mut object = (**current).clone();
     let Object::Pod(pod) = &mut object else {
         return Err(invalid(
@@ -33,6 +35,7 @@ pub(crate) fn bind(current: &Arc<Object>, node: &str, now: Time) -> Result<Step,
         return Err(conflict(current, "it is being deleted"));
     }
     node.clone_into(&mut pod.spec.node_name);
+    copy_topology(state, pod);
     let scheduled = Condition {
         r#type: "PodScheduled".to_owned(),
         status: ConditionStatus::True,
@@ -49,4 +52,22 @@ pub(crate) fn bind(current: &Arc<Object>, node: &str, now: Time) -> Result<Step,
         None => pod.status.conditions.insert(0, scheduled),
     }
     Ok(Step::Put(object))
+}
+
+/// Labels a pod with the zone and region of its node. A label that it has stays: its owner may select it by that.
+pub(super) fn copy_topology(state: &State, pod: &mut Pod) {
+    if state.format() < KUBERNETES_1_36_SINCE || pod.spec.node_name.is_empty() {
+        return;
+    }
+    let Some(node) = state.get::<Node>(&ObjectKey::cluster(&pod.spec.node_name)) else {
+        return;
+    };
+    for key in [well_known::ZONE, well_known::REGION] {
+        if let Some(value) = node.metadata.labels.get(key) {
+            pod.metadata
+                .labels
+                .entry(key.to_owned())
+                .or_insert_with(|| value.clone());
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use skep_api::{Job, Namespace, Object, ObjectKey, Time};
 
-use super::{Step, invalid};
+use super::{Step, bind::copy_topology, invalid};
 use crate::{Precondition, Refusal, State};
 
 pub(crate) fn create(
@@ -34,6 +34,9 @@ pub(crate) fn create(
         && state.format() >= 8
     {
         inherit_labels(job);
+    }
+    if let Object::Pod(pod) = &mut object {
+        copy_topology(state, pod);
     }
     let meta = object.meta_mut();
     meta.generation = 1;

@@ -11,7 +11,7 @@ use self::document::{group, has_ended, is_deleting, key, name, owners, text};
 pub use self::document::{own_kind, remove};
 
 /// Kinds that describe machines, a moment, or data that the backup lacks.
-const TRANSIENT: [&str; 13] = [
+const TRANSIENT: [&str; 14] = [
     "CSINode",
     "CSIStorageCapacity",
     "CertificateSigningRequest",
@@ -20,6 +20,7 @@ const TRANSIENT: [&str; 13] = [
     "Image",
     "Lease",
     "Node",
+    "ResourceSlice",
     "ServiceCIDR",
     "Upgrade",
     "VolumeAttachment",
@@ -35,10 +36,11 @@ const DERIVED: [&str; 3] = ["EndpointSlice", "Job", "Pod"];
 pub const REVISIONS: [&str; 2] = ["ControllerRevision", "ReplicaSet"];
 
 /// Kinds that others need and that start no pods, in the order of creation.
-const FIRST: [&str; 12] = [
+const FIRST: [&str; 13] = [
     "Namespace",
     "CustomResourceDefinition",
     "StorageClass",
+    "VolumeAttributesClass",
     "PriorityClass",
     "RuntimeClass",
     "WorkloadTier",

@@ -130,7 +130,7 @@ fn fields_behind_feature_gates_are_dropped() {
         &json!({ "spec": { "resourceClaims": [{ "name": "gpu" }] } }),
     );
     expect![[r#"
-        warning spec.resourceClaims: is dropped, as in Kubernetes 1.33 without its feature gate
+        warning spec.resourceClaims: is dropped, as in Kubernetes without its feature gate
     "#]]
     .assert_eq(&lines(gated, Validation::Strict));
 }
