@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use skep_api::{Object, SEALING_KEYS_NAME, SEALING_KEYS_TYPE, Secret};
 
-use crate::{Credential, User, audit::Trail};
+use crate::{Constraint, Credential, User, audit::Trail};
 
 /// The author of one request. Clones are cheap.
 #[derive(Clone, Debug)]
@@ -14,6 +14,8 @@ pub struct Caller {
     pub user: Arc<User>,
     /// The authenticated user, if it impersonates `user`.
     pub impersonator: Option<Arc<User>>,
+    /// Limits the requests of a constrained impersonation.
+    pub constraint: Option<Arc<Constraint>>,
     /// How the authenticated user has proved its identity.
     pub credential: Arc<Credential>,
     /// Collects the request's audit events; `None` without an audit log.
@@ -26,6 +28,7 @@ impl Caller {
         Self {
             user: user.into(),
             impersonator: None,
+            constraint: None,
             credential: Arc::default(),
             trail: None,
         }

@@ -5,7 +5,7 @@ use skep_api::{Kind, ObjectKey};
 use crate::{Attributes, User};
 
 const VERB: &str = "impersonate";
-const GROUP: &str = "authentication.k8s.io";
+pub(crate) const GROUP: &str = "authentication.k8s.io";
 
 /// The user that the `Impersonate-*` headers ask for with its implied groups, and the permissions needed to act as it.
 pub fn impersonate(requested: User) -> (User, Vec<Attributes>) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::{HeaderMap, header};
-use skep_access::{Caller, User, allows, impersonate};
+use skep_access::{Caller, Constraint, User, allows, impersonate};
 
 use crate::{authorize::Authorizer, failure::Failure};
 
@@ -27,10 +27,13 @@ pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<String> {
 }
 
 /// The caller as the user of the `Impersonate-*` headers; unchanged without them.
+///
+/// Constrained impersonation is for the REST API, which authorizes every request. Elsewhere a caller can get a token of its own.
 pub(crate) fn impersonated(
     authorizer: &Authorizer,
     caller: Caller,
     headers: &HeaderMap,
+    is_rest: bool,
 ) -> Result<Caller, Failure> {
     let Some(requested) = requested_user(headers) else {
         return Ok(caller);
@@ -40,16 +43,24 @@ pub(crate) fn impersonated(
             "Impersonate-User: name the user to act as (--as)".to_owned(),
         ));
     }
-    let (user, needed) = impersonate(requested);
+    let (mut user, mut lacking) = impersonate(requested.clone());
     let state = authorizer.replica.view();
-    // Only a refusal is an audit event of its own: the request's event names both users.
-    for refused in needed
-        .iter()
-        .filter(|permission| !allows(&state, &caller.user, permission))
+    lacking.retain(|permission| !allows(&state, &caller.user, permission));
+    let mut constraint = None;
+    if is_rest
+        && !lacking.is_empty()
+        && let Some((constrained, limit)) = Constraint::grant(&state, &caller.user, &requested)
     {
+        user = constrained;
+        constraint = Some(Arc::new(limit));
+        lacking.clear();
+    }
+    // Only a refusal is an audit event of its own: the request's event names both users.
+    for refused in &lacking {
         authorizer.authorize(&caller, refused)?;
     }
     Ok(Caller {
+        constraint,
         user: Arc::new(user),
         impersonator: caller.impersonator.or(Some(caller.user)),
         ..caller

@@ -36,8 +36,12 @@ impl Authorizer {
     /// Decides on a request by this server's own state, and records the decision in the audit log.
     pub(crate) fn authorize(&self, caller: &Caller, request: &Attributes) -> Result<(), Failure> {
         let state = self.replica.view();
-        let decision =
-            skep_access::authorize(&state, &caller.user, request).map_err(|denied| denied.to_string());
+        let constraint = caller.constraint.as_ref();
+        let decision = constraint
+            .map_or(Ok(()), |constraint| constraint.check(&state, request))
+            .and_then(|()| {
+                skep_access::authorize(&state, &caller.user, request).map_err(|denied| denied.to_string())
+            });
         if let Some(audit) = &self.audit {
             audit.record(caller, request, decision.clone().map(|grant| grant.to_string()));
         }

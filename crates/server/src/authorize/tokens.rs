@@ -75,6 +75,13 @@ pub(crate) async fn token_request(
         bound_uid: bound.uid,
     };
     let issued = issue_to(authorizer, caller, &request).await?;
+    let uid = document["metadata"]["uid"].as_str().unwrap_or_default();
+    let state = authorizer.replica.view();
+    let live = state.object(Kind::ServiceAccount, account);
+    if !uid.is_empty() && live.is_some_and(|live| live.meta().uid != uid) {
+        let why = format!("its uid is not {uid}: it was deleted and made again");
+        return Err(Failure::Conflict(Kind::ServiceAccount, account.clone(), why));
+    }
     let expires = now().plus(Duration::from_secs(issued.expiration_seconds.unsigned_abs()));
     Ok(json!({
         "apiVersion": "authentication.k8s.io/v1",

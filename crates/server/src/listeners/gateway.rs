@@ -133,6 +133,7 @@ impl Gateway {
             &self.handlers.authorizer,
             Caller { trail, ..caller },
             &head.headers,
+            destination == Destination::Rest,
         )?;
         self.check(destination, &head, &caller, &proof)?;
         let is_limited = matches!((destination, &proof), (Destination::Grpc, Proof::None));
@@ -265,7 +266,7 @@ impl Destination {
             return Self::Grpc;
         }
         match request.uri.path().split('/').nth(1) {
-            Some("metrics") => Self::Metrics,
+            Some("metrics") if request.uri.path() != "/metrics/slis" => Self::Metrics,
             Some("dashboard") => Self::Dashboard,
             Some("hooks") => Self::Hooks,
             _ => Self::Rest,
