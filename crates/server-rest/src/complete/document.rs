@@ -8,19 +8,14 @@ use super::Complete;
 /// An object as Kubernetes' clients expect it, with the fields that skep omits.
 pub fn document(object: &Object) -> Value {
     if object.kind().is_custom() {
-        return object.to_value();
+        return with_whole_seconds(object.to_value(), object);
     }
     let mut document = json!(Complete::object(object));
     match object {
         // `kubectl rollout undo` sends `data` as a strategic merge patch.
         Object::ControllerRevision(revision) => match revision.data.stated() {
             Some(stated) => document["data"] = stated.clone(),
-            None => {
-                let template = &mut document["data"]["spec"]["template"];
-                template["$patch"] = "replace".into();
-                // Go clients find the current revision by comparing these bytes with their own encoding of the template.
-                template["metadata"]["creationTimestamp"] = Value::Null;
-            }
+            None => document["data"]["spec"]["template"]["$patch"] = "replace".into(),
         },
         // `kubectl logs job/NAME` finds the pods by it.
         Object::Job(job) => {
@@ -36,6 +31,10 @@ pub fn document(object: &Object) -> Value {
                 claim["status"] = json!({ "phase": "Pending" });
             }
         }
+        // Volume populators read only this one.
+        Object::PersistentVolumeClaim(claim) if claim.spec.data_source.is_some() => {
+            document["spec"]["dataSourceRef"] = document["spec"]["dataSource"].clone();
+        }
         // Clients compare an event with the one that they have patched.
         Object::Event(_) => {
             if let Some(metadata) = document["metadata"].as_object_mut() {
@@ -47,11 +46,19 @@ pub fn document(object: &Object) -> Value {
     document
 }
 
+/// The document of a custom object, in which only this time can have a fraction from the server's clock.
+pub(crate) fn with_whole_seconds(mut document: Value, object: &Object) -> Value {
+    if let Some(time) = object.meta().deletion_timestamp {
+        document["metadata"]["deletionTimestamp"] = json!(time.whole_secs());
+    }
+    document
+}
+
 /// True if [`document`] differs from [`Complete`].
 pub(crate) fn has_derived_fields(kind: Kind) -> bool {
     matches!(
         kind,
-        Kind::ControllerRevision | Kind::Event | Kind::Job | Kind::StatefulSet
+        Kind::ControllerRevision | Kind::Event | Kind::Job | Kind::PersistentVolumeClaim | Kind::StatefulSet
     )
 }
 
@@ -63,6 +70,30 @@ pub fn remove_additions(live: Option<&Object>, document: &mut Value) {
             remove(document, "/spec", "selector", &json!(job.selector()));
             for (key, value) in added_labels(job) {
                 remove(document, "/spec/template/metadata/labels", &key, &value.into());
+            }
+        }
+        Some(live @ Object::PersistentVolumeClaim(claim))
+            if claim.spec.data_source_ref.is_none() && !document["spec"]["dataSource"].is_null() =>
+        {
+            remove(
+                document,
+                "/spec",
+                "dataSourceRef",
+                &self::document(live)["spec"]["dataSource"],
+            );
+        }
+        Some(Object::Pod(_)) => {
+            for list in [
+                "containerStatuses",
+                "ephemeralContainerStatuses",
+                "initContainerStatuses",
+            ] {
+                let statuses = document
+                    .pointer_mut(&format!("/status/{list}"))
+                    .and_then(Value::as_array_mut);
+                for status in statuses.into_iter().flatten() {
+                    remove(status, "", "resources", &json!({}));
+                }
             }
         }
         Some(live @ Object::ControllerRevision(revision))

@@ -1,8 +1,15 @@
-//! The fields that skep omits while they have their default value, and that Kubernetes always sends.
+//! The fields that skep omits while they have their default value, and that Kubernetes always sends. Zero values that Go's
+//! encoder writes need no row here: the protobuf table marks them.
+
+use self::Omitted::{False, Guard, Null, Struct, Text, True, Zero};
+use crate::protobuf::table::{Field, Label, Type};
 
 /// The value of an omitted field.
 #[derive(Clone, Copy)]
 pub(super) enum Omitted {
+    /// The field stays omitted, and so do those after it.
+    Guard,
+    Null,
     Text(&'static str),
     Zero,
     False,
@@ -11,10 +18,23 @@ pub(super) enum Omitted {
     Struct(&'static str),
 }
 
-use Omitted::{False, Struct, Text, True, Zero};
-
 const EMPTY: Omitted = Text("");
 const NO_FIELDS: Omitted = Struct("");
+
+impl Omitted {
+    /// The JSON of the field's zero value in Go.
+    pub(super) fn zero_of(field: &Field) -> Self {
+        match field.r#type {
+            _ if field.label != Label::Plain => Null,
+            Type::Bytes | Type::Time | Type::MicroTime | Type::Json => Null,
+            Type::String => EMPTY,
+            Type::Bool => False,
+            Type::Int32 | Type::Int64 | Type::Double | Type::IntOrString => Zero,
+            Type::Quantity => Text("0"),
+            Type::Message(_) => NO_FIELDS,
+        }
+    }
+}
 
 pub(super) type Fields = &'static [(&'static str, Omitted)];
 
@@ -23,76 +43,31 @@ pub(super) type Fields = &'static [(&'static str, Omitted)];
 pub(super) fn of(type_name: &str) -> Fields {
     match type_name {
         "ClaimRetentionPolicy" => &[("whenDeleted", Text("Retain")), ("whenScaled", Text("Retain"))],
-        "Condition" => &[("reason", EMPTY), ("message", EMPTY)],
-        "Container" => &[
-            ("resources", NO_FIELDS),
-            ("terminationMessagePolicy", Text("File")),
-        ],
-        "ContainerStatus" => &[("lastState", NO_FIELDS)],
-        "ControllerRevision" => &[("revision", Zero)],
-        "CronJob" | "Deployment" | "ResourceQuota" => &[("status", NO_FIELDS)],
+        "Container" => &[("terminationMessagePolicy", Text("File"))],
+        "ContainerStatus" => &[("containerID", Guard), ("resources", NO_FIELDS)],
         "CronJobSpec" => &[("concurrencyPolicy", Text("Allow")), ("suspend", False)],
-        "DaemonSet" => &[("status", Struct("DaemonSetStatus"))],
-        "DaemonSetStatus" => &[
-            ("currentNumberScheduled", Zero),
-            ("desiredNumberScheduled", Zero),
-            ("numberMisscheduled", Zero),
-            ("numberReady", Zero),
-        ],
-        "Endpoint" => &[("conditions", NO_FIELDS)],
-        "Event" => &[("source", NO_FIELDS)],
-        "HorizontalPodAutoscaler" => &[("status", Struct("HorizontalPodAutoscalerStatus"))],
-        "HorizontalPodAutoscalerStatus" => &[("desiredReplicas", Zero)],
+        "GrpcAction" => &[("service", EMPTY)],
         "HostPathVolumeSource" => &[("type", EMPTY)],
         "HttpGetAction" => &[("scheme", Text("HTTP"))],
-        "Ingress" | "Service" => &[("status", Struct("ServiceStatus"))],
-        "IngressStatus" | "ServiceStatus" => &[("loadBalancer", NO_FIELDS)],
-        "Job" => &[("spec", Struct("Job.spec")), ("status", NO_FIELDS)],
+        "Job" => &[("spec", Struct("Job.spec"))],
         "Job.spec" => &[
             ("completionMode", Text("NonIndexed")),
             ("manualSelector", False),
             ("suspend", False),
         ],
         "JobStatus" => &[("ready", Zero), ("terminating", Zero)],
-        "JobTemplateSpec" | "PodTemplateSpec" => &[("metadata", NO_FIELDS)],
-        "Namespace" => &[("spec", NO_FIELDS), ("status", Struct("NamespaceStatus"))],
+        "Namespace" => &[("status", Struct("NamespaceStatus"))],
         "NamespaceStatus" => &[("phase", Text("Active"))],
-        "Node" => &[("spec", NO_FIELDS), ("status", Struct("NodeStatus"))],
-        "NodeStatus" => &[
-            ("daemonEndpoints", Struct("NodeDaemonEndpoints")),
-            ("nodeInfo", Struct("NodeSystemInfo")),
-        ],
-        "NodeSystemInfo" => NODE_SYSTEM_INFO,
         "Pod" => &[("spec", Struct("Pod.spec")), ("status", Struct("PodStatus"))],
         "Pod.spec" => &[("enableServiceLinks", True), ("securityContext", NO_FIELDS)],
-        "PodDisruptionBudget" => &[("status", Struct("PodDisruptionBudgetStatus"))],
-        "PodDisruptionBudgetStatus" => &[
-            ("currentHealthy", Zero),
-            ("desiredHealthy", Zero),
-            ("disruptionsAllowed", Zero),
-            ("expectedPods", Zero),
-        ],
         "PodSpec" => &[("securityContext", NO_FIELDS)],
-        "ResourceFieldSelector" => &[("divisor", Text("0"))],
-        "GrpcAction" => &[("service", EMPTY)],
-        "PersistentVolumeClaimTemplate" => &[("metadata", NO_FIELDS)],
-        "NodeDaemonEndpoints" => &[("kubeletEndpoint", Struct("DaemonEndpoint"))],
-        "DaemonEndpoint" => &[("Port", Zero)],
         "PodStatus" => &[("phase", Text("Pending"))],
-        "ReplicaSet" => &[("status", Struct("ReplicaSetStatus"))],
-        "ReplicaSetStatus" => &[("replicas", Zero)],
         "RollingUpdateStatefulSetStrategy" => &[("partition", Zero)],
         "ServiceSpec" => &[("sessionAffinity", Text("None"))],
-        "StatefulSet" => &[("status", Struct("StatefulSetStatus"))],
-        "StatefulSetSpec" => &[
-            (
-                "persistentVolumeClaimRetentionPolicy",
-                Struct("ClaimRetentionPolicy"),
-            ),
-            ("serviceName", EMPTY),
-        ],
-        "StatefulSetStatus" => &[("replicas", Zero), ("availableReplicas", Zero)],
-        "VolumeDataSource" => &[("apiGroup", EMPTY)],
+        "StatefulSetSpec" => &[(
+            "persistentVolumeClaimRetentionPolicy",
+            Struct("ClaimRetentionPolicy"),
+        )],
         _ => &[],
     }
 }
@@ -104,16 +79,3 @@ pub(super) fn within(fields: Fields, name: &str) -> Fields {
         _ => &[],
     }
 }
-
-const NODE_SYSTEM_INFO: Fields = &[
-    ("architecture", EMPTY),
-    ("bootID", EMPTY),
-    ("containerRuntimeVersion", EMPTY),
-    ("kernelVersion", EMPTY),
-    ("kubeProxyVersion", EMPTY),
-    ("kubeletVersion", EMPTY),
-    ("machineID", EMPTY),
-    ("operatingSystem", EMPTY),
-    ("osImage", EMPTY),
-    ("systemUUID", EMPTY),
-];

@@ -1,96 +1,144 @@
 //! Serializes objects with the default values that skep omits. Generated clients refuse an object without its required
 //! fields, and kubectl dereferences pointers that Kubernetes always sets.
 //!
-//! The fields are added by an adapter around the serializer, in the same pass.
+//! Scripts also read keys that Go's encoder writes as null, and expect times in whole seconds. The state keeps the fractions, so
+//! that no grace period is cut short.
+//!
+//! An adapter around the serializer does all that in the same pass.
 
 mod document;
 mod fields;
-
-use std::fmt::Display;
+mod place;
 
 use serde::{
     Serialize, Serializer,
     ser::{SerializeMap, SerializeSeq, SerializeStruct},
 };
+use serde_json::Value;
 use skep_api::Object;
 
-pub(crate) use self::document::has_derived_fields;
 pub use self::document::{document, remove_additions};
-use self::fields::{Fields, Omitted};
+pub(crate) use self::document::{has_derived_fields, with_whole_seconds};
+use self::{
+    fields::{Fields, Omitted},
+    place::{Place, before_fraction},
+};
+use crate::protobuf::table::{Field, Message};
 
 /// A value that is serialized with its omitted fields.
 pub(crate) struct Complete<'a, T: ?Sized> {
     value: &'a T,
     /// If empty, the fields are looked up by the name of the value's type. An [`Object`] is a map, which has no name.
     entries: Fields,
+    place: Place,
 }
 
 impl<'a> Complete<'a, Object> {
     pub(crate) fn object(value: &'a Object) -> Self {
-        let entries = fields::of(value.kind().as_str());
-        Self { value, entries }
-    }
-}
-
-fn nested<T: ?Sized>(value: &T) -> Complete<'_, T> {
-    Complete { value, entries: &[] }
-}
-
-impl<T: Serialize + ?Sized> Serialize for Complete<'_, T> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.value.serialize(Adapter::new(serializer, self.entries))
-    }
-}
-
-impl Serialize for Omitted {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match *self {
-            Self::Text(text) => serializer.serialize_str(text),
-            Self::Zero => serializer.serialize_i32(0),
-            Self::False => serializer.serialize_bool(false),
-            Self::True => serializer.serialize_bool(true),
-            Self::Struct(name) => serializer.collect_map(fields::of(name).iter().copied()),
+        let kind = value.kind();
+        Self {
+            entries: fields::of(kind.as_str()),
+            ..Self::of_kind(value, kind.api_version(), kind.as_str())
         }
     }
 }
 
-/// Wraps a serializer, or its state within a struct, map or sequence.
+impl<'a, T> Complete<'a, T> {
+    /// A document of this kind.
+    pub(crate) fn of_kind(value: &'a T, api_version: &str, kind: &str) -> Self {
+        nested(value, Place::of_kind(api_version, kind))
+    }
+
+    /// A part of an object, such as its metadata.
+    pub(crate) fn part(value: &'a T) -> Self {
+        nested(value, Place::Unknown)
+    }
+}
+
+fn nested<T: ?Sized>(value: &T, place: Place) -> Complete<'_, T> {
+    Complete {
+        value,
+        entries: &[],
+        place,
+    }
+}
+
+impl<T: Serialize + ?Sized> Serialize for Complete<'_, T> {
+    fn serialize<S: Serializer>(&self, inner: S) -> Result<S::Ok, S::Error> {
+        self.value.serialize(Adapter {
+            inner,
+            fields: self.entries,
+            place: self.place,
+        })
+    }
+}
+
+/// Wraps a serializer, or its state within a sequence.
 struct Adapter<S> {
     inner: S,
     fields: Fields,
-    /// A bit for each of `fields` that the value has written itself.
-    written: u32,
-    /// In a map: the fields of the value whose key has just been written.
-    of_value: Fields,
+    place: Place,
 }
 
-impl<S> Adapter<S> {
-    fn new(inner: S, fields: Fields) -> Self {
+/// Wraps the state of a serializer within a struct or map.
+struct Mapping<S> {
+    inner: S,
+    keys: Keys,
+    /// In a map: the fields and the place of the next value.
+    of_value: (Fields, Place),
+}
+
+/// The keys that a mapping has to have: those with defaults, then those that Go always writes.
+#[derive(Clone, Copy)]
+struct Keys {
+    fields: Fields,
+    always: &'static [&'static Field],
+    message: Option<&'static Message>,
+    /// A bit for each key that has yet to be written.
+    missing: u32,
+}
+
+impl Keys {
+    fn new(fields: Fields, message: Option<&'static Message>) -> Self {
+        let always = message.map(Message::always_written).unwrap_or_default();
+        let missing = (1 << (fields.len() + always.len())) - 1;
         Self {
-            inner,
             fields,
-            written: 0,
-            of_value: &[],
+            always,
+            message,
+            missing,
         }
     }
 
     fn note(&mut self, name: &str) {
-        self.written |= bit(self.fields, name);
+        if self.missing == 0 {
+            return;
+        }
+        if let Some(index) = self.fields.iter().position(|(key, _)| *key == name) {
+            self.missing &= !(1 << index);
+        }
+        if let Some(index) = self.always.iter().position(|field| field.name == name) {
+            self.missing &= !(1 << (self.fields.len() + index));
+        }
     }
-}
 
-fn bit(fields: Fields, name: &str) -> u32 {
-    fields
-        .iter()
-        .position(|(other, _)| *other == name)
-        .map_or(0, |index| 1 << index)
-}
-
-fn missing(fields: Fields, written: u32) -> impl Iterator<Item = (&'static str, Omitted)> {
-    let fields = fields.iter().enumerate();
-    fields
-        .filter(move |(index, _)| written & (1 << index) == 0)
-        .map(|(_, field)| *field)
+    /// The next key that the value has not written itself.
+    fn pop(&mut self) -> Option<(&'static str, Omitted)> {
+        let index = self.missing.trailing_zeros() as usize;
+        let (name, value) = match index.checked_sub(self.fields.len()) {
+            None => self.fields[index],
+            Some(index) => self
+                .always
+                .get(index)
+                .map(|field| (field.name, Omitted::zero_of(field)))?,
+        };
+        if matches!(value, Omitted::Guard) {
+            self.missing &= u32::MAX << self.fields.len();
+            return self.pop();
+        }
+        self.note(name);
+        Some((name, value))
+    }
 }
 
 macro_rules! forward {
@@ -107,8 +155,8 @@ impl<S: Serializer> Serializer for Adapter<S> {
     type Ok = S::Ok;
     type Error = S::Error;
     type SerializeSeq = Adapter<S::SerializeSeq>;
-    type SerializeMap = Adapter<S::SerializeMap>;
-    type SerializeStruct = Adapter<S::SerializeStruct>;
+    type SerializeMap = Mapping<S::SerializeMap>;
+    type SerializeStruct = Mapping<S::SerializeStruct>;
     type SerializeTuple = S::SerializeTuple;
     type SerializeTupleStruct = S::SerializeTupleStruct;
     type SerializeTupleVariant = S::SerializeTupleVariant;
@@ -127,7 +175,6 @@ impl<S: Serializer> Serializer for Adapter<S> {
         serialize_f32(value: f32) -> Ok;
         serialize_f64(value: f64) -> Ok;
         serialize_char(value: char) -> Ok;
-        serialize_str(value: &str) -> Ok;
         serialize_bytes(value: &[u8]) -> Ok;
         serialize_none() -> Ok;
         serialize_unit() -> Ok;
@@ -139,12 +186,15 @@ impl<S: Serializer> Serializer for Adapter<S> {
         serialize_struct_variant(name: Name, index: u32, variant: Name, len: usize) -> SerializeStructVariant;
     }
 
-    fn collect_str<T: Display + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
-        self.inner.collect_str(value)
+    fn serialize_str(self, text: &str) -> Result<S::Ok, S::Error> {
+        match before_fraction(text).filter(|_| self.place.has_whole_seconds()) {
+            Some(seconds) => self.inner.collect_str(&format_args!("{seconds}Z")),
+            None => self.inner.serialize_str(text),
+        }
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_some(&nested(value))
+        self.inner.serialize_some(&nested(value, self.place))
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(
@@ -152,7 +202,8 @@ impl<S: Serializer> Serializer for Adapter<S> {
         name: Name,
         value: &T,
     ) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_newtype_struct(name, &nested(value))
+        self.inner
+            .serialize_newtype_struct(name, &nested(value, self.place))
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -163,15 +214,24 @@ impl<S: Serializer> Serializer for Adapter<S> {
         value: &T,
     ) -> Result<S::Ok, S::Error> {
         self.inner
-            .serialize_newtype_variant(name, index, variant, &nested(value))
+            .serialize_newtype_variant(name, index, variant, &nested(value, self.place))
     }
 
     fn serialize_seq(self, len: Option<usize>) -> Result<Self::SerializeSeq, S::Error> {
-        Ok(Adapter::new(self.inner.serialize_seq(len)?, &[]))
+        Ok(Adapter {
+            inner: self.inner.serialize_seq(len)?,
+            fields: &[],
+            place: self.place.of_items(),
+        })
     }
 
     fn serialize_map(self, _: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
-        Ok(Adapter::new(self.inner.serialize_map(None)?, self.fields))
+        let place = self.place.resolved();
+        Ok(Mapping {
+            inner: self.inner.serialize_map(None)?,
+            keys: Keys::new(self.fields, place.message("")),
+            of_value: (&[], place.of_items()),
+        })
     }
 
     fn serialize_struct(self, name: Name, len: usize) -> Result<Self::SerializeStruct, S::Error> {
@@ -180,10 +240,14 @@ impl<S: Serializer> Serializer for Adapter<S> {
         } else {
             self.fields
         };
-        Ok(Adapter::new(
-            self.inner.serialize_struct(name, len + fields.len())?,
-            fields,
-        ))
+        let keys = Keys::new(fields, self.place.message(name));
+        Ok(Mapping {
+            inner: self
+                .inner
+                .serialize_struct(name, len + fields.len() + keys.always.len())?,
+            keys,
+            of_value: (&[], Place::Unknown),
+        })
     }
 }
 
@@ -192,7 +256,7 @@ impl<S: SerializeSeq> SerializeSeq for Adapter<S> {
     type Error = S::Error;
 
     fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), S::Error> {
-        self.inner.serialize_element(&nested(value))
+        self.inner.serialize_element(&nested(value, self.place))
     }
 
     fn end(self) -> Result<S::Ok, S::Error> {
@@ -200,49 +264,80 @@ impl<S: SerializeSeq> SerializeSeq for Adapter<S> {
     }
 }
 
-impl<S: SerializeMap> SerializeMap for Adapter<S> {
+impl<S: SerializeMap> SerializeMap for Mapping<S> {
     type Ok = S::Ok;
     type Error = S::Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), S::Error> {
-        if !self.fields.is_empty()
-            && let Ok(serde_json::Value::String(name)) = serde_json::to_value(key)
+        if let Some(message) = self.keys.message
+            && let Ok(Value::String(name)) = serde_json::to_value(key)
         {
-            self.note(&name);
-            self.of_value = fields::within(self.fields, &name);
+            self.keys.note(&name);
+            self.of_value = (
+                fields::within(self.keys.fields, &name),
+                Place::of_field(message.field(&name)),
+            );
         }
         self.inner.serialize_key(key)
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), S::Error> {
+        let (entries, place) = self.of_value;
         self.inner.serialize_value(&Complete {
             value,
-            entries: self.of_value,
+            entries,
+            place,
         })
     }
 
     fn end(mut self) -> Result<S::Ok, S::Error> {
-        for (name, value) in missing(self.fields, self.written) {
-            self.inner.serialize_entry(name, &value)?;
+        while let Some((name, value)) = self.keys.pop() {
+            let place = Place::Named(self.keys.message, name);
+            self.inner.serialize_entry(name, &Filler(value, place))?;
         }
         self.inner.end()
     }
 }
 
-impl<S: SerializeStruct> SerializeStruct for Adapter<S> {
+impl<S: SerializeStruct> SerializeStruct for Mapping<S> {
     type Ok = S::Ok;
     type Error = S::Error;
 
     fn serialize_field<T: Serialize + ?Sized>(&mut self, name: Name, value: &T) -> Result<(), S::Error> {
-        self.note(name);
-        self.inner.serialize_field(name, &nested(value))
+        self.keys.note(name);
+        self.inner
+            .serialize_field(name, &nested(value, Place::Named(self.keys.message, name)))
     }
 
     fn end(mut self) -> Result<S::Ok, S::Error> {
-        for (name, value) in missing(self.fields, self.written) {
-            self.inner.serialize_field(name, &value)?;
+        while let Some((name, value)) = self.keys.pop() {
+            let place = Place::Named(self.keys.message, name);
+            self.inner.serialize_field(name, &Filler(value, place))?;
         }
         self.inner.end()
+    }
+}
+
+/// The value of a key that a mapping lacks.
+struct Filler(Omitted, Place);
+
+impl Serialize for Filler {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            Omitted::Guard | Omitted::Null => serializer.serialize_unit(),
+            Omitted::Text(text) => serializer.serialize_str(text),
+            Omitted::Zero => serializer.serialize_i32(0),
+            Omitted::False => serializer.serialize_bool(false),
+            Omitted::True => serializer.serialize_bool(true),
+            Omitted::Struct(name) => {
+                let empty = Mapping {
+                    inner: serializer.serialize_map(None)?,
+                    keys: Keys::new(fields::of(name), self.1.message(name)),
+                    of_value: (&[], Place::Unknown),
+                };
+                SerializeMap::end(empty)
+            }
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_api::{
     Kind, Object,
     admit::{self, Validation},
@@ -11,11 +11,33 @@ fn empty(kind: Kind) -> Object {
     Object::from_value(json!({"apiVersion": kind.api_version(), "kind": kind.as_str()})).unwrap()
 }
 
+/// As admission does.
+fn drop_nulls(value: &mut Value) {
+    if let Value::Object(fields) = value {
+        fields.retain(|_, field| !field.is_null());
+        fields.values_mut().for_each(drop_nulls);
+    }
+}
+
+#[test]
+fn only_times_lose_their_fraction() {
+    let exact = "2026-01-31T12:00:00.250000Z";
+    let metadata = json!({"deletionTimestamp": exact, "annotations": {"startTime": exact}});
+    let event = json!({"apiVersion": "v1", "kind": "Event", "metadata": metadata, "eventTime": exact, "message": exact});
+    let read = document(&Object::from_value(event).unwrap());
+    assert_eq!(read["metadata"]["deletionTimestamp"], "2026-01-31T12:00:00Z");
+    for pointer in ["/eventTime", "/message", "/metadata/annotations/startTime"] {
+        assert_eq!(read.pointer(pointer).unwrap(), exact, "{pointer}");
+    }
+    assert_eq!(read.get("lastTimestamp"), Some(&Value::Null));
+}
+
 #[test]
 fn added_fields_decode_to_what_was_omitted() {
     for mut object in Kind::ALL.map(empty) {
         let mut read = document(&object);
         remove_additions(Some(&object), &mut read);
+        drop_nulls(&mut read);
         let mut read = Object::from_value(read).unwrap();
         default::apply(&mut object);
         default::apply(&mut read);

@@ -7,7 +7,7 @@ use skep_state::State;
 
 use super::PARTIAL;
 use crate::{
-    complete::{Complete, document, has_derived_fields},
+    complete::{Complete, document, has_derived_fields, with_whole_seconds},
     resource::Resource,
 };
 
@@ -20,7 +20,7 @@ pub(super) enum Item<'a> {
     Metadata {
         api_version: &'a str,
         kind: &'static str,
-        metadata: &'a ObjectMeta,
+        metadata: Complete<'a, ObjectMeta>,
     },
     Row {
         cells: Vec<Value>,
@@ -32,7 +32,10 @@ impl<'a> Item<'a> {
     pub(super) fn whole(state: &State, resource: &Resource, object: &'a Object) -> Self {
         let kind = object.kind();
         if kind.is_custom() {
-            return Self::Value(state.catalog().document(object, &resource.version));
+            return Self::Value(with_whole_seconds(
+                state.catalog().document(object, &resource.version),
+                object,
+            ));
         }
         if resource.alias.is_none() && !has_derived_fields(kind) {
             return Self::Object(Complete::object(object));
@@ -49,7 +52,7 @@ impl<'a> Item<'a> {
         Self::Metadata {
             api_version,
             kind: PARTIAL,
-            metadata: object.meta(),
+            metadata: Complete::part(object.meta()),
         }
     }
 

@@ -18,6 +18,7 @@ use self::{item::Item, table::Include};
 use crate::{
     Backend, Response, Result, Table,
     call::Call,
+    complete::Complete,
     media::{self, Encoding, Form, Meta},
     protobuf,
     resource::Resource,
@@ -88,6 +89,7 @@ impl Presenter {
 
     /// Answers with a document that is no stored object.
     pub(crate) fn value(&self, code: StatusCode, document: Value) -> Result<Response> {
+        let document = serde_json::json!(Complete::of_kind(&document, &self.api_version, self.kind));
         Ok(self.respond(code, self.encode(&Item::Value(document))?))
     }
 

@@ -39,6 +39,10 @@ fn to_client(document: &mut Value) {
     if let Some(first) = first.filter(|_| document["eventTime"].is_null()) {
         document["eventTime"] = serde_json::json!(MicroTime(first));
     }
+    // Only the core group has empty texts.
+    if let Some(fields) = document.as_object_mut() {
+        fields.retain(|_, value| *value != "");
+    }
     rename(document, "events.k8s.io/v1", NAMES);
 }
 

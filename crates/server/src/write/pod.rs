@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use skep_admission::older_agents::older_format;
-use skep_api::{Condition, FieldError, Kind, Pod, Reason, names};
+use skep_api::{Condition, FieldError, Kind, Pod, Reason, Time, names};
 use skep_state::State;
 
 use crate::{clock::now, failure::Failure};
@@ -116,14 +116,18 @@ pub(super) fn with_status(live: &Pod, mut pod: Pod) -> Result<Pod, Failure> {
         }
         // `minReadySeconds` counts from when the last gate opened.
         let former = Condition::find(&before.conditions, &condition.r#type);
-        let is_undated =
-            former.and_then(|former| former.last_transition_time) == condition.last_transition_time;
+        let is_undated = former.and_then(shown_time) == shown_time(condition);
         let has_changed = former.is_none_or(|former| former.status != condition.status);
         if is_undated && has_changed && live.readiness_gates().any(|gate| gate == condition.r#type) {
             condition.last_transition_time = Some(now().whole_secs());
         }
     }
     Ok(pod)
+}
+
+/// Clients read a time without its fraction.
+fn shown_time(condition: &Condition) -> Option<Time> {
+    condition.last_transition_time.map(Time::whole_secs)
 }
 
 pub(super) fn invalid(pod: &Pod, field: &str, message: impl Into<String>) -> Failure {
