@@ -30,10 +30,7 @@ const COMPONENTS: [&str; 3] = ["controller-manager", "etcd-0", "scheduler"];
 pub(crate) async fn probe(backend: &dyn Backend, probe: &str, named: &[&str], url: &Uri) -> Option<Response> {
     let query = Query::parse(url.query().unwrap_or_default());
     let mut checks = match (probe, named) {
-        // A restart would not help a server without a quorum.
-        ("livez", []) => vec![PING],
-        ("readyz", []) => vec![PING, "etcd", "etcd-readiness"],
-        (_, []) => vec![PING, "etcd"],
+        (_, []) => checks_of(probe).to_vec(),
         (_, [check @ (PING | "etcd")]) | ("readyz", [check @ "etcd-readiness"]) => vec![*check],
         _ => return None,
     };
@@ -48,6 +45,29 @@ pub(crate) async fn probe(backend: &dyn Backend, probe: &str, named: &[&str], ur
         "ok".to_owned()
     };
     Some(response::bytes(StatusCode::OK, response::TEXT, text))
+}
+
+fn checks_of(probe: &str) -> &'static [&'static str] {
+    match probe {
+        // A restart would not help a server without a quorum.
+        "livez" => &[PING],
+        "readyz" => &[PING, "etcd", "etcd-readiness"],
+        _ => &[PING, "etcd"],
+    }
+}
+
+/// `/metrics/slis`: the result of each check, for Prometheus.
+pub(crate) async fn indicators(backend: &dyn Backend) -> Response {
+    const NAME: &str = "kubernetes_healthcheck";
+    let has_quorum = has_quorum(backend).await;
+    let mut text = format!("# HELP {NAME} 1 if the check passes.\n# TYPE {NAME} gauge\n");
+    for probe in ["healthz", "livez", "readyz"] {
+        for check in checks_of(probe) {
+            let passes = u8::from(has_quorum || *check == PING);
+            text += &format!("{NAME}{{name=\"{check}\",type=\"{probe}\"}} {passes}\n");
+        }
+    }
+    response::bytes(StatusCode::OK, response::TEXT, text)
 }
 
 /// Gets or lists `componentstatuses`.

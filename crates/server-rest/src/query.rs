@@ -50,6 +50,19 @@ impl Query {
         }
     }
 
+    /// Refuses a `timeout` that is no duration of Go. Its client enforces it.
+    pub(crate) fn check_timeout(&self) -> Result<()> {
+        const SMALL_UNITS: [(&str, f64); 3] = [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6)];
+        match self.text("timeout").trim_start_matches('-') {
+            "" => Ok(()),
+            text => skep_api::duration::parse_with(text, &SMALL_UNITS)
+                .map(drop)
+                .map_err(|why| {
+                    ApiError::bad_request(format!("invalid timeout specified in the request URL: {why}"))
+                }),
+        }
+    }
+
     pub(crate) fn choice<T: Copy>(&self, name: &str, choices: &[(&str, T)]) -> Result<Option<T>> {
         choose(name, self.text(name), choices)
     }

@@ -13,6 +13,7 @@ use crate::{
     discovery, extension, health, media, openapi,
     path::{self, ResourcePath},
     proxy,
+    query::Query,
     resource::{Action, Source},
     response, verbs,
 };
@@ -61,6 +62,7 @@ async fn dispatch(mut call: Call, body: Body) -> Result<Response> {
     if matches!(action, Some(Action::Proxy)) {
         return proxy::serve(call, body).await;
     }
+    call.query.check_timeout()?;
     if !call.head.method.is_safe() && !matches!(action, Some(Action::Stream(_))) {
         call.body = body::read(&call.head.headers, body).await?;
     }
@@ -94,11 +96,13 @@ async fn non_resource(backend: &dyn Backend, head: Parts) -> Result<Response> {
     }
     let segments = path::segments(path);
     backend.authorize(&Attributes::path("get", &format!("/{}", segments.join("/"))))?;
+    Query::parse(head.uri.query().unwrap_or_default()).check_timeout()?;
     let answer = match segments.as_slice() {
         ["version"] => Some(response::json(StatusCode::OK, &discovery::version())),
         [probe @ ("healthz" | "livez" | "readyz"), check @ ..] => {
             health::probe(backend, probe, check, &head.uri).await
         }
+        ["metrics", "slis"] => Some(health::indicators(backend).await),
         [".well-known", "openid-configuration"] => Some(issuer()),
         ["openid", "v1", "jwks"] => {
             let keys = json!({ "keys": backend.token_keys()? }).to_string();

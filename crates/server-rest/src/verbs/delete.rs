@@ -1,5 +1,7 @@
 //! Delete, delete-collection and eviction.
 
+use std::sync::Arc;
+
 use http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -16,18 +18,23 @@ use crate::{
 };
 
 /// Generated clients expect the deleted object for these kinds, and a `Status` for the others.
-const RETURNED: [Kind; 11] = [
+const RETURNED: [Kind; 16] = [
     Kind::CSIDriver,
     Kind::CSINode,
+    Kind::DeviceClass,
     Kind::PersistentVolume,
     Kind::PersistentVolumeClaim,
     Kind::Pod,
     Kind::PodTemplate,
+    Kind::ResourceClaim,
+    Kind::ResourceClaimTemplate,
     Kind::ResourceQuota,
+    Kind::ResourceSlice,
     Kind::Service,
     Kind::ServiceAccount,
     Kind::StorageClass,
     Kind::VolumeAttachment,
+    Kind::VolumeAttributesClass,
 ];
 
 const POLICIES: [(&str, Propagation); 3] = [
@@ -65,10 +72,18 @@ pub(crate) async fn delete(call: &Call, kind: Kind) -> Result<Response> {
     let response = if deleted.gone && !RETURNED.contains(&kind) {
         let resource = &call.resource;
         let meta = deleted.object.meta();
-        let details =
-            json!({"name": meta.name, "uid": meta.uid, "group": resource.group, "kind": resource.plural});
+        let mut details = json!({"name": meta.name, "uid": meta.uid, "kind": resource.plural});
+        if !resource.group.is_empty() {
+            details["group"] = resource.group.into();
+        }
         success(StatusCode::OK, &details)
     } else {
+        // Kubernetes marks an object as deleted only if it stays for a while, as a pod does.
+        if deleted.gone && kind != Kind::Pod {
+            let meta = Arc::make_mut(&mut deleted.object).meta_mut();
+            meta.deletion_timestamp = None;
+            meta.deletion_grace_period_seconds = None;
+        }
         converted::object(call, &mut deleted.object).await?;
         presenter.object(StatusCode::OK, &deleted.object)?
     };
@@ -175,6 +190,10 @@ fn propagation(call: &Call, stated: &Stated) -> Result<Propagation> {
             "cannot be combined with propagationPolicy",
         )),
         (None, Some(true)) => Ok(Propagation::Orphan),
+        // kubectl, Helm and the dashboard state a policy.
+        (None, None) if call.resource.stored_kind() == Some(Kind::ReplicationController) => {
+            Ok(Propagation::Orphan)
+        }
         (policy, _) => Ok(policy.unwrap_or_default()),
     }
 }

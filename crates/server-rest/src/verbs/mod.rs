@@ -23,13 +23,15 @@ use crate::{Response, response};
 
 /// The `Status` of a request that has no object to show.
 fn success(code: StatusCode, details: &Value) -> Response {
-    let status = json!({
+    let mut status = json!({
         "apiVersion": "v1",
         "kind": "Status",
         "metadata": {},
         "status": "Success",
-        "code": code.as_u16(),
         "details": details,
     });
+    if code != StatusCode::OK {
+        status["code"] = code.as_u16().into();
+    }
     response::json(code, &status)
 }

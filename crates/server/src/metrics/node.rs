@@ -91,6 +91,11 @@ pub(crate) fn serve(usage: &Usage, name: &str, path: &str) -> Result<Response, A
                 &json!({ "apiVersion": "v1", "kind": "PodList", "metadata": {}, "items": items }),
             ));
         }
+        // As a kubelet with `enableSystemLogHandler: false`.
+        logs if logs.split('/').nth(1) == Some("logs") => {
+            let message = "the API gives no access to a node's /var/log: read it on the node, or use `kubectl logs` for a pod";
+            return Err(ApiError::new(StatusCode::METHOD_NOT_ALLOWED, message));
+        }
         "/configz" => {
             let pods = node
                 .status

@@ -174,25 +174,27 @@ pub(super) fn check_applied_anew(object: &mut Object) -> Result<(), Failure> {
     }
 }
 
-/// Refuses metadata that only the server sets, except for uid and times of exported manifests, which are replaced.
+/// Refuses a new object without a name, or with a reserved one.
 pub(super) fn check_new(object: &Object) -> Result<(), Failure> {
     reserved::check_create(object)?;
     let meta = object.meta();
-    let cause = if meta.name.is_empty() && meta.generate_name.is_empty() {
-        FieldError::new(
-            "metadata.name",
-            Reason::Required,
-            "name or generateName must be set",
-        )
-    } else if !meta.resource_version.is_empty() {
-        let message = "must not be set on an object that is to be created";
-        FieldError::new("metadata.resourceVersion", Reason::Invalid, message)
-    } else {
+    if !meta.name.is_empty() || !meta.generate_name.is_empty() {
         return Ok(());
-    };
-    Err(Failure::Invalid {
-        kind: Some(object.kind()),
-        key: object.key(),
-        causes: vec![cause],
-    })
+    }
+    let cause = FieldError::new(
+        "metadata.name",
+        Reason::Required,
+        "name or generateName must be set",
+    );
+    Err(invalid(Some(object.kind()), object.key(), vec![cause]))
+}
+
+/// Refuses a new object with a revision. The uid and times of an exported manifest are replaced instead.
+pub(super) fn check_unversioned(object: &Object) -> Result<(), Failure> {
+    if object.meta().resource_version.is_empty() {
+        return Ok(());
+    }
+    let message = "must not be set on an object that is to be created";
+    let cause = FieldError::new("metadata.resourceVersion", Reason::Invalid, message);
+    Err(invalid(Some(object.kind()), object.key(), vec![cause]))
 }

@@ -15,7 +15,9 @@ pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
     meta.creation_timestamp = old.creation_timestamp;
     meta.deletion_timestamp = old.deletion_timestamp;
     meta.deletion_grace_period_seconds = old.deletion_grace_period_seconds;
-    meta.generate_name.clone_from(&old.generate_name);
+    if meta.generate_name.is_empty() {
+        meta.generate_name.clone_from(&old.generate_name);
+    }
     meta.managed_fields.clone_from(&old.managed_fields);
     new.copy_status(live);
     match (live, &mut new) {

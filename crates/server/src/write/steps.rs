@@ -63,6 +63,10 @@ impl<'a> Admission<'a> {
             pod_security::annotate(self.view.state, self.caller, new);
         }
         let mut warnings = outcome?;
+        // In Kubernetes the store refuses this, after all of admission.
+        if self.view.live.is_none() {
+            admission::check_unversioned(new)?;
+        }
         warnings.extend(self.chain.into_iter().flat_map(Chain::into_warnings));
         Ok(warnings)
     }

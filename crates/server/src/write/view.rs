@@ -176,6 +176,10 @@ impl<'a> View<'a> {
         carry_over::own_status(live, &mut object);
         let mut object: Object = match (live, object) {
             (Object::Pod(live), Object::Pod(new)) => pod::with_status(live, *new)?.into(),
+            (_, Object::Node(mut node)) if node.status.allocatable.is_empty() => {
+                node.status.allocatable = node.status.capacity.clone();
+                node.into()
+            }
             (_, object) => object,
         };
         let mut annotated = before.clone();
