@@ -31,6 +31,12 @@ Examples:
 pub(crate) struct WaitArgs {
     #[command(flatten)]
     selection: Selection,
+    /// Select by field, such as spec.nodeName=a
+    #[arg(long, value_name = "FIELDS", default_value = "", hide_default_value = true)]
+    field_selector: String,
+    /// In all namespaces
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
     /// What to wait for: create, delete, condition=NAME[=VALUE] or jsonpath=TEMPLATE[=VALUE]
     #[arg(long = "for", value_name = "WHAT")]
     goal: Goal,
@@ -44,7 +50,14 @@ pub(crate) struct WaitArgs {
 /// # Errors
 /// If nothing is selected or the server cannot be reached; objects that time out are printed.
 pub(crate) async fn run(args: WaitArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let ids = args.selection.resolve(ctx).await?;
+    if args.all_namespaces && !args.selection.selects() && args.field_selector.is_empty() {
+        bail!("a resource cannot be retrieved by name across all namespaces: add --all or a selector");
+    }
+    let namespace = if args.all_namespaces { "" } else { ctx.namespace() };
+    let ids = args
+        .selection
+        .resolve_in(ctx, namespace, &args.field_selector)
+        .await?;
     if ids.is_empty() && args.goal == Goal::Deletion {
         return Ok(ExitCode::SUCCESS);
     }
