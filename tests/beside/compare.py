@@ -23,9 +23,11 @@ DRY_RUN = "dryRun=All&fieldValidation=Strict&fieldManager=compare"
 
 # Values that each server chooses by itself.
 CHOSEN = re.compile(
-    r"^\.metadata\.(uid|resourceVersion|creationTimestamp|managedFields)$|^\.details\.uid$"
-    r"|\.(clusterIPs?|nodePort|healthCheckNodePort|last\w*TransitionTime|deletionTimestamp|timeAdded|(batch\.kubernetes\.io/)?controller-uid)$"
+    r"^\.metadata\.(uid|resourceVersion|managedFields)$|^\.details\.uid$"
+    r"|\.(clusterIPs?|nodePort|healthCheckNodePort|(batch\.kubernetes\.io/)?controller-uid)$"
 )
+# Times that each server chooses; their form is compared.
+CLOCKED = re.compile(r"\.(creationTimestamp|deletionTimestamp|last\w*TransitionTime|timeAdded)$")
 TOKEN_VOLUME = re.compile(r"kube-api-access-\w{5}")
 
 
@@ -148,17 +150,19 @@ def expressions() -> Iterator[list[Request]]:
 
 
 def leaves(value: Json, path: str = "") -> Iterator[tuple[str, str]]:
-    """The values that are neither null nor a list or mapping with content, by their paths."""
-    if value is None or CHOSEN.search(path):
+    """The values other than lists and mappings with content, by their paths. Null, `[]` and an absent key all differ."""
+    if value is not None and CHOSEN.search(path):
         return
-    inner: list[tuple[str, str]] = []
-    if isinstance(value, dict):
-        inner = [leaf for name, field in value.items() for leaf in leaves(field, f"{path}.{name}")]
-    elif isinstance(value, list):
-        inner = [leaf for index, item in enumerate(value) for leaf in leaves(item, f"{path}[{index}]")]
-        if not inner:
-            return
-    yield from inner or [(path, "{}" if isinstance(value, dict) else TOKEN_VOLUME.sub("TOKEN", json.dumps(value)))]
+    if value and isinstance(value, dict):
+        for name, field in value.items():
+            yield from leaves(field, f"{path}.{name}")
+    elif value and isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from leaves(item, f"{path}[{index}]")
+    elif CLOCKED.search(path):
+        yield path, re.sub(r"\d", "0", json.dumps(value))
+    else:
+        yield path, TOKEN_VOLUME.sub("TOKEN", json.dumps(value))
 
 
 def differences(request: Request, theirs: Answer, ours: Answer) -> Iterator[tuple[str, str]]:

@@ -25,7 +25,7 @@ ABSENT = object()
 SCALARS: dict[str, list[Json]] = {
     "Quantity": ["1", "0", "-1", "0.5", INVALID],
     "IntOrString": [1, 0, -1, "a", "50%", "200%", ""],
-    "Time": ["2026-01-31T12:00:00Z", INVALID],
+    "Time": ["2026-01-31T12:00:00.5Z", INVALID],
     "MicroTime": ["2026-01-31T12:00:00.000001Z", INVALID],
     "RawExtension": [{"a": [1, None]}],
     "JSONSchemaProps": [{"type": "object"}, {}],

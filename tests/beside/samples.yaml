@@ -10,6 +10,7 @@ types:
   AzureDiskVolumeSource: {diskName: a, diskURI: 'https://a/a'}
   AzureFilePersistentVolumeSource: {secretName: a, shareName: a}
   AzureFileVolumeSource: {secretName: a, shareName: a}
+  CELDeviceSelector: {expression: 'true'}
   CSINodeDriver: {name: a.example.com, nodeID: a}
   CSIPersistentVolumeSource: {driver: a.example.com, volumeHandle: a}
   CSIVolumeSource: {driver: a.example.com}
@@ -26,12 +27,23 @@ types:
   ContainerPort: {containerPort: 80}
   ContainerResizePolicy: {resourceName: cpu, restartPolicy: NotRequired}
   ContainerResourceMetricSource: {name: cpu, container: a, target: {type: Utilization, averageUtilization: 50}}
+  ContainerRestartRule: {action: Restart, exitCodes: {operator: In, values: [1]}}
   ContainerStatus: {name: a, image: 'a:1', imageID: a, ready: false, restartCount: 0}
   CrossVersionObjectReference: {apiVersion: apps/v1, kind: Deployment, name: a}
   CustomResourceColumnDefinition: {name: A, type: string, jsonPath: .spec.a}
   CustomResourceSubresourceScale: {specReplicasPath: .spec.a, statusReplicasPath: .status.a}
   DaemonSetCondition: *condition
   DeploymentCondition: *condition
+  Device: {name: a}
+  DeviceAttribute: {int: 0}
+  DeviceCapacity: {value: '1'}
+  DeviceClaimConfiguration: &opaque {opaque: {driver: a.example.com, parameters: {a: 1}}}
+  DeviceClassConfiguration: *opaque
+  DeviceConstraint: {matchAttribute: example.com/a}
+  DeviceRequest: {name: a, exactly: {deviceClassName: a}}
+  DeviceSelector: {cel: {expression: 'true'}}
+  DeviceSubRequest: {name: a, deviceClassName: a}
+  DeviceTaint: {key: a, effect: NoSchedule, timeAdded: '2026-01-31T12:00:00Z'}
   DownwardAPIVolumeFile: {path: a, fieldRef: {fieldPath: metadata.name}}
   Endpoint: {addresses: [10.1.0.1]}
   EndpointAddress: {ip: 10.1.0.1}
@@ -45,6 +57,7 @@ types:
   ExecAction: {command: [a]}
   ExternalMetricSource: {metric: {name: a}, target: {type: Value, value: '1'}}
   FCVolumeSource: {wwids: [a]}
+  FileKeySelector: {volumeName: a, path: a, key: a}
   FlexPersistentVolumeSource: {driver: a}
   FlexVolumeSource: {driver: a}
   FlockerVolumeSource: {datasetName: a}
@@ -111,6 +124,7 @@ types:
   PodIP: {ip: 10.1.0.1}
   PodOS: {name: linux}
   PodReadinessGate: {conditionType: a}
+  PodResourceClaim: {name: a, resourceClaimName: a}
   PodSchedulingGate: {name: a}
   PodsMetricSource: {metric: {name: a}, target: {type: AverageValue, averageValue: '1'}}
   PolicyRule: {verbs: [get], apiGroups: [''], resources: [pods]}
@@ -173,6 +187,7 @@ types:
 fields:
   Capabilities.add: [[NET_ADMIN], [CAP_SYS_ADMIN]]
   Container.image: ['a:1', a, 'a:latest', 'a@sha256:0', ' ', 'a b']
+  Container.restartPolicy: [Never, OnFailure, Always]
   ContainerPort.hostIP: [10.1.0.1]
   CronJobSpec.schedule: ['@daily', '0 0 31 2 *', '@every 1h', 'TZ=UTC 0 0 * * *', '0 0 ? * 7']
   CronJobSpec.timeZone: [Europe/Berlin, Local]
@@ -218,9 +233,11 @@ fields:
 
 # Fields that exclude each other.
 unions:
+  DeviceConstraint: [distinctAttribute, matchAttribute]
+  DeviceRequest: [exactly, firstAvailable]
   DownwardAPIVolumeFile: [fieldRef, resourceFieldRef]
   EnvFromSource: [configMapRef, secretRef]
-  EnvVarSource: [configMapKeyRef, fieldRef, resourceFieldRef, secretKeyRef]
+  EnvVarSource: [configMapKeyRef, fieldRef, fileKeyRef, resourceFieldRef, secretKeyRef]
   IngressBackend: [resource, service]
   LifecycleHandler: [exec, httpGet, sleep, tcpSocket]
   MetricSpec: [containerResource, external, object, pods, resource]
@@ -229,18 +246,21 @@ unions:
   PersistentVolumeSpec: [awsElasticBlockStore, azureDisk, azureFile, cephfs, cinder, csi, fc, flexVolume, flocker, gcePersistentDisk, glusterfs,
     hostPath, iscsi, local, nfs, photonPersistentDisk, portworxVolume, quobyte, rbd, scaleIO, storageos, vsphereVolume]
   PodFailurePolicyRule: [onExitCodes, onPodConditions]
+  PodResourceClaim: [resourceClaimName, resourceClaimTemplateName]
   Probe: [exec, grpc, httpGet, tcpSocket]
+  ResourceSliceSpec: [allNodes, nodeName, nodeSelector, perDeviceNodeSelection]
   ServiceBackendPort: [name, number]
   Volume: [awsElasticBlockStore, azureDisk, azureFile, cephfs, cinder, configMap, csi, downwardAPI, emptyDir, ephemeral, fc, flexVolume, flocker,
     gcePersistentDisk, gitRepo, glusterfs, hostPath, image, iscsi, nfs, persistentVolumeClaim, photonPersistentDisk, portworxVolume, projected,
     quobyte, rbd, scaleIO, secret, storageos, vsphereVolume]
   VolumeAttachmentSource: [inlineVolumeSpec, persistentVolumeName]
-  VolumeProjection: [clusterTrustBundle, configMap, downwardAPI, secret, serviceAccountToken]
+  VolumeProjection: [clusterTrustBundle, configMap, downwardAPI, podCertificate, secret, serviceAccountToken]
   WebhookClientConfig: [service, url]
 
 # The siblings that a field needs.
 company:
   AppArmorProfile.localhostProfile: {type: Localhost}
+  Container.restartPolicyRules: {restartPolicy: Never}
   CustomResourceConversion.webhook: {strategy: Webhook}
   CustomResourceDefinitionVersion.deprecationWarning: {deprecated: true}
   JobSpec.backoffLimitPerIndex: &indexed {completionMode: Indexed, completions: 2}
@@ -309,7 +329,7 @@ kinds:
   - {apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: *one, value: 1}
   - {apiVersion: node.k8s.io/v1, kind: RuntimeClass, metadata: *one, handler: a}
   - {apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: *one}
-  - {apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: *one, spec: {maxReplicas: 2, scaleTargetRef: {kind: Deployment, name: a}}}
+  - {apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: *one, spec: {maxReplicas: 2, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a}}}
   - {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: *one}
   - {apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: *one}
   - {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: *one, roleRef: {kind: Role, name: b}}
@@ -326,6 +346,11 @@ kinds:
   - {apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: *one, spec: {drivers: []}}
   - {apiVersion: storage.k8s.io/v1, kind: CSIStorageCapacity, metadata: *one, storageClassName: a}
   - {apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: *one, spec: {attacher: a, nodeName: a, source: {persistentVolumeName: b}}}
+  - {apiVersion: storage.k8s.io/v1, kind: VolumeAttributesClass, metadata: *one, driverName: a.example.com, parameters: {b: b}}
+  - {apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: *one, spec: {}}
+  - {apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: *one, spec: {}}
+  - {apiVersion: resource.k8s.io/v1, kind: ResourceClaimTemplate, metadata: *one, spec: {spec: {}}}
+  - {apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: *one, spec: {driver: a.example.com, nodeName: a, pool: {name: a, resourceSliceCount: 1}}}
   - {apiVersion: flowcontrol.apiserver.k8s.io/v1, kind: FlowSchema, metadata: *one, spec: {priorityLevelConfiguration: {name: a}}}
   - {apiVersion: flowcontrol.apiserver.k8s.io/v1, kind: PriorityLevelConfiguration, metadata: *one, spec: {type: Limited, limited: {limitResponse: {type: Queue, queuing: {}}}}}
   - {apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: *one}
