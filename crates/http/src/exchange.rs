@@ -47,6 +47,23 @@ pub async fn exchange(
     read(connection, response, body_bytes).await
 }
 
+/// As [`exchange`], with header names such as `User-Agent`, for servers that compare them by case.
+///
+/// # Errors
+/// As [`send`].
+pub async fn exchange_title_case(
+    connection: Connection,
+    request: Request<Bytes>,
+    body_bytes: usize,
+) -> hyper::Result<Response<Bytes>> {
+    let (mut sender, connection) = http1::Builder::new()
+        .title_case_headers(true)
+        .handshake(TokioIo::new(connection))
+        .await?;
+    let response = sender.send_request(for_origin(request).map(Full::new));
+    read(connection, response, body_bytes).await
+}
+
 /// As [`exchange`]; trailers are added to the headers.
 pub(crate) async fn exchange_http2(
     connection: Connection,

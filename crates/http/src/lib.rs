@@ -19,7 +19,7 @@ pub mod url;
 pub use algorithms::crypto_provider;
 pub use client::{FetchError, Options, fetch, fetch_over};
 pub use connect::{ConnectError, connect};
-pub use exchange::{exchange, send};
+pub use exchange::{exchange, exchange_title_case, send};
 pub use server::{Limits, serve, serve_with};
 pub use tls::{ServerTls, Trust, TrustError};
 pub use transport::{Connection, Stream};

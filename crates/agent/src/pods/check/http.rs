@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Request, StatusCode, Uri, header};
-use skep_api::{HttpGetAction, UriScheme};
-use skep_http::{Connection, Trust, exchange};
+use skep_api::{HttpGetAction, UriScheme, kubernetes};
+use skep_http::{Connection, Trust, exchange_title_case};
 
 use super::{Target, tcp};
 
@@ -21,7 +21,7 @@ struct Endpoint {
 
 /// Succeeds with a status from 200 to 399.
 pub(super) async fn probe(target: &Target, action: &HttpGetAction) -> Result<(), String> {
-    match get(target, action).await?.as_u16() {
+    match get(target, action, "kube-probe").await?.as_u16() {
         200..=399 => Ok(()),
         code => Err(format!("HTTP probe failed with statuscode: {code}")),
     }
@@ -29,10 +29,11 @@ pub(super) async fn probe(target: &Target, action: &HttpGetAction) -> Result<(),
 
 /// Succeeds with any response, as for hooks in Kubernetes.
 pub(super) async fn call(target: &Target, action: &HttpGetAction) -> Result<(), String> {
-    get(target, action).await.map(drop)
+    get(target, action, "kube-lifecycle").await.map(drop)
 }
 
-async fn get(target: &Target, action: &HttpGetAction) -> Result<StatusCode, String> {
+/// `product` begins the User-Agent, by which servers tell checks from requests.
+async fn get(target: &Target, action: &HttpGetAction, product: &str) -> Result<StatusCode, String> {
     let mut endpoint = Endpoint {
         tls: action.scheme == UriScheme::Https,
         host: target.host(&action.host),
@@ -44,7 +45,7 @@ async fn get(target: &Target, action: &HttpGetAction) -> Result<StatusCode, Stri
         },
     };
     for _ in 0..=REDIRECTS_MAX {
-        let (status, location) = send_request(target, &endpoint, action).await?;
+        let (status, location) = send_request(target, &endpoint, action, product).await?;
         let next = location
             .filter(|_| status.is_redirection())
             .and_then(|location| endpoint.redirected(&location));
@@ -63,12 +64,13 @@ async fn send_request(
     target: &Target,
     endpoint: &Endpoint,
     action: &HttpGetAction,
+    product: &str,
 ) -> Result<(StatusCode, Option<String>), String> {
     let describe = |error: String| format!("Get \"{}\": {error}", endpoint.url());
     let stream = tcp::open(target, &endpoint.host, endpoint.port)
         .await
         .map_err(describe)?;
-    let request = request(endpoint, action).map_err(describe)?;
+    let request = request(endpoint, action, product).map_err(describe)?;
     let mut connection: Connection = Box::new(stream);
     if endpoint.tls {
         // A probe checks whether a server answers, not its identity.
@@ -77,7 +79,7 @@ async fn send_request(
             .await;
         connection = secured.map_err(|error| describe(format!("tls: {error}")))?;
     }
-    let answer = exchange(connection, request, 0).await;
+    let answer = exchange_title_case(connection, request, 0).await;
     let answer = answer.map_err(|error| describe(error.to_string()))?;
     let location = answer
         .headers()
@@ -86,17 +88,14 @@ async fn send_request(
     Ok((answer.status(), location.map(str::to_owned)))
 }
 
-fn request(endpoint: &Endpoint, action: &HttpGetAction) -> Result<Request<Bytes>, String> {
+fn request(endpoint: &Endpoint, action: &HttpGetAction, product: &str) -> Result<Request<Bytes>, String> {
     let mut request = Request::get(&endpoint.path)
+        .header(header::USER_AGENT, format!("{product}/1.{}", kubernetes::MINOR))
         .body(Bytes::new())
         .map_err(|error| error.to_string())?;
     let host = HeaderValue::from_str(&endpoint.authority()).map_err(|error| error.to_string())?;
     let headers = request.headers_mut();
     headers.insert(header::HOST, host);
-    headers.insert(
-        header::USER_AGENT,
-        HeaderValue::from_static(concat!("skep-probe/", env!("CARGO_PKG_VERSION"))),
-    );
     headers.insert(header::ACCEPT, HeaderValue::from_static("*/*"));
     headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
     let mut own = http::HeaderMap::new();
@@ -111,6 +110,9 @@ fn request(endpoint: &Endpoint, action: &HttpGetAction) -> Result<Request<Bytes>
         headers.remove(name);
     }
     headers.extend(own);
+    if headers.get(header::ACCEPT).is_some_and(HeaderValue::is_empty) {
+        headers.remove(header::ACCEPT);
+    }
     Ok(request)
 }
 

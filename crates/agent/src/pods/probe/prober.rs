@@ -46,6 +46,7 @@ pub(crate) struct Watch {
 
 enum Command {
     Watch(Box<Watch>),
+    KeepOnlyReadiness(ContainerId),
     Forget(ContainerId),
 }
 
@@ -66,6 +67,11 @@ impl Prober {
     pub(crate) async fn watch(&self, watch: Watch) {
         // The loop ends only with the agent.
         let _ = self.commands.send(Command::Watch(Box::new(watch))).await;
+    }
+
+    /// Ends the startup and liveness probes of a container that is terminating.
+    pub(crate) async fn keep_only_readiness(&self, id: ContainerId) {
+        let _ = self.commands.send(Command::KeepOnlyReadiness(id)).await;
     }
 
     /// Stops probing a container.
@@ -133,6 +139,11 @@ impl Loop {
                 };
                 self.watched.insert(watched.watch.target.id.clone(), watched);
             }
+            Command::KeepOnlyReadiness(id) => {
+                if let Some(watched) = self.watched.get_mut(&id) {
+                    watched.schedule.keep_only_readiness();
+                }
+            }
             Command::Forget(id) => {
                 if let Some(watched) = self.watched.remove(&id) {
                     watched.stop.cancel();
@@ -162,7 +173,11 @@ impl Loop {
     }
 
     fn answer(&mut self, answer: &ProbeResult) {
-        let Some(watched) = self.watched.get_mut(&answer.id) else {
+        let Some(watched) = self
+            .watched
+            .get_mut(&answer.id)
+            .filter(|watched| watched.schedule.has(answer.kind))
+        else {
             return;
         };
         if let Err(no) = &answer.result {

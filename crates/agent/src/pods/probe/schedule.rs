@@ -78,11 +78,7 @@ impl Schedule {
             probes: probes.collect(),
             probed: known,
         };
-        if !schedule
-            .probes
-            .iter()
-            .any(|timer| timer.kind == ProbeKind::Startup)
-        {
+        if !schedule.has(ProbeKind::Startup) {
             schedule.probed.started = Some(true);
         }
         schedule
@@ -91,6 +87,15 @@ impl Schedule {
     /// The current results.
     pub(super) fn probed(&self) -> &Probed {
         &self.probed
+    }
+
+    /// Ends the probes that would kill the container.
+    pub(super) fn keep_only_readiness(&mut self) {
+        self.probes.retain(|timer| timer.kind == ProbeKind::Readiness);
+    }
+
+    pub(super) fn has(&self, kind: ProbeKind) -> bool {
+        self.probes.iter().any(|timer| timer.kind == kind)
     }
 
     /// When the next check is due.

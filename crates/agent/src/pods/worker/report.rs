@@ -83,6 +83,9 @@ impl Worker {
                 };
                 self.handles.prober.watch(watch).await;
             }
+            if self.desired.ending.is_some() || self.observed.stopping.contains_key(&run.id) {
+                self.handles.prober.keep_only_readiness(run.id.clone()).await;
+            }
         }
         for id in self.probed.difference(&wanted) {
             self.handles.prober.forget(id.clone()).await;
