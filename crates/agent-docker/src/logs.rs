@@ -2,14 +2,52 @@
 
 use bollard::{Docker as Client, container::LogOutput, query_parameters::LogsOptionsBuilder};
 use bytes::Bytes;
-use futures::{StreamExt, future, stream::BoxStream};
+use futures::{StreamExt, TryStreamExt, future, stream::BoxStream};
 use http::{Request, header::HOST};
 use http_body_util::{BodyExt, Empty};
 use skep_agent_runtime::{LogOptions, Output, RuntimeError};
 
 use super::{error, hijack};
 
+/// The timestamp of a stream's unfinished line. The engine cuts a line after each 16 KiB, and repeats it before each piece.
+#[derive(Default)]
+struct OpenLine(Option<Bytes>);
+
+impl OpenLine {
+    fn without_repeated_timestamp(&mut self, piece: Bytes) -> Bytes {
+        let piece = match &self.0 {
+            Some(timestamp) if piece.starts_with(timestamp) => piece.slice(timestamp.len()..),
+            _ => piece,
+        };
+        let after_break = piece.iter().rposition(|byte| *byte == b'\n').map(|at| at + 1);
+        if let Some(start) = after_break.or(self.0.is_none().then_some(0)) {
+            let space = piece[start..].iter().position(|byte| *byte == b' ');
+            self.0 = space.map(|space| piece.slice(start..=start + space));
+        }
+        piece
+    }
+}
+
 pub(super) async fn read(
+    client: &Client,
+    host: &str,
+    id: &str,
+    options: &LogOptions,
+) -> Result<BoxStream<'static, Result<Output, RuntimeError>>, RuntimeError> {
+    let pieces = pieces(client, host, id, options).await?;
+    if !options.timestamps {
+        return Ok(pieces);
+    }
+    let mut stdout = OpenLine::default();
+    let mut stderr = OpenLine::default();
+    let joined = pieces.map_ok(move |output| match output {
+        Output::Stdout(piece) => Output::Stdout(stdout.without_repeated_timestamp(piece)),
+        Output::Stderr(piece) => Output::Stderr(stderr.without_repeated_timestamp(piece)),
+    });
+    Ok(joined.boxed())
+}
+
+async fn pieces(
     client: &Client,
     host: &str,
     id: &str,
