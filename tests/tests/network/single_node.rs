@@ -181,7 +181,7 @@ fn a_command_that_is_not_in_the_image_is_reported_as_missing() {
         let state = &pod["status"]["containerStatuses"][0]["state"]["terminated"];
         state.is_object().then(|| state.clone())
     });
-    assert_eq!(ended["reason"], "ContainerCannotRun", "{ended}");
+    assert_eq!(ended["reason"], "StartError", "{ended}");
     let message = ended["message"].as_str().unwrap_or_default();
     assert!(
         message.contains(r#"exec: "nope": executable file not found in $PATH"#),

@@ -1,11 +1,17 @@
 //! The text of a pod's `/etc/hosts`. Tools know by its first line that the node manages it.
 
-use skep_api::{Pod, stack::NetworkOptions};
+use skep_api::{
+    Pod,
+    stack::{CONTAINER_OPTIONS, NetworkOptions, STACK},
+};
 
 use super::{names::hostname, unconnected::full_hostname};
 
-/// `localhost` is IPv4 only: a pod may have no other address, and some clients would try `::1` alone.
-const LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n";
+const LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n\
+    fe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\nfe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n";
+
+/// Health checks of Compose often are `wget localhost`, and busybox would try `::1` alone.
+const LOOPBACK_OF_COMPOSE: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n";
 
 /// For a pod with a network of its own. `domain` is the cluster's, where its names are answered.
 pub fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>) -> String {
@@ -20,9 +26,12 @@ pub fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>) -> Stri
         ),
     };
     let names: Vec<String> = full.into_iter().chain([short.to_owned()]).collect();
+    let is_compose =
+        pod.metadata.labels.contains_key(STACK) || pod.metadata.annotations.contains_key(CONTAINER_OPTIONS);
+    let loopback = if is_compose { LOOPBACK_OF_COMPOSE } else { LOOPBACK };
     let own: String = addresses.iter().map(|address| line(address, &names)).collect();
     format!(
-        "# Kubernetes-managed hosts file.\n{LOOPBACK}{own}{}",
+        "# Kubernetes-managed hosts file.\n{loopback}{own}{}",
         aliases(pod)
     )
 }

@@ -109,6 +109,7 @@ fn state_color(cell: &str) -> Option<&'static str> {
         | "RunContainerError"
         | "InvalidImageName"
         | "ContainerCannotRun"
+        | "StartError"
         | "DeadlineExceeded" => RED,
         _ if cell.starts_with("Init:") => YELLOW,
         _ if cell.starts_with("Ready,") => YELLOW,

@@ -311,7 +311,7 @@ fn terminated(run: &Run, now: Time) -> ContainerState {
     };
     let reason = match code {
         _ if *oom_killed => "OOMKilled",
-        _ if started.is_none() => "ContainerCannotRun",
+        _ if started.is_none() => "StartError",
         _ if run.was_suspended => Node::SHUTDOWN,
         0 => "Completed",
         _ => "Error",

@@ -274,10 +274,10 @@ fn a_program_that_is_not_there_is_reported_and_tried_again() {
         Start web#0
         EnsureImage web#1
         Start web#1 (crash 1)
-        = Running; web [RunContainerError: no such file: /bin/nope] restarts=1 last=(ContainerCannotRun 128); again in 2s
+        = Running; web [RunContainerError: no such file: /bin/nope] restarts=1 last=(StartError 128); again in 2s
         -- 2 s later
         ! BackOff: Back-off restarting failed container web
-        = Running; web [CrashLoopBackOff: back-off 10s restarting failed container=web pod=web_default(u1)] restarts=1 last=(ContainerCannotRun 128); again in 8s
+        = Running; web [CrashLoopBackOff: back-off 10s restarting failed container=web pod=web_default(u1)] restarts=1 last=(StartError 128); again in 8s
     "#]],
     );
 }

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use skep_agent_node::spec;
+use skep_agent_node::{spec, volumes::VolumeError};
 use skep_agent_runtime::{RuntimeError, blocking::blocking};
 use skep_agent_storage::{self as storage, StorageError};
+use skep_api::{Kind, Pod};
 
 use super::{
     image, image_volumes, in_use,
@@ -112,7 +113,7 @@ impl Job {
                 sources: self.desired.sources,
             })]),
             Err(error) => {
-                let message = format!("MountVolume.SetUp failed: {error}");
+                let message = set_up_failure(&self.desired.pod, &error);
                 self.emit_event("", true, "FailedMount", message.clone());
                 let state = if self.volumes_ready {
                     Vec::new()
@@ -202,5 +203,19 @@ impl Job {
             }
             Err(error) => Err((Vec::new(), Problem::engine("FailedRemove", &error))),
         }
+    }
+}
+
+/// In the kubelet's words, with the volume that lacks an object.
+fn set_up_failure(pod: &Pod, error: &StorageError) -> String {
+    let missing = match error {
+        StorageError::Volume(VolumeError::NoConfigMap(name)) => Some((Kind::ConfigMap, name.as_str())),
+        StorageError::Volume(VolumeError::NoSecret(name)) => Some((Kind::Secret, name.as_str())),
+        _ => None,
+    };
+    let mut volumes = pod.spec.volumes.iter();
+    match volumes.find(|volume| volume.config_sources().any(|source| Some(source) == missing)) {
+        Some(volume) => format!("MountVolume.SetUp failed for volume {:?} : {error}", volume.name),
+        None => format!("MountVolume.SetUp failed: {error}"),
     }
 }

@@ -51,6 +51,14 @@ pub(super) async fn obtain(job: &Job, container: &Container) -> Result<ImageInfo
         Ok(info) => Ok(info),
         Err(mut problem) => {
             if !problem.passing {
+                // Only after the engine has failed: it takes some names that are no references, such as ids.
+                if let Err(error) = container.image.parse::<Reference>() {
+                    problem = Problem::new(
+                        "InvalidImageName",
+                        format!("couldn't parse image name {:?}: {error}", container.image),
+                    );
+                    job.emit_event(name, true, "InspectFailed", problem.message.clone());
+                }
                 job.emit_event(name, true, "Failed", format!("Error: {}", problem.reason));
                 if let Some(remedy) = remedy(job, container).await {
                     problem.message = format!("{}; {remedy}", problem.message);
