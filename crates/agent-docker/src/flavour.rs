@@ -62,12 +62,22 @@ pub(super) fn unsupported(info: &SystemInfo) -> Option<&'static str> {
         )
     } else if confinement::has(info, "userns") {
         Some(
-            "Docker's userns-remap is not supported, as containers would not own their volumes: \
-             remove it from /etc/docker/daemon.json, and restart the engine",
+            "Docker's userns-remap runs no pods with claims or privileges: \
+             remove it from /etc/docker/daemon.json and restart the engine, or accept that with --userns-remap",
         )
     } else {
         None
     }
+}
+
+/// With `userns-remap`, the engine names its data directory after the ids of a container's root.
+pub(super) fn mapped_root(info: &SystemInfo) -> Option<(u32, u32)> {
+    let root = info
+        .docker_root_dir
+        .as_deref()
+        .filter(|_| confinement::has(info, "userns"))?;
+    let (user, group) = root.rsplit('/').next()?.split_once('.')?;
+    user.parse().ok().zip(group.parse().ok())
 }
 
 /// The limits for which the engine has found no cgroup controller.

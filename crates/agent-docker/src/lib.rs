@@ -104,6 +104,7 @@ impl Runtime for Docker {
         let has_selinux = confinement::has(&info, "selinux");
         let unenforced = flavour::unenforced(&info);
         let unsupported = flavour::unsupported(&info).map(str::to_owned);
+        let mapped_root = flavour::mapped_root(&info);
         let image_root =
             flavour::image_root(&info, || std::fs::read_to_string(flavour::CONTAINERD_CONFIG).ok());
         let root = PathBuf::from(info.docker_root_dir.unwrap_or_default());
@@ -117,6 +118,7 @@ impl Runtime for Docker {
             version,
             root,
             image_root: image_root.filter(|directory| directory.is_dir()),
+            mapped_root,
             has_selinux,
             has_recursive_read_only: api >= RECURSIVE_READ_ONLY_SINCE,
             runtimes,

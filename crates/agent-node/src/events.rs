@@ -38,7 +38,6 @@ impl Events {
 
     /// Records an event about a pod.
     pub fn pod(&self, pod: &Pod, pod_event: PodEvent) {
-        let meta = &pod.metadata;
         let is_in = |list: &[Container]| list.iter().any(|container| container.name == pod_event.container);
         let field_path = match pod_event.container.as_str() {
             "" => String::new(),
@@ -47,16 +46,21 @@ impl Events {
             name => format!("spec.containers{{{name}}}"),
         };
         self.outbox.event(EventReport {
-            kind: "Pod".to_owned(),
-            namespace: meta.namespace.clone(),
-            name: meta.name.clone(),
-            uid: meta.uid.clone(),
             field_path,
             warning: pod_event.warning,
             reason: pod_event.reason.to_owned(),
             message: pod_event.message,
-            alert: None,
-            time_millis: clock::now().as_millis(),
+            ..about(pod)
+        });
+    }
+
+    /// Records a warning about a pod whose reason is computed, such as `OutOfcpu`.
+    pub fn pod_warning(&self, pod: &Pod, reason: &str, message: &str) {
+        self.outbox.event(EventReport {
+            warning: true,
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+            ..about(pod)
         });
     }
 
@@ -71,5 +75,17 @@ impl Events {
             time_millis: clock::now().as_millis(),
             ..EventReport::default()
         });
+    }
+}
+
+fn about(pod: &Pod) -> EventReport {
+    let meta = &pod.metadata;
+    EventReport {
+        kind: "Pod".to_owned(),
+        namespace: meta.namespace.clone(),
+        name: meta.name.clone(),
+        uid: meta.uid.clone(),
+        time_millis: clock::now().as_millis(),
+        ..EventReport::default()
     }
 }

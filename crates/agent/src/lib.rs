@@ -39,10 +39,11 @@ pub use skep_agent_node::{
     checkpoint::check_checkpoint,
     config::{
         AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig,
-        ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles,
-        host_name, parse_grace_periods, parse_thresholds,
+        ImageGcThresholds, IngressConfig, IsolationConfig, NodeIp, PodNetwork, ServerAddress, Signal,
+        SoftThreshold, TlsFiles, host_name, parse_grace_periods, parse_thresholds,
     },
     identity::remembered_node_name,
+    spec::is_namespaced_sysctl,
 };
 pub use skep_net_dns::DomainServers;
 use tokio_util::sync::CancellationToken;

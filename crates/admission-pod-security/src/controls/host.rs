@@ -8,24 +8,6 @@ use skep_api::{
 
 use super::{Control, containers, containers_mut, named};
 
-/// Sysctls that only affect the pod, with the first version that allows each.
-const SAFE_SYSCTLS: [(&str, u32); 14] = [
-    ("kernel.shm_rmid_forced", 0),
-    ("net.ipv4.ip_local_port_range", 0),
-    ("net.ipv4.ip_local_reserved_ports", 27),
-    ("net.ipv4.ip_unprivileged_port_start", 0),
-    ("net.ipv4.ping_group_range", 0),
-    ("net.ipv4.tcp_fin_timeout", 29),
-    ("net.ipv4.tcp_keepalive_intvl", 29),
-    ("net.ipv4.tcp_keepalive_probes", 29),
-    ("net.ipv4.tcp_keepalive_time", 29),
-    ("net.ipv4.tcp_notsent_lowat", 37),
-    ("net.ipv4.tcp_rmem", 32),
-    ("net.ipv4.tcp_slow_start_after_idle", 37),
-    ("net.ipv4.tcp_syncookies", 0),
-    ("net.ipv4.tcp_wmem", 32),
-];
-
 pub(super) const NAMESPACES: Control = Control {
     name: "host namespaces",
     level: Baseline,
@@ -146,10 +128,7 @@ fn restricted_source(volume: &Volume) -> Option<&str> {
 }
 
 fn is_safe(sysctl: &Sysctl, version: SecurityVersion) -> bool {
-    let name = sysctl.name.replace('/', ".");
-    SAFE_SYSCTLS
-        .iter()
-        .any(|(safe, since)| *safe == name && *since <= version.0)
+    sysctl.is_safe_in(version.0)
 }
 
 /// The node would connect to that host on the pod's behalf.

@@ -1,5 +1,5 @@
-//! The table of controls. Those on `procMount` and `hostProcess` are absent: the first needs a user namespace, without which the pod
-//! waits, and the second the node's network, which has a control of its own.
+//! The table of controls. Those on `procMount` and `hostProcess` are absent: the first keeps a pod waiting, and
+//! the second needs the node's network, which has a control of its own. None is relaxed for `hostUsers: false`: a node may ignore it.
 
 mod confinement;
 mod host;

@@ -3,6 +3,7 @@
 mod devices;
 mod eviction;
 mod ingress;
+mod isolation;
 mod signal;
 
 use std::{
@@ -22,6 +23,7 @@ pub use self::{
     devices::{Declared, DeviceDeclaration, GPU, GpuConfig},
     eviction::{EvictionConfig, SoftThreshold},
     ingress::IngressConfig,
+    isolation::IsolationConfig,
     signal::{Amount, Signal, parse_grace_periods, parse_thresholds},
 };
 
@@ -90,6 +92,8 @@ pub struct AgentConfig {
     pub shares_shims: bool,
     /// Runs pods without a RuntimeClass with crun, on an engine that has it.
     pub prefers_crun: bool,
+    /// Sysctls, seccomp, token files and user namespaces.
+    pub isolation: IsolationConfig,
     /// The most bytes of log that the engine keeps of a container.
     pub log_bytes_max: u64,
     /// The absolute path of the directory whose `pods` and `containers` get links to the logs of containers.
@@ -143,6 +147,7 @@ impl Default for AgentConfig {
             parallel_starts: 8,
             shares_shims: true,
             prefers_crun: true,
+            isolation: IsolationConfig::default(),
             log_bytes_max: 20 << 20,
             log_dir: None,
             kubelet_dir: None,

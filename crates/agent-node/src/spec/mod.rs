@@ -48,7 +48,9 @@ pub use network::needs_holder;
 pub use paths::absolute;
 pub use pull::pull_credentials;
 pub use resources::{container_cgroup, oom_score_adj, pod_cgroup, qos_class};
-pub use security::{forbidden_sysctl, localhost_profile, unknown_capabilities};
+pub use security::{
+    forbidden_sysctl, has_seccomp_profile, is_namespaced_sysctl, localhost_profile, unknown_capabilities,
+};
 pub use sources::{Facts, Sources};
 pub use sub_path::expand_sub_paths;
 

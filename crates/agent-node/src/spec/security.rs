@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_api::{
     AppArmorProfileType, Capabilities, Container, Pod, SELinuxOptions, SeccompProfile, SeccompProfileType,
+    kubernetes,
 };
 
 use super::SpecError;
@@ -96,17 +97,37 @@ pub fn unknown_capabilities(container: &Container) -> Vec<&str> {
         .collect()
 }
 
-/// The first of a pod's kernel settings that belongs to no namespace, and so to the whole node.
-pub fn forbidden_sysctl(pod: &Pod) -> Option<&str> {
-    let stated = pod
-        .spec
+/// False for a kernel setting of the whole node.
+pub fn is_namespaced_sysctl(name: &str) -> bool {
+    NAMESPACED_SYSCTLS.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// Why the node refuses one of the pod's kernel settings. `allowed` has the unsafe ones that it takes.
+pub fn forbidden_sysctl(pod: &Pod, allowed: &[String]) -> Option<String> {
+    pod.spec
         .security_context
+        .as_ref()?
+        .sysctls
         .iter()
-        .flat_map(|context| &context.sysctls);
-    stated.map(|sysctl| sysctl.name.as_str()).find(|name| {
-        let name = name.replace('/', ".");
-        !NAMESPACED_SYSCTLS.iter().any(|prefix| name.starts_with(prefix))
-    })
+        .find_map(|sysctl| {
+            let name = sysctl.name.replace('/', ".");
+            if !is_namespaced_sysctl(&name) {
+                return Some(format!("the sysctl {name} would be set for the whole node"));
+            }
+            let covers = |pattern: &String| {
+                pattern
+                    .strip_suffix('*')
+                    .map_or(*pattern == name, |prefix| name.starts_with(prefix))
+            };
+            let is_allowed = sysctl.is_safe_in(kubernetes::MINOR) || allowed.iter().any(covers);
+            (!is_allowed)
+                .then(|| format!("the sysctl {name} is not among the node's --allowed-unsafe-sysctls"))
+        })
+}
+
+/// True if the container or its pod states a seccomp profile.
+pub fn has_seccomp_profile(pod: &Pod, container: &Container) -> bool {
+    seccomp(pod, container).is_some()
 }
 
 /// Kernel settings of the pod's own namespaces; those of the node's are refused.

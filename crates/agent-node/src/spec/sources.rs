@@ -34,6 +34,10 @@ pub struct Facts {
     pub allocatable: ResourceList,
     /// Variables with the addresses of the services of the pod's namespace.
     pub service_links: Vec<(String, String)>,
+    /// The machine's user and group ids of a container's root.
+    pub root: (u32, u32),
+    /// See [`crate::config::IsolationConfig::private_tokens`].
+    pub private_tokens: bool,
 }
 
 impl Facts {

@@ -15,7 +15,8 @@ use std::{
 use skep_sys::file::{Durability, rename};
 
 use super::{
-    VolumeError, ownership,
+    VolumeError,
+    ownership::Owner,
     payload::{File, Files},
 };
 
@@ -23,15 +24,15 @@ const DATA: &str = "..data";
 const NEW_DATA: &str = "..data_new";
 
 /// Updates the directory's files. True if something has changed.
-pub(super) fn write(root: &Path, files: &Files, fs_group: Option<u32>) -> Result<bool, VolumeError> {
+pub(super) fn write(root: &Path, files: &Files, owner: Owner) -> Result<bool, VolumeError> {
     let current = fs::read_link(root.join(DATA)).ok();
     let unchanged = current
         .as_ref()
-        .is_some_and(|dir| holds(&root.join(dir), files, fs_group));
+        .is_some_and(|dir| holds(&root.join(dir), files, owner));
     if !unchanged {
         let next = next_name(current.as_deref());
-        write_directory(&root.join(&next), files, fs_group)?;
-        ownership::set_group(root, fs_group)?;
+        write_directory(&root.join(&next), files, owner)?;
+        owner.give(root, 0)?;
         point_data_to(root, &next)?;
     }
     let linked = link_names(root, files)?;
@@ -40,11 +41,11 @@ pub(super) fn write(root: &Path, files: &Files, fs_group: Option<u32>) -> Result
 }
 
 /// True if a directory has exactly these files. Unreadable ones count as different.
-fn holds(dir: &Path, files: &Files, fs_group: Option<u32>) -> bool {
+fn holds(dir: &Path, files: &Files, owner: Owner) -> bool {
     let same = |(path, file): (&String, &File)| {
         let path = dir.join(path);
         let mode = fs::metadata(&path).map(|meta| meta.permissions().mode() & 0o7777);
-        mode.is_ok_and(|mode| mode == ownership::file_mode(file.mode, fs_group))
+        mode.is_ok_and(|mode| mode == owner.file_mode(file.mode))
             && fs::read(&path).is_ok_and(|bytes| bytes == file.bytes)
     };
     files.iter().all(same) && count_files(dir).is_ok_and(|count| count == files.len())
@@ -68,34 +69,34 @@ fn next_name(current: Option<&Path>) -> PathBuf {
     PathBuf::from(format!("..{}", number.map_or(1, |number| number + 1)))
 }
 
-fn write_directory(dir: &Path, files: &Files, fs_group: Option<u32>) -> Result<(), VolumeError> {
+fn write_directory(dir: &Path, files: &Files, owner: Owner) -> Result<(), VolumeError> {
     // Left behind by an interrupted update.
     remove(dir)?;
-    make_dir(dir, fs_group)?;
+    make_dir(dir, owner)?;
     for (path, file) in files {
         let mut parent = dir.to_owned();
         for component in Path::new(path).parent().into_iter().flat_map(Path::components) {
             parent.push(component);
-            make_dir(&parent, fs_group)?;
+            make_dir(&parent, owner)?;
         }
-        write_file(&dir.join(path), file, fs_group)?;
+        write_file(&dir.join(path), file, owner)?;
     }
     Ok(())
 }
 
-fn write_file(path: &Path, file: &File, fs_group: Option<u32>) -> Result<(), VolumeError> {
+fn write_file(path: &Path, file: &File, owner: Owner) -> Result<(), VolumeError> {
     let failed = |error: io::Error| VolumeError::io("write", path, &error);
-    let mode = ownership::file_mode(file.mode, fs_group);
+    let mode = owner.file_mode(file.mode);
     fs::write(path, &file.bytes).map_err(failed)?;
-    ownership::set_group(path, fs_group)?;
+    owner.give(path, file.user)?;
     fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(failed)
 }
 
-fn make_dir(path: &Path, fs_group: Option<u32>) -> Result<(), VolumeError> {
+fn make_dir(path: &Path, owner: Owner) -> Result<(), VolumeError> {
     fs::create_dir_all(path)
         .and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o755)))
         .map_err(|error| VolumeError::io("create", path, &error))?;
-    ownership::set_group(path, fs_group)
+    owner.give(path, 0)
 }
 
 fn point_data_to(root: &Path, directory: &Path) -> Result<(), VolumeError> {

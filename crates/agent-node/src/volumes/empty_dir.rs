@@ -5,7 +5,9 @@ use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 use skep_api::{Container, EmptyDirVolumeSource, Pod, StorageMedium, Volume, stack::ContainerOptions};
 
 use super::{
-    VolumeError, ownership, tmpfs,
+    VolumeError,
+    ownership::Owner,
+    tmpfs,
     walk::{self, Usage},
 };
 
@@ -16,11 +18,7 @@ const SET_GID: u32 = 0o2000;
 /// Only its owner may remove a file. The default of a tmpfs, which a kubelet and Docker keep; Ruby refuses a `/tmp` without it.
 const STICKY: u32 = 0o1000;
 
-pub(super) fn set_up(
-    path: &Path,
-    source: &EmptyDirVolumeSource,
-    fs_group: Option<u32>,
-) -> Result<(), VolumeError> {
+pub(super) fn set_up(path: &Path, source: &EmptyDirVolumeSource, owner: Owner) -> Result<(), VolumeError> {
     let fresh = !path.exists();
     super::make_dir(path)?;
     let fresh = match source.medium {
@@ -42,13 +40,13 @@ pub(super) fn set_up(
         // Containers have written to it already.
         return Ok(());
     }
-    ownership::set_group(path, fs_group)?;
+    owner.give(path, 0)?;
     let sticky = if source.medium == StorageMedium::Memory {
         STICKY
     } else {
         0
     };
-    let mode = MODE | sticky | fs_group.map_or(0, |_| SET_GID);
+    let mode = MODE | sticky | owner.fs_group.map_or(0, |_| SET_GID);
     fs::set_permissions(path, fs::Permissions::from_mode(mode))
         .map_err(|error| VolumeError::io("open up", path, &error))
 }
@@ -71,12 +69,12 @@ pub(super) fn of_one_run<'a>(pod: &'a Pod, container: &'a Container) -> impl Ite
 }
 
 /// Replaces an emptyDir in memory with an empty one.
-pub(super) fn renew(path: &Path, volume: &Volume, fs_group: Option<u32>) -> Result<(), VolumeError> {
+pub(super) fn renew(path: &Path, volume: &Volume, owner: Owner) -> Result<(), VolumeError> {
     let Some(source) = &volume.empty_dir else {
         return Ok(());
     };
     tmpfs::unmount_all(path)?;
-    set_up(path, source, fs_group)
+    set_up(path, source, owner)
 }
 
 /// True for an emptyDir on disk, not in memory.

@@ -33,6 +33,7 @@ use skep_sys::file::{Durability, rename};
 
 use crate::spec::{Facts, Sources, absolute};
 pub use error::VolumeError;
+use ownership::Owner;
 use pod_paths::PodPaths;
 use walk::Usage;
 
@@ -61,7 +62,7 @@ impl Volumes {
         facts: &Facts,
     ) -> Result<BTreeMap<String, PathBuf>, VolumeError> {
         self.pod_paths.prepare()?;
-        self.fill_service_account(pod, sources)?;
+        self.fill_service_account(pod, sources, facts)?;
         let mut paths = BTreeMap::new();
         for volume in &pod.spec.volumes {
             paths.insert(volume.name.clone(), self.set_up_one(pod, volume, sources, facts)?);
@@ -72,7 +73,7 @@ impl Volumes {
     /// Updates the files from config maps, secrets, tokens and the pod's own fields, each volume atomically. Running containers see
     /// the new files, except those mounted by subPath. True if something has changed.
     pub fn refresh(&self, pod: &Pod, sources: &dyn Sources, facts: &Facts) -> Result<bool, VolumeError> {
-        let mut results = vec![self.fill_service_account(pod, sources)];
+        let mut results = vec![self.fill_service_account(pod, sources, facts)];
         for volume in &pod.spec.volumes {
             let path = self.pod_paths.volume(pod, volume)?;
             if volume.is_generated() && path.exists() {
@@ -94,7 +95,7 @@ impl Volumes {
                 empty_dir::renew(
                     &self.pod_paths.volume(pod, volume)?,
                     volume,
-                    ownership::fs_group(pod),
+                    Owner::of(pod, &Facts::default()),
                 )?;
             }
         }
@@ -240,11 +241,16 @@ impl Volumes {
         self.pod_paths.known()
     }
 
-    fn fill_service_account(&self, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
+    fn fill_service_account(
+        &self,
+        pod: &Pod,
+        sources: &dyn Sources,
+        facts: &Facts,
+    ) -> Result<bool, VolumeError> {
         if !service_account::is_added(pod) {
             return Ok(false);
         }
-        service_account::fill(&self.pod_paths.service_account(pod)?, pod, sources)
+        service_account::fill(&self.pod_paths.service_account(pod)?, pod, sources, facts)
     }
 
     fn set_up_one(
@@ -265,7 +271,7 @@ impl Volumes {
             return Ok(path);
         }
         if let Some(empty_dir) = &volume.empty_dir {
-            empty_dir::set_up(&path, empty_dir, ownership::fs_group(pod))?;
+            empty_dir::set_up(&path, empty_dir, Owner::of(pod, facts))?;
             return Ok(path);
         }
         make_dir(&path)?;
@@ -325,10 +331,10 @@ fn fill(
     facts: &Facts,
 ) -> Result<bool, VolumeError> {
     if service_account::is_standard(volume) {
-        return service_account::fill(path, pod, sources);
+        return service_account::fill(path, pod, sources, facts);
     }
     let files = payload::files(path, pod, volume, sources, facts)?;
-    atomic::write(path, &files, ownership::fs_group(pod))
+    atomic::write(path, &files, Owner::of(pod, facts))
 }
 
 fn make_dir(path: &Path) -> Result<(), VolumeError> {

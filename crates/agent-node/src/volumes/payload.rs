@@ -7,11 +7,11 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_api::{
-    ConfigMap, DownwardApiVolumeFile, KeyToPath, Pod, Secret, ServiceAccountTokenProjection, Volume,
-    VolumeProjection,
+    ConfigMap, Container, DownwardApiVolumeFile, KeyToPath, Pod, Secret, ServiceAccountTokenProjection,
+    Volume, VolumeProjection,
 };
 
-use super::VolumeError;
+use super::{VolumeError, ownership::fs_group};
 use crate::spec::{Facts, Sources, pod_field, resource_field};
 
 /// A file's content and permission bits.
@@ -19,6 +19,15 @@ use crate::spec::{Facts, Sources, pod_field, resource_field};
 pub(super) struct File {
     pub(super) bytes: Vec<u8>,
     pub(super) mode: u32,
+    /// Its owner, as containers see it.
+    pub(super) user: u32,
+}
+
+impl File {
+    /// A file of root.
+    pub(super) fn new(bytes: Vec<u8>, mode: u32) -> Self {
+        Self { bytes, mode, user: 0 }
+    }
 }
 
 /// The most bytes in one volume, each file counted as a page at least. Items can repeat a source any number of times.
@@ -114,7 +123,12 @@ impl Filler<'_> {
             .token(projection)
             .map(|issued| issued.token.into_bytes());
         let token = new.or_else(|| std::fs::read(self.root.join(&projection.path)).ok());
-        token.map_or(Ok(()), |token| self.put(&projection.path, token, mode))
+        token.map_or(Ok(()), |token| {
+            self.put_file(
+                &projection.path,
+                token_file(self.pod, self.facts, token, permissions(mode)),
+            )
+        })
     }
 
     fn config_map(
@@ -192,8 +206,12 @@ impl Filler<'_> {
         Ok(())
     }
 
-    /// Of several files with one path, the last wins.
     fn put(&mut self, path: &str, bytes: Vec<u8>, mode: i32) -> Result<(), VolumeError> {
+        self.put_file(path, File::new(bytes, permissions(mode)))
+    }
+
+    /// Of several files with one path, the last wins.
+    fn put_file(&mut self, path: &str, file: File) -> Result<(), VolumeError> {
         let components = Path::new(path).components();
         let clean: PathBuf = components
             .filter(|component| *component != Component::CurDir)
@@ -206,14 +224,17 @@ impl Filler<'_> {
         if !plain || clean.is_empty() || clean.starts_with("..") {
             return Err(VolumeError::Path(path.to_owned()));
         }
-        self.bytes += bytes.len().max(PAGE_BYTES);
+        self.bytes += file.bytes.len().max(PAGE_BYTES);
         if self.bytes > BYTES_MAX {
             return Err(VolumeError::TooLarge(BYTES_MAX >> 20));
         }
-        let mode = u32::try_from(mode).unwrap_or(0o400) & 0o777;
-        self.files.insert(clean.into_owned(), File { bytes, mode });
+        self.files.insert(clean.into_owned(), file);
         Ok(())
     }
+}
+
+fn permissions(mode: i32) -> u32 {
+    u32::try_from(mode).unwrap_or(0o400) & 0o777
 }
 
 fn config_map_bytes(map: &ConfigMap) -> Result<BTreeMap<String, Vec<u8>>, VolumeError> {
@@ -238,4 +259,44 @@ fn decoded(data: &BTreeMap<String, String>) -> Result<BTreeMap<String, Vec<u8>>,
         Ok((key.clone(), bytes))
     };
     data.iter().map(decode).collect()
+}
+
+/// A token's file. As under a kubelet, only fsGroup and the one `runAsUser` of all containers may read it, if the pod has either.
+/// A container that starts as root may change to a user who is neither, so its pod keeps `mode` unless the node says otherwise.
+pub(super) fn token_file(pod: &Pod, facts: &Facts, bytes: Vec<u8>, mode: u32) -> File {
+    let mut users = pod
+        .spec
+        .all_containers()
+        .map(|container| run_as(pod, container).0);
+    let first = users.next().flatten();
+    let user = first.filter(|_| users.all(|other| other == first));
+    let keeps_its_users = pod
+        .spec
+        .all_containers()
+        .all(|container| run_as(pod, container).1);
+    if (user.is_some() || fs_group(pod).is_some()) && (keeps_its_users || facts.private_tokens) {
+        File {
+            bytes,
+            mode: 0o600,
+            user: user.unwrap_or(0),
+        }
+    } else {
+        File::new(bytes, mode)
+    }
+}
+
+/// The container's `runAsUser`, and true if it cannot start as root.
+fn run_as(pod: &Pod, container: &Container) -> (Option<u32>, bool) {
+    let own = container.security_context.as_ref();
+    let inherited = pod.spec.security_context.as_ref();
+    let user = own
+        .and_then(|own| own.run_as_user)
+        .or_else(|| inherited?.run_as_user);
+    let non_root = own
+        .and_then(|own| own.run_as_non_root)
+        .or_else(|| inherited?.run_as_non_root);
+    (
+        user.and_then(|user| user.try_into().ok()),
+        user.map_or(non_root == Some(true), |user| user != 0),
+    )
 }

@@ -13,8 +13,12 @@ use std::{
 use skep_agent_runtime::Mount;
 use skep_api::{Container, Pod, ServiceAccount, ServiceAccountTokenProjection, Volume};
 
-use super::{VolumeError, atomic, make_dir, payload::File};
-use crate::spec::Sources;
+use super::{
+    VolumeError, atomic, make_dir,
+    ownership::Owner,
+    payload::{File, token_file},
+};
+use crate::spec::{Facts, Sources};
 
 /// The token in the directory.
 pub fn projection() -> ServiceAccountTokenProjection {
@@ -53,7 +57,12 @@ pub fn is_added(pod: &Pod) -> bool {
 }
 
 /// Writes `token`, `ca.crt` and `namespace`. Without a new token, existing files stay.
-pub(super) fn fill(directory: &Path, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
+pub(super) fn fill(
+    directory: &Path,
+    pod: &Pod,
+    sources: &dyn Sources,
+    facts: &Facts,
+) -> Result<bool, VolumeError> {
     let mut texts = vec![("namespace", pod.metadata.namespace.clone())];
     match sources.token(&projection()) {
         Some(issued) => texts.extend([("token", issued.token), ("ca.crt", issued.ca_bundle_pem)]),
@@ -61,19 +70,17 @@ pub(super) fn fill(directory: &Path, pod: &Pod, sources: &dyn Sources) -> Result
         None => {}
     }
     let files = texts.into_iter().map(|(name, text)| {
-        (
-            name.to_owned(),
-            File {
-                bytes: text.into_bytes(),
-                mode: 0o644,
-            },
-        )
+        let file = match name {
+            "token" => token_file(pod, facts, text.into_bytes(), 0o644),
+            _ => File::new(text.into_bytes(), 0o644),
+        };
+        (name.to_owned(), file)
     });
     make_dir(directory)?;
-    // Whatever the agent's umask, every user of a container may read them.
+    // Whatever the agent's umask, every user of a container may enter it.
     fs::set_permissions(directory, fs::Permissions::from_mode(0o755))
         .map_err(|error| VolumeError::io("create", directory, &error))?;
-    atomic::write(directory, &files.collect(), None)
+    atomic::write(directory, &files.collect(), Owner::of(pod, facts))
 }
 
 /// The directory's mount, unless one of the container's own is in the way.

@@ -148,6 +148,9 @@ pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeErro
 async fn supported(engine: &EngineWatch) -> Result<EngineInfo, RuntimeError> {
     let answer = engine.runtime.info().await;
     let mut info = answer.inspect_err(|_| engine.health.bar(UNSUPPORTED_ENGINE, None))?;
+    info.mapped_root
+        .take_if(|_| !engine.config.isolation.userns_remap);
+    info.unsupported.take_if(|_| info.mapped_root.is_some());
     if info.unsupported.is_some() && has_last_containers(engine).await? {
         info.warnings.extend(info.unsupported.take());
     }

@@ -147,7 +147,7 @@ fn runtime_handlers(engine: &EngineInfo) -> Vec<NodeRuntimeHandler> {
         name,
         features: Some(NodeRuntimeHandlerFeatures {
             recursive_read_only_mounts: Some(engine.has_recursive_read_only),
-            user_namespaces: Some(false),
+            user_namespaces: Some(engine.mapped_root.is_some()),
         }),
     };
     names.map(handler).collect()

@@ -19,6 +19,10 @@ pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<Strin
     }
     account(spec);
     warnings.extend(
+        spec.user_namespace_warning()
+            .map(|warning| format!("{path}.{warning}")),
+    );
+    warnings.extend(
         spec.obstacle()
             .map(|obstacle| format!("{path}.{obstacle}; until then the pod waits")),
     );

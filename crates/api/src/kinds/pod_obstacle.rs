@@ -1,13 +1,26 @@
 //! Fields of a pod that Kubernetes accepts, and that no node of skep can honour.
 
-use crate::{OsName, PodSpec, StorageMedium};
+use crate::{OsName, PodSpec, ProcMountType, StorageMedium};
 
 impl PodSpec {
+    /// With this label and value on their namespace, pods with `hostUsers: false` also run on nodes that have no user namespace.
+    pub const USER_NAMESPACES_OPTIONAL: (&str, &str) = ("skep.io/user-namespaces", "optional");
+
+    /// What becomes of a pod with `hostUsers: false`.
+    pub(crate) fn user_namespace_warning(&self) -> Option<String> {
+        let (key, value) = Self::USER_NAMESPACES_OPTIONAL;
+        (self.host_users == Some(false)).then(|| format!("hostUsers: only a node with --userns-remap has a user namespace; on others the pod waits, or runs without one if its namespace has the label {key}={value}"))
+    }
+
     /// Why no node can run the pod: the field, the fault and the remedy. Admission warns of it, and the pod waits.
     pub fn obstacle(&self) -> Option<String> {
-        if self.host_users == Some(false) {
+        let mut contexts = self
+            .containers_with_ephemeral()
+            .filter_map(|one| one.security_context.as_deref());
+        if contexts.any(|context| context.proc_mount == Some(ProcMountType::Unmasked)) {
             return Some(
-                "hostUsers: the engine gives no pod a user namespace of its own; remove the field".to_owned(),
+                "containers[*].securityContext.procMount: skep always masks /proc; remove the field"
+                    .to_owned(),
             );
         }
         if self.os.as_ref().is_some_and(|os| os.name != OsName::Linux) {

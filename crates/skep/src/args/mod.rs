@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod address;
 mod dns01;
 pub(crate) mod history;
+mod isolation;
 pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod policy;

@@ -96,6 +96,8 @@ pub(crate) struct NodeArgs {
     /// Run pods with the engine's default runtime, even if the engine has crun
     #[arg(long, help_heading = NODE)]
     no_crun: bool,
+    #[command(flatten)]
+    isolation: super::isolation::IsolationArgs,
     /// Who connects pods
     #[arg(long, value_name = "WHO", value_enum, default_value_t = Connector::Skep, help_heading = NODE)]
     pod_network: Connector,
@@ -203,6 +205,7 @@ impl NodeArgs {
         config.power_off_command.clone_from(&self.power_off_command);
         config.shares_shims = !self.no_shared_shims;
         config.prefers_crun = !self.no_crun;
+        config.isolation = self.isolation.config();
         config.shutdown_grace_period = self.shutdown_grace_period;
         config.system_reserved.extend(self.reserved());
         config.devices.clone_from(&self.devices);

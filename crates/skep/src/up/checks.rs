@@ -17,6 +17,8 @@ pub(crate) struct Requirements {
     pub(crate) docker_host: Option<String>,
     /// False with `--pod-network engine`.
     pub(crate) connects_pods: bool,
+    /// True with `--userns-remap`.
+    pub(crate) userns_remap: bool,
     /// May not exist yet.
     pub(crate) data_dir: PathBuf,
 }
@@ -34,6 +36,7 @@ pub(crate) fn warn_of_missing(config: &AgentConfig) {
             .clone()
             .or_else(|| std::env::var("DOCKER_HOST").ok()),
         connects_pods: config.connects_pods(),
+        userns_remap: config.isolation.userns_remap,
         data_dir: config.data_dir.clone(),
     };
     tokio::spawn(async move {
@@ -47,7 +50,7 @@ impl Requirements {
     /// One line for each requirement that the machine does not meet, with the remedy.
     pub(crate) async fn missing(&self) -> Vec<String> {
         let host = self.docker_host.as_deref().filter(|host| !host.is_empty());
-        let mut missing = engine_problems(host.unwrap_or(Docker::DEFAULT_HOST)).await;
+        let mut missing = engine_problems(host.unwrap_or(Docker::DEFAULT_HOST), self.userns_remap).await;
         let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").ok();
         missing.extend(release.and_then(|release| old_kernel(release.trim())));
         if self.connects_pods {
@@ -81,7 +84,7 @@ fn old_kernel(release: &str) -> Option<String> {
         .then(|| format!("Linux {release} is too old: install {major}.{minor} or newer"))
 }
 
-async fn engine_problems(host: &str) -> Vec<String> {
+async fn engine_problems(host: &str, userns_remap: bool) -> Vec<String> {
     if let Some(warning) = engine_warning(host) {
         // Without an engine to ask, the list of cgroup v2 shows the controller that is most often missing.
         let controllers = std::fs::read_to_string("/sys/fs/cgroup/cgroup.controllers");
@@ -95,7 +98,12 @@ async fn engine_problems(host: &str) -> Vec<String> {
     match tokio::time::timeout(ENGINE_TIMEOUT, engine.info()).await {
         Ok(Ok(info)) => {
             let limits = info.unenforced.into_iter().map(Limit::message);
-            info.unsupported.into_iter().chain(limits).collect()
+            let is_accepted = userns_remap && info.mapped_root.is_some();
+            info.unsupported
+                .filter(|_| !is_accepted)
+                .into_iter()
+                .chain(limits)
+                .collect()
         }
         Ok(Err(error)) => vec![format!("cannot use the engine at {host}: {error}")],
         Err(_) => vec![format!(

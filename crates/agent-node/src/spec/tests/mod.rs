@@ -90,7 +90,7 @@ pub(super) fn facts() -> Facts {
         host_ip: "192.0.2.1".to_owned(),
         pod_address: Some(Ipv4Addr::new(10, 244, 0, 9)),
         allocatable: [("cpu".to_owned(), "4".parse().expect("a quantity"))].into(),
-        service_links: Vec::new(),
+        ..Facts::default()
     }
 }
 

@@ -40,6 +40,9 @@ pub(crate) fn role_of_init(container: &Container) -> Role {
     }
 }
 
+/// The beginning of the status message of a pod that the node has not admitted.
+pub(crate) const REJECTED: &str = "Pod was rejected: ";
+
 /// Why the node does not take a pod, or a resize of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Obstacle {

@@ -40,7 +40,7 @@ mod step_tests;
 mod suspension_tests;
 
 pub(crate) use action::{Action, Work};
-pub(crate) use desired::{Desired, Obstacle, Role, Suspension};
+pub(crate) use desired::{Desired, Obstacle, REJECTED, Role, Suspension};
 pub(crate) use ephemeral::{Namespaces, namespaces};
 pub(crate) use observed::{Address, Failure, Hook, Image, Observed, Probed, VolumeState};
 pub(crate) use resize::adopted_resources;

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use skep_agent_node::PodEvent;
 use skep_api::{Pod, PodPhase};
 
 use super::{Assigned, Manager, fit::NodeFit};
-use crate::pods::lifecycle::Obstacle;
+use crate::pods::lifecycle::{Obstacle, REJECTED};
 
 impl Assigned {
     /// The pod with the resources that the node has granted.
@@ -33,7 +32,9 @@ impl Manager {
             .then(|| self.check(pod, |fit| fit.rejection(pod)))
             .flatten();
         if let Some(why) = &rejection {
-            self.warn(pod, "Rejected", why);
+            self.handles
+                .events
+                .pod_warning(pod, &why.reason, why.message.trim_start_matches(REJECTED));
         }
         Assigned {
             pod: Arc::clone(pod),
@@ -70,7 +71,11 @@ impl Manager {
             match obstacle {
                 None => assigned.before_resize = None,
                 Some(why) if before.as_ref() == Some(&why) => continue,
-                Some(why) => self.warn(&pod, "ResizePending", &why),
+                Some(why) => {
+                    self.handles
+                        .events
+                        .pod_warning(&pod, &format!("Resize{}", why.reason), &why.message);
+                }
             }
             if let Some(inbox) = self.workers.get(&pod.metadata.uid) {
                 inbox.desire(self.desired(&pod, None));
@@ -88,6 +93,7 @@ impl Manager {
         let mut fit = NodeFit {
             node: self.node.as_deref()?,
             others: others.filter(stays).collect(),
+            unsafe_sysctls: &self.handles.config.isolation.unsafe_sysctls,
             is_device: &|name| self.handles.devices.is_device(name),
         };
         check(&fit)?;
@@ -96,15 +102,5 @@ impl Manager {
             !status.is_some_and(|status| matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed))
         });
         check(&fit)
-    }
-
-    fn warn(&self, pod: &Pod, reason: &'static str, why: &Obstacle) {
-        let event = PodEvent {
-            warning: true,
-            reason,
-            message: format!("{}: {}", why.reason, why.message),
-            ..PodEvent::default()
-        };
-        self.handles.events.pod(pod, event);
     }
 }

@@ -1,32 +1,40 @@
 //! Whether a pod fits the node beside the others: the scheduler's checks, for pods and resizes that have not passed them.
 
 use skep_agent_node::spec::forbidden_sysctl;
-use skep_api::{Condition, ContainerPort, Node, Pod, Quantity};
+use skep_api::{Condition, ContainerPort, Node, OsName, Pod, Quantity};
 
-use crate::pods::lifecycle::Obstacle;
+use crate::pods::lifecycle::{Obstacle, REJECTED};
 
 /// The node, as a pod finds it.
 pub(super) struct NodeFit<'a> {
     pub(super) node: &'a Node,
     /// The other pods that hold resources and ports.
     pub(super) others: Vec<&'a Pod>,
+    pub(super) unsafe_sysctls: &'a [String],
     /// True for the resources that are allocated by the piece, and checked then.
     pub(super) is_device: &'a dyn Fn(&str) -> bool,
 }
 
 impl NodeFit<'_> {
-    /// Why a new pod is rejected. The scheduler knows more about the pods that come and go, so its word counts for the others.
+    /// Why a new pod is rejected. skep's scheduler knows more about the pods that come and go, so a pod of its own has only to fit
+    /// the empty node: a client may have bound it, or the node may have lost a resource since.
     pub(super) fn rejection(&self, pod: &Pod) -> Option<Obstacle> {
-        let (reason, why) = if let Some(name) = forbidden_sysctl(pod) {
+        let (reason, why) = if let Some(why) = forbidden_sysctl(pod, self.unsafe_sysctls) {
+            ("SysctlForbidden".to_owned(), why)
+        } else if Condition::is_true(&pod.status.conditions, "PodScheduled")
+            && pod.spec.other_scheduler().is_none()
+        {
+            // Other amounts may be zero for a while after the start of an agent or a driver.
+            let is_checked = |name: &str| {
+                matches!(name, "cpu" | "memory")
+                    || name.contains('/') && !self.node.status.allocatable.contains_key(name)
+            };
+            self.shortage(pod, &[], is_checked)?
+        } else if pod.spec.os.as_ref().is_some_and(|os| os.name != OsName::Linux) {
             (
-                "SysctlForbidden".to_owned(),
-                format!("the sysctl {name} would be set for the whole node"),
+                "PodOSNotSupported".to_owned(),
+                "os.name: this node runs Linux".to_owned(),
             )
-        } else if Condition::is_true(&pod.status.conditions, "PodScheduled") {
-            // The node may have lost the resource since.
-            let is_missing =
-                |name: &str| name.contains('/') && !self.node.status.allocatable.contains_key(name);
-            self.shortage(pod, &[], is_missing)?
         } else if !self.is_selected(pod) {
             (
                 "NodeAffinity".to_owned(),
@@ -39,7 +47,7 @@ impl NodeFit<'_> {
         };
         Some(Obstacle {
             reason,
-            message: format!("Pod was rejected: {why}"),
+            message: format!("{REJECTED}{why}"),
         })
     }
 
@@ -163,6 +171,7 @@ mod tests {
         let fit = NodeFit {
             node: &node,
             others: others.iter().collect(),
+            unsafe_sysctls: &["net.core.*".to_owned()],
             is_device: &|name| name == "nvidia.com/gpu",
         };
         let line = |why: Option<Obstacle>| {
@@ -181,6 +190,14 @@ mod tests {
                 .push(Condition::new("PodScheduled", ConditionStatus::True, "", ""));
             pod
         };
+        let setting = |name: &str| {
+            pod(
+                &json!({}),
+                json!({ "securityContext": { "sysctls": [{ "name": name }] } }),
+            )
+        };
+        let mut foreign = scheduled(requesting("cpu", "2"));
+        foreign.spec.scheduler_name = "other".to_owned();
         let pods = [
             requesting("cpu", "1"),
             requesting("cpu", "2"),
@@ -192,10 +209,12 @@ mod tests {
             listens("", "UDP"),
             listens("192.0.2.1", "TCP"),
             pod(&json!({}), json!({ "nodeSelector": { "disk": "ssd" } })),
-            pod(
-                &json!({}),
-                json!({ "securityContext": { "sysctls": [{ "name": "vm.max_map_count" }] } }),
-            ),
+            setting("vm.max_map_count"),
+            setting("kernel.msgmnb"),
+            setting("net/core/somaxconn"),
+            setting("kernel.shm_rmid_forced"),
+            foreign,
+            scheduled(requesting("cpu", "5")),
         ];
         expect![[r"
             fits
@@ -209,6 +228,11 @@ mod tests {
             fits
             NodeAffinity: Pod was rejected: its nodeSelector or node affinity does not select this node
             SysctlForbidden: Pod was rejected: the sysctl vm.max_map_count would be set for the whole node
+            SysctlForbidden: Pod was rejected: the sysctl kernel.msgmnb is not among the node's --allowed-unsafe-sysctls
+            fits
+            fits
+            OutOfcpu: Pod was rejected: the node has not enough cpu: requested: 2, used: 3, capacity: 4
+            OutOfcpu: Pod was rejected: the node has not enough cpu: requested: 5, used: 0, capacity: 4
         "]]
         .assert_eq(&describe(|fit| pods.iter().map(|pod| fit.rejection(pod)).collect()));
     }

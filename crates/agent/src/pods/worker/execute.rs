@@ -209,8 +209,8 @@ impl Job {
 /// In the kubelet's words, with the volume that lacks an object.
 fn set_up_failure(pod: &Pod, error: &StorageError) -> String {
     let missing = match error {
-        StorageError::Volume(VolumeError::NoConfigMap(name)) => Some((Kind::ConfigMap, name.as_str())),
-        StorageError::Volume(VolumeError::NoSecret(name)) => Some((Kind::Secret, name.as_str())),
+        StorageError::Files(VolumeError::NoConfigMap(name)) => Some((Kind::ConfigMap, name.as_str())),
+        StorageError::Files(VolumeError::NoSecret(name)) => Some((Kind::Secret, name.as_str())),
         _ => None,
     };
     let mut volumes = pod.spec.volumes.iter();

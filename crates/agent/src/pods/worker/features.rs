@@ -3,11 +3,12 @@
 use std::sync::Mutex;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use skep_agent_node::spec::has_seccomp_profile;
 use skep_agent_runtime::ContainerSpec;
 use skep_api::{Kind, Object, ObjectKey};
 use skep_sys::Locked;
 
-use super::{job::Job, outcome::Problem};
+use super::{job::Job, outcome::Problem, user_namespace};
 use crate::devices::gpu_runtime;
 
 /// The waiting reason of a container whose runtime the node lacks.
@@ -20,6 +21,7 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
         job.emit_event("", true, NO_RUNTIME, message.clone());
         Problem::new(NO_RUNTIME, message)
     };
+    user_namespace::check(job, name).map_err(no_runtime)?;
     spec.runtime = handler(job).map_err(no_runtime)?;
     if spec.runtime.is_empty() && !spec.gpus.is_empty() {
         spec.runtime = gpu_runtime(&job.executor.config.system_root)
@@ -36,6 +38,10 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
                 format!("the ulimit {kind} is {most}: this machine allows no more"),
             );
         }
+    }
+    let is_unstated = |container| !has_seccomp_profile(&job.desired.pod, container);
+    if !job.executor.config.isolation.seccomp_default && job.container(name).is_some_and(is_unstated) {
+        spec.security_opt.push("seccomp=unconfined".to_owned());
     }
     let is_label = |option: &String| option.starts_with("label=");
     let has_label = spec.security_opt.iter().any(is_label);

@@ -109,6 +109,8 @@ impl Job {
                 .unwrap_or_default(),
             allocatable: self.executor.machine.facts().allocatable.clone(),
             service_links: Vec::new(),
+            root: self.executor.health.engine().mapped_root.unwrap_or_default(),
+            private_tokens: self.executor.config.isolation.private_tokens,
         }
     }
 

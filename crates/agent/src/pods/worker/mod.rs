@@ -30,6 +30,7 @@ mod suspender;
 mod task;
 mod tokens;
 mod updates;
+mod user_namespace;
 
 pub(crate) use connector::Connector;
 pub(crate) use inbox::Inbox;

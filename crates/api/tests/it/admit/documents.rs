@@ -155,7 +155,7 @@ fn a_restriction_that_no_node_can_honour_is_named_under_every_validation() {
     let document = with(pod(), &json!({ "spec": { "hostUsers": false } }));
     for validation in [Validation::Strict, Validation::Warn, Validation::Ignore] {
         expect![[r#"
-            warning spec.hostUsers: the engine gives no pod a user namespace of its own; remove the field; until then the pod waits
+            warning spec.hostUsers: only a node with --userns-remap has a user namespace; on others the pod waits, or runs without one if its namespace has the label skep.io/user-namespaces=optional
         "#]].assert_eq(&lines(document.clone(), validation));
     }
 }

@@ -179,6 +179,7 @@ fn requirements(flags: &ArgMatches) -> Requirements {
     Requirements {
         docker_host: value("docker_host"),
         connects_pods: value("pod_network").as_deref() != Some("engine"),
+        userns_remap: value("userns_remap").as_deref() == Some("true"),
         data_dir: value("data_dir").unwrap_or_default().into(),
     }
 }
