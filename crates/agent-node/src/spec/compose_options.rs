@@ -35,7 +35,9 @@ pub fn apply_options(
     spec.ulimits
         .retain(|name, _| ContainerOptions::ULIMITS.contains(&name.as_str()));
     spec.pids_limit = options.pids_limit;
-    spec.stop_signal = options.stop_signal;
+    if spec.stop_signal.is_empty() {
+        spec.stop_signal = options.stop_signal;
+    }
 
     let health = options.image_health.map(|own| own.over(&image.health));
     if let Some(health) = health.filter(|health| health.probes().is_some()) {

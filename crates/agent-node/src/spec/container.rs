@@ -47,6 +47,11 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
         memory_limit_bytes: cgroup.memory_limit_bytes,
         oom_score_adj: resources::oom_score_adj(pod, container, inputs.node_memory_bytes),
         grace_seconds: Some(pod.spec.termination_grace_period_seconds),
+        stop_signal: container
+            .lifecycle
+            .as_ref()
+            .and_then(|lifecycle| lifecycle.stop_signal.clone())
+            .unwrap_or_default(),
         stdin: container.stdin,
         stdin_once: container.stdin_once,
         tty: container.tty,

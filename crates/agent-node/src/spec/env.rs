@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_api::{Container, EnvFromSource, EnvVar, EnvVarSource, KeySelector, Pod, Secret};
+use skep_api::{Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector, KeySelector, Pod, Secret};
 
 use super::{
     Facts, FieldError, Sources,
@@ -50,6 +50,16 @@ pub enum EnvError {
         namespace: String,
         /// The secret's name.
         name: String,
+    },
+    /// The file of a `fileKeyRef` is missing or malformed, or lacks the key.
+    #[error("fileKeyRef: the file {path} in the volume {volume} {fault}")]
+    File {
+        /// The volume's name.
+        volume: String,
+        /// The path within the volume.
+        path: String,
+        /// The rest of the sentence.
+        fault: String,
     },
     /// No such field.
     #[error(transparent)]
@@ -154,6 +164,9 @@ impl Resolver<'_> {
                 field,
             )?));
         }
+        if let Some(selector) = &source.file_key_ref {
+            return self.file_key(selector);
+        }
         if let Some(selector) = &source.config_map_key_ref {
             return self.config_map_key(selector);
         }
@@ -161,6 +174,22 @@ impl Resolver<'_> {
             .secret_key_ref
             .as_ref()
             .map_or(Ok(None), |selector| self.secret_key(selector))
+    }
+
+    fn file_key(&self, selector: &FileKeySelector) -> Result<Option<String>, EnvError> {
+        let fault = match self.sources.file_variable(selector) {
+            Ok(None) if selector.optional != Some(true) => format!(
+                "is missing or has no key {}: write it in an init container",
+                selector.key
+            ),
+            Ok(value) => return Ok(value),
+            Err(fault) => fault,
+        };
+        Err(EnvError::File {
+            volume: selector.volume_name.clone(),
+            path: selector.path.clone(),
+            fault,
+        })
     }
 
     fn config_map_key(&self, selector: &KeySelector) -> Result<Option<String>, EnvError> {

@@ -44,6 +44,9 @@ fn shorten(text: &str) -> &str {
 }
 
 pub(super) fn hostname(pod: &Pod) -> String {
+    if let Some(name) = &pod.spec.hostname_override {
+        return name.clone();
+    }
     let stated = NetworkOptions::of(&pod.metadata).unwrap_or_default().hostname;
     if !stated.is_empty() {
         return stated;

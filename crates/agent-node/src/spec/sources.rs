@@ -2,7 +2,7 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use skep_api::{ConfigMap, ResourceList, Secret, ServiceAccountTokenProjection};
+use skep_api::{ConfigMap, FileKeySelector, ResourceList, Secret, ServiceAccountTokenProjection};
 use skep_proto::IssuedToken;
 
 /// Config maps, secrets and tokens as the node knows them.
@@ -12,6 +12,11 @@ pub trait Sources: Send + Sync {
 
     /// The secret; `None` where there is none.
     fn secret(&self, namespace: &str, name: &str) -> Option<Arc<Secret>>;
+
+    /// A variable from a file in one of the pod's volumes; `None` without the file or the key.
+    fn file_variable(&self, _selector: &FileKeySelector) -> Result<Option<String>, String> {
+        Ok(None)
+    }
 
     /// The pod's token for this projection; `None` until a server has issued one.
     fn token(&self, _projection: &ServiceAccountTokenProjection) -> Option<IssuedToken> {

@@ -58,5 +58,5 @@ pub(super) fn full_hostname(pod: &Pod, domain: &str) -> Option<String> {
     let subdomain = &pod.spec.subdomain;
     let namespace = &pod.metadata.namespace;
     let full = || format!("{}.{subdomain}.{namespace}.svc.{domain}", hostname(pod));
-    (!subdomain.is_empty()).then(full)
+    (!subdomain.is_empty() && pod.spec.hostname_override.is_none()).then(full)
 }

@@ -4,6 +4,7 @@
 
 mod atomic;
 mod empty_dir;
+mod env_file;
 mod error;
 pub mod host_path;
 pub mod log_links;
@@ -28,7 +29,7 @@ use std::{
 };
 
 use skep_agent_runtime::Mount;
-use skep_api::{Container, MountPropagation, Pod, Volume, VolumeMount};
+use skep_api::{Container, FileKeySelector, MountPropagation, Pod, Volume, VolumeMount};
 use skep_sys::file::{Durability, rename};
 
 use crate::spec::{Facts, Sources, absolute};
@@ -116,6 +117,18 @@ impl Volumes {
             });
         }
         Ok(mounts)
+    }
+
+    /// See [`Sources::file_variable`].
+    pub fn file_variable(&self, pod: &Pod, selector: &FileKeySelector) -> Result<Option<String>, String> {
+        let mut volumes = pod.spec.volumes.iter();
+        let volume = volumes.find(|volume| volume.name == selector.volume_name && volume.empty_dir.is_some());
+        let root = volume.and_then(|volume| self.pod_paths.volume(pod, volume).ok());
+        env_file::variable(
+            &root.ok_or("is in no emptyDir of the pod")?,
+            &selector.path,
+            &selector.key,
+        )
     }
 
     /// The termination message of a run: the last 4096 bytes as text, empty if there is none.

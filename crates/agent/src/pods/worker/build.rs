@@ -12,7 +12,7 @@ use skep_agent_storage::{self as storage, Held};
 use skep_api::{RecursiveReadOnly, Volume, stack::ContainerOptions};
 use skep_net_plan::names::ResolvConf;
 
-use super::{image::lacks_tag, image_policy, job::Job, mounts, name_files, selinux};
+use super::{env, image::lacks_tag, image_policy, job::Job, mounts, name_files, selinux};
 use crate::{
     devices::gpu_runtime,
     pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL},
@@ -57,7 +57,8 @@ pub(super) async fn container(
         service_links,
         ..job.facts()
     };
-    let env = spec::env::resolve(pod, container, &*job.executor.objects, &facts)
+    let env = env::resolve(job, container, facts)
+        .await
         .map_err(|error| error.to_string())?;
     let grant = grant(job, name);
     let mut vars = with_devices(env.vars, &grant.env);

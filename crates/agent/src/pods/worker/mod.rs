@@ -6,6 +6,7 @@ mod connect;
 mod connector;
 mod devices;
 mod engine_error;
+mod env;
 mod examine;
 mod execute;
 mod features;
