@@ -31,6 +31,10 @@ pub struct DriverSpec {
     pub volume_lifecycle_modes: Vec<Lifecycle>,
     /// The tokens of the pod's service account that the driver gets.
     pub token_requests: Vec<DriverToken>,
+    /// The tokens are among the request's secrets, and not in its volume context.
+    pub service_account_token_in_secrets: bool,
+    /// How often a node asks the driver again for the most volumes that it can have.
+    pub node_allocatable_update_period_seconds: Option<u64>,
 }
 
 /// Which volumes of a driver are given to a pod's `fsGroup`.
@@ -97,6 +101,8 @@ impl Default for DriverSpec {
             fs_group_policy: FsGroupPolicy::ReadWriteOnceWithFsType,
             volume_lifecycle_modes: vec![Lifecycle::Persistent],
             token_requests: Vec::new(),
+            service_account_token_in_secrets: false,
+            node_allocatable_update_period_seconds: None,
         }
     }
 }

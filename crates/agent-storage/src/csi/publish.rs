@@ -191,10 +191,7 @@ impl<'a> Calls<'a> {
             target_path: publication.target.display().to_string(),
             capability: Some(self.wanted.capability(&self.capabilities)),
             read_only,
-            secrets: secrets(
-                self.storage,
-                self.wanted.source.node_publish_secret_ref.as_deref(),
-            )?,
+            secrets: self.wanted.secrets_for_pod(self.storage).await?,
             volume_context: self.wanted.context_for_pod(self.storage).await?,
         })
     }

@@ -10,19 +10,24 @@ use std::{
 };
 
 use skep_agent_runtime::blocking::blocking;
-use skep_api::NodeCsiDriver;
+use skep_api::{Kind, NodeCsiDriver, ObjectKey, csi::DriverSpec};
 use skep_sys::{Backoff, Locked};
 use skep_volume_csi::{
     Socket,
     messages::{PluginInfo, Registration},
 };
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, timeout},
+};
 
 use super::{Plugin, directory::REGISTRY};
 use crate::Storage;
 
 const SCAN_EVERY: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(60);
+/// The least `nodeAllocatableUpdatePeriodSeconds`.
+const UPDATE_PERIOD_MIN: Duration = Duration::from_secs(10);
 
 /// A socket with its inode and the time of that: a registrar that restarts creates another at the same path.
 type SocketId = (PathBuf, [i128; 3]);
@@ -86,7 +91,62 @@ async fn keep(storage: Arc<Storage>, registrar: Socket) {
     if let Err(error) = registrar.notify(accepted).await {
         tracing::warn!(%error, "cannot confirm the registration of a CSI driver");
     }
-    std::future::pending::<()>().await;
+    follow_volume_limit(&storage, &registrar.0).await;
+}
+
+/// Asks the driver for the node's limit of volumes as often as its CSIDriver says. Runs for ever.
+async fn follow_volume_limit(storage: &Storage, registrar: &Path) {
+    let mut updates = storage.csi.updates.subscribe();
+    let mut asked_at = Instant::now();
+    loop {
+        match update_period(storage, registrar) {
+            Some((period, socket)) if asked_at.elapsed() >= period => {
+                update_volume_limit(storage, registrar, &socket).await;
+                asked_at = Instant::now();
+            }
+            Some((period, _)) => {
+                let _ = timeout(period.saturating_sub(asked_at.elapsed()), updates.changed()).await;
+            }
+            None => {
+                let _ = updates.changed().await;
+            }
+        }
+    }
+}
+
+fn update_period(storage: &Storage, registrar: &Path) -> Option<(Duration, Socket)> {
+    let state = storage.csi.state.locked();
+    let plugin = state
+        .plugins
+        .iter()
+        .find(|plugin| plugin.registrar == registrar)?;
+    let driver = storage
+        .objects
+        .csi(Kind::CSIDriver, ObjectKey::cluster(&plugin.driver.name));
+    let seconds = DriverSpec::of(driver.as_deref()).node_allocatable_update_period_seconds?;
+    Some((
+        Duration::from_secs(seconds).max(UPDATE_PERIOD_MIN),
+        plugin.socket.clone(),
+    ))
+}
+
+async fn update_volume_limit(storage: &Storage, registrar: &Path, socket: &Socket) {
+    match socket.node_info().await {
+        Ok(node) => storage.csi.update(|state| {
+            for plugin in state
+                .plugins
+                .iter_mut()
+                .filter(|plugin| plugin.registrar == registrar)
+            {
+                plugin.driver.volumes_max = volume_limit(node.volumes_max);
+            }
+        }),
+        Err(error) => tracing::warn!(%error, "cannot update the volume limit of a CSI driver"),
+    }
+}
+
+fn volume_limit(reported: i64) -> i32 {
+    reported.max(0).try_into().unwrap_or(i32::MAX)
 }
 
 async fn register(storage: &Storage, registrar: &Socket) -> bool {
@@ -143,7 +203,7 @@ async fn examine(storage: &Storage, registrar: &Socket, info: &PluginInfo) -> Re
         name: info.name.clone(),
         node_id: node.node_id,
         topology: node.topology.unwrap_or_default().segments,
-        volumes_max: node.volumes_max.max(0).try_into().unwrap_or(i32::MAX),
+        volumes_max: volume_limit(node.volumes_max),
     };
     let problem = driver.problem(&storage.csi.state.locked().labels);
     problem.map_or_else(

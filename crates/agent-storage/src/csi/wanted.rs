@@ -130,16 +130,26 @@ impl Wanted {
         if self.spec.pod_info_on_mount {
             context.extend(identity.map(|(key, value)| (format!("{PREFIX}/{key}"), value.to_owned())));
         }
-        if !self.spec.token_requests.is_empty() && !self.is_block() {
-            context.insert(
-                format!("{PREFIX}/serviceAccount.tokens"),
-                self.tokens(storage).await?,
-            );
+        if !self.spec.service_account_token_in_secrets {
+            context.extend(self.tokens(storage).await?);
         }
         Ok(context)
     }
 
-    async fn tokens(&self, storage: &Storage) -> Result<String> {
+    /// The values of `nodePublishSecretRef`, with the pod's tokens if the driver wants them there.
+    pub(super) async fn secrets_for_pod(&self, storage: &Storage) -> Result<Map> {
+        let mut values = secrets(storage, self.source.node_publish_secret_ref.as_deref())?;
+        if self.spec.service_account_token_in_secrets {
+            values.extend(self.tokens(storage).await?);
+        }
+        Ok(values)
+    }
+
+    /// Key and value for a request; `None` if the driver gets no tokens.
+    async fn tokens(&self, storage: &Storage) -> Result<Option<(String, String)>> {
+        if self.spec.token_requests.is_empty() || self.is_block() {
+            return Ok(None);
+        }
         let mut tokens = json!({});
         for request in &self.spec.token_requests {
             let seconds = request.expiration_seconds.unwrap_or(TOKEN_SECONDS);
@@ -155,7 +165,10 @@ impl Wanted {
             tokens[&request.audience] =
                 json!({ "token": issued.token, "expirationTimestamp": expires.whole_secs() });
         }
-        Ok(tokens.to_string())
+        Ok(Some((
+            format!("{PREFIX}/serviceAccount.tokens"),
+            tokens.to_string(),
+        )))
     }
 
     fn volume(&self) -> Option<&PersistentVolume> {

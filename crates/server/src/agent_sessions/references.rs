@@ -37,6 +37,12 @@ pub(super) fn needed_on(node: &str, object: &Object) -> BTreeSet<Reference> {
                 .chain([(Kind::VolumeAttachment, source.attachment(node))])
                 .collect()
         }),
+        Object::Node(own) => own
+            .status
+            .csi_drivers
+            .iter()
+            .map(|driver| (Kind::CSIDriver, ObjectKey::cluster(&driver.name)))
+            .collect(),
         _ => BTreeSet::new(),
     }
 }

@@ -277,6 +277,7 @@ pub(super) fn differs(before: &Object, after: &Object) -> bool {
                 before.spec != after.spec
                     || before.status.allocatable != after.status.allocatable
                     || before.status.volumes_in_use != after.status.volumes_in_use
+                    || before.status.csi_drivers != after.status.csi_drivers
             }
             _ => true,
         }

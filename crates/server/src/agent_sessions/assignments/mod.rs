@@ -6,7 +6,7 @@ use std::{
 };
 
 use skep_admission::older_agents;
-use skep_api::{Kind, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource as _, csi};
+use skep_api::{Kind, Object, ObjectKey, PersistentVolumeClaim, Pod, PodSpec, Resource as _, csi};
 use skep_state::State;
 
 use super::{
@@ -51,6 +51,7 @@ impl Assignments {
         let mut touched = self.follow(state, names, Kind::Pod);
         touched.extend(self.volumes_of(state, &touched));
         let touched = self.follow(state, touched, Kind::PersistentVolume);
+        let touched = self.follow(state, touched, Kind::Node);
         let sent = self.sent.get_or_insert_default();
         let mut message = skep_proto::Assignments {
             snapshot,
@@ -189,6 +190,14 @@ fn wanted<'a>(
                 || volume.holder().is_some_and(|claim| named.contains_key(&claim))
         }
         Object::ImagePolicy(_) => checks_images(state, node),
+        Object::Namespace(namespace)
+            if namespace
+                .metadata
+                .labels
+                .contains_key(PodSpec::USER_NAMESPACES_OPTIONAL.0) =>
+        {
+            older_agents::knows(state, node, Kind::ImagePolicy) && named.contains_key(name)
+        }
         Object::Namespace(_) | Object::ScanReport(_) => {
             checks_images(state, node) && named.contains_key(name)
         }
