@@ -291,6 +291,10 @@ impl Runtime for Docker {
         processes::signal(&self.client().await?, id, signal).await
     }
 
+    async fn user(&self, id: &str) -> Option<skep_api::LinuxContainerUser> {
+        processes::user(id, self.container(id).await.ok()??.pid)
+    }
+
     async fn processes(&self, id: &str) -> Result<Vec<Vec<String>>, RuntimeError> {
         processes::list(&self.client().await?, id).await
     }

@@ -179,6 +179,11 @@ pub trait Runtime: Send + Sync + 'static {
         ))
     }
 
+    /// The user of a container's first process, by the machine's ids; `None` if the process cannot be seen.
+    async fn user(&self, _id: &str) -> Option<skep_api::LinuxContainerUser> {
+        None
+    }
+
     /// Attaches to a container's main process. The exit code is the container's, or 0 after detaching.
     async fn attach(&self, _id: &str, _spec: AttachSpec) -> Result<Exec, RuntimeError> {
         Err(RuntimeError::Invalid(

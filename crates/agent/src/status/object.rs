@@ -18,6 +18,12 @@ const IMAGES_MAX: usize = 50;
 /// The most reported names of an image.
 const IMAGE_NAMES_MAX: usize = 5;
 
+/// kube-scheduler places pods that use these only on nodes that declare them. Sorted.
+const DECLARED_FEATURES: [&str; 2] = [
+    "InPlacePodLevelResourcesVerticalScaling",
+    "RestartAllContainersOnContainerExits",
+];
+
 /// The inputs for a Node object.
 pub(super) struct NodeView<'a> {
     pub(super) config: &'a AgentConfig,
@@ -125,6 +131,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         upgrade: view.config.host.as_ref().and_then(skep_upgrade::Host::report),
         load_balancer_ips: view.announced.clone(),
         storage_drivers: storage_drivers(),
+        declared_features: DECLARED_FEATURES.map(str::to_owned).into(),
         csi_drivers: view.csi.drivers(),
         volumes_in_use: view.csi.volumes_in_use(),
         runtime_handlers: engine.info.as_ref().map(runtime_handlers).unwrap_or_default(),

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Container, is_default};
+use crate::{Container, Pod, is_default};
 
 /// Restart policy of a single container, overriding the pod's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,4 +76,9 @@ impl Container {
         let mut rules = self.restart_policy_rules.iter();
         rules.find(|rule| rule.matches(exit_code))?.action
     }
+}
+
+impl Pod {
+    /// Condition of a pod from an exit with `RestartAllContainers` until its first container starts again.
+    pub const ALL_CONTAINERS_RESTARTING: &str = "AllContainersRestarting";
 }

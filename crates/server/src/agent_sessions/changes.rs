@@ -13,7 +13,9 @@ use super::limits;
 use crate::agent_registry::Merge;
 
 /// The conditions that a report replaces, or removes by leaving them out.
-const REPORTED: [&str; 7] = [
+const REPORTED: [&str; 9] = [
+    "PodReadyToStartContainers",
+    Pod::ALL_CONTAINERS_RESTARTING,
     "Initialized",
     "ContainersReady",
     "Ready",
@@ -78,6 +80,12 @@ fn keep_foreign(stored: &Pod, mut status: PodStatus) -> PodStatus {
         |name: &str| !REPORTED.contains(&name) && !stored.readiness_gates().any(|gate| gate == name);
     let mut conditions = stored.status.conditions.clone();
     conditions.retain(|condition| is_foreign(&condition.r#type));
+    for scheduled in conditions
+        .iter_mut()
+        .filter(|condition| condition.r#type == "PodScheduled")
+    {
+        scheduled.observed_generation = scheduled.observed_generation.max(status.observed_generation);
+    }
     status
         .conditions
         .retain(|reported| Condition::find(&conditions, &reported.r#type).is_none());

@@ -2,7 +2,7 @@
 
 use skep_api::{
     Kind, Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeEngine, NodeStatus, Resource, Time,
-    csi, node_limits,
+    csi, format::KUBERNETES_1_36_SINCE, node_limits,
 };
 use skep_state::{Change, State};
 
@@ -44,6 +44,9 @@ pub(super) fn in_format(reported: &NodeStatus, format: u32) -> NodeStatus {
     }
     if format < NodeEngine::SINCE {
         status.engine = None;
+    }
+    if format < KUBERNETES_1_36_SINCE {
+        status.declared_features.clear();
     }
     if format < csi::SINCE {
         status.csi_drivers.clear();

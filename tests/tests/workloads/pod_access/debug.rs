@@ -34,7 +34,11 @@ fn a_debug_container_sees_its_targets_processes_and_network_and_leaves_the_pod_a
         "cat\n"
     );
 
-    let status = status_with(&cluster, "web", r#""exitCode":4"#);
+    let mut status = status_with(&cluster, "web", r#""exitCode":4"#);
+    // Each debug container is a new generation of the pod.
+    for condition in status["conditions"].as_array_mut().expect("a list") {
+        condition["observedGeneration"] = 1.into();
+    }
     for field in ["containerStatuses", "conditions"] {
         assert_eq!(status[field], before["status"][field]);
     }

@@ -1,14 +1,18 @@
-//! A pod's conditions: PodScheduled, Initialized, ContainersReady, Ready, DisruptionTarget once it is evicted, and those of a resize and of
-//! image volumes.
+//! A pod's conditions: the five that every pod has, and those of an eviction, a restart of all containers, a resize and image volumes.
 
 use std::collections::BTreeMap;
 
-use skep_api::{Condition, ConditionStatus, ContainerStatus, Node, PodPhase, Time, stack::IMAGE_VOLUMES};
+use skep_agent_node::spec::needs_holder;
+use skep_api::{
+    Condition, ConditionStatus, ContainerStatus, Node, Pod, PodPhase, Time, stack::IMAGE_VOLUMES,
+};
 
-use super::{Desired, Observed, resize};
+use super::{Address, Desired, Observed, Run, VolumeState, Work, resize, restart};
 
 /// Condition of a pod that ended because of its node, not by itself.
 const DISRUPTION: &str = "DisruptionTarget";
+
+const READY_TO_START: &str = "PodReadyToStartContainers";
 
 const SHUTDOWN_MESSAGE: &str = "the pod is stopped for a shutdown of its node";
 
@@ -39,23 +43,14 @@ pub(super) fn conditions(
         })
         .cloned();
     let dated = |name: &str, (reason, message): (&str, String)| {
-        let status = if reason.is_empty() || (name == "Initialized" && reason == "PodCompleted") {
-            ConditionStatus::True
-        } else {
-            ConditionStatus::False
-        };
-        let since = known(name)
-            .filter(|known| known.status == status)
-            .and_then(|known| known.last_transition_time);
+        let holds = reason.is_empty() || (name == "Initialized" && reason == "PodCompleted");
         Condition {
-            r#type: name.to_owned(),
-            status,
             reason: reason.to_owned(),
             message,
-            last_transition_time: since.or(Some(now.whole_secs())),
-            ..Condition::default()
+            ..plain(observed, name, holds, now)
         }
     };
+    let has_ended = matches!(phase, PodPhase::Succeeded | PodPhase::Failed);
     let ready = match phase {
         PodPhase::Pending | PodPhase::Running if desired.suspension.is_some() => {
             (Node::SHUTDOWN, SHUTDOWN_MESSAGE.to_owned())
@@ -67,6 +62,12 @@ pub(super) fn conditions(
         dated("Initialized", initialized(phase, inits, sidecars, apps)),
         dated("Ready", ready.clone()),
         dated("ContainersReady", ready),
+        plain(
+            observed,
+            READY_TO_START,
+            !has_ended && is_ready_to_start(desired, observed),
+            now,
+        ),
     ];
     let evicted = disruption(observed, phase).map(|why| Condition {
         last_transition_time: Some(now.whole_secs()),
@@ -75,10 +76,53 @@ pub(super) fn conditions(
     conditions.extend(known(DISRUPTION).cloned().or(evicted));
     let reported = known(IMAGE_VOLUMES);
     conditions.extend(image_volumes(observed, reported, now).or_else(|| reported.cloned()));
-    if !matches!(phase, PodPhase::Succeeded | PodPhase::Failed) {
+    if !has_ended {
         conditions.extend(resize::conditions(desired, observed, now));
     }
+    let is_restarting =
+        !has_ended && desired.ending.is_none() && restart::is_between_rounds(desired, observed);
+    if is_restarting || known(Pod::ALL_CONTAINERS_RESTARTING).is_some() {
+        conditions.push(plain(
+            observed,
+            Pod::ALL_CONTAINERS_RESTARTING,
+            is_restarting,
+            now,
+        ));
+    }
+    for condition in &mut conditions {
+        condition.observed_generation = desired.pod.metadata.generation;
+    }
     conditions
+}
+
+/// A condition without a reason.
+fn plain(observed: &Observed, name: &str, holds: bool, now: Time) -> Condition {
+    let status = if holds {
+        ConditionStatus::True
+    } else {
+        ConditionStatus::False
+    };
+    let known = Condition::find(&observed.status.conditions, name).filter(|known| known.status == status);
+    Condition {
+        last_transition_time: known
+            .and_then(|known| known.last_transition_time)
+            .or(Some(now.whole_secs())),
+        ..Condition::new(name, status, "", "")
+    }
+}
+
+/// True once the pod has its volumes and its network. If a container starts at once, both are reported in one write.
+fn is_ready_to_start(desired: &Desired, observed: &Observed) -> bool {
+    if observed.runs.values().flatten().any(Run::is_running) {
+        return true;
+    }
+    let has_network = (desired.pod.spec.host_network || observed.address != Address::None)
+        && (!needs_holder(&desired.pod) || observed.holder.as_ref().is_some_and(Run::is_running));
+    let is_delayed = !observed.runs.is_empty()
+        || !observed.failed.is_empty()
+        || observed.working.iter().any(|work| matches!(work, Work::Image(_)));
+    let was_ready = Condition::is_true(&observed.status.conditions, READY_TO_START);
+    has_network && (was_ready || is_delayed && matches!(observed.volumes, VolumeState::Ready { .. }))
 }
 
 /// Why the node has ended the pod for good, if it has.

@@ -3,7 +3,7 @@
 use skep_agent_runtime::RunState;
 use skep_api::{
     Container, ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
-    ContainerStatus, Node, Time,
+    ContainerStatus, Node, RecursiveReadOnly, Time, VolumeMount, VolumeMountStatus,
 };
 use skep_proto::pod_messages;
 
@@ -12,7 +12,7 @@ use super::{
     goal::Goal,
     next::{Next, ended_for_good, is_resumed, next},
     plan::Plan,
-    resize,
+    resize, restart,
     run::container_id,
     startup::{self, probe_state},
 };
@@ -34,7 +34,26 @@ pub(super) fn container_status(
             .unwrap_or_default(),
         allocated_resources: container.resources.requests.clone(),
         resources: resize::actual(observed, container).map(Box::new),
+        volume_mounts: container.volume_mounts.iter().map(mount_status).collect(),
+        stop_signal: container
+            .lifecycle
+            .as_ref()
+            .and_then(|lifecycle| lifecycle.stop_signal.clone()),
         ..of_runs(desired, observed, container, role, goal, now, plan)
+    }
+}
+
+fn mount_status(mount: &VolumeMount) -> VolumeMountStatus {
+    let is_recursive = mount.recursive_read_only == Some(RecursiveReadOnly::Enabled);
+    VolumeMountStatus {
+        name: mount.name.clone(),
+        mount_path: mount.mount_path.clone(),
+        read_only: mount.read_only,
+        recursive_read_only: mount.read_only.then_some(if is_recursive {
+            RecursiveReadOnly::Enabled
+        } else {
+            RecursiveReadOnly::Disabled
+        }),
     }
 }
 
@@ -77,6 +96,12 @@ fn of_runs(
             .max(known.map_or(0, |status| status.restart_count)),
         image: container.image.clone(),
         image_id: run.image_id.clone(),
+        user: run.user.clone().or_else(|| {
+            known
+                .filter(|status| status.container_id == container_id(&run.id))?
+                .user
+                .clone()
+        }),
         container_id: container_id(&run.id),
         ..ContainerStatus::default()
     }
@@ -124,6 +149,9 @@ fn state(
                     Some(why) => waiting(why),
                     // A reported end would be final.
                     None if run.was_suspended => waiting(reason(Node::SHUTDOWN, "")),
+                    None if run.round < restart::round(desired, observed) => {
+                        waiting(reason(restart::RESTARTING_ALL, ""))
+                    }
                     None if is_resumed(desired, container, run) => waiting(reason("ContainerCreating", "")),
                     None => terminated(run, now),
                 }

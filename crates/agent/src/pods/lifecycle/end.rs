@@ -195,7 +195,7 @@ pub(super) fn plan_sidecars_of_done(
 }
 
 /// True while an action is running that may create something.
-fn is_starting(observed: &Observed) -> bool {
+pub(super) fn is_starting(observed: &Observed) -> bool {
     observed
         .working
         .iter()

@@ -248,7 +248,7 @@ fn times_of_transition_move_only_with_their_condition() {
     let first = transcript(&story);
     story.pass(100).settle();
     assert_eq!(transcript(&story), first);
-    expect!["PodScheduled=True@1970-01-01T00:00:07Z Initialized=True@1970-01-01T00:16:40Z Ready=True@1970-01-01T00:16:40Z ContainersReady=True@1970-01-01T00:16:40Z "].assert_eq(&first);
+    expect!["PodScheduled=True@1970-01-01T00:00:07Z Initialized=True@1970-01-01T00:16:40Z Ready=True@1970-01-01T00:16:40Z ContainersReady=True@1970-01-01T00:16:40Z PodReadyToStartContainers=True@1970-01-01T00:16:40Z "].assert_eq(&first);
     story.exits("web", 1).settle().exits("web", 1).settle();
-    expect!["PodScheduled=True@1970-01-01T00:00:07Z Initialized=True@1970-01-01T00:16:40Z Ready=False@1970-01-01T00:18:20Z ContainersReady=False@1970-01-01T00:18:20Z "].assert_eq(&transcript(&story));
+    expect!["PodScheduled=True@1970-01-01T00:00:07Z Initialized=True@1970-01-01T00:16:40Z Ready=False@1970-01-01T00:18:20Z ContainersReady=False@1970-01-01T00:18:20Z PodReadyToStartContainers=True@1970-01-01T00:16:40Z "].assert_eq(&transcript(&story));
 }

@@ -257,6 +257,7 @@ impl Story {
         let mut run = Run {
             id,
             sandbox: sandbox(&self.desired, &self.observed).to_owned(),
+            round: super::round(&self.desired, &self.observed),
             joined: self.observed.holder.is_some(),
             attempt,
             crashes,

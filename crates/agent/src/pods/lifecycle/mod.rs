@@ -12,6 +12,7 @@ mod next;
 mod observed;
 mod plan;
 mod resize;
+mod restart;
 mod run;
 mod sandbox;
 mod start;
@@ -33,6 +34,8 @@ mod options_tests;
 #[cfg(test)]
 mod resize_tests;
 #[cfg(test)]
+mod restart_tests;
+#[cfg(test)]
 mod sidecar_tests;
 #[cfg(test)]
 mod step_tests;
@@ -44,7 +47,8 @@ pub(crate) use desired::{Desired, Obstacle, REJECTED, Role, Suspension};
 pub(crate) use ephemeral::{Namespaces, namespaces};
 pub(crate) use observed::{Address, Failure, Hook, Image, Observed, Probed, VolumeState};
 pub(crate) use resize::adopted_resources;
-pub(crate) use run::{CRASHES_LABEL, HOLDER, IMAGE_LABEL, RESOURCES_LABEL, Run, SANDBOX_LABEL};
+pub(crate) use restart::round;
+pub(crate) use run::{CRASHES_LABEL, HOLDER, IMAGE_LABEL, RESOURCES_LABEL, ROUND_LABEL, Run, SANDBOX_LABEL};
 pub(crate) use sandbox::sandbox;
 pub(crate) use status_events::status_events;
 pub(crate) use step::step;

@@ -2,11 +2,15 @@
 
 use skep_agent_runtime::RunState;
 use skep_api::{
-    Container, RestartPolicy, Time,
+    Container, Time,
     stack::{ContainerOptions, Restart},
 };
 
-use super::{Desired, Observed, Role, Run, backoff, resize, sandbox::is_present};
+use super::{
+    Desired, Observed, Role, Run, backoff, resize,
+    restart::{ends_round, exit_code, is_between_rounds, is_restarted, round},
+    sandbox::is_present,
+};
 
 /// The next action for a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,13 +59,7 @@ pub(super) fn next<'a>(
             attempt => Next::Start { attempt, crashes: 0 },
         };
     };
-    let RunState::Exited {
-        code,
-        started,
-        finished,
-        ..
-    } = &run.state
-    else {
+    if !run.is_over() {
         return if run.is_running() {
             Next::Running(run)
         } else if is_changed(desired, run, container) || !is_present(desired, observed, run) {
@@ -69,33 +67,48 @@ pub(super) fn next<'a>(
         } else {
             Next::Resume(run)
         };
-    };
-    // Whatever its exit code, a suspended run has neither finished its work nor crashed.
-    let well = *code == 0 && started.is_some() && !run.was_suspended;
+    }
+    let well = exit_code(run) == Some(0);
     let attempt = next_attempt(observed, container).max(run.attempt + 1);
+    if ends_round(desired, observed, container, run) {
+        return after_backoff(run, attempt, now);
+    }
+    if role != Role::Ephemeral && run.round < round(desired, observed) {
+        return Next::Start {
+            attempt,
+            crashes: run.crashes,
+        };
+    }
     if role == Role::Init && !is_present(desired, observed, run) {
         return Next::Start { attempt, crashes: 0 };
     }
     if !(role == Role::Init && well) && is_changed(desired, run, container) {
         return Next::Start { attempt, crashes: 0 };
     }
-    if run.was_suspended && is_restarted(desired.pod.spec.restart_policy, role, false) {
-        return Next::Start { attempt, crashes: 0 };
-    }
-    if !is_restarted(desired.pod.spec.restart_policy, role, well) {
+    if !is_restarted(desired, container, role, exit_code(run)) {
         return Next::Over { well };
+    }
+    if run.was_suspended {
+        return Next::Start { attempt, crashes: 0 };
     }
     if !(own_policy(desired, container).allows(well, run.attempt) || was_interrupted(desired, observed, run))
     {
         return Next::Over { well };
     }
-    let lasted = started.map_or(std::time::Duration::ZERO, |started| finished.since(started));
+    after_backoff(run, attempt, now)
+}
+
+fn after_backoff(run: &Run, attempt: u32, now: Time) -> Next<'static> {
+    let finished = run.ended();
+    let lasted = run
+        .started()
+        .map_or(std::time::Duration::ZERO, |started| finished.since(started));
     let crashes = if lasted >= backoff::RESET_AFTER {
         0
     } else {
         run.crashes.saturating_add(1)
     };
-    let until = backoff::until(*finished, backoff::restart(crashes), now);
+    let until = backoff::until(finished, backoff::restart(crashes), now);
     if until <= now {
         Next::Start { attempt, crashes }
     } else {
@@ -123,7 +136,21 @@ pub(super) fn is_resumed(desired: &Desired, container: &Container, run: &Run) ->
 /// For a container that its own policy keeps from running again, by its reported end: true if it has succeeded.
 pub(super) fn ended_for_good(desired: &Desired, observed: &Observed, container: &Container) -> Option<bool> {
     let status = observed.status.container(&container.name)?;
-    let well = status.state.terminated.as_ref()?.exit_code == 0;
+    let code = status.state.terminated.as_ref()?.exit_code;
+    let well = code == 0;
+    let is_main = desired
+        .pod
+        .spec
+        .containers
+        .iter()
+        .any(|main| main.name == container.name);
+    if is_main
+        && container.restart_policy.is_some()
+        && !is_restarted(desired, container, Role::Main, Some(code))
+        && !is_between_rounds(desired, observed)
+    {
+        return Some(well);
+    }
     let restarts = u32::try_from(status.restart_count).unwrap_or(0);
     (!own_policy(desired, container).allows(well, restarts)).then_some(well)
 }
@@ -144,15 +171,4 @@ fn next_attempt(observed: &Observed, container: &Container) -> u32 {
         .container(&container.name)
         .filter(|status| !status.container_id.is_empty());
     known.map_or(0, |status| u32::try_from(status.restart_count).unwrap_or(0) + 1)
-}
-
-/// Sidecars are restarted under every policy, ephemeral containers under none.
-fn is_restarted(policy: RestartPolicy, role: Role, well: bool) -> bool {
-    match policy {
-        _ if role == Role::Sidecar => true,
-        _ if role == Role::Ephemeral => false,
-        RestartPolicy::Always => !(role == Role::Init && well),
-        RestartPolicy::OnFailure => !well,
-        RestartPolicy::Never => false,
-    }
 }

@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 use serde::de::DeserializeOwned;
 use skep_agent_node::spec::{ContainerKind, ContainerLabels, label};
 use skep_agent_runtime::{Container, ContainerId, ContainerNetwork, RunState};
-use skep_api::{FromValue, ResourceRequirements, Time, stack::HealthCheck};
+use skep_api::{ContainerUser, FromValue, ResourceRequirements, Time, stack::HealthCheck};
 
 /// The container name of a pod's holder.
 pub(crate) const HOLDER: &str = "POD";
@@ -15,6 +15,9 @@ pub(crate) const CRASHES_LABEL: &str = "skep.io/crashes";
 
 /// Label with the [`super::sandbox`] in which a run was started.
 pub(crate) const SANDBOX_LABEL: &str = "skep.io/sandbox";
+
+/// Label with the [`super::round`] of a run, unless that is 0.
+pub(crate) const ROUND_LABEL: &str = "skep.io/round";
 
 /// Label with the image as the pod states it; the engine may know it by another name.
 pub(crate) const IMAGE_LABEL: &str = "skep.io/image";
@@ -30,6 +33,8 @@ pub(crate) struct Run {
     pub(crate) attempt: u32,
     /// Consecutive crashes before this run.
     pub(crate) crashes: u32,
+    /// How often all of the pod's containers were restarted before this run.
+    pub(crate) round: u32,
     /// The sandbox in which it was started; empty if unknown.
     pub(crate) sandbox: String,
     /// True if it is in another container's network namespace, or the node's.
@@ -43,6 +48,8 @@ pub(crate) struct Run {
     /// The image's id.
     pub(crate) image_id: String,
     pub(crate) state: RunState,
+    /// The user of its first process, if this agent has seen that start.
+    pub(crate) user: Option<Box<ContainerUser>>,
     /// Its termination message.
     pub(crate) termination_message: String,
     /// The health check that gives its probes, in place of the container's own.
@@ -84,6 +91,7 @@ impl Run {
     pub(crate) fn labelled(labels: &BTreeMap<String, String>) -> Self {
         Self {
             crashes: document(labels, CRASHES_LABEL).unwrap_or(0),
+            round: document(labels, ROUND_LABEL).unwrap_or(0),
             sandbox: labels.get(SANDBOX_LABEL).cloned().unwrap_or_default(),
             resources: document(labels, RESOURCES_LABEL),
             health_check: document(labels, label::HEALTH_CHECK),
@@ -134,6 +142,7 @@ impl Run {
 
     /// Merges a newer report of the engine. An exit is final, so it wins over reports that arrive late.
     pub(crate) fn merge(&mut self, newer: Self) {
+        self.user = self.user.take().or_else(|| newer.user.clone());
         if !self.is_over() || newer.is_over() {
             let words = std::mem::take(&mut self.termination_message);
             let started = self.started();
@@ -142,6 +151,7 @@ impl Run {
             *self = Self {
                 resources,
                 ended_unseen: self.ended_unseen,
+                user: self.user.take(),
                 ..newer
             };
             if let (RunState::Running { started: theirs }, Some(ours)) = (&mut self.state, started) {

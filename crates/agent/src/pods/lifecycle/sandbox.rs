@@ -4,7 +4,7 @@
 
 use skep_agent_node::spec::needs_holder;
 
-use super::{Desired, Observed, Run};
+use super::{Desired, Observed, Run, restart::round};
 
 /// The current sandbox: the holder's id, or the machine's boot id if the pod has no holder.
 pub(crate) fn sandbox<'a>(desired: &Desired, observed: &'a Observed) -> &'a str {
@@ -15,7 +15,8 @@ pub(crate) fn sandbox<'a>(desired: &Desired, observed: &'a Observed) -> &'a str 
     }
 }
 
-/// True if a run belongs to the current sandbox. Runs without this information, from older versions, do.
+/// True if a run belongs to the current sandbox and round. Runs without this information, from older versions, do.
 pub(super) fn is_present(desired: &Desired, observed: &Observed, run: &Run) -> bool {
-    run.sandbox.is_empty() || run.sandbox == sandbox(desired, observed)
+    (run.sandbox.is_empty() || run.sandbox == sandbox(desired, observed))
+        && run.round >= round(desired, observed)
 }

@@ -1,5 +1,7 @@
 //! Startup: volumes, address, holder, images, init containers one by one, then the others; and restarts.
 
+use std::time::Duration;
+
 use skep_agent_node::spec::needs_holder;
 use skep_api::{Container, Time};
 
@@ -9,7 +11,7 @@ use super::{
     ephemeral,
     next::{Next, is_changed, next},
     plan::Plan,
-    resize,
+    resize, restart,
     startup::{hook_is_pending, unfinished_init},
 };
 
@@ -21,6 +23,9 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
     let address = plan_address(desired, observed, plan);
     let devices = plan_devices(desired, observed, plan);
     let holder = plan_holder(desired, observed, now, address, plan);
+    if plan_end_of_round(desired, observed, now, plan) {
+        return;
+    }
     for (container, _) in desired.containers() {
         if let Some(run) = observed.latest(&container.name).filter(|run| run.is_running()) {
             plan_running(desired, observed, now, container, run, plan);
@@ -45,6 +50,37 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
         advance(observed, container, &next, placed, plan);
     }
     remove_old_runs(observed, plan);
+}
+
+/// Kills the containers of a round that has ended. True until the next may begin, after the backoff of the one that has ended it.
+fn plan_end_of_round(desired: &Desired, observed: &Observed, now: Time, plan: &mut Plan<'_>) -> bool {
+    if !restart::is_between_rounds(desired, observed) {
+        return false;
+    }
+    let ending = Ending {
+        grace: Duration::ZERO,
+        pre_stop: false,
+    };
+    let mut waits = end::is_starting(observed);
+    for (container, role) in desired.containers().filter(|(_, role)| *role != Role::Ephemeral) {
+        let name = &container.name;
+        match next(desired, observed, container, role, now) {
+            Next::Running(run) => {
+                if end::stop(observed, now, name, run, ending, plan) {
+                    plan.emit_event(
+                        name,
+                        false,
+                        "Killing",
+                        format!("Stopping container {name} to restart all containers"),
+                    );
+                }
+            }
+            Next::Wait { until, .. } => plan.requeue_at(until),
+            _ => continue,
+        }
+        waits = true;
+    }
+    waits
 }
 
 /// The containers that should run now: the next init container and the sidecars before it, or all long-running ones.
@@ -193,7 +229,7 @@ fn plan_running(
     }
 }
 
-fn probe_grace(container: &Container, probe: &str) -> Option<std::time::Duration> {
+fn probe_grace(container: &Container, probe: &str) -> Option<Duration> {
     let probe = if probe == "startup" {
         &container.startup_probe
     } else {

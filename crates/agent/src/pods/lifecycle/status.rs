@@ -1,13 +1,14 @@
 //! Computes a pod's status.
 
 use skep_agent_node::spec::qos_class;
-use skep_api::{ContainerStatus, PodIp, PodPhase, PodStatus, RestartPolicy, Time};
+use skep_api::{ContainerStatus, PodIp, PodPhase, PodStatus, Time};
 
 use super::{
-    Address, Desired, Observed, Role, conditions,
+    Address, Desired, Observed, REJECTED, Role, conditions,
     container_status::container_status,
     goal::{Cause, DEADLINE_EXCEEDED, EVICTED, Goal, REFUSED},
     plan::Plan,
+    restart::is_restarted,
 };
 
 /// Computes the status; requeues `plan` for when it will change with time.
@@ -32,23 +33,30 @@ pub(super) fn status(
     let (sidecars, runs_to_end) = split(desired, &inits);
     let phase = phase(desired, observed, goal, &inits, &apps);
     let (reason, message) = cause(desired, observed, goal, phase);
+    let summary = PodStatus {
+        phase,
+        message,
+        reason,
+        start_time: observed.status.start_time.or(Some(now.whole_secs())),
+        qos_class: Some(qos_class(&desired.pod)),
+        observed_generation: desired.pod.metadata.generation,
+        ..PodStatus::default()
+    };
+    if summary.message.starts_with(REJECTED) {
+        return summary;
+    }
     let (host_ips, pod_ips) = addresses(desired, observed);
     let first = |all: &[PodIp]| all.first().map(|one| one.ip.clone()).unwrap_or_default();
     PodStatus {
-        phase,
         conditions: conditions::conditions(desired, observed, phase, (&runs_to_end, &sidecars), &apps, now),
-        message,
-        reason,
         host_ip: first(&host_ips),
         host_ips,
         pod_ip: first(&pod_ips),
         pod_ips,
-        start_time: observed.status.start_time.or(Some(now.whole_secs())),
         init_container_statuses: inits,
         container_statuses: apps,
         ephemeral_container_statuses: ephemeral,
-        qos_class: Some(qos_class(&desired.pod)),
-        ..PodStatus::default()
+        ..summary
     }
 }
 
@@ -115,21 +123,29 @@ fn phase(
         _ if matches!(before, PodPhase::Succeeded | PodPhase::Failed) => return before,
         _ => {}
     }
-    let policy = desired.pod.spec.restart_policy;
-    let failed = |status: &ContainerStatus| {
+    let end = |status: &ContainerStatus| {
+        let code = status.state.terminated.as_ref()?.exit_code;
         let was_suspended = observed.latest(&status.name).is_some_and(|run| run.was_suspended);
-        status
-            .state
-            .terminated
-            .as_ref()
-            .is_some_and(|end| end.exit_code != 0 || was_suspended)
+        Some((!was_suspended).then_some(code))
+    };
+    let failed = |status: &ContainerStatus| end(status).is_some_and(|code| code != Some(0));
+    let is_final = |status: &ContainerStatus, role| {
+        let container = desired.pod.spec.container(&status.name);
+        container
+            .zip(end(status))
+            .is_some_and(|(container, code)| !is_restarted(desired, container, role, code))
     };
     let (sidecars, runs_to_end) = split(desired, inits);
+    if runs_to_end
+        .iter()
+        .any(|status| failed(status) && is_final(status, Role::Init))
+    {
+        return PodPhase::Failed;
+    }
     let initialized =
         runs_to_end.iter().all(|status| status.ready) && sidecars.iter().all(|s| s.started == Some(true));
     if !initialized && apps.iter().all(|status| status.container_id.is_empty()) {
-        let over = policy == RestartPolicy::Never && runs_to_end.iter().any(|status| failed(status));
-        return if over { PodPhase::Failed } else { PodPhase::Pending };
+        return PodPhase::Pending;
     }
     let has_run = |status: &ContainerStatus| status.last_state.terminated.is_some();
     let waiting = apps
@@ -139,11 +155,12 @@ fn phase(
     let ends = goal != Goal::Run;
     // Sidecars are stopped after the others; until then the pod is not completed.
     let attended = !ends && sidecars.iter().any(|status| status.state.running.is_some());
+    let is_done = all_over && (ends || apps.iter().all(|status| is_final(status, Role::Main)));
     if all_over && attended {
         PodPhase::Running
-    } else if all_over && !apps.iter().any(failed) && (ends || policy != RestartPolicy::Always) {
+    } else if is_done && !apps.iter().any(failed) {
         PodPhase::Succeeded
-    } else if all_over && (ends || policy == RestartPolicy::Never) {
+    } else if is_done {
         PodPhase::Failed
     } else if waiting && before != PodPhase::Running {
         PodPhase::Pending

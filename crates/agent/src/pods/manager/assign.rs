@@ -281,7 +281,8 @@ impl Manager {
 fn same_metadata(old: &Pod, new: &Pod) -> bool {
     let old = &old.metadata;
     let new = &new.metadata;
-    old.labels == new.labels
+    old.generation == new.generation
+        && old.labels == new.labels
         && old.annotations == new.annotations
         && old.deletion_timestamp == new.deletion_timestamp
         && old.deletion_grace_period_seconds == new.deletion_grace_period_seconds

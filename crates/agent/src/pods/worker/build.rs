@@ -15,7 +15,7 @@ use skep_net_plan::names::ResolvConf;
 use super::{env, image::lacks_tag, image_policy, job::Job, mounts, name_files, selinux};
 use crate::{
     devices::gpu_runtime,
-    pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL},
+    pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, ROUND_LABEL, SANDBOX_LABEL},
 };
 
 pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {
@@ -106,6 +106,9 @@ pub(super) async fn container(
     spec.recursive_read_only = recursive_read_only(container, &spec.mounts).await?;
     spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
     spec.labels.insert(SANDBOX_LABEL.to_owned(), job.sandbox.clone());
+    if job.round > 0 {
+        spec.labels.insert(ROUND_LABEL.to_owned(), job.round.to_string());
+    }
     spec.labels
         .insert(IMAGE_LABEL.to_owned(), container.image.clone());
     let resources = serde_json::to_string(&container.resources).expect("resources are a document");
@@ -149,6 +152,8 @@ async fn with_name_files(
                     &pod,
                     &ipv6.pod_ips(&address.to_string(), false),
                     domain.as_deref(),
+                    // Docker before 26 switches IPv6 off in a network that it sets up.
+                    skips_setup && name_files::has_ipv6_loopback(),
                 ),
                 None => {
                     spec::hosts_file_of_node(&pod, &std::fs::read_to_string("/etc/hosts").unwrap_or_default())

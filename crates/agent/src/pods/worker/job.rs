@@ -61,6 +61,8 @@ pub(super) struct Job {
     pub(super) joins: Option<Namespaces>,
     /// The sandbox of containers that are started now.
     pub(super) sandbox: String,
+    /// Their round.
+    pub(super) round: u32,
     /// Images that are there, by container.
     pub(super) images: BTreeMap<String, ImageInfo>,
     /// Volumes are there already and only need new contents.

@@ -8,6 +8,7 @@ use skep_agent_node::{
 };
 use skep_agent_runtime::{ContainerNetwork, ContainerSpec, NetworkMode, RunState, RuntimeError};
 use skep_agent_storage::{self as storage, Held};
+use skep_api::ContainerUser;
 
 use super::{
     build, connect,
@@ -87,7 +88,7 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> ActionResult {
     match found.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))? {
         None => Ok(vec![Observation::Gone(id.to_owned())]),
         Some(container) => {
-            let Some((_, run)) = examine(
+            let Some((_, mut run)) = examine(
                 &*job.executor.runtime,
                 &job.executor.volumes,
                 &job.desired,
@@ -107,7 +108,7 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> ActionResult {
             }
             let _volumes = hold_volumes(job).await?;
             let _permit = job.executor.starts.acquire().await;
-            let result = start(job, &run.id, container.network != ContainerNetwork::Shared).await;
+            let result = start(job, &mut run, container.network != ContainerNetwork::Shared).await;
             started(job, name, run, result).await
         }
     }
@@ -155,7 +156,7 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
             continue;
         }
         run.id = created(job, name, answer).await?;
-        let result = start(job, &run.id, connects).await;
+        let result = start(job, &mut run, connects).await;
         if !result
             .as_ref()
             .is_err_and(|error| relax(job, name, &mut spec, prefers_crun, error))
@@ -224,17 +225,32 @@ async fn created(
 }
 
 /// Starts it; where the agent connects pods and the network namespace is this container's, `connects`, it connects the pod.
-async fn start(job: &Job, id: &str, connects: bool) -> Result<(), RuntimeError> {
-    if !job.executor.config.connects_pods() {
-        return start_with_retries(job, id).await;
+async fn start(job: &Job, run: &mut Run, connects: bool) -> Result<(), RuntimeError> {
+    let has_own_network = job.executor.config.connects_pods();
+    if has_own_network {
+        connect::serve_names(&job.executor.network, &job.executor.config, &job.desired.pod).await?;
+        job.executor.runtime.start(&run.id).await?;
+    } else {
+        start_with_retries(job, &run.id).await?;
     }
-    connect::serve_names(&job.executor.network, &job.executor.config, &job.desired.pod).await?;
-    job.executor.runtime.start(id).await?;
-    if connects {
-        connect::begin(job, id).await
+    // Before the gate lets the process go on, which may then change its user or exit.
+    run.user = user(job, &run.id).await;
+    if has_own_network && connects {
+        connect::begin(job, &run.id).await
     } else {
         Ok(())
     }
+}
+
+/// By the container's own ids.
+async fn user(job: &Job, id: &str) -> Option<Box<ContainerUser>> {
+    let mut user = job.executor.runtime.user(id).await?;
+    let (root, root_group) = job.executor.health.engine().mapped_root.unwrap_or_default();
+    user.uid -= i64::from(root);
+    for group in user.supplemental_groups.iter_mut().chain([&mut user.gid]) {
+        *group -= i64::from(root_group);
+    }
+    Some(Box::new(ContainerUser { linux: Some(user) }))
 }
 
 /// Starts it, and waits for an address that another container of the pod is just giving back.

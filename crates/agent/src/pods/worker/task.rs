@@ -286,6 +286,7 @@ impl Worker {
             holder: self.observed.holder.as_ref().map(|run| run.id.clone()),
             joins: None,
             sandbox: lifecycle::sandbox(&self.desired, &self.observed).to_owned(),
+            round: lifecycle::round(&self.desired, &self.observed),
             images: images
                 .map(|(name, image)| (name.clone(), image.info.clone()))
                 .collect(),
