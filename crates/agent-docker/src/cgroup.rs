@@ -165,6 +165,8 @@ fn make_v1(root: &Path, name: &str, limits: &Limits) -> io::Result<()> {
     };
     let memory = make_directory(&root.join("memory"), name)?;
     set(&memory, "memory.use_hierarchy", 1)?;
+    // The limit with swap is never below the other: it rises first, and falls last.
+    drop(set(&memory, "memory.memsw.limit_in_bytes", bytes));
     set(&memory, "memory.limit_in_bytes", bytes)?;
     unless_missing(set(&memory, "memory.memsw.limit_in_bytes", bytes))
 }

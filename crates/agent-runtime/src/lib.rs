@@ -191,7 +191,7 @@ pub trait Runtime: Send + Sync + 'static {
         ))
     }
 
-    /// Creates the cgroup of a pod; returns the parent for its containers.
+    /// Creates or updates the cgroup of a pod; returns the parent for its containers.
     async fn ensure_cgroup(
         &self,
         _pod_uid: &str,

@@ -12,20 +12,32 @@ impl Pod {
     /// Condition of a pod whose containers do not have the granted resources yet.
     pub const RESIZE_IN_PROGRESS: &str = "PodResizeInProgress";
 
-    /// True while a container has other resources than the spec states.
+    /// True while the pod or a container has other resources than the spec states.
     pub fn is_resizing(&self) -> bool {
-        self.spec
-            .lasting_containers()
-            .any(|container| self.resources_before_resize(container).is_some())
+        self.own_resources_before_resize().is_some()
+            || self
+                .spec
+                .lasting_containers()
+                .any(|container| self.resources_before_resize(container).is_some())
     }
 
-    /// The pod with the resources that `of` gives for its containers and sidecars; `None` if that changes nothing.
-    pub fn with_resources(&self, of: impl Fn(&Container) -> Option<ResourceRequirements>) -> Option<Self> {
+    /// The pod with `own` resources, and those that `of` gives for its containers and sidecars; `None` if that changes nothing.
+    pub fn with_resources(
+        &self,
+        own: Option<ResourceRequirements>,
+        of: impl Fn(&Container) -> Option<ResourceRequirements>,
+    ) -> Option<Self> {
         let other =
             |container: &Container| of(container).filter(|resources| *resources != container.resources);
-        self.spec.lasting_containers().find_map(other)?;
+        let own = own.filter(|own| *own != self.spec.resources);
+        if own.is_none() {
+            self.spec.lasting_containers().find_map(other)?;
+        }
         let mut pod = self.clone();
         let spec = &mut *pod.spec;
+        if let Some(own) = own {
+            spec.resources = own;
+        }
         let sidecars = spec
             .init_containers
             .iter_mut()
@@ -40,24 +52,21 @@ impl Pod {
 
     /// During a resize: the pod with the resources that its containers have.
     pub fn with_reported_resources(&self) -> Option<Self> {
-        self.with_resources(|container| self.resources_before_resize(container).cloned())
+        self.with_resources(self.own_resources_before_resize().cloned(), |container| {
+            self.resources_before_resize(container).cloned()
+        })
     }
 
     /// During a resize: the pod with the greater of each amount, before and after. Quotas count these.
     pub fn with_peak_resources(&self) -> Option<Self> {
-        self.with_resources(|container| {
-            let mut peak = self.resources_before_resize(container)?.clone();
-            let stated = &container.resources;
-            for (peak, stated) in [
-                (&mut peak.requests, &stated.requests),
-                (&mut peak.limits, &stated.limits),
-            ] {
-                for (name, amount) in stated {
-                    let greater = peak.entry(name.clone()).or_default();
-                    *greater = (*greater).max(*amount);
-                }
-            }
-            Some(peak)
+        let own = self
+            .own_resources_before_resize()
+            .map(|before| before.peak(&self.spec.resources));
+        self.with_resources(own, |container| {
+            Some(
+                self.resources_before_resize(container)?
+                    .peak(&container.resources),
+            )
         })
     }
 
@@ -70,8 +79,32 @@ impl Pod {
         self.with_peak_resources()
     }
 
+    fn own_resources_before_resize(&self) -> Option<&ResourceRequirements> {
+        self.status
+            .resources
+            .as_deref()
+            .filter(|reported| **reported != self.spec.resources)
+    }
+
     fn resources_before_resize(&self, container: &Container) -> Option<&ResourceRequirements> {
         let reported = self.status.container(&container.name)?.resources.as_deref();
         reported.filter(|reported| **reported != container.resources)
+    }
+}
+
+impl ResourceRequirements {
+    /// The greater of each amount.
+    fn peak(&self, other: &Self) -> Self {
+        let mut peak = self.clone();
+        for (peak, other) in [
+            (&mut peak.requests, &other.requests),
+            (&mut peak.limits, &other.limits),
+        ] {
+            for (name, amount) in other {
+                let greater = peak.entry(name.clone()).or_default();
+                *greater = (*greater).max(*amount);
+            }
+        }
+        peak
     }
 }

@@ -1,10 +1,13 @@
-//! Admission for `pods/resize`, by the rules of Kubernetes 1.33. Quotas are checked where the change is applied.
+//! Admission for `pods/resize`, by the rules of Kubernetes. Quotas are checked where the change is applied.
 
 use skep_admission::{beyond_limit_ranges, older_agents::older_format};
-use skep_api::{Container, Kind, Pod, ResizeRestartPolicy, ResourceList, ResourceRequirements};
+use skep_api::{
+    Container, FieldError, Kind, Pod, Reason, ResizeRestartPolicy, ResourceList, ResourceRequirements,
+    format::KUBERNETES_1_36_SINCE,
+};
 use skep_state::State;
 
-use super::{admission::not_admitted, pod::invalid};
+use super::admission::{invalid, not_admitted};
 use crate::failure::Failure;
 
 /// The first format whose servers and agents resize pods.
@@ -12,15 +15,17 @@ const SINCE: u32 = 8;
 
 /// The live pod with the resources and resize policies of `wanted`. Other changes are ignored.
 pub(super) fn resized(state: &State, live: &Pod, wanted: &Pod) -> Result<Pod, Failure> {
-    let refused = |why: &str| invalid(live, "spec", why);
-    if state.format() < SINCE
-        || older_format(state, &live.spec.node_name).is_some_and(|format| format < SINCE)
-    {
-        return Err(refused(
-            "Pod running on node without support for resize: upgrade skep on its node and on the servers",
-        ));
-    }
+    let refused = |causes| invalid(Some(Kind::Pod), live.metadata.key(), causes);
     let pod = with_resources(live, wanted).map_err(refused)?;
+    let since = needed_format(live, &pod);
+    if state.format() < since
+        || older_format(state, &live.spec.node_name).is_some_and(|format| format < since)
+    {
+        return Err(refused(vec![forbidden(
+            "spec",
+            "Pod running on node without support for resize: upgrade skep on its node and on the servers",
+        )]));
+    }
     let causes = beyond_limit_ranges(state, &pod);
     if pod.spec == live.spec || causes.is_empty() {
         return Ok(pod);
@@ -28,67 +33,117 @@ pub(super) fn resized(state: &State, live: &Pod, wanted: &Pod) -> Result<Pod, Fa
     Err(not_admitted(Kind::Pod, live.metadata.key(), causes))
 }
 
-fn with_resources(live: &Pod, wanted: &Pod) -> Result<Pod, &'static str> {
-    fn names(containers: &[Container]) -> impl Iterator<Item = &str> {
-        containers.iter().map(|container| container.name.as_str())
-    }
+fn with_resources(live: &Pod, wanted: &Pod) -> Result<Pod, Vec<FieldError>> {
     let mut pod = live.clone();
     let spec = &mut *pod.spec;
-    for (containers, wanted, is_init) in [
-        (&mut spec.init_containers, &wanted.spec.init_containers, true),
-        (&mut spec.containers, &wanted.spec.containers, false),
-    ] {
-        if !names(containers).eq(names(wanted)) {
-            return Err("containers may not be added, removed, renamed or reordered on resize");
-        }
-        for (container, wanted) in containers.iter_mut().zip(wanted) {
-            if is_init && !container.is_sidecar() && container.resources != wanted.resources {
-                return Err("resources for non-sidecar init containers are immutable");
-            }
-            check(&container.resources, wanted)?;
+    let mut causes = resize_list(
+        "initContainers",
+        &mut spec.init_containers,
+        &wanted.spec.init_containers,
+    );
+    causes.extend(resize_list(
+        "containers",
+        &mut spec.containers,
+        &wanted.spec.containers,
+    ));
+    causes.extend(check("spec", &spec.resources, &wanted.spec.resources));
+    if !has_own_resources(live) && has_own_resources(wanted) {
+        causes.push(forbidden(
+            "spec.resources",
+            "pod-level resources cannot be added: replace the pod",
+        ));
+    }
+    spec.resources.clone_from(&wanted.spec.resources);
+    if pod.spec.qos_class() != live.spec.qos_class() {
+        causes.push(FieldError::new(
+            "spec",
+            Reason::Invalid,
+            "Pod QOS Class may not change as a result of resizing: replace the pod",
+        ));
+    }
+    if causes.is_empty() { Ok(pod) } else { Err(causes) }
+}
+
+fn resize_list(list: &str, containers: &mut [Container], wanted: &[Container]) -> Vec<FieldError> {
+    if containers.len() != wanted.len() {
+        return vec![forbidden(
+            format!("spec.{list}"),
+            format!("{list} may not be added or removed on resize"),
+        )];
+    }
+    let mut causes = Vec::new();
+    for (index, (container, wanted)) in containers.iter_mut().zip(wanted).enumerate() {
+        let path = format!("spec.{list}[{index}]");
+        if container.name != wanted.name {
+            causes.push(forbidden(
+                format!("{path}.name"),
+                format!("{list} may not be renamed or reordered on resize"),
+            ));
+        } else if list == "initContainers"
+            && !container.is_sidecar()
+            && container.resources != wanted.resources
+        {
+            causes.push(forbidden(
+                "spec",
+                "resources for non-sidecar init containers are immutable",
+            ));
+        } else {
+            causes.extend(check(&path, &container.resources, &wanted.resources));
             container.resources.clone_from(&wanted.resources);
             container.resize_policy.clone_from(&wanted.resize_policy);
         }
     }
-    if live.spec.resources != ResourceRequirements::default() {
-        return Err("pods with pod-level resources cannot be resized: replace the pod");
-    }
-    if pod.spec.qos_class() != live.spec.qos_class() {
-        return Err("Pod QOS Class may not change as a result of resizing: replace the pod");
-    }
-    Ok(pod)
+    causes
 }
 
-fn check(before: &ResourceRequirements, wanted: &Container) -> Result<(), &'static str> {
-    let after = &wanted.resources;
-    for (before, after) in [
-        (&before.requests, &after.requests),
-        (&before.limits, &after.limits),
+fn check(path: &str, before: &ResourceRequirements, after: &ResourceRequirements) -> Vec<FieldError> {
+    let others = |list: &ResourceList| {
+        let mut others = list.clone();
+        others.retain(|name, _| name != "cpu" && name != "memory");
+        others
+    };
+    let mut causes = Vec::new();
+    let mut changes_others = before.claims != after.claims;
+    for (field, before, after) in [
+        ("requests", &before.requests, &after.requests),
+        ("limits", &before.limits, &after.limits),
     ] {
-        let others = |list: &ResourceList| {
-            let mut others = list.clone();
-            others.retain(|name, _| name != "cpu" && name != "memory");
-            others
-        };
-        if others(before) != others(after) {
-            return Err("only cpu and memory resources are mutable");
-        }
+        changes_others |= others(before) != others(after);
         if before.keys().any(|name| !after.contains_key(name)) {
-            return Err("resource requests and limits cannot be removed");
+            causes.push(forbidden(
+                format!("{path}.resources.{field}"),
+                format!("resource {field} cannot be removed"),
+            ));
         }
     }
-    let mut policies = wanted.resize_policy.iter();
-    let restarts = policies.any(|policy| {
+    causes.extend(changes_others.then(|| forbidden("spec", "only cpu and memory resources are mutable")));
+    causes
+}
+
+/// Older agents leave the pod's cgroup as it is, and would lower a memory limit whatever the container uses.
+fn needed_format(live: &Pod, resized: &Pod) -> u32 {
+    let mut pairs = live.spec.all_containers().zip(resized.spec.all_containers());
+    if has_own_resources(live) || pairs.any(|(before, after)| lowers_memory_in_place(before, after)) {
+        KUBERNETES_1_36_SINCE
+    } else {
+        SINCE
+    }
+}
+
+fn lowers_memory_in_place(before: &Container, after: &Container) -> bool {
+    let restarts = after.resize_policy.iter().any(|policy| {
         policy.resource_name == "memory" && policy.restart_policy == ResizeRestartPolicy::RestartContainer
     });
-    match (before.limits.get("memory"), after.limits.get("memory")) {
-        _ if restarts => Ok(()),
-        (None, Some(_)) => Err("memory limits cannot be added unless resizePolicy is RestartContainer"),
-        (Some(before), Some(after)) if after < before => {
-            Err("memory limits cannot be decreased unless resizePolicy is RestartContainer")
-        }
-        _ => Ok(()),
-    }
+    let [before, after] = [before, after].map(|container| container.resources.limits.get("memory"));
+    !restarts && after.is_some_and(|after| before.is_none_or(|before| after < before))
+}
+
+fn has_own_resources(pod: &Pod) -> bool {
+    pod.spec.resources != ResourceRequirements::default()
+}
+
+fn forbidden(field: impl Into<String>, message: impl Into<String>) -> FieldError {
+    FieldError::new(field, Reason::Forbidden, message)
 }
 
 #[cfg(test)]
@@ -117,17 +172,22 @@ mod tests {
             json!({ "name": "other" }),
         ];
         let outcomes = wanted.map(|container| match with_resources(&live, &pod(&container)) {
-            Ok(pod) => format!("{:?} {}\n", pod.spec.containers[0].image, json!(pod.requests())),
-            Err(why) => format!("{why}\n"),
+            Ok(pod) => format!(
+                "{:?} {} since {}\n",
+                pod.spec.containers[0].image,
+                json!(pod.requests()),
+                needed_format(&live, &pod)
+            ),
+            Err(causes) => format!("{}\n", causes[0]),
         });
         expect![[r#"
-            "" {"cpu":"2","memory":"3Gi"}
-            memory limits cannot be decreased unless resizePolicy is RestartContainer
-            "" {"cpu":"1","memory":"1Gi"}
-            resource requests and limits cannot be removed
-            only cpu and memory resources are mutable
-            Pod QOS Class may not change as a result of resizing: replace the pod
-            containers may not be added, removed, renamed or reordered on resize
+            "" {"cpu":"2","memory":"3Gi"} since 8
+            "" {"cpu":"1","memory":"1Gi"} since 20
+            "" {"cpu":"1","memory":"1Gi"} since 8
+            spec.containers[0].resources.limits: resource limits cannot be removed
+            spec: only cpu and memory resources are mutable
+            spec: Pod QOS Class may not change as a result of resizing: replace the pod
+            spec.containers[0].name: containers may not be renamed or reordered on resize
         "#]]
         .assert_eq(&outcomes.concat());
     }

@@ -64,6 +64,11 @@ pub(crate) enum Action {
         /// The run.
         id: ContainerId,
     },
+    /// Give the pod's cgroup and its running containers the resources that the pod states.
+    ResizePod {
+        /// The containers with their runs.
+        runs: Vec<(String, ContainerId)>,
+    },
     /// Remove a container.
     Remove {
         /// The run.
@@ -100,6 +105,8 @@ pub(crate) enum Work {
     Stop(ContainerId),
     /// The resources of a run.
     Resize(ContainerId),
+    /// The pod's own resources.
+    ResizePod,
     /// The removal of a run.
     Remove(ContainerId),
 }
@@ -117,6 +124,7 @@ impl Action {
             Self::PostStart { id, .. } => Work::Hook(id.clone()),
             Self::Stop { id, .. } => Work::Stop(id.clone()),
             Self::Resize { id, .. } => Work::Resize(id.clone()),
+            Self::ResizePod { .. } => Work::ResizePod,
             Self::Remove { id } => Work::Remove(id.clone()),
             Self::EmitEvent(_) => return None,
         })

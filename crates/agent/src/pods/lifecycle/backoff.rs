@@ -45,7 +45,9 @@ pub(super) fn retry(work: &Work, failure: &Failure) -> Duration {
         return doubled(Duration::from_secs(1), failures.saturating_sub(1)).min(ENGINE_BACKOFF_MAX);
     }
     let first = match work {
-        Work::Image(_) | Work::Start(_) | Work::Holder | Work::Resize(_) => Duration::from_secs(10),
+        Work::Image(_) | Work::Start(_) | Work::Holder | Work::Resize(_) | Work::ResizePod => {
+            Duration::from_secs(10)
+        }
         Work::Address | Work::Devices | Work::Volumes | Work::Hook(_) | Work::Stop(_) | Work::Remove(_) => {
             Duration::from_secs(1)
         }

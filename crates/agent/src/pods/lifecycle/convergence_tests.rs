@@ -150,7 +150,10 @@ impl World {
             }
             Action::Stop { id, .. } => self.end(&id, 143),
             Action::Remove { id } => drop(self.engine.remove(&id)),
-            Action::PostStart { .. } | Action::Resize { .. } | Action::EmitEvent(_) => {}
+            Action::PostStart { .. }
+            | Action::Resize { .. }
+            | Action::ResizePod { .. }
+            | Action::EmitEvent(_) => {}
         }
     }
 

@@ -243,6 +243,9 @@ impl Story {
                     .expect("the pod has it");
                 self.observed.resize(&id, container.resources.clone());
             }
+            Action::ResizePod { .. } => {
+                self.observed.resources = Some(Box::new(self.desired.pod.spec.resources.clone()));
+            }
             Action::Remove { id } => self.observed.forget(&id),
             Action::EmitEvent(_) => {}
         }

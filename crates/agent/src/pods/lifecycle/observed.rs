@@ -29,6 +29,8 @@ pub(crate) struct Observed {
     pub(crate) holder: Option<Run>,
     /// Runs by container name, oldest first.
     pub(crate) runs: BTreeMap<String, Vec<Run>>,
+    /// The pod's own resources that are in force; `None` if it has none.
+    pub(crate) resources: Option<Box<ResourceRequirements>>,
     /// Images by container name.
     pub(crate) images: BTreeMap<String, Image>,
     /// Actions in progress.

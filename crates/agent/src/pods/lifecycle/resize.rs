@@ -23,6 +23,25 @@ pub(crate) fn adopted_resources(
     reported.or(run.resources.as_ref()).or(stated).cloned()
 }
 
+/// The pod's own resources when its worker begins: as reported, else as stated.
+pub(crate) fn adopted_pod_resources(pod: &Pod) -> Option<Box<ResourceRequirements>> {
+    let stated = &pod.spec.resources;
+    (*stated != ResourceRequirements::default()).then(|| {
+        pod.status
+            .resources
+            .clone()
+            .unwrap_or_else(|| Box::new(stated.clone()))
+    })
+}
+
+/// True if the pod's own resources are not in force.
+pub(super) fn is_pod_due(desired: &Desired, observed: &Observed) -> bool {
+    observed
+        .resources
+        .as_deref()
+        .is_some_and(|own| *own != desired.pod.spec.resources)
+}
+
 /// True if the run has other resources than its container.
 pub(super) fn is_due(run: &Run, container: &Container) -> bool {
     run.resources
@@ -76,9 +95,11 @@ pub(super) fn conditions(desired: &Desired, observed: &Observed, now: Time) -> V
         .collect();
     let failure = due
         .iter()
-        .find_map(|run| observed.failed.get(&Work::Resize(run.id.clone())));
+        .find_map(|run| observed.failed.get(&Work::Resize(run.id.clone())))
+        .or(observed.failed.get(&Work::ResizePod));
     let (reason, message) = failure.map_or(("", ""), |failure| ("Error", &failure.message));
-    let in_progress = (!due.is_empty()).then(|| condition(Pod::RESIZE_IN_PROGRESS, reason, message));
+    let in_progress = (!due.is_empty() || is_pod_due(desired, observed))
+        .then(|| condition(Pod::RESIZE_IN_PROGRESS, reason, message));
     let pending = desired.resize_pending.as_ref();
     let pending = pending.map(|why| condition(Pod::RESIZE_PENDING, &why.reason, &why.message));
     pending.into_iter().chain(in_progress).collect()

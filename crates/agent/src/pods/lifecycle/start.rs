@@ -6,7 +6,7 @@ use skep_agent_node::spec::needs_holder;
 use skep_api::{Container, Time};
 
 use super::{
-    Action, Address, Desired, Hook, Observed, Role, Run, VolumeState,
+    Action, Address, Desired, Hook, Observed, Role, Run, VolumeState, Work,
     end::{self, Ending},
     ephemeral,
     next::{Next, is_changed, next},
@@ -30,6 +30,9 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
         if let Some(run) = observed.latest(&container.name).filter(|run| run.is_running()) {
             plan_running(desired, observed, now, container, run, plan);
         }
+    }
+    if plan_pod_resize(desired, observed, plan) {
+        return;
     }
     if end::plan_sidecars_of_done(desired, observed, now, plan) {
         return remove_old_runs(observed, plan);
@@ -81,6 +84,35 @@ fn plan_end_of_round(desired: &Desired, observed: &Observed, now: Time, plan: &m
         waits = true;
     }
     waits
+}
+
+/// Containers inherit the pod's limits, so this runs beside no start and no other resize. True while it runs.
+fn plan_pod_resize(desired: &Desired, observed: &Observed, plan: &mut Plan<'_>) -> bool {
+    let is_busy = observed
+        .working
+        .iter()
+        .any(|work| matches!(work, Work::Resize(_)))
+        || end::is_starting(observed);
+    if resize::is_pod_due(desired, observed) && !is_busy {
+        let running = Vec::from_iter(desired.containers().filter_map(|(container, _)| {
+            Some((
+                container,
+                observed.latest(&container.name).filter(|run| run.is_running())?,
+            ))
+        }));
+        let runs = running
+            .iter()
+            .map(|(container, run)| (container.name.clone(), run.id.clone()))
+            .collect();
+        if !running
+            .iter()
+            .any(|(container, run)| is_changed(desired, run, container))
+            && plan.act(Action::ResizePod { runs })
+        {
+            return true;
+        }
+    }
+    observed.working.contains(&Work::ResizePod)
 }
 
 /// The containers that should run now: the next init container and the sidecars before it, or all long-running ones.
@@ -216,7 +248,7 @@ fn plan_running(
                 id: run.id.clone(),
             });
         }
-        if resize::is_due(run, container) {
+        if resize::is_due(run, container) && !resize::is_pod_due(desired, observed) {
             plan.act(Action::Resize {
                 container: name.clone(),
                 id: run.id.clone(),

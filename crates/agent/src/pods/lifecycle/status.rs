@@ -56,6 +56,12 @@ pub(super) fn status(
         init_container_statuses: inits,
         container_statuses: apps,
         ephemeral_container_statuses: ephemeral,
+        allocated_resources: observed
+            .resources
+            .as_ref()
+            .map(|_| desired.pod.requests())
+            .unwrap_or_default(),
+        resources: observed.resources.clone(),
         ..summary
     }
 }

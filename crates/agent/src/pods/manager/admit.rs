@@ -16,8 +16,9 @@ impl Assigned {
     /// Takes in a new version of the pod. Its containers keep their resources until [`Manager::grant_resizes`].
     pub(super) fn update(&mut self, pod: &Arc<Pod>) {
         let granted = &self.granted().spec;
-        let kept =
-            pod.with_resources(|container| Some(granted.container(&container.name)?.resources.clone()));
+        let kept = pod.with_resources(Some(granted.resources.clone()), |container| {
+            Some(granted.container(&container.name)?.resources.clone())
+        });
         self.before_resize = kept.map(Arc::new);
         self.resize_pending.take_if(|_| self.before_resize.is_none());
         self.pod = Arc::clone(pod);

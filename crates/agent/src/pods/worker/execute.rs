@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skep_agent_node::{spec, volumes::VolumeError};
+use skep_agent_node::volumes::VolumeError;
 use skep_agent_runtime::{RuntimeError, blocking::blocking};
 use skep_agent_storage::{self as storage, StorageError};
 use skep_api::{Kind, Pod};
@@ -10,9 +10,9 @@ use skep_api::{Kind, Pod};
 use super::{
     image, image_volumes, in_use,
     job::Job,
-    limits, logs,
+    logs,
     outcome::{ActionResult, Observation, Outcome, Problem},
-    start, stop,
+    resize, start, stop,
     tokens::PodSources,
 };
 use crate::pods::{
@@ -42,7 +42,8 @@ impl Job {
                 grace,
                 pre_stop,
             } => stop::stop(&self, &container, &id, grace, pre_stop).await,
-            Action::Resize { container, id } => self.resize(&container, id).await,
+            Action::Resize { container, id } => resize::container(&self, &container, &id).await,
+            Action::ResizePod { runs } => resize::pod(&self, &runs).await,
             Action::Remove { id } => self.remove(id).await,
             Action::TakeAddress
             | Action::FreeAddress
@@ -174,25 +175,6 @@ impl Job {
             }
         };
         Ok(vec![Observation::Hook(id.to_owned(), hook)])
-    }
-
-    async fn resize(&self, name: &str, id: String) -> ActionResult {
-        let Some(container) = self.container(name) else {
-            return Ok(Vec::new());
-        };
-        let pod = &self.desired.pod;
-        let own_cpus = self.executor.devices.grant(&pod.metadata.uid, name).own_cpus;
-        let resized = self
-            .executor
-            .runtime
-            .resize(&id, spec::container_cgroup(pod, container, own_cpus));
-        resized
-            .await
-            .map_err(|error| (Vec::new(), Problem::engine("ResizeError", &error)))?;
-        self.emit_engine_warnings(name, &id);
-        limits::warn(self, name);
-        self.emit_event(name, false, "Resized", format!("Resized container {name}"));
-        Ok(vec![Observation::Resized(id, container.resources.clone())])
     }
 
     async fn remove(&self, id: String) -> ActionResult {

@@ -10,7 +10,7 @@ use skep_agent_node::{
 };
 use skep_agent_runtime::{ImageInfo, Runtime};
 use skep_agent_storage::Storage;
-use skep_api::{Container, Secret};
+use skep_api::{Container, ResourceRequirements, Secret};
 use tokio::sync::Semaphore;
 
 use super::{Connector, tokens::Tokens};
@@ -63,6 +63,8 @@ pub(super) struct Job {
     pub(super) sandbox: String,
     /// Their round.
     pub(super) round: u32,
+    /// The pod's own resources that are in force.
+    pub(super) resources: Option<Box<ResourceRequirements>>,
     /// Images that are there, by container.
     pub(super) images: BTreeMap<String, ImageInfo>,
     /// Volumes are there already and only need new contents.

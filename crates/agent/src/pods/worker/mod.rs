@@ -22,6 +22,7 @@ mod mounts;
 mod name_files;
 mod outcome;
 mod report;
+mod resize;
 mod selinux;
 mod shim;
 mod start;

@@ -38,6 +38,8 @@ pub(super) enum Observation {
     Hook(ContainerId, Hook),
     /// A run has these resources now.
     Resized(ContainerId, ResourceRequirements),
+    /// The pod has these resources of its own now.
+    PodResized(ResourceRequirements),
     /// The pod uses more of the node than it may.
     Evicted(Evicted),
 }
@@ -156,6 +158,7 @@ impl Observation {
             Self::Gone(id) => observed.forget(&id),
             Self::Hook(id, hook) => drop(observed.hooks.insert(id, hook)),
             Self::Resized(id, resources) => observed.resize(&id, resources),
+            Self::PodResized(resources) => observed.resources = Some(Box::new(resources)),
             Self::Evicted(why) => observed.evicted = Some(why),
         }
     }

@@ -2,10 +2,7 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use skep_agent_node::{
-    clock,
-    spec::{self, label},
-};
+use skep_agent_node::{clock, spec::label};
 use skep_agent_runtime::{ContainerNetwork, ContainerSpec, NetworkMode, RunState, RuntimeError};
 use skep_agent_storage::{self as storage, Held};
 use skep_api::ContainerUser;
@@ -17,7 +14,7 @@ use super::{
     job::Job,
     limits, logs,
     outcome::{ActionResult, Observation, Problem},
-    shim,
+    resize, shim,
 };
 use crate::{
     engine::crun::CRUN,
@@ -137,7 +134,7 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
     if job.executor.health.oom_score_refused.load(Ordering::Relaxed) {
         spec.oom_score_adj = spec.oom_score_adj.max(0);
     }
-    if let Some(cgroup) = spec::pod_cgroup(&job.desired.pod) {
+    if let Some(cgroup) = resize::interim_cgroup(job) {
         let parent = job
             .executor
             .runtime

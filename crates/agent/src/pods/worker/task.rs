@@ -83,6 +83,7 @@ impl Worker {
         let uid = &desired.pod.metadata.uid;
         let mut observed = Observed {
             status: desired.pod.status.clone(),
+            resources: lifecycle::adopted_pod_resources(&desired.pod),
             boot: skep_sys::boot_id().to_owned(),
             ..Observed::default()
         };
@@ -287,6 +288,7 @@ impl Worker {
             joins: None,
             sandbox: lifecycle::sandbox(&self.desired, &self.observed).to_owned(),
             round: lifecycle::round(&self.desired, &self.observed),
+            resources: self.observed.resources.clone(),
             images: images
                 .map(|(name, image)| (name.clone(), image.info.clone()))
                 .collect(),

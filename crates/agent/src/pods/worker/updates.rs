@@ -23,9 +23,16 @@ impl Worker {
         if let Some(desired) = updates.desired {
             // A changed image has to be checked and pulled, also if the old one never started.
             let before = &self.desired.hashes;
+            let is_same = |name: &String| before.get(name) == desired.hashes.get(name);
+            self.observed.images.retain(|name, _| is_same(name));
             self.observed
-                .images
-                .retain(|name, _| before.get(name) == desired.hashes.get(name));
+                .failed
+                .retain(|work, _| !matches!(work, Work::Image(name) if !is_same(name)));
+            if desired.pod.spec != self.desired.pod.spec {
+                self.observed
+                    .failed
+                    .retain(|work, _| !matches!(work, Work::Resize(_) | Work::ResizePod));
+            }
             let reported = &desired.pod.status;
             let own = &mut self.observed.status;
             if desired.pod.is_terminal() && !matches!(own.phase, PodPhase::Succeeded | PodPhase::Failed) {
