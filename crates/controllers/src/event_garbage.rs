@@ -39,9 +39,10 @@ impl Controller for EventGarbageCollector {
 
     fn reconcile(&self, ctx: &Context<'_>, _: &ObjectKey) -> Reconciled {
         let mut events: Vec<&Event> = ctx.state.list::<Event>(None).collect();
-        events.sort_by_key(|event| last_seen(event));
+        events.sort_by_key(|event| written_at(event, ctx.now));
         let surplus = events.len().saturating_sub(ctx.settings.events_max);
-        let old = events.partition_point(|event| ctx.now.since(last_seen(event)) >= ctx.settings.event_ttl);
+        let old = events
+            .partition_point(|event| ctx.now.since(written_at(event, ctx.now)) >= ctx.settings.event_ttl);
         let count = surplus.max(old);
         let changes = events
             .iter()
@@ -62,6 +63,14 @@ impl Controller for EventGarbageCollector {
     }
 }
 
-fn last_seen(event: &Event) -> Time {
-    event.last_seen().unwrap_or_default()
+/// The time of the last write by the servers' clocks, whatever the clock of the event's author says. Only skep's own repetitions
+/// have no field manager.
+fn written_at(event: &Event, now: Time) -> Time {
+    let meta = &event.metadata;
+    let by_clients = meta.managed_fields.iter().filter_map(|entry| entry.time).max();
+    let repeated = event.last_seen().filter(|time| *time <= now);
+    meta.creation_timestamp
+        .max(by_clients)
+        .max(repeated)
+        .unwrap_or_default()
 }

@@ -249,3 +249,19 @@ fn events_go_after_an_hour_and_beyond_a_number() {
     assert_eq!(sim.state.count(Kind::Event), 0);
     assert_eq!(sim.get::<Deployment>("web").key().name, "web");
 }
+
+#[test]
+fn an_event_stays_for_an_hour_whatever_the_clock_of_its_author_says() {
+    let mut sim = Sim::new();
+    for year in [2001, 2099] {
+        sim.create(crate::sim::manifest(&format!(
+            "{{apiVersion: v1, kind: Event, metadata: {{name: sensor.{year}, namespace: default}}, \
+             lastTimestamp: '{year}-01-01T00:00:00Z', involvedObject: {{kind: Pod, namespace: default, name: sensor}}}}"
+        )));
+    }
+    let kept = |sim: &Sim| ["sensor.2001", "sensor.2099"].map(|name| sim.find::<Event>(name).is_some());
+    sim.advance(3500);
+    assert_eq!(kept(&sim), [true, true]);
+    sim.advance(200);
+    assert_eq!(kept(&sim), [false, false]);
+}

@@ -138,3 +138,13 @@ fn long_names_and_messages_are_cut() {
             .is_some()
     );
 }
+
+#[test]
+fn events_are_listed_in_their_order_although_a_clock_is_behind() {
+    let mut state = cluster();
+    record(&mut state, &["one", "two", "three"].map(note), 5);
+    record(&mut state, &["four", "one"].map(note), 5);
+    record(&mut state, &[note("five")], 2);
+    let listed = Vec::from_iter(state.list::<Event>(None).map(|event| event.message.as_str()));
+    assert_eq!(listed, ["one", "two", "three", "four", "five"]);
+}
