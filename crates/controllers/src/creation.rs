@@ -94,16 +94,11 @@ pub(crate) fn create(
         }
         result.again_at(ctx.now, ctx.now.plus(RETRY_AFTER));
     }
-    if !pods.is_empty() {
-        let message = describe("Created", &pods.iter().collect::<Vec<_>>());
-        result.events.push(EventNote::new(
-            owner,
-            EventType::Normal,
-            component,
-            "SuccessfulCreate",
-            message,
-        ));
-    }
+    let messages = describe("Created", &Vec::from_iter(&pods)).into_iter();
+    result.events.extend(
+        messages
+            .map(|message| EventNote::new(owner, EventType::Normal, component, "SuccessfulCreate", message)),
+    );
     result.changes.extend(pods.into_iter().map(Change::create));
 }
 
@@ -115,17 +110,11 @@ pub(crate) fn delete(
     pods: &[&Pod],
     result: &mut Reconciled,
 ) {
-    if pods.is_empty() {
-        return;
-    }
-    let message = describe("Deleted", pods);
-    result.events.push(EventNote::new(
-        owner,
-        EventType::Normal,
-        component,
-        "SuccessfulDelete",
-        message,
-    ));
+    let messages = describe("Deleted", pods).into_iter();
+    result.events.extend(
+        messages
+            .map(|message| EventNote::new(owner, EventType::Normal, component, "SuccessfulDelete", message)),
+    );
     let objects = pods
         .iter()
         .filter_map(|pod| ctx.state.object(Kind::Pod, &pod.key()));
@@ -153,18 +142,18 @@ pub(crate) fn note_failure(conditions: &mut Vec<Condition>, failure: Option<Stri
     }
 }
 
-/// An event's message about pods that were created or deleted: `Created 2 pods: a, b`.
-pub(crate) fn describe(done: &str, pods: &[&Pod]) -> String {
-    let names: Vec<&str> = pods.iter().map(|pod| pod.metadata.name.as_str()).collect();
-    let listed = names[..names.len().min(NAMES_PER_EVENT_MAX)].join(", ");
-    match names.len() {
-        1 => format!("{done} pod: {listed}"),
-        count if count <= NAMES_PER_EVENT_MAX => format!("{done} {count} pods: {listed}"),
-        count => format!(
-            "{done} {count} pods: {listed} and {} more",
-            count - NAMES_PER_EVENT_MAX
-        ),
+/// The messages of the events about pods that were created or deleted: `Created pod: a` for each of a few, and one for many.
+pub(crate) fn describe(done: &str, pods: &[&Pod]) -> Vec<String> {
+    let names = pods.iter().map(|pod| pod.metadata.name.as_str());
+    let count = pods.len();
+    if count <= NAMES_PER_EVENT_MAX {
+        return names.map(|name| format!("{done} pod: {name}")).collect();
     }
+    let listed = Vec::from_iter(names.take(NAMES_PER_EVENT_MAX)).join(", ");
+    vec![format!(
+        "{done} {count} pods: {listed} and {} more",
+        count - NAMES_PER_EVENT_MAX
+    )]
 }
 
 /// Creates or updates a claim, if admission and quotas allow it.

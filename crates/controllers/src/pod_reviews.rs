@@ -179,13 +179,17 @@ fn conditions(owner: &mut Object) -> Option<&mut Vec<Condition>> {
 /// Makes the controller's event name the pods that are created in fact.
 fn correct_event(wanted: &mut Reconciled) {
     let pods: Vec<&Pod> = wanted.changes.iter().filter_map(new_pod).collect();
-    wanted.events.retain_mut(|event| {
-        if event.reason != "SuccessfulCreate" {
-            return true;
-        }
-        event.message = creation::describe("Created", &pods);
-        !pods.is_empty()
-    });
+    let planned = wanted
+        .events
+        .extract_if(.., |event| event.reason == "SuccessfulCreate")
+        .last();
+    if let Some(planned) = planned {
+        let messages = creation::describe("Created", &pods).into_iter();
+        wanted.events.extend(messages.map(|message| EventNote {
+            message,
+            ..planned.clone()
+        }));
+    }
 }
 
 fn new_pod(change: &Change) -> Option<&Pod> {

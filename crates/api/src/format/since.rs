@@ -231,6 +231,7 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
             "ContainerStatus.stopSignal",
             "DeploymentStatus.terminatingReplicas",
             "EnvVarSource.fileKeyRef",
+            "JobStatus.ignoredFailures",
             "Lifecycle.stopSignal",
             "NodeStatus.declaredFeatures",
             "NodeSystemInfo.swap",

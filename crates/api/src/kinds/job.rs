@@ -144,6 +144,9 @@ pub struct JobStatus {
     /// Indexes that have failed and are tried again, by number of failures.
     #[serde(skip_serializing_if = "is_default")]
     pub retried_indexes: Vec<RetriedIndexes>,
+    /// Indexes that are tried again, by number of failures that `podFailurePolicy` has ignored.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ignored_failures: Vec<RetriedIndexes>,
     /// Number of failures since a pod last succeeded; each doubles the wait for the next pod.
     #[serde(skip_serializing_if = "is_default")]
     pub failures_in_a_row: i32,

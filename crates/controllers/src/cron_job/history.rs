@@ -22,6 +22,18 @@ pub(super) fn follow(cron_job: &mut CronJob, ended: &[&Job], active: &[&Job], re
                 .push(EventNote::normal(cron_job, NAME, "SawCompletedJob", message));
         }
     }
+    for known in &cron_job.status.active {
+        if !ended
+            .iter()
+            .chain(active)
+            .any(|job| job.metadata.uid == known.uid)
+        {
+            let message = format!("Active job went missing: {}", known.name);
+            result
+                .events
+                .push(EventNote::normal(&*cron_job, NAME, "MissingJob", message));
+        }
+    }
     let status = &mut cron_job.status;
     let completed = ended.iter().filter_map(|job| job.status.completion_time);
     status.last_successful_time = status.last_successful_time.max(completed.max());

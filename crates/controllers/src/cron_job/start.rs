@@ -40,6 +40,7 @@ pub(super) fn next(
             for job in active {
                 history::delete(ctx.state, cron_job, job, result);
             }
+            cron_job.status.active.clear();
         }
         ConcurrencyPolicy::Allow | ConcurrencyPolicy::Forbid => {}
     }

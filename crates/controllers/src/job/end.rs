@@ -12,7 +12,7 @@ use super::{
     indexes::Indexes,
     pods::{self, Pods},
 };
-use crate::{Context, EventNote, Reconciled, pods::total};
+use crate::{Context, EventNote, Reconciled, creation, pods::total};
 
 /// Condition of a job that will be Complete.
 const SUCCESS_CRITERIA_MET: &str = "SuccessCriteriaMet";
@@ -45,6 +45,7 @@ pub(super) fn fail(status: &mut JobStatus, reason: &str, message: String, now: T
 
 fn set(status: &mut JobStatus, condition: &str, reason: &str, message: String, now: Time) {
     let condition = Condition {
+        last_probe_time: Some(now.whole_secs()),
         last_transition_time: Some(now.whole_secs()),
         ..Condition::new(condition, ConditionStatus::True, reason, message)
     };
@@ -123,7 +124,7 @@ fn overdue(job: &Job) -> Decision {
     let limit = job.spec.active_deadline_seconds.unwrap_or(0);
     failure(
         "DeadlineExceeded",
-        format!("Job was active longer than {limit} seconds"),
+        format!("Job was active longer than specified deadline ({limit} s)"),
     )
 }
 
@@ -138,11 +139,14 @@ fn exhausted(job: &Job, pods: &Pods<'_>) -> Option<Decision> {
     let message = if failed > limit {
         format!("{failed} pods have failed, and backoffLimit is {limit}")
     } else if failures > limit {
-        format!("Containers have failed {failures} times, and backoffLimit is {limit}")
+        format!("containers have failed {failures} times, and backoffLimit is {limit}")
     } else {
         return None;
     };
-    Some(failure("BackoffLimitExceeded", message))
+    Some(failure(
+        "BackoffLimitExceeded",
+        format!("Job has reached the specified backoff limit: {message}"),
+    ))
 }
 
 /// Too many indexes have failed, or some have and all others are done.
@@ -184,15 +188,14 @@ pub(super) fn approach(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result
     let has_failed = Condition::is_true(conditions, FAILURE_TARGET);
     if pods.alive() > 0 {
         let left = pods.active.iter().take(PODS_PER_PASS_MAX);
-        // Pods of a failed job are kept for their logs.
-        let changes = left.filter_map(|pod| {
-            if has_failed && !pod.spec.node_name.is_empty() {
-                stopped(pod)
-            } else {
-                Some(pods::dropped(pod))
-            }
-        });
-        return result.changes.extend(changes);
+        if !has_failed {
+            return result.changes.extend(left.map(|pod| pods::dropped(pod)));
+        }
+        // All count as failed; those that may have logs are kept.
+        let (unbound, bound): (Vec<&Pod>, Vec<&Pod>) =
+            left.copied().partition(|pod| pod.spec.node_name.is_empty());
+        creation::delete(ctx, (Kind::Job, &job.metadata), NAME, &unbound, result);
+        return result.changes.extend(bound.into_iter().filter_map(stopped));
     }
     let target = if has_failed {
         FAILURE_TARGET

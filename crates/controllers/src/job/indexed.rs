@@ -66,7 +66,7 @@ impl Pauses {
         }
         let mut last: BTreeMap<i32, &Pod> = BTreeMap::new();
         for pod in &pods.ended {
-            let index = index_of(&job.spec, pod).filter(|index| indexes.retried.contains_key(index));
+            let index = index_of(&job.spec, pod).filter(|index| indexes.failures(*index) > 0);
             let Some(index) = index else { continue };
             let latest = last.entry(index).or_insert(pod);
             if backoff::ended_at(pod) > backoff::ended_at(latest) {
@@ -76,7 +76,7 @@ impl Pauses {
         let until = |(index, pod): (i32, &Pod)| {
             Some((
                 index,
-                backoff::of_index(&job.status, indexes.retried[&index], pod, now)?,
+                backoff::of_index(&job.status, indexes.failures(index), pod, now)?,
             ))
         };
         Self::Each(last.into_iter().filter_map(until).collect())

@@ -2,7 +2,10 @@
 
 use std::cmp::Reverse;
 
-use skep_api::{Condition, ConditionStatus, Job, Kind, Pod, PodPhase, PodReplacementPolicy, Time};
+use skep_api::{
+    Condition, ConditionStatus, Job, Kind, Pod, PodPhase, PodReplacementPolicy, Time,
+    format::KUBERNETES_1_36_SINCE,
+};
 
 use super::{
     NAME, PODS_PER_PASS_MAX,
@@ -37,13 +40,17 @@ pub(super) fn step(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result: &m
     } else {
         let adjustment = adjust(job, pods, &indexes, ctx.now);
         active -= delete(job, &adjustment.surplus, result);
-        active += create(ctx, job, pods, adjustment, result);
+        active += create(ctx, job, pods, &indexes, adjustment, result);
     }
     let count = |number: usize| i32::try_from(number).unwrap_or(i32::MAX);
     let status = &mut job.status;
     status.active = count(active);
     status.ready = count(pods.active.iter().filter(|pod| pod.is_ready()).count());
     status.terminating = count(pods.terminating.len());
+    if ctx.state.format() >= KUBERNETES_1_36_SINCE {
+        // It stays empty, but clients expect it.
+        status.uncounted_terminated_pods.get_or_insert_default();
+    }
 }
 
 /// The deadline of a job counts from its start, and again after a suspension.
@@ -61,6 +68,7 @@ fn start_or_suspend(job: &mut Job, now: Time, result: &mut Reconciled) {
             (ConditionStatus::False, "JobResumed", "Resumed", "Job resumed")
         };
         let condition = Condition {
+            last_probe_time: Some(now.whole_secs()),
             last_transition_time: Some(now.whole_secs()),
             ..Condition::new(SUSPENDED, status, reason, message)
         };
@@ -128,8 +136,7 @@ fn least_advanced<'a>(pods: &[&'a Pod], count: usize) -> Vec<&'a Pod> {
 
 fn delete(job: &Job, surplus: &[&Pod], result: &mut Reconciled) -> usize {
     let surplus = &surplus[..surplus.len().min(PODS_PER_PASS_MAX)];
-    if !surplus.is_empty() {
-        let message = describe("Deleted", surplus);
+    for message in describe("Deleted", surplus) {
         result
             .events
             .push(EventNote::normal(job, NAME, "SuccessfulDelete", message));
@@ -145,6 +152,7 @@ fn create(
     ctx: &Context<'_>,
     job: &mut Job,
     pods: &Pods<'_>,
+    history: &Indexes,
     adjustment: Adjustment<'_>,
     result: &mut Reconciled,
 ) -> usize {
@@ -168,7 +176,7 @@ fn create(
         match admitted(ctx, template::pod(job)) {
             Ok(pod) => {
                 let identities = names.into_iter().zip(&indexes);
-                let pods = identities.map(|(name, index)| template::named(job, &pod, name, *index));
+                let pods = identities.map(|(name, index)| template::named(job, &pod, name, *index, history));
                 within_quota(ctx, pods.collect())
             }
             Err(why) => (Vec::new(), Some(why)),

@@ -60,6 +60,9 @@ fn failed(job: &mut Job, indexes: &mut Indexes, pod: &Pod, now: Time) {
         .as_ref()
         .map_or(Action::Count, |policy_match| policy_match.action);
     if action == Action::Ignore {
+        if let Some(index) = indexes::index_of(&job.spec, pod) {
+            indexes.ignore(&job.spec, index);
+        }
         return;
     }
     status.failed = status.failed.saturating_add(1);

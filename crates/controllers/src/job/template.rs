@@ -5,7 +5,13 @@ use skep_api::{
     well_known,
 };
 
+use super::indexes::Indexes;
+
 const INDEX_VARIABLE: &str = "JOB_COMPLETION_INDEX";
+
+/// Pod annotations under `backoffLimitPerIndex`: the earlier failures of the pod's index that count, and those that do not.
+const FAILURE_COUNT: &str = "batch.kubernetes.io/job-index-failure-count";
+const IGNORED_FAILURE_COUNT: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
 
 /// A pod of the job, without a name and an index.
 pub(super) fn pod(job: &Job) -> Pod {
@@ -47,7 +53,7 @@ fn expose_index(container: &mut Container) {
     }
     let field_ref = ObjectFieldSelector {
         api_version: "v1".to_owned(),
-        field_path: format!("metadata.annotations['{}']", well_known::COMPLETION_INDEX),
+        field_path: format!("metadata.labels['{}']", well_known::COMPLETION_INDEX),
     };
     let variable = EnvVar {
         name: INDEX_VARIABLE.to_owned(),
@@ -61,7 +67,7 @@ fn expose_index(container: &mut Container) {
 }
 
 /// The same pod with its name, and its completion index if it has one.
-pub(super) fn named(job: &Job, pod: &Pod, name: String, index: Option<i32>) -> Pod {
+pub(super) fn named(job: &Job, pod: &Pod, name: String, index: Option<i32>, indexes: &Indexes) -> Pod {
     let mut pod = pod.clone();
     pod.metadata.name = name;
     if let Some(index) = index {
@@ -69,6 +75,17 @@ pub(super) fn named(job: &Job, pod: &Pod, name: String, index: Option<i32>) -> P
         pod.metadata.annotations.insert(key.clone(), index.to_string());
         pod.metadata.labels.insert(key, index.to_string());
         pod.spec.hostname = format!("{}-{index}", job.metadata.name);
+        pod.metadata.generate_name = format!("{}-", pod.spec.hostname);
+    }
+    if let Some(index) = index.filter(|_| job.spec.backoff_limit_per_index.is_some()) {
+        let annotations = &mut pod.metadata.annotations;
+        annotations.insert(
+            FAILURE_COUNT.to_owned(),
+            indexes.retried.get(&index).unwrap_or(&0).to_string(),
+        );
+        if let Some(count) = indexes.ignored.get(&index) {
+            annotations.insert(IGNORED_FAILURE_COUNT.to_owned(), count.to_string());
+        }
     }
     pod
 }

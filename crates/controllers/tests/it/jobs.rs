@@ -147,6 +147,34 @@ fn an_index_fails_on_its_own_and_the_others_run_on() {
 }
 
 #[test]
+fn ignored_failures_of_an_index_are_counted_and_delay_its_next_pod() {
+    let mut sim = Sim::new();
+    let rule = PodFailurePolicyRule {
+        action: Some(Action::Ignore),
+        on_exit_codes: Some(PodFailurePolicyOnExitCodesRequirement {
+            operator: Some(PodFailurePolicyOnExitCodesOperator::In),
+            values: vec![1],
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    let job = job("sum").size(1, 1).indexed().image("exits:1").with(per_index);
+    sim.create(job.with(|spec| spec.pod_failure_policy = Some(PodFailurePolicy { rules: vec![rule] })));
+    sim.advance(60);
+    assert_eq!(created(&sim), [0, 12, 34]);
+    let last = sim
+        .pods()
+        .into_iter()
+        .max_by_key(|pod| pod.metadata.creation_timestamp);
+    let annotations = &last.unwrap().metadata.annotations;
+    assert_eq!(annotations["batch.kubernetes.io/job-index-failure-count"], "0");
+    assert_eq!(
+        annotations["batch.kubernetes.io/job-index-ignored-failure-count"],
+        "2"
+    );
+}
+
+#[test]
 fn too_many_failed_indexes_end_the_job_early() {
     let mut sim = Sim::new();
     let job = job("sum").size(9, 3).indexed().image("exits:1").with(per_index);
@@ -250,7 +278,7 @@ fn failures_of_containers_count_towards_the_limit_and_the_last_retry_runs_to_its
     sim.settle();
     assert_eq!(
         target(&sim).unwrap().message,
-        "Containers have failed 4 times, and backoffLimit is 3"
+        "Job has reached the specified backoff limit: containers have failed 4 times, and backoffLimit is 3"
     );
 }
 

@@ -109,6 +109,7 @@ fn only_the_fields_that_skep_adds_need_restoring() {
         HorizontalPodAutoscaler.status.windowMinReplicas
         Ingress.status.loadBalancer.ingress.ipMode
         Job.status.failuresInARow
+        Job.status.ignoredFailures
         Job.status.lastFailureTime
         Job.status.retriedIndexes
         Node.spec.additionalPodCIDRs
