@@ -7,8 +7,8 @@ use skep_admission::{
     well_known::{CLAIM_PROTECTION, VOLUME_PROTECTION},
 };
 use skep_api::{
-    AccessMode, ClaimPhase, Kind, LabelSelector, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim,
-    Resource, StorageClass, VolumeBindingMode, VolumeData, hash::fnv, well_known,
+    AccessMode, ClaimPhase, Kind, LabelSelector, Node, ObjectKey, ObjectMeta, PersistentVolume,
+    PersistentVolumeClaim, Resource, StorageClass, VolumeBindingMode, VolumeData, hash::fnv, well_known,
 };
 use skep_state::{Change, State};
 
@@ -18,6 +18,12 @@ use super::{
     transaction, with_finalizer,
 };
 use crate::event_note::reference;
+
+/// Annotation of a bound claim, without which kube-scheduler places none of its pods.
+pub(super) const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
+
+/// Annotation of a claim or volume that has not named its partner itself.
+const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 
 /// The volumes that an unbound claim could get.
 pub(super) struct Candidates<'a> {
@@ -193,8 +199,15 @@ impl<'a> Candidates<'a> {
     /// Both sides change together or not at all, so that no volume is bound twice.
     fn bind(&self, volume: &PersistentVolume) -> Change {
         let mut volume = with_finalizer(volume, VOLUME_PROTECTION);
+        if volume.spec.claim_ref.is_none() && !volume.metadata.uid.is_empty() {
+            mark(&mut volume.metadata, BOUND_BY_CONTROLLER);
+        }
         volume.spec.claim_ref = Some(reference(Kind::PersistentVolumeClaim, &self.claim.metadata));
         let mut claim = with_finalizer(self.claim, CLAIM_PROTECTION);
+        mark(&mut claim.metadata, BIND_COMPLETED);
+        if claim.spec.volume_name.is_empty() {
+            mark(&mut claim.metadata, BOUND_BY_CONTROLLER);
+        }
         claim.spec.volume_name.clone_from(&volume.metadata.name);
         claim
             .spec
@@ -207,6 +220,10 @@ impl<'a> Candidates<'a> {
         };
         transaction([volume, Change::update(claim)])
     }
+}
+
+pub(super) fn mark(meta: &mut ObjectMeta, annotation: &str) {
+    meta.annotations.insert(annotation.to_owned(), "yes".to_owned());
 }
 
 /// The volumes that are reserved for the claim, then those of its class by size.

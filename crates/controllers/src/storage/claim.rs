@@ -3,13 +3,16 @@
 use skep_admission::well_known::CLAIM_PROTECTION;
 use skep_api::{
     ClaimPhase, Condition, ConditionStatus, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim,
-    PersistentVolumeClaimStatus, Pod, Resource, STORAGE, VolumeData, VolumeSnapshot, well_known,
+    PersistentVolumeClaimStatus, Pod, Resource, STORAGE, Time, VolumeData, VolumeSnapshot, well_known,
 };
 use skep_state::{Change, State, StateEvent};
 
 use super::{
-    attributes_class, binding::Candidates, copies, csi, external, has_finalizer, is_node_change,
-    placement::stranded, transaction, volume, with_finalizer, without_finalizer,
+    attributes_class,
+    binding::{BIND_COMPLETED, Candidates, mark},
+    copies, csi, external, has_finalizer, is_node_change,
+    placement::stranded,
+    transaction, volume, with_finalizer, without_finalizer,
 };
 use crate::{
     Context, Controller, EventNote, Reconciled,
@@ -19,6 +22,8 @@ use crate::{
 const FIRST_CONSUMER: &str = "WaitForFirstConsumer";
 
 const EXTERNAL: &str = "ExternalProvisioning";
+
+const FAILED_BINDING: &str = "FailedBinding";
 
 const NAME: &str = "persistentvolume-binder";
 
@@ -116,18 +121,10 @@ impl Controller for ClaimController {
             return result;
         }
         let step = match volume {
-            _ if claim.metadata.is_deleting() => deleted(ctx.state, claim, volume),
+            _ if claim.metadata.is_deleting() => deleted(ctx.state, claim, volume, ctx.now),
             Some(volume) => bound(ctx.state, claim, volume),
             None => unbound(ctx.state, claim),
         };
-        let note = match &step {
-            Step::Stuck(reason, message) => Some(EventNote::warning(claim, NAME, reason, message)),
-            Step::Wait(EXTERNAL, message) => Some(EventNote::normal(claim, NAME, EXTERNAL, message)),
-            _ => None,
-        };
-        result
-            .events
-            .extend(note.filter(|note| claim.waits_for() != Some(&note.message)));
         // The scheduler binds the claim of a new pod in this pass, on condition that the claim has not changed.
         let is_new = |pod: &Pod| {
             pod.spec.node_name.is_empty()
@@ -138,6 +135,10 @@ impl Controller for ClaimController {
             return result;
         }
         let mut status = status(claim, volume);
+        let note = event(claim, &step, status.phase);
+        result
+            .events
+            .extend(note.filter(|note| claim.waits_for() != Some(&note.message)));
         match step {
             Step::Write(change) => {
                 result.changes.push(change);
@@ -161,6 +162,21 @@ impl Controller for ClaimController {
         }
         result
     }
+}
+
+/// The event of a wait, with the reason and the source that it has in Kubernetes.
+fn event(claim: &PersistentVolumeClaim, step: &Step, phase: ClaimPhase) -> Option<EventNote> {
+    let needs_provisioning = claim.spec.volume_name.is_empty() && !claim.spec.class().is_empty();
+    let (reason, message) = match step {
+        Step::Stuck(FAILED_BINDING, message) if phase == ClaimPhase::Lost => ("ClaimLost", message),
+        Step::Stuck(FAILED_BINDING, message) if needs_provisioning => ("ProvisioningFailed", message),
+        Step::Stuck(reason, message) => (*reason, message),
+        Step::Wait(reason @ (EXTERNAL | FIRST_CONSUMER), message) => {
+            return Some(EventNote::normal(claim, volume::NAME, reason, message));
+        }
+        _ => return None,
+    };
+    Some(EventNote::warning(claim, volume::NAME, reason, message))
 }
 
 fn status(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> PersistentVolumeClaimStatus {
@@ -217,7 +233,7 @@ fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
     } else {
         candidates.bind_anywhere().map(Step::Write)
     };
-    step.unwrap_or_else(|why| Step::Stuck("FailedBinding", why))
+    step.unwrap_or_else(|why| Step::Stuck(FAILED_BINDING, why))
 }
 
 /// The new volume of a move goes to the requested node, and no other. Without one, the pods follow it if they have to.
@@ -235,8 +251,10 @@ fn moved(candidates: &Candidates<'_>, claim: &PersistentVolumeClaim) -> Result<C
 }
 
 fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Step {
-    if !has_finalizer(claim, CLAIM_PROTECTION) {
-        return Step::Write(Change::update(with_finalizer(claim, CLAIM_PROTECTION)));
+    if !has_finalizer(claim, CLAIM_PROTECTION) || !claim.metadata.annotations.contains_key(BIND_COMPLETED) {
+        let mut claim = with_finalizer(claim, CLAIM_PROTECTION);
+        mark(&mut claim.metadata, BIND_COMPLETED);
+        return Step::Write(Change::update(claim));
     }
     let Some(manager) = volume.manager() else {
         let failure = csi::expansion::failure(claim, volume);
@@ -303,7 +321,12 @@ fn start_over(claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Chang
     transaction([volume::remove(volume), Change::update(claim)])
 }
 
-fn deleted(state: &State, claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> Step {
+fn deleted(
+    state: &State,
+    claim: &PersistentVolumeClaim,
+    volume: Option<&PersistentVolume>,
+    now: Time,
+) -> Step {
     if !has_finalizer(claim, CLAIM_PROTECTION) {
         return Step::Done;
     }
@@ -327,7 +350,7 @@ fn deleted(state: &State, claim: &PersistentVolumeClaim, volume: Option<&Persist
     }
     Step::Write(transaction(
         volume
-            .map(volume::reclaim)
+            .map(|volume| volume::reclaim(volume, now))
             .into_iter()
             .chain([without_finalizer(claim, CLAIM_PROTECTION)]),
     ))

@@ -81,7 +81,7 @@ fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
             return csi::snapshot::delete(snapshot, content);
         }
         let changes = volume
-            .map(volume::reclaim)
+            .map(|volume| volume::reclaim(volume, ctx.now))
             .into_iter()
             .chain([without_finalizer(snapshot, PROTECTION)]);
         return has_finalizer(snapshot, PROTECTION).then(|| transaction(changes));

@@ -2,8 +2,8 @@
 
 use skep_admission::well_known::VOLUME_PROTECTION;
 use skep_api::{
-    Kind, Node, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, Resource,
-    VolumeData, VolumePhase, well_known,
+    Kind, Node, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, Resource, Time,
+    VolumeData, VolumePhase, format::KUBERNETES_1_36_SINCE, well_known,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
@@ -12,13 +12,15 @@ use super::{
 };
 use crate::{Context, Controller, Reconciled, pods::status_change};
 
+pub(super) const NAME: &str = "persistentvolume-controller";
+
 /// Keeps the phase of volumes, and removes those that are done with.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct VolumeController;
 
 impl Controller for VolumeController {
     fn name(&self) -> &'static str {
-        "persistentvolume-controller"
+        NAME
     }
 
     fn kind(&self) -> Option<Kind> {
@@ -56,7 +58,10 @@ impl Controller for VolumeController {
     }
 
     fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
-        let change = ctx.state.get(key).and_then(|volume| next(ctx.state, volume));
+        let change = ctx
+            .state
+            .get(key)
+            .and_then(|volume| next(ctx.state, volume, ctx.now));
         Reconciled {
             changes: change.into_iter().collect(),
             ..Reconciled::default()
@@ -64,7 +69,7 @@ impl Controller for VolumeController {
     }
 }
 
-fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
+fn next(state: &State, volume: &PersistentVolume, now: Time) -> Option<Change> {
     let is_deleting = volume.metadata.is_deleting();
     let is_protected = has_finalizer(volume, VOLUME_PROTECTION);
     if !is_protected {
@@ -84,27 +89,30 @@ fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
         // Nobody can erase what is on a node that has left.
         VolumeData::Erasing | VolumeData::Erased => Some(remove(volume)),
         _ if is_deleting && phase != VolumePhase::Bound => Some(remove(volume)),
-        _ if phase == volume.status.phase => None,
+        _ if phase == volume.status.phase => {
+            let is_new =
+                phase == VolumePhase::Available && volume.status.last_phase_transition_time.is_none();
+            (is_new && state.format() >= KUBERNETES_1_36_SINCE)
+                .then(|| in_phase(volume, phase, now, &volume.status.message))
+        }
         _ if phase == VolumePhase::Released && external::erases(volume) => {
-            Some(release_external(state, volume))
+            Some(release_external(state, volume, now))
         }
         _ if phase == VolumePhase::Released
             && claim_of(state, volume).is_some_and(PersistentVolumeClaim::is_moving) =>
         {
             Some(released(
                 volume,
+                now,
                 "its claim gave it up for a move; until that has ended, the only data is here",
             ))
         }
         _ if phase == VolumePhase::Released => Some(released(
             volume,
+            now,
             "its claim gave it up or was removed by force, so the data is kept",
         )),
-        _ => {
-            let mut changed = volume.clone();
-            (changed.status.phase, changed.status.message) = (phase, String::new());
-            Some(status_change(changed))
-        }
+        _ => Some(in_phase(volume, phase, now, "")),
     }
 }
 
@@ -134,9 +142,9 @@ fn claim_of<'a>(state: &'a State, volume: &PersistentVolume) -> Option<&'a Persi
 }
 
 /// A volume that its claim has given up is kept, like one of skep's own: the policy changes before the provisioner sees it released.
-fn release_external(state: &State, volume: &PersistentVolume) -> Change {
+fn release_external(state: &State, volume: &PersistentVolume, now: Time) -> Change {
     if claim_of(state, volume).is_none_or(|claim| claim.abandoned() != Some(&volume.metadata.name)) {
-        return reclaim(volume);
+        return reclaim(volume, now);
     }
     let mut kept = volume.clone();
     kept.spec.persistent_volume_reclaim_policy = ReclaimPolicy::Retain;
@@ -161,31 +169,47 @@ fn hand_over(state: &State, volume: &PersistentVolume) -> Option<Change> {
 }
 
 /// Applies the reclaim policy to a volume whose claim or snapshot is being removed.
-pub(super) fn reclaim(volume: &PersistentVolume) -> Change {
+pub(super) fn reclaim(volume: &PersistentVolume, now: Time) -> Change {
     match (volume.spec.persistent_volume_reclaim_policy, volume.manager()) {
-        (ReclaimPolicy::Retain, _) => released(volume, "its claim was deleted; the data is kept (Retain)"),
+        (ReclaimPolicy::Retain, _) => {
+            released(volume, now, "its claim was deleted; the data is kept (Retain)")
+        }
         (ReclaimPolicy::Recycle, _) => released(
             volume,
+            now,
             "its claim was deleted; the data is kept, as skep recycles no volumes",
         ),
-        _ if external::erases(volume) => {
-            released(volume, "its claim is gone; its provisioner is to erase the data")
-        }
+        _ if external::erases(volume) => released(
+            volume,
+            now,
+            "its claim is gone; its provisioner is to erase the data",
+        ),
         (ReclaimPolicy::Delete, None) => released(
             volume,
+            now,
             "its claim was deleted; the data is kept, as skep did not provision it",
         ),
         (ReclaimPolicy::Delete, Some(_)) => {
             let mut volume = volume.clone();
             volume.status.data = VolumeData::Erasing;
-            released(&volume, "its claim was deleted; its node is to erase the data")
+            released(
+                &volume,
+                now,
+                "its claim was deleted; its node is to erase the data",
+            )
         }
     }
 }
 
-fn released(volume: &PersistentVolume, why: &str) -> Change {
+fn released(volume: &PersistentVolume, now: Time, why: &str) -> Change {
+    in_phase(volume, VolumePhase::Released, now, why)
+}
+
+fn in_phase(volume: &PersistentVolume, phase: VolumePhase, now: Time, message: &str) -> Change {
     let mut volume = volume.clone();
-    (volume.status.phase, volume.status.message) = (VolumePhase::Released, why.to_owned());
+    volume.status.phase = phase;
+    volume.status.message = message.to_owned();
+    volume.status.last_phase_transition_time = Some(now.whole_secs());
     status_change(volume)
 }
 

@@ -123,6 +123,7 @@ fn merged(
         .truncate(reported.error.floor_char_boundary(ERROR_BYTES_MAX));
     let status = PersistentVolumeStatus {
         phase: stored.phase,
+        last_phase_transition_time: stored.last_phase_transition_time,
         message: stored.message.clone(),
         replication: stored.replication.clone(),
         ..reported
