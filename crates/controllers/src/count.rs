@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use skep_api::{ReplicaSet, Time};
+use skep_api::{ReplicaSet, Time, format::KUBERNETES_1_36_SINCE};
 use skep_state::State;
 
 /// The longest debounce.
@@ -63,6 +63,17 @@ pub(crate) fn at_a_glance(
         ready: number(ready),
         available: number(ready),
     })
+}
+
+/// The pods of these sets that are being deleted and have not ended; `None` while the cluster's format lacks the field.
+pub(crate) fn terminating<'a>(state: &State, sets: impl IntoIterator<Item = &'a ReplicaSet>) -> Option<i32> {
+    let groups = sets
+        .into_iter()
+        .flat_map(|set| state.pods_managed_by(&set.metadata.uid));
+    let count: usize = groups
+        .map(|group| group.counts.all - group.counts.ended - group.counts.active)
+        .sum();
+    (state.format() >= KUBERNETES_1_36_SINCE).then(|| i32::try_from(count).unwrap_or(i32::MAX))
 }
 
 #[cfg(test)]

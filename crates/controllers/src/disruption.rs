@@ -8,7 +8,7 @@ use std::{
 use skep_admission::owners::controllers_of;
 use skep_api::{
     Condition, ConditionStatus, IntOrString, Kind, Object, ObjectKey, Pod, PodDisruptionBudget,
-    PodDisruptionBudgetStatus, ReplicaSet, Resource, Time,
+    PodDisruptionBudgetStatus, ReplicaSet, Resource, Time, format::KUBERNETES_1_36_SINCE,
 };
 use skep_state::{Change, State, StateEvent};
 
@@ -190,6 +190,11 @@ fn status(
         .map_or(Some(ctx.now), |old| old.last_transition_time);
     let condition = Condition {
         last_transition_time: transition,
+        observed_generation: if ctx.state.format() >= KUBERNETES_1_36_SINCE {
+            status.observed_generation
+        } else {
+            0
+        },
         ..Condition::new("DisruptionAllowed", holds, reason, message)
     };
     Condition::set(&mut status.conditions, condition);

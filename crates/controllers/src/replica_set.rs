@@ -11,7 +11,7 @@ use skep_state::{PodCounts, State, StateEvent};
 use crate::{
     Context, Controller, Reconciled, Replicated,
     allowance::Allowance,
-    count::{Count, at_a_glance, rest},
+    count::{Count, at_a_glance, rest, terminating},
     creation::{self, REPLICA_FAILURE, admitted, is_open, note_failure, within_quota},
     names::fresh_names,
     pods::{
@@ -91,6 +91,9 @@ impl Controller for ReplicaSetController {
             result.rest = rest(set.spec.replicas);
         }
         let mut status = status(set, count);
+        if self.0 == Kind::ReplicaSet {
+            status.terminating_replicas = terminating(ctx.state, [&**set]);
+        }
         note_failure(&mut status.conditions, failure, ctx.now);
         if status != set.status {
             result.changes.push(status_change(set.with_status(status)));

@@ -8,7 +8,7 @@ use super::{
     progress,
     sets::{SetView, Sets},
 };
-use crate::{Context, Reconciled, rollout::Rollout};
+use crate::{Context, Reconciled, count::terminating, rollout::Rollout};
 
 const AVAILABLE: &str = "Available";
 const REPLICA_FAILURE: &str = "ReplicaFailure";
@@ -23,6 +23,7 @@ pub(super) fn of(
     result: &mut Reconciled,
 ) -> DeploymentStatus {
     let mut status = counted(deployment, sets);
+    status.terminating_replicas = terminating(ctx.state, sets.iter().filter_map(|view| view.before));
     status.rollout.clone_from(&rollout.status);
     requeue_when_available(ctx, sets, result);
     let condition = available(deployment, &status);

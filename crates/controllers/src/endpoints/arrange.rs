@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use skep_api::{
     AddressType, Endpoint, EndpointPort, EndpointSlice, Kind, Object, ObjectMeta, OwnerReference, Resource,
-    rollout::TrafficShare,
+    merge::LAST_APPLIED, rollout::TrafficShare,
 };
 use skep_state::{Change, DeleteOptions, State};
 
@@ -145,8 +145,17 @@ impl Slices<'_> {
             ports,
         };
         slice.metadata.labels.clone_from(labels);
-        TrafficShare::annotate(self.share.as_ref(), &mut slice);
+        self.annotate(&mut slice);
         (slice != *before).then(|| Change::update(slice))
+    }
+
+    /// A mirror has the annotations of its Endpoints.
+    fn annotate(&self, slice: &mut EndpointSlice) {
+        if self.owner.kind == Kind::Endpoints.as_str() {
+            slice.metadata.annotations.clone_from(&self.meta.annotations);
+            slice.metadata.annotations.remove(LAST_APPLIED);
+        }
+        TrafficShare::annotate(self.share.as_ref(), slice);
     }
 
     fn present(&self) -> Vec<&EndpointSlice> {
@@ -168,6 +177,7 @@ impl Slices<'_> {
     fn slice(&self, group: Group, name: String, labels: &BTreeMap<String, String>) -> EndpointSlice {
         let metadata = ObjectMeta {
             name,
+            generate_name: format!("{}-", self.meta.name),
             namespace: self.meta.namespace.clone(),
             labels: labels.clone(),
             owner_references: vec![self.owner.clone()],
@@ -179,7 +189,7 @@ impl Slices<'_> {
             endpoints: group.endpoints,
             ports: group.ports,
         };
-        TrafficShare::annotate(self.share.as_ref(), &mut slice);
+        self.annotate(&mut slice);
         slice
     }
 }

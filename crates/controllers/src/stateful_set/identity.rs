@@ -40,6 +40,9 @@ pub(super) fn pod(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32
     ]);
     let mut spec = template.spec.clone();
     set.spec.add_claims(&name, &mut spec);
+    // As in Kubernetes, the set's own claims come first.
+    let claims = set.spec.volume_claim_templates.len().min(spec.volumes.len());
+    spec.volumes.rotate_right(claims);
     spec.hostname.clone_from(&name);
     spec.subdomain.clone_from(&set.spec.service_name);
     let metadata = ObjectMeta {

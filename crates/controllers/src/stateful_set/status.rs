@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{Condition, ConditionStatus, Pod, StatefulSet, StatefulSetStatus};
+use skep_api::{
+    Condition, ConditionStatus, Pod, StatefulSet, StatefulSetStatus, format::KUBERNETES_1_36_SINCE,
+};
 
 use super::{NAME, members::Members, rolling};
 use crate::{
@@ -40,7 +42,9 @@ pub(super) fn of(
         updated_replicas: count(&|pod| revision_of(pod) == update),
         available_replicas: count(&|pod| pod.is_available(min_ready, ctx.now)),
         update_revision: update.clone(),
-        collision_count: revisions.collision_count(set.status.collision_count),
+        collision_count: revisions
+            .collision_count(set.status.collision_count)
+            .or((ctx.state.format() >= KUBERNETES_1_36_SINCE).then_some(0)),
         ..set.status.clone()
     };
     let size = set.spec.replicas;
