@@ -33,7 +33,7 @@ pub fn dns_label(text: &str) -> Option<String> {
 }
 
 /// RFC 1035 label: a DNS label that starts with a letter.
-pub fn service_name(text: &str) -> Option<String> {
+pub fn dns_1035_label(text: &str) -> Option<String> {
     let starts_with_letter = text.starts_with(|c: char| c.is_ascii_lowercase());
     dns_label(text).or_else(|| (!starts_with_letter).then(|| "must start with a letter".to_owned()))
 }
@@ -257,8 +257,8 @@ mod tests {
         ] {
             assert!(host_pattern(bad).is_some(), "{bad}");
         }
-        assert_eq!(service_name("web-2"), None);
-        assert!(service_name("2web").is_some() && service_name("web.a").is_some());
+        assert_eq!(dns_1035_label("web-2"), None);
+        assert!(dns_1035_label("2web").is_some() && dns_1035_label("web.a").is_some());
     }
 
     #[test]

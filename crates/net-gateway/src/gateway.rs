@@ -103,7 +103,7 @@ impl<'a> Gateway<'a> {
     /// The key of the Service that gives the Gateway of this key its address.
     pub fn service_key(gateway: &ObjectKey) -> ObjectKey {
         let mut name = format!("{}-gateway", gateway.name);
-        if names::service_name(&name).is_some() {
+        if names::dns_1035_label(&name).is_some() {
             let start: String = gateway.name.replace('.', "-").chars().take(45).collect();
             name = format!(
                 "gateway-{start}-{}",

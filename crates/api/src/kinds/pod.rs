@@ -157,7 +157,7 @@ pub struct PodSpec {
     /// The RuntimeClass, which chooses the engine's runtime.
     #[serde(skip_serializing_if = "is_default")]
     pub runtime_class_name: Option<String>,
-    /// False asks for a user namespace of the pod's own. The engine has none, so the pod waits.
+    /// False asks for a user namespace. The pod waits unless its node remaps users, or its namespace makes that optional.
     #[serde(skip_serializing_if = "is_default")]
     pub host_users: Option<bool>,
     /// The operating system that the containers need.

@@ -48,7 +48,7 @@ impl Rules for APIService {
         errors.about(
             &path.field("version"),
             &spec.version,
-            names::service_name(&spec.version),
+            names::dns_1035_label(&spec.version),
         );
         validate::meta::between(
             spec.group_priority_minimum,

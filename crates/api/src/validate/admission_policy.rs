@@ -153,12 +153,12 @@ fn param_kind(kind: Option<&ParamKind>, path: &Path<'_>, errors: &mut Errors) {
         errors.about(
             &path.field("paramKind.apiVersion"),
             version,
-            names::service_name(version),
+            names::dns_1035_label(version),
         );
         errors.about(
             &path.field("paramKind.kind"),
             &kind.kind,
-            names::service_name(&kind.kind.to_ascii_lowercase()),
+            names::dns_1035_label(&kind.kind.to_ascii_lowercase()),
         );
     }
 }

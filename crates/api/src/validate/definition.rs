@@ -150,7 +150,7 @@ fn kind_names(names: &Names, path: &Path<'_>, errors: &mut Errors) {
 fn label(word: &str, path: &Path<'_>, errors: &mut Errors) {
     meta::required(word, path, errors);
     if !word.is_empty() {
-        errors.about(path, word, names::service_name(word));
+        errors.about(path, word, names::dns_1035_label(word));
     }
 }
 
