@@ -11,7 +11,7 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import urllib3
@@ -19,6 +19,8 @@ from documents import SAMPLES, Generator, Json, load
 from kubernetes import client, config
 
 APPLY = "application/apply-patch+yaml"
+DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 DRY_RUN = "dryRun=All&fieldValidation=Strict&fieldManager=compare"
 
 # Values that each server chooses by itself.
@@ -82,6 +84,17 @@ class Server:
             time.sleep(0.1)
 
 
+class Kubernetes(Server):
+    """The version at hand has mutating admission policies as `v1beta1` only."""
+
+    def send(self, request: Request) -> Answer:
+        path = request.path.replace("/v1/mutatingadmissionpolic", "/v1beta1/mutatingadmissionpolic")
+        answer = super().send(replace(request, path=path))
+        if path != request.path:
+            answer.body["apiVersion"] = answer.body["apiVersion"].removesuffix("beta1")
+        return answer
+
+
 def collection(kubernetes: Server, document: Json) -> tuple[str, bool]:
     """The path of the document's collection, and whether its objects have the subresource `status`."""
     version = document["apiVersion"]
@@ -120,12 +133,63 @@ def batches(kubernetes: Server, kinds: list[str]) -> Iterator[list[Request]]:
         ]
         yield [Request(f"delete {kind}", "DELETE", one, {})]
     if not kinds or "expressions" in kinds:
+        yield list(checked_expressions())
         yield from expressions()
+        yield from mutations()
     for step in load("sequence.yaml") if not kinds or "sequence" in kinds else []:
         method, path, *subtype = step["send"].split()
         media_type = f"application/{subtype[0] if subtype else 'json'}"
         expected = {key: step[key] for key in ("until", "says") if key in step}
         yield [Request(f"sequence {step['name']}", method, path, step.get("body", {}), media_type, **expected)]
+
+
+def definition(fields: Json) -> Json:
+    version = {"name": "v1", "served": True, "storage": True}
+    spec = {"group": "example.com", "scope": "Cluster", "names": {"kind": "Rule", "plural": "rules"}}
+    versions = [version | {"schema": {"openAPIV3Schema": {"type": "object", "properties": fields}}}]
+    return {"metadata": {"name": "rules.example.com"}, "spec": spec | {"versions": versions}}
+
+
+def checked_expressions() -> Iterator[Request]:
+    """Definitions and policies that have to be accepted, or refused with certain words."""
+    listed = load("expressions.yaml")
+
+    def request(name: str, path: str, body: Json, says: str) -> Request:
+        return Request(f"sequence check of {name}", "POST", f"{path}?{DRY_RUN}", body, until=0 if says else 201, says=says)
+
+    for rule, says in listed["checked rules"].items():
+        field = {"type": "object", "properties": listed["schema"] | listed["unbounded"], "x-kubernetes-validations": [{"rule": rule}]}
+        yield request(rule, DEFINITIONS, definition({"spec": field}), says)
+    for name, (field, says) in listed["checked schemas"].items():
+        yield request(name, DEFINITIONS, definition({"spec": field}), says)
+    for expression, says in listed["checked validations"].items():
+        spec = listed["policy"] | {"validations": [{"expression": expression}]}
+        yield request(expression, f"{ADMISSION}/validatingadmissionpolicies", {"metadata": {"name": "a"}, "spec": spec}, says)
+
+
+def mutations() -> Iterator[list[Request]]:
+    """A policy for each name, bound to the pod whose name is the part before the dot. The last policy has to fail."""
+    listed = load("expressions.yaml")
+    yield [Request("mutation parameters", "POST", "/api/v1/namespaces/default/configmaps", one) for one in listed["parameters"]]
+    pods = {}
+    for name, stated in listed["mutations"].items():
+        forms = [
+            {"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": source}}
+            if source.startswith("Object")
+            else {"patchType": "JSONPatch", "jsonPatch": {"expression": source}}
+            for source in stated["mutations"]
+        ]
+        labels = {"mutation": name.split(".")[0]}
+        binding = {"policyName": name, "paramRef": stated.get("paramRef"), "matchResources": {"objectSelector": {"matchLabels": labels}}}
+        policy = listed["policy"] | {"reinvocationPolicy": "Never", "mutations": forms} | stated.get("spec", {})
+        yield [
+            Request(f"mutation {name} in {plural}", "POST", f"{ADMISSION}/{plural}", {"metadata": {"name": name}, "spec": spec})
+            for plural, spec in (("mutatingadmissionpolicies", policy), ("mutatingadmissionpolicybindings", binding))
+        ]
+        pod = {"metadata": {"name": labels["mutation"], "labels": labels}, "spec": listed["pod"]}
+        pods[name] = Request(f"create Pod with mutation {name}", "POST", f"/api/v1/namespaces/default/pods?{DRY_RUN}", pod)
+    yield [replace(pods.popitem()[1], until=403)]
+    yield list(pods.values())
 
 
 def expressions() -> Iterator[list[Request]]:
@@ -136,11 +200,7 @@ def expressions() -> Iterator[list[Request]]:
         f"rule{index}": {"type": "object", "properties": listed["schema"], "x-kubernetes-validations": [{"rule": rule}]}
         for index, rule in enumerate(rules)
     }
-    version = {"name": "v1", "served": True, "storage": True}
-    spec = {"group": "example.com", "scope": "Cluster", "names": {"kind": "Rule", "plural": "rules"}}
-    versions = [version | {"schema": {"openAPIV3Schema": {"type": "object", "properties": fields}}}]
-    definition = {"metadata": {"name": "rules.example.com"}, "spec": spec | {"versions": versions}}
-    yield [Request("sequence expressions", "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)]
+    yield [Request("sequence expressions", "POST", DEFINITIONS, definition(fields))]
     path, empty = "/apis/example.com/v1/rules?dryRun=All", {"apiVersion": "example.com/v1", "kind": "Rule", "metadata": {"name": "a"}}
     yield [Request("expression none", "POST", path, empty, until=201)]
     yield [
@@ -194,7 +254,7 @@ def explanations() -> list[re.Pattern[str]]:
 
 
 def main() -> int:
-    kubernetes, skep, kinds = Server(sys.argv[1]), Server(sys.argv[2]), sys.argv[3:]
+    kubernetes, skep, kinds = Kubernetes(sys.argv[1]), Server(sys.argv[2]), sys.argv[3:]
     explained = explanations()
     used: set[re.Pattern[str]] = set()
     printed: set[str] = set()

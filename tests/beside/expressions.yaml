@@ -56,3 +56,145 @@ expressions:
   - isIP('::1') && ip('10.0.0.1').family() == 4 && cidr('10.0.0.0/8').containsIP('10.1.2.3') && !isCIDR('10.0.0.1')
   - isURL('https://example.com:8443/a') && url('https://example.com:8443/a').getPort() == '8443' && !isURL('example.com')
   - format.dns1123Label().validate('A').hasValue() && !format.qualifiedName().validate('example.com/a').hasValue()
+  - self.list.first().value() == 3 && self.list.last() == optional.of(2) && !self.list.filter(n, n > 5).first().hasValue()
+  - optional.unwrap([self.?unset, self.?text]).size() == 1 && [self.?unset].unwrapOpt() == [] && [?self.?unset] == []
+  - self.?text.orValue(self.unset) == self.text && !optional.ofNonZeroValue(0.0).hasValue() && self.?map.a.hasValue()
+  - "self.map.transformMapEntry(key, value, {value: key}) == {'x': 'a', 'z': 'b'} && self.map.transformMap(key, value, key == 'a', 1) == {'a': 1}"
+  - "self.list.transformMapEntry(index, n, {'same': n}).size() == 1"
+  - self.parts.exists(index, part, part.name == 'a') && self.list.existsOne(index, n, index == 0)
+  - self.parts.all(index, part, part.name == 'a')
+  - self.text.lastIndexOf('l', 8) == 3 && self.text.lastIndexOf('ll', 2) == 2 && matches(self.text, 'ö') && bool('t')
+  - "'%b %o %x %X %x'.format([5, 8, -255, 255u, 'é']) == '101 10 -ff FF c3a9'"
+  - |-
+    '%s %s'.format([self.words, self.map]) == '["a", "b"] {"a":"x", "b":"z"}'
+  - self.at.getHours('-03:30') == 8 && self.at.getHours('02:00') == 14 && timestamp(86400).getDate() == 2
+  - type(self.at) == google.protobuf.Timestamp && type(self.every) == google.protobuf.Duration && type(self.?at) == optional_type
+  - sign(quantity('-1')) == -1 && quantity('1k').sub(1).asInteger() == 999 && quantity('1').compareTo(quantity('1000m')) == 0
+  - isSemver('1.2.3-rc.1+b') && !isSemver('v1.2') && isSemver('v1.02', true) && !isSemver('1.2-rc', true)
+  - semver('1.10.0').isGreaterThan(semver('1.9.0')) && semver('1.0.0-2').isLessThan(semver('1.0.0-10')) && semver('1.0.0+a') == semver('1.0.0')
+  - semver('v3.04', true).major() == 3 && semver('v3.04', true).minor() == 4 && semver('3.4.5').patch() == 5
+  - semver(self.text).major() == 0
+  - ip('fe80::1').isLinkLocalUnicast() && ip('224.0.0.9').isLinkLocalMulticast() && ip('ff02::2').isLinkLocalMulticast()
+  - ip('10.0.0.1').isGlobalUnicast() && !ip('255.255.255.255').isGlobalUnicast() && !isIP('::ffff:10.0.0.1') && !isIP('010.0.0.1')
+  - cidr('10.1.2.3/8').masked() == cidr('10.0.0.0/8') && !(cidr('10.1.2.3/8') == cidr('10.0.0.0/8')) && cidr('10.1.2.3/8').ip() == ip('10.1.2.3')
+  - cidr('10.1.2.3/8').containsCIDR('10.2.0.1/16') && !isCIDR('10.0.0.0/08') && string(cidr('fd00::1/64')) == 'fd00::1/64'
+  - "url('https://example.com/?a=1&a=%20&b').getQuery() == {'a': ['1', ' '], 'b': ['']}"
+  - url('https://example.com').getEscapedPath() == '' && url('/a b#c').getEscapedPath() == '/a%20b' && url('ssh://u@[::1]:22').getHostname() == '::1'
+  - isURL('file:///etc') && isURL('urn:a') && !isURL('https://a:b') && !isURL('https://a b') && !isURL('/%zz') && !isURL('')
+  - format.named('uuid').value().validate('a').hasValue() && !format.named('named').hasValue() && format.dns1035Label().validate('1a').hasValue()
+  - "!format.dns1123LabelPrefix().validate('ab-').hasValue() && format.byte().validate('*').hasValue() && format.uri().validate('a').hasValue()"
+  - format.date().validate('2026-02-30').hasValue() && !format.datetime().validate('2026-01-31T12:00:00Z').hasValue()
+
+# The checks when an expression is written: each has words of its refusal, or none if it is accepted.
+unbounded:
+  long: {type: string}
+  many: {type: array, items: {type: string}}
+  labels: {type: object, additionalProperties: {type: string}}
+  open: {type: object, x-kubernetes-preserve-unknown-fields: true}
+  embedded: {type: object, x-kubernetes-embedded-resource: true, x-kubernetes-preserve-unknown-fields: true}
+checked rules:
+  self.count = 1: Syntax error
+  self.cuont > 0: undefined field 'cuont'
+  has(self.open.inner): undefined field 'inner'
+  self.?cuont.hasValue(): undefined field 'cuont'
+  self.parts.filter(part, true).all(part, part.nmae == ''): undefined field 'nmae'
+  self.embedded.kind == 'Pod' && self.embedded.metadata.name != '': ''
+  has(self.embedded.metadata.labels): undefined field 'labels'
+  self.count > '1': found no matching overload for '_>_' applied to '(int, string)'
+  self.count == 1.0: applied to '(int, double)'
+  self.text != null: applied to '(string, null)'
+  self.parts[0] != null && self.at != null && self.namespace == 'a': ''
+  self.port == 1 || self.port == 'a' || dyn(self.count) == 1.0: ''
+  self.count.startsWith('a'): applied to 'int.(string)'
+  startsWith(self.text, 'a'): applied to '(string, string)'
+  1 in self.words: applied to '(int, list(string))'
+  self.text.all(letter, true): cannot be range of a comprehension
+  self.text.length() > 0: undeclared reference to 'length'
+  self.text.first == 'a': does not support field selection
+  self.count: must evaluate to
+  self.every > duration('1d'): invalid duration argument
+  self.text.matches('(?!a)'): invalid matches argument
+  self.?words.orValue([]).size() == [].size() + {}.size(): ''
+  self.many.all(one, one != ''): ''
+  self.many.all(one, one.matches('^a')): exceeds budget
+  self.many.all(one, self.many.exists_one(other, one == other)): exceeds budget
+  self.long.contains(self.long): exceeds budget
+  self.labels.all(key, key.matches('^[a-z]+$')): ''
+  self.labels.all(key, self.labels[key].matches('^[a-z]+$')): exceeds budget
+checked schemas:
+  # 1290 items are the most for which this rule is accepted.
+  the highest cost: [&pairs {type: array, maxItems: 1290, items: {type: integer},
+    x-kubernetes-validations: [{rule: 'self.all(a, self.all(b, a <= b))'}]}, '']
+  one item more: [{<<: *pairs, maxItems: 1291}, exceeds budget by factor of 1.000]
+  the cost of each item: [{type: array, items: {<<: *pairs, maxItems: 5}}, exceeds budget]
+  a few items: [{type: array, maxItems: 9, items: {<<: *pairs, maxItems: 5}}, '']
+  the cost of all rules: [{type: object, properties: {a: &four {type: object, properties: {a: *pairs, b: *pairs, c: *pairs, d: *pairs}},
+    b: *four, c: *four}}, exceeds budget]
+  an item without a key: [{type: array, items: {type: integer, x-kubernetes-validations: [{rule: self == oldSelf}]}}, uncorrelatable]
+  an optional old value: [{type: integer, x-kubernetes-validations: [{rule: self >= oldSelf.orValue(0), optionalOldSelf: true}]}, '']
+  an unwrapped old value: [{type: integer, x-kubernetes-validations: [{rule: self >= oldSelf, optionalOldSelf: true}]}, no matching overload]
+  a number as a message: [{type: integer, x-kubernetes-validations: [{rule: 'true', messageExpression: self}]}, must evaluate to]
+policy:
+  matchConstraints: {resourceRules: [{operations: [CREATE], apiGroups: [''], apiVersions: [v1], resources: [pods]}]}
+  variables: [{name: count, expression: size(object.spec.containers)}]
+checked validations:
+  object.anything > 1 && oldObject == null && namespaceObject.metadata.labels.a == request.namespace: ''
+  request.userInfo.name == 'a': undefined field 'name'
+  request.userInfo.groups == 'a': no matching overload
+  params.data.a == 'a': undeclared reference to 'params'
+  variables.cuont > 1: undefined field 'cuont'
+  variables.count == '1': no matching overload
+  variables.count: must evaluate to bool
+  authorizer.requestResource.labelSelector('a=b').fieldSelector('a=b').check('list').allowed(): ''
+  authorizer.resource('pods').check('get').allowed(): no matching overload
+  Object{} != null: undeclared reference to 'Object'
+
+# Mutating policies, each with `policy` and its own `spec`, and the pods that they make of this one.
+pod: {containers: [{name: a, image: 'a:1', env: [{name: A, value: a}]}]}
+parameters:
+  - {metadata: {name: first, labels: {mutation: parameter}}, data: {key: a}}
+  - {metadata: {name: second, labels: {mutation: parameter}}, data: {key: b}}
+mutations:
+  merge:
+    mutations:
+      - "Object{spec: Object.spec{containers: [Object.spec.containers{name: 'b', image: 'b:1'}], ?hostname: object.metadata.?name}}"
+      - >-
+        Object{spec: Object.spec{containers: object.spec.containers.map(one, Object.spec.containers{name: one.name,
+        env: [Object.spec.containers.env{name: 'B', value: one.imagePullPolicy + string(variables.count)}]})}}
+  patch:
+    mutations:
+      - >-
+        [JSONPatch{op: 'add', path: '/metadata/labels/' + jsonpatch.escapeKey('example.com/in'), value: namespaceObject.metadata.name},
+        JSONPatch{op: 'copy', from: '/metadata/labels', path: '/metadata/annotations'}, JSONPatch{op: 'remove', path: '/spec/containers/0/env'},
+        JSONPatch{op: 'add', path: '/spec/tolerations/-', value: Object.spec.tolerations{key: 'a', operator: 'Exists'}}]
+  invalid-between:
+    mutations:
+      - "[JSONPatch{op: 'add', path: '/spec/containers/0/volumeMounts/-', value: {'name': 'a', 'mountPath': '/a'}}]"
+      - "Object{spec: Object.spec{volumes: [Object.spec.volumes{name: 'a', emptyDir: Object.spec.volumes.emptyDir{}}]}}"
+  failed-test:
+    mutations: ["[JSONPatch{op: 'remove', path: '/spec/containers/0/env'}, JSONPatch{op: 'test', path: '/spec/hostname', value: 'a'}]"]
+  unmet:
+    mutations: [&label "Object{metadata: Object.metadata{labels: {'late': 'a'}}}"]
+    spec: {matchConditions: [{name: a, expression: "request.name == 'other'"}]}
+  again.1:
+    mutations: [&copy "Object{metadata: Object.metadata{annotations: object.metadata.labels}}"]
+    spec: {reinvocationPolicy: IfNeeded}
+  again.2: {mutations: [*label]}
+  parameters:
+    mutations: ["Object{metadata: Object.metadata{labels: {params.data.key: params.metadata.name}}}"]
+    spec: &with-maps {paramKind: {apiVersion: v1, kind: ConfigMap}}
+    paramRef: {selector: {matchLabels: {mutation: parameter}}, parameterNotFoundAction: Deny}
+  optional-parameters: {mutations: [*label], spec: *with-maps, paramRef: {name: absent, parameterNotFoundAction: Allow}}
+  missing-parameters: {mutations: [*label], spec: *with-maps, paramRef: {name: absent, parameterNotFoundAction: Deny}}
+  ignored:
+    mutations: [&unknown "Object{spec: Object.spec{absent: 1}}", &missing "[JSONPatch{op: 'remove', path: '/absent'}]", *label]
+    spec: {failurePolicy: Ignore}
+  invalid-result: {mutations: ["Object{spec: Object.spec{hostname: '-'}}"]}
+  no-list: {mutations: ["JSONPatch{op: 'remove', path: '/spec'}"]}
+  no-such-member: {mutations: ["[JSONPatch{op: 'remove', paht: '/spec'}]"]}
+  no-mutations: {mutations: []}
+  no-reinvocation-policy: {mutations: [*copy], spec: {reinvocationPolicy: null}}
+  deletions: {mutations: [*label], spec: {matchConstraints: {resourceRules: [{operations: [DELETE], apiGroups: [''], apiVersions: [v1], resources: [pods]}]}}}
+  fails-atomic: {mutations: ["Object{spec: Object.spec{tolerations: [Object.spec.tolerations{operator: 'Exists'}]}}"]}
+  fails-unknown: {mutations: [*unknown]}
+  fails-missing: {mutations: [*missing]}

@@ -68,6 +68,9 @@
               properties:
                 min: {type: integer}
                 max: {type: integer, x-kubernetes-validations: [{rule: self >= oldSelf, message: may only grow}]}
+                flows: {type: object, maxProperties: 9, additionalProperties: {type: integer, x-kubernetes-validations: [{rule: self > 0}]}}
+                sizes: {type: array, x-kubernetes-list-type: set, items: {type: integer}}
+                gauge: {type: object, x-kubernetes-embedded-resource: true, x-kubernetes-preserve-unknown-fields: true}
                 pipes:
                   type: array
                   maxItems: 9
@@ -81,6 +84,14 @@
 - {name: a transition, send: &valve PATCH /apis/example.com/v1/valves/a merge-patch+json, body: {max: 3, pipes: [{id: 2, bore: 2}, {id: 1, bore: 1}]}}
 - {name: a forbidden transition, send: *valve, says: may only grow, body: {max: 2}}
 - {name: a forbidden transition of an item, send: *valve, says: 'failed rule: self == oldSelf', body: {pipes: [{id: 1, bore: 2}]}}
+- {name: a broken rule in a map, send: *valve, says: 'flows[in]', body: {flows: {in: 0}}}
+- {name: unknown embedded metadata, send: 'PATCH /apis/example.com/v1/valves/a?fieldValidation=Strict merge-patch+json', says: gauge.metadata.lables,
+    body: &gauge {gauge: {apiVersion: v1, kind: Pod, metadata: {name: a, lables: {a: a}}}}}
+- {name: pruned embedded metadata, send: *valve, body: {<<: *gauge, sizes: [1, 9]}}
+- {name: a stricter set, send: PATCH /apis/apiextensions.k8s.io/v1/customresourcedefinitions/valves.example.com json-patch+json,
+    body: [{op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties/sizes/items/maximum, value: 5}]}
+- {name: an old item in a changed set, send: &dry 'PATCH /apis/example.com/v1/valves/a?dryRun=All merge-patch+json', until: 422, body: {sizes: [1, 9, 2]}}
+- {name: an old item in an unchanged set, send: *dry, until: 200, body: {min: 0}}
 
 - {name: a condition of a client, send: PATCH /apis/apiextensions.k8s.io/v1/customresourcedefinitions/valves.example.com/status json-patch+json,
     body: [{op: add, path: /status/conditions/-, value: {message: checked}}]}

@@ -4,6 +4,7 @@
 mod apply;
 mod conversion;
 mod extension;
+mod policies;
 mod subresources;
 mod webhooks;
 

@@ -1,7 +1,8 @@
-//! Limits of parsing and evaluation. `tests/beside/expressions.yaml` compares the values of expressions with Kubernetes'.
+//! Limits of parsing, checking and evaluation. `tests/beside/expressions.yaml` compares the values of expressions with Kubernetes'.
 
 use serde_json::{Value, json};
-use skep_cel::{CompileError, Program, Scope, rules};
+use skep_api::{ValidatingAdmissionPolicySpec, Variable};
+use skep_cel::{CompileError, Program, Scope, check, rules};
 
 fn holds(source: &str, value: &Value) -> Result<bool, String> {
     let program = Program::compile(source, &["self"]).map_err(|error| error.to_string())?;
@@ -80,4 +81,64 @@ fn a_new_rule_spares_the_values_that_stay() {
         Vec::from_iter(errors.iter().map(ToString::to_string)),
         ["b: failed rule: self < 5"]
     );
+}
+
+/// kube-apiserver 1.34 refuses these in new expressions, so they are not compared with it.
+#[test]
+fn lists_are_sorted_reversed_and_flattened() {
+    let value = json!([{ "name": "b", "ports": [[2], [3]] }, { "name": "a", "ports": [[1]] }]);
+    for source in [
+        "lists.range(3).reverse() == [2, 1, 0] && lists.range(-1) == []",
+        "self.map(one, one.name).sort() == ['a', 'b']",
+        "self.sortBy(one, one.name).map(one, one.ports).flatten(2) == [1, 2, 3]",
+        "self.map(one, one.ports).flatten() == [[2], [3], [1]]",
+        "[2, 1, 2].distinct().slice(1, 2) == [1]",
+    ] {
+        assert_eq!(holds(source, &value), Ok(true), "{source}");
+        let faults = check::type_faults(&policy([source.replace("self", "object")]), None, None);
+        assert!(faults.is_empty(), "{faults:?}");
+    }
+    for source in [
+        "[1, 'a'].sort()",
+        "[1.0, 0.0 / 0.0].sort()",
+        "self.sort()",
+        "self.flatten(-1)",
+    ] {
+        assert!(holds(&format!("{source} != []"), &value).is_err(), "{source}");
+    }
+}
+
+#[test]
+fn types_that_double_or_nest_without_end_are_checked() {
+    let doubling = std::iter::repeat_n("{variables.a: [variables.a]}".to_owned(), 5000);
+    let sources = ["1+".repeat(120) + "1"]
+        .into_iter()
+        .chain(doubling)
+        .chain(["variables.a + 1".to_owned()]);
+    let faults = check::type_faults(&policy(sources), None, None);
+    let fields = Vec::from_iter(faults.iter().map(|fault| fault.error.field.as_str()));
+    assert_eq!(fields, ["spec.variables[5001].expression"]);
+}
+
+#[test]
+fn a_value_that_shares_its_parts_is_written_only_within_the_budget() {
+    let program = Program::compile(&format!("[1]{}", ".map(a, [a, a, a, a])".repeat(20)), &[]).unwrap();
+    assert!(
+        Scope::default()
+            .json(&program)
+            .unwrap_err()
+            .contains("cost limit")
+    );
+}
+
+/// Each variable has the name `a`, and hides the one before.
+fn policy(variables: impl IntoIterator<Item = String>) -> ValidatingAdmissionPolicySpec {
+    let variable = |expression| Variable {
+        name: "a".to_owned(),
+        expression,
+    };
+    ValidatingAdmissionPolicySpec {
+        variables: variables.into_iter().map(variable).collect(),
+        ..Default::default()
+    }
 }
