@@ -150,7 +150,11 @@ impl ApiError {
             format!("{field}{colon}{message}")
         });
         let lines: Vec<String> = lines.collect();
-        self.message = error_messages::invalid(subject, &lines);
+        let joined = match lines.as_slice() {
+            [line] => line.clone(),
+            lines => format!("[{}]", lines.join(", ")),
+        };
+        self.message = error_messages::invalid(subject, &[joined]);
     }
 
     /// Names the kind of the object in the details.

@@ -84,10 +84,14 @@ pub(super) fn unscheduled(
 ) -> (Vec<Change>, Vec<EventNote>) {
     let condition = Condition {
         last_transition_time: Some(wall.whole_secs()),
+        observed_generation: pod.metadata.generation,
         ..Condition::new("PodScheduled", ConditionStatus::False, reason, &message)
     };
     let mut updated = pod.clone();
-    let is_changed = Condition::set(&mut updated.status.conditions, condition);
+    // Formats before 8 store no generation.
+    let is_outdated = Condition::find(&pod.status.conditions, "PodScheduled")
+        .is_some_and(|old| (1..pod.metadata.generation).contains(&old.observed_generation));
+    let is_changed = Condition::set(&mut updated.status.conditions, condition) || is_outdated;
     if !is_changed && updated.status.nominated_node_name == nominated {
         return (Vec::new(), Vec::new());
     }

@@ -68,6 +68,7 @@ pub(super) fn of(type_name: &str) -> Fields {
             "persistentVolumeClaimRetentionPolicy",
             Struct("ClaimRetentionPolicy"),
         )],
+        "VolumeDataSource" => &[("apiGroup", EMPTY)],
         _ => &[],
     }
 }
