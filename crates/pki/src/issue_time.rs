@@ -23,3 +23,34 @@ pub(crate) fn stated_in(certificate: &X509Certificate<'_>) -> Option<Time> {
     let (date, time) = text.split_at_checked(8)?;
     format!("{date}T{time}").parse().ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::{Ca, Certificate, Identity, KeyPairFile, Validity};
+
+    #[test]
+    fn the_time_of_issue_is_known_however_far_a_certificate_is_backdated() {
+        let now = Time::from_secs(1_000_000);
+        let ca = Ca::create(now);
+        let csr = KeyPairFile::generate().csr();
+        let user = Identity::User {
+            name: "ann".to_owned(),
+            groups: Vec::new(),
+        };
+        let validity = Validity::from(now, Duration::from_secs(600));
+        for (pem, backdated_secs) in [
+            (ca.issue(&csr, &user, &[], validity), 3600),
+            (ca.issue_requested(&csr, &user, validity), 300),
+        ] {
+            let certificate = Certificate::from_pem(&pem.unwrap()).unwrap();
+            assert_eq!(certificate.issued, now);
+            assert_eq!(
+                now.since(certificate.validity.not_before).as_secs(),
+                backdated_secs
+            );
+        }
+    }
+}

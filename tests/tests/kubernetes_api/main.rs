@@ -43,6 +43,21 @@ fn plain_http_requests_follow_the_rules_of_kubernetes() {
 }
 
 #[test]
+fn attributes_classes_claims_of_devices_and_constrained_impersonation_work() {
+    let cluster = ControlPlane::on_loopback(1);
+    Shell::new("kubectl", &cluster.config()).check("features.txt");
+    cluster.ok(&[
+        "wait",
+        "--for=condition=PodScheduled=false",
+        "pods",
+        "--all",
+        "-A",
+        "-n",
+        "kube-public",
+    ]);
+}
+
+#[test]
 fn writes_follow_the_rules_of_each_kind() {
     let cluster = ControlPlane::on_loopback(1);
     Shell::new("kubectl", &cluster.config()).check("writes.txt");

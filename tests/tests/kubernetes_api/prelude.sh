@@ -106,3 +106,15 @@ service() {
 
 # change NAME FIELDS: patches the spec of a Service.
 change() { families kubectl patch "service/$1" --type=merge -p "{\"spec\": {$2}}"; }
+
+# claim NAME STORAGE_CLASS ATTRIBUTES_CLASS
+claim() {
+  kubectl create -f - <<<"---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: $1},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, storageClassName: $2, volumeAttributesClassName: $3}}"
+}
+
+# acting_as USER PATH [CURL OPTION]...: prints the status code of a request with the token in the file `token`.
+acting_as() {
+  curl -sS --cacert ca.pem -o /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $(<token)" -H "Impersonate-User: $1" "${@:3}" "$(<server)$2"
+}

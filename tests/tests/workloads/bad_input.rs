@@ -89,9 +89,9 @@ fn fields_that_are_not_implemented_are_refused_or_named_in_a_warning() {
     let pod = manifest::pod(
         "a",
         "{name: main, image: 'skep-test/sleeper:1'}",
-        "hostnameOverride: other",
+        "workloadRef: {name: other}",
     );
-    check(&cluster, &pod, &["spec.hostnameOverride", "not implemented"]);
+    check(&cluster, &pod, &["spec.workloadRef", "not implemented"]);
     let colour = manifest::pod("a", "{name: main, image: 'skep-test/sleeper:1'}", "colour: red");
     check(&cluster, &colour, &["spec.colour"]);
     let warned = cluster.skep_with_input(&["apply", "--validate=warn", "-f", "-"], &colour);

@@ -3,6 +3,7 @@
 
 mod admission;
 mod audit;
+mod impersonation;
 mod rbac;
 mod tokens;
 

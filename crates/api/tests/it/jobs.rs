@@ -173,7 +173,7 @@ fn a_job_stays_as_it_is_but_for_its_pace() {
 }
 
 #[test]
-fn a_suspended_job_may_be_placed_elsewhere_before_it_starts() {
+fn a_suspended_job_without_pods_may_get_another_placement_and_resources() {
     let mut old = admitted(job(&json!({ "suspend": true })));
     let mut new = old.clone();
     new.spec
@@ -181,9 +181,15 @@ fn a_suspended_job_may_be_placed_elsewhere_before_it_starts() {
         .spec
         .node_selector
         .insert("disk".into(), "fast".into());
+    let requests = &mut new.spec.template.spec.containers[0].resources.requests;
+    requests.insert("cpu".into(), "2".parse().unwrap());
     let errors = |old: &Job| validate::update(&old.clone().into(), &new.clone().into()).len();
     assert_eq!(errors(&old), 0);
     old.status.start_time = Some(Time::from_secs(0));
+    assert_eq!(errors(&old), 1);
+    old.status.conditions = vec![Condition::new("Suspended", ConditionStatus::True, "", "")];
+    assert_eq!(errors(&old), 0);
+    old.status.active = 1;
     assert_eq!(errors(&old), 1);
 }
 

@@ -25,7 +25,10 @@ def markers(schema: dict[str, Any]) -> list[str]:
 
 def main() -> None:
     """Reads the document from standard input."""
-    for name, schema in sorted(json.load(sys.stdin)["definitions"].items()):
+    served = json.load(sys.stdin)["definitions"]
+    # The server may have a kind only as a beta. Where it has both versions, v1 counts.
+    definitions = {name.replace(".v1beta1.", ".v1."): served[name] for name in sorted(served, reverse=True)}
+    for name, schema in sorted(definitions.items()):
         fields = [(f"{name}.{field}", value) for field, value in sorted(schema.get("properties", {}).items())]
         for place, value in [(name, schema), *fields]:
             if found := markers(value):

@@ -94,7 +94,7 @@ fn types_have_the_names_and_merge_keys_of_kubernetes() {
         json!(["Always", "OnFailure", "Never"])
     );
     assert_eq!(
-        pod["resourceClaims"]["description"],
+        pod["schedulingGroup"]["description"],
         "A field of Kubernetes that skep does not implement."
     );
 }

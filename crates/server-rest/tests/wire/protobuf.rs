@@ -128,6 +128,7 @@ fn only_the_fields_that_skep_adds_need_restoring() {
         PersistentVolume.status.replication
         Pod.spec.containers.targetContainerName
         Pod.spec.initContainers.targetContainerName
+        ReplicationController.status.terminatingReplicas
         ResourceQuota.status.conditions
         StatefulSet.status.rollout
         ValidatingWebhookConfiguration.webhooks.reinvocationPolicy"#]]

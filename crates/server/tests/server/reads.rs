@@ -171,15 +171,16 @@ async fn every_kind_is_listed() {
         serviceaccounts services addresspools alertpolicies apiservices applications backendtlspolicies backupschedules certificates \
         certificatesigningrequests clusterissuers clusterrolebindings clusterroles controllerrevisions \
         cronjobs csidrivers csinodes csistoragecapacities customresourcedefinitions daemonsets \
-        deployments egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \
+        deployments deviceclasses egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \
         grpcroutes horizontalpodautoscalers httproutes imagepolicies images ingressclasses ingresses \
         ipaddresses ipaddresspools issuers jobs l2advertisements \
         leases mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations networkpolicies nodepools \
         poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
-        referencegrants replicasets rolebindings roles runtimeclasses scanreports sealedsecrets \
+        referencegrants replicasets resourceclaims resourceclaimtemplates resourceslices \
+        rolebindings roles runtimeclasses scanreports sealedsecrets \
         secretsources servicecidrs statefulsets storageclasses tcproutes telemetryexports tlsroutes udproutes upgrades \
         validatingadmissionpolicies validatingadmissionpolicybindings validatingwebhookconfigurations \
-        volumeattachments volumesnapshotclasses volumesnapshotcontents volumesnapshots workloadtiers";
+        volumeattachments volumeattributesclasses volumesnapshotclasses volumesnapshotcontents volumesnapshots workloadtiers";
     assert_eq!(names.join(" "), expected);
 }
 

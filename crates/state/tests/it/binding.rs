@@ -1,8 +1,8 @@
 //! Binding pods to nodes.
 
-use skep_api::{ConditionStatus, Kind, Pod};
-use skep_state::{Change, Refusal};
-use skep_test_kit::{pod, start};
+use skep_api::{ConditionStatus, Kind, Pod, well_known::ZONE};
+use skep_state::{Change, Format, Refusal, Verb};
+use skep_test_kit::{node, pod, start};
 
 use super::{Proposing, bind, delete, now, object, state};
 
@@ -66,4 +66,27 @@ fn a_pod_is_bound_once_and_not_while_it_is_being_deleted() {
     assert!(refusal.to_string().contains("it is being deleted"), "{refusal}");
     assert!(matches!(state.refused(bind("c", "n1")), Refusal::NotFound { .. }));
     assert!(matches!(state.refused(bind("a", "")), Refusal::Invalid(_)));
+}
+
+#[test]
+fn a_pod_gets_the_zone_of_its_node_once_all_servers_would_give_it() {
+    let mut state = state();
+    state.accepted(Change::create(node("n1").label(ZONE, "north")));
+    state.accepted(Change::create(pod("early").node("n1")));
+    state.accepted(Change::new(Verb::Raise(Format::newest("test"))));
+    state.accepted(Change::create(pod("placed").node("n1")));
+    state.accepted(Change::create(pod("own").node("n1").label(ZONE, "any")));
+    state.accepted(Change::create(pod("bound")));
+    state.accepted(bind("bound", "n1"));
+    let zone = |name| {
+        now::<Pod>(&state, name)
+            .metadata
+            .labels
+            .remove(ZONE)
+            .unwrap_or_default()
+    };
+    assert_eq!(
+        ["early", "placed", "own", "bound"].map(zone),
+        ["", "north", "any", "north"]
+    );
 }

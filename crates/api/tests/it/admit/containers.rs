@@ -193,12 +193,16 @@ fn a_sidecar_may_be_probed() {
 }
 
 #[test]
-fn only_init_containers_may_be_sidecars() {
-    let own = json!({ "spec": { "containers": [{ "restartPolicy": "Always" }] } });
+fn restart_rules_need_a_policy_and_a_stop_signal_its_name() {
+    let container =
+        json!({ "restartPolicyRules": [{ "exitCodes": {} }], "lifecycle": { "stopSignal": "SIGRTMIN+16" } });
     refused(
-        with(pod(), &own),
+        with(pod(), &json!({ "spec": { "containers": [container] } })),
         &expect![[r#"
-            Forbidden spec.containers[0].restartPolicy: must be left out: only init containers may have one of their own
+            Required spec.containers[0].restartPolicy: is missing; it decides on the exit codes that no restartPolicyRules match
+            Required spec.containers[0].restartPolicyRules[0].action: is missing; write Restart or RestartAllContainers
+            Required spec.containers[0].restartPolicyRules[0].exitCodes.operator: is missing; write In or NotIn
+            NotSupported spec.containers[0].lifecycle.stopSignal: `SIGRTMIN+16` is not a signal: write a name such as SIGQUIT or SIGRTMIN+3
         "#]],
     );
 }

@@ -127,10 +127,10 @@ fn unknown_fields_are_all_named_with_suggestions() {
 fn fields_behind_feature_gates_are_dropped() {
     let gated = with(
         pod(),
-        &json!({ "spec": { "resourceClaims": [{ "name": "gpu" }] } }),
+        &json!({ "spec": { "schedulingGroup": { "podGroupName": "a" } } }),
     );
     expect![[r#"
-        warning spec.resourceClaims: is dropped, as in Kubernetes without its feature gate
+        warning spec.schedulingGroup: is dropped, as in Kubernetes without its feature gate
     "#]]
     .assert_eq(&lines(gated, Validation::Strict));
 }

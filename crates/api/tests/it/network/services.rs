@@ -116,10 +116,7 @@ fn ports_of_a_service_are_sound() {
     admitted(service(both));
     let mut named = service("{ports: [{port: 80}]}");
     named["metadata"]["name"] = "2web".into();
-    refused(
-        named,
-        &expect!["metadata.name: `2web` must start with a letter, as names of services do"],
-    );
+    admitted(named);
 }
 
 #[test]

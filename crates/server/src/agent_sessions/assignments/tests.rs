@@ -306,3 +306,24 @@ fn the_secrets_of_a_csi_volume_go_only_to_a_node_whose_pod_claims_it() {
     );
     assert!(summary(assignments.next(&before, dirty())).contains("-Secret/secret-of-b"));
 }
+
+#[test]
+fn an_agent_of_format_19_gets_no_pod_whose_spec_it_would_ignore_in_part() {
+    let mut state = state();
+    let older = node("old").annotation(older_agents::ANNOTATION, "19");
+    apply(&mut state, Change::create(older.build()));
+    let ignored = |edit: fn(&mut skep_api::Pod)| {
+        let mut pod = pod("a").node("old").build();
+        edit(&mut pod);
+        older_agents::unsupported_field(&state, &pod).unwrap_or_default()
+    };
+    assert_eq!(ignored(|pod| pod.status.observed_generation = 1), "");
+    assert_eq!(
+        ignored(|pod| pod.spec.hostname_override = Some("b".to_owned())),
+        "spec.hostnameOverride"
+    );
+    assert_eq!(
+        ignored(|pod| pod.spec.containers[0].restart_policy = Some(skep_api::ContainerRestartPolicy::Always)),
+        "the restartPolicy of a container"
+    );
+}
