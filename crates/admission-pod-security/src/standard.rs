@@ -6,8 +6,8 @@ use skep_api::{PodSpec, SecurityLevel, SecurityVersion};
 
 use crate::{CONTROLS, Control};
 
-/// The version of Kubernetes that skep serves. The controls of later ones apply only where such a version is named.
-const SERVED: SecurityVersion = SecurityVersion(skep_api::kubernetes::MINOR);
+/// The controls of later versions are required only where such a version is named: an upgrade must not stop a running workload.
+const UNPINNED: SecurityVersion = SecurityVersion(33);
 
 /// A level at a version, written as `restricted:v1.30`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +36,16 @@ impl Standard {
         })
     }
 
+    /// With the version of Kubernetes that skep serves in place of `latest`.
+    #[must_use]
+    pub fn pinned(self) -> Self {
+        let version = match self.version {
+            SecurityVersion::LATEST => SecurityVersion(skep_api::kubernetes::MINOR),
+            named => named,
+        };
+        Self { version, ..self }
+    }
+
     /// True if no control fails.
     pub fn allows(self, spec: &PodSpec) -> bool {
         self.violations(spec).next().is_none()
@@ -58,7 +68,7 @@ impl Standard {
 
     fn controls(self) -> impl Iterator<Item = &'static Control> {
         let version = match self.version {
-            SecurityVersion::LATEST => SERVED,
+            SecurityVersion::LATEST => UNPINNED,
             named => named,
         };
         CONTROLS

@@ -103,11 +103,7 @@ fn every_control_applies_from_its_level_and_version_on() {
         ] {
             assert_eq!(fails(tried, since), tried >= level, "{name} at {}", case.location);
         }
-        assert_eq!(
-            fails(level, SecurityVersion::LATEST),
-            since.0 <= skep_api::kubernetes::MINOR,
-            "{name}"
-        );
+        assert_eq!(fails(level, SecurityVersion::LATEST), since.0 <= 33, "{name}");
         assert!(
             (0..since.0).all(|minor| !fails(level, SecurityVersion(minor))),
             "{name}"

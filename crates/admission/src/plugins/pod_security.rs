@@ -35,7 +35,9 @@ pub fn refusal(policy: Policy, pod: &Pod) -> Option<FieldError> {
 /// The warning about a completed pod, unless it is refused anyway.
 pub(crate) fn warning(state: &State, pod: &Pod, user: Option<&str>) -> Option<String> {
     let policy = Policy::of(state, &pod.metadata.namespace, user);
-    let violations = policy.warn.explain(&pod.spec)?;
+    let violations = [policy.warn, policy.warn.pinned(), policy.enforce.pinned()]
+        .into_iter()
+        .find_map(|standard| standard.explain(&pod.spec))?;
     policy
         .enforce
         .allows(&pod.spec)

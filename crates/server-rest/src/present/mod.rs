@@ -88,8 +88,8 @@ impl Presenter {
     }
 
     /// Answers with a document that is no stored object.
-    pub(crate) fn value(&self, code: StatusCode, document: Value) -> Result<Response> {
-        let document = serde_json::json!(Complete::of_kind(&document, &self.api_version, self.kind));
+    pub(crate) fn value(&self, code: StatusCode, mut document: Value) -> Result<Response> {
+        document = serde_json::json!(Complete::of_kind(&document, &self.api_version, self.kind));
         Ok(self.respond(code, self.encode(&Item::Value(document))?))
     }
 

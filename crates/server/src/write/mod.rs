@@ -19,6 +19,7 @@ mod editor;
 mod evict;
 mod expressions;
 mod fingerprint;
+mod formerly_dropped;
 mod object_ref;
 mod options;
 mod plan;

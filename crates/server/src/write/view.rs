@@ -12,7 +12,7 @@ use skep_state::State;
 use super::{
     admission,
     carry_over::{self, carried_over},
-    pod, resize, scale, strategy,
+    formerly_dropped, pod, resize, scale, strategy,
 };
 use crate::failure::Failure;
 
@@ -124,7 +124,11 @@ impl<'a> View<'a> {
             return self.decode_status(live, before, &document, validation);
         }
         merge::drop_remains(live.kind(), before, &mut document);
-        let Decoded { object, warnings } = self.admit(self.without_status(document), validation)?;
+        let Decoded {
+            mut object,
+            mut warnings,
+        } = self.admit(self.without_status(document), validation)?;
+        warnings.extend(formerly_dropped::drop_again(live, &mut object));
         let object = match (self.target.subresource, live, object) {
             (Some(Subresource::Finalize), Object::Namespace(live), Object::Namespace(new)) => {
                 let mut namespace = live.clone();
