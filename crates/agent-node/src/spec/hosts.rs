@@ -10,11 +10,11 @@ use super::{names::hostname, unconnected::full_hostname};
 const LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n\
     fe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\nfe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n";
 
-/// Health checks of Compose often are `wget localhost`, and busybox would try `::1` alone.
-const LOOPBACK_OF_COMPOSE: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n";
+/// Also for Compose, whose health checks often are `wget localhost`: busybox would try `::1` alone.
+const IPV4_LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n";
 
 /// For a pod with a network of its own. `domain` is the cluster's, where its names are answered.
-pub fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>) -> String {
+pub fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>, has_ipv6_loopback: bool) -> String {
     let name = hostname(pod);
     let stated = NetworkOptions::of(&pod.metadata).unwrap_or_default().domain;
     let (full, short) = match name.split_once('.') {
@@ -28,7 +28,12 @@ pub fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>) -> Stri
     let names: Vec<String> = full.into_iter().chain([short.to_owned()]).collect();
     let is_compose =
         pod.metadata.labels.contains_key(STACK) || pod.metadata.annotations.contains_key(CONTAINER_OPTIONS);
-    let loopback = if is_compose { LOOPBACK_OF_COMPOSE } else { LOOPBACK };
+    let has_ipv6 = has_ipv6_loopback || addresses.iter().any(|address| address.contains(':'));
+    let loopback = if is_compose || !has_ipv6 {
+        IPV4_LOOPBACK
+    } else {
+        LOOPBACK
+    };
     let own: String = addresses.iter().map(|address| line(address, &names)).collect();
     format!(
         "# Kubernetes-managed hosts file.\n{loopback}{own}{}",

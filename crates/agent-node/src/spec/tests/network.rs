@@ -286,7 +286,7 @@ fn the_hosts_file_has_a_line_for_each_address() {
         json!({ "subdomain": "front", "hostAliases": [{ "ip": "192.0.2.7", "hostnames": ["db.example", "db"] }] }),
     );
     let aliases = "\n# Entries added by HostAliases.\n192.0.2.7\tdb.example\tdb\n";
-    let text = crate::spec::hosts_file(&pod, &["10.0.0.2".to_owned()], Some("local"));
+    let text = crate::spec::hosts_file(&pod, &["10.0.0.2".to_owned()], Some("local"), false);
     assert!(
         text.starts_with("# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n"),
         "{text}"

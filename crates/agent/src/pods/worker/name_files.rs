@@ -50,6 +50,11 @@ pub(super) fn mount(spec: &mut ContainerSpec, directory: &Path) {
     }
 }
 
+/// True if the machine has `::1`, as a new network namespace then does.
+pub(super) fn has_ipv6_loopback() -> bool {
+    fs::read_to_string("/proc/sys/net/ipv6/conf/lo/disable_ipv6").is_ok_and(|disabled| disabled.trim() == "0")
+}
+
 fn is_mounted(spec: &ContainerSpec, name: &str) -> bool {
     let volumes = spec.volumes.iter().map(|volume| &volume.target);
     let mut targets = spec.mounts.iter().map(|mount| &mount.target).chain(volumes);
