@@ -16,6 +16,8 @@ REPLACEMENTS = [
     (r"\w+://[0-9a-f]{64}", "CONTAINER"),
     (r"[0-9a-f]{64}", "DIGEST"),
     (r"\b(?!127\.|0\.0\.0\.0|203\.0\.113\.)(\d{1,3}\.){3}\d{1,3}\b", "IP"),
+    (r"^\w+\.\w+(?=/skep-test/)", "REGISTRY"),
+    (r"default-scheduler-[\w.-]+", "default-scheduler-HOST"),
     (r"kube-api-access-\w{5}", "kube-api-access"),
     (rf"(?<=\w-)({LETTERS}{{5,10}}|\d{{8}})(?![a-z0-9])", "X"),
 ]

@@ -229,7 +229,10 @@ fn node_info() -> NodeInfo {
     let segments = [(format!("{NAME}/rack"), "r1".to_owned())].into();
     NodeInfo {
         node_id: format!("id-of-{}", ARGS[3]),
-        volumes_max: 3,
+        volumes_max: fs::read_to_string(store("volumes-max"))
+            .ok()
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(3),
         topology: Some(Topology { segments }),
     }
 }

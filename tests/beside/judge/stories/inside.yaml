@@ -66,7 +66,8 @@ volumes:
       user: id; echo $HOME
       variables: tr '\0' '\n' </proc/1/environ | grep ^MY_ | sort
       directories: cd /v; stat -c '%n %a %u:%g' *
-      files: cd /v; stat -Lc '%n %a %u:%g' */* pod/in/*
+      files: cd /v; stat -Lc '%n %a %u:%g' config/* secret/* empty/* pod/in/*
+      inner: stat -Lc '%a %u:%g' /v/pod/in
       links: readlink /v/config/key; readlink /v/pod/in
       labels: cat /v/pod/in/labels; echo .
       writable: for path in /v/*; do touch $path 2>/dev/null && echo $path; done
@@ -82,6 +83,7 @@ token-of-one-user:
       user: id; echo $HOME
       account: cd /var/run/secrets/kubernetes.io/serviceaccount; stat -Lc '%n %a %u:%g' *
 
+# In a command, $$ stands for one dollar sign.
 requests:
   - create:
       kind: Pod
@@ -95,8 +97,8 @@ requests:
               - |
                 cat >/tmp/serve <<'END'
                 read -r method path version
-                { echo "$method $path $version"; while read -r line && [ ${#line} -gt 1 ]; do echo "$line"; done | sort; } >/tmp/$$
-                mv /tmp/$$ /tmp${path%%\?*}
+                { echo "$method $path $version"; while read -r line && [ ${#line} -gt 1 ]; do echo "$line"; done | sort; } >/tmp/$$$$
+                mv /tmp/$$$$ /tmp${path%%\?*}
                 printf 'HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n'
                 END
                 nc -ll -p 8080 -e sh /tmp/serve &

@@ -132,3 +132,21 @@ restart-rules:
         volumes: [{name: data, emptyDir: {}}]
   - *failed
   - *pod
+
+drains:
+  - create:
+      kind: Pod
+      metadata: {name: a}
+      spec:
+        terminationGracePeriodSeconds: 300
+        containers:
+          - name: main
+            command: [sh, -c, 'trap "rm /tmp/ok" TERM; touch /tmp/ok; httpd -h /tmp; until [ -e /tmp/end ]; do sleep 1; done']
+            lifecycle: {postStart: {exec: {command: [sh, -c, until nc 127.0.0.1 80 -e true; do sleep 1; done]}}}
+            livenessProbe: &health {httpGet: {path: /ok, port: 80}, periodSeconds: 1, timeoutSeconds: 60}
+            readinessProbe: *health
+  - *ready
+  - {delete: pods/a}
+  - {wait: pods/a, has: {status: {containerStatuses: [{ready: false}]}}}
+  - {record: events, reasons: [Unhealthy], as: events}
+  - run: kubectl exec a -- touch /tmp/end || true

@@ -90,9 +90,13 @@ fn a_pod_has_its_runtime_image_volume_and_log_links_and_is_resized_in_place() {
         cluster.skep(&["patch", "pod", "web", "--subresource=resize", "-p", &patch])
     };
     assert_refused(
-        &resize("limits: {memory: 32Mi}, requests: {memory: 32Mi}"),
-        "cannot be decreased",
+        &resize("limits: {memory: null}"),
+        "resource limits cannot be removed",
     );
+    assert_eq!(resize("limits: {memory: 10Ki}, requests: {memory: 10Ki}").code, 0);
+    status_with(&cluster, "web", "below current usage");
+    assert_eq!(resize("limits: {memory: 32Mi}").code, 0);
+    status_with(&cluster, "web", "32Mi");
     assert_eq!(resize("requests: {cpu: 1000}").code, 0);
     status_with(&cluster, "web", "Infeasible");
     assert_eq!(
@@ -193,6 +197,52 @@ fn a_later_mount_of_the_node_appears_only_with_host_to_container() {
         shell(&cluster, "box", "ls /*/later/file"),
         "/HostToContainer/later/file\n"
     );
+}
+
+#[test]
+fn the_limits_of_a_whole_pod_rise_and_fall_without_a_restart() {
+    let cluster = Cluster::start();
+    let spec = format!(
+        "resources: {{limits: {{memory: 40Mi, cpu: 500m}}, requests: {{memory: 8Mi, cpu: 100m}}}}\ninitContainers: [{{name: side, image: '{SLEEPER}', restartPolicy: Always}}]"
+    );
+    apply(&cluster, "pair", "", &spec);
+    wait_for(&cluster, "pair", "Ready");
+    let resize = |limits: &str, outcome: &str| {
+        let patch = format!("spec: {{resources: {{limits: {{{limits}}}}}}}");
+        cluster.ok(&["patch", "pod", "pair", "--subresource=resize", "-p", &patch]);
+        status_with(&cluster, "pair", outcome)
+    };
+    let allocate = words("exec pair -c side -- dd if=/dev/zero of=/dev/null bs=60M count=1");
+    resize("memory: 120Mi, cpu: 900m", "120Mi");
+    shell(
+        &cluster,
+        "pair",
+        "dd if=/dev/zero of=/dev/shm/held bs=1M count=30",
+    );
+    cluster.ok(&allocate);
+    assert_eq!(
+        resize("memory: 20Mi", "below current usage")["resources"]["limits"]["memory"],
+        "120Mi"
+    );
+    let status = resize("memory: 80Mi, cpu: 400m", "80Mi");
+    assert!(!status.to_string().contains("terminated"), "{status}");
+    assert_eq!(cluster.skep(&allocate).code, 137);
+}
+
+#[test]
+fn an_exit_code_restarts_all_containers_with_new_variables_from_a_file() {
+    let cluster = Cluster::start();
+    let main = "restartPolicy: Never, restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In, values: [88]}}], \
+        env: [{name: ROUND, valueFrom: {fileKeyRef: {volumeName: data, path: env, key: ROUND}}}], \
+        command: [sh, -c, '[ $ROUND = xx ] || exit 88']";
+    let spec = format!(
+        "volumes: [{{name: data, emptyDir: {{}}}}]\ninitContainers: [{{name: side, image: '{SLEEPER}', restartPolicy: Always}}, \
+         {{name: init, image: '{SLEEPER}', volumeMounts: [{{name: data, mountPath: /data}}], \
+         command: [sh, -c, 'touch /data/env; . /data/env; echo ROUND=x$ROUND >/data/env']}}]"
+    );
+    apply(&cluster, "rounds", main, &spec);
+    let status = status_with(&cluster, "rounds", "Succeeded").to_string();
+    assert_eq!(status.matches(r#""restartCount":1"#).count(), 3, "{status}");
 }
 
 #[test]

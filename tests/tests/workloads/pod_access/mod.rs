@@ -5,6 +5,7 @@ mod cp;
 mod debug;
 mod fields;
 mod in_cluster;
+mod isolation;
 mod kubectl;
 #[cfg(target_arch = "x86_64")]
 mod older_agent;

@@ -271,3 +271,30 @@ fn a_reset_unmounts_the_volumes_of_a_driver_and_erases_none() {
         "kept\n"
     );
 }
+
+#[test]
+fn a_driver_can_change_its_limit_of_volumes_and_get_tokens_as_secrets() {
+    let csi_cluster = CsiCluster::with_claim();
+    let cluster = &csi_cluster.0;
+    let limit = [
+        "get",
+        "csinode",
+        cluster.node(),
+        "-o",
+        "jsonpath=limit={.spec.drivers[*].allocatable.count}",
+    ];
+    csi_cluster.await_call("NotifyRegistrationStatus");
+    fs::write(cluster.path("store/volumes-max"), "5").unwrap();
+    let patch = "spec: {nodeAllocatableUpdatePeriodSeconds: 10, serviceAccountTokenInSecrets: true}";
+    cluster.ok(&["patch", "csidriver", "test.csi.example.com", "-p", patch]);
+    eventually("the node has the new limit", SOON, || {
+        cluster.skep(&limit).stdout.contains("limit=5").then_some(())
+    });
+
+    cluster.apply(&user("reader", &["data"]));
+    csi_cluster.await_call(r#"secrets: {"csi.storage.k8s.io/serviceAccount.tokens""#);
+    assert_eq!(
+        csi_cluster.calls(r#"volume_context: {"csi.storage.k8s.io/serviceAccount.tokens""#),
+        0
+    );
+}
