@@ -101,7 +101,7 @@ pub struct Bundle {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Edit {
-    /// It must have no source that the cluster pulls.
+    /// The application to edit. One with a `source` is refused, since the next pull would undo the edit.
     pub app: AppName,
     /// The version that the query has returned: an edit of an older one is refused.
     pub version: String,

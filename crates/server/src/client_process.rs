@@ -17,7 +17,7 @@ pub(crate) type Connections = mpsc::Sender<(Stream, SocketAddr)>;
 /// This very program, also after an upgrade has replaced its file, and where only root may enter its directory.
 const PROGRAM: &str = "/proc/self/exe";
 
-/// All that the process inherits.
+/// The server's environment variables that the child process inherits.
 const VARIABLES: [&str; 10] = [
     "PATH",
     "SSL_CERT_FILE",

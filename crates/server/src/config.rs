@@ -182,7 +182,7 @@ pub struct AccessConfig {
     pub oidc: Option<OidcConfig>,
     /// `None` for no audit log.
     pub audit: Option<AuditConfig>,
-    /// How browsers reach the dashboard, and sign in.
+    /// The dashboard's listener and login settings.
     pub dashboard: DashboardConfig,
 }
 

@@ -29,7 +29,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy)]
 pub(crate) struct Peer {
     pub address: IpAddr,
-    /// The same for all addresses that one client controls.
+    /// The key of the rate limit: the client's address, or its IPv6 prefix.
     pub network: IpAddr,
 }
 

@@ -157,7 +157,7 @@ impl Job {
         self.progress.borrow().phase
     }
 
-    /// The same name with other groups has other rights.
+    /// Groups are compared too, since they decide on the rights that the job ran with.
     fn belongs_to(&self, user: &User) -> bool {
         self.owner.name == user.name && self.owner.uid == user.uid && self.owner.groups == user.groups
     }
