@@ -2,5 +2,6 @@
 
 mod compatibility;
 mod mixed_versions;
+mod recorded;
 mod released_clients;
 mod self_upgrade;
