@@ -6,7 +6,7 @@ use serde_json::json;
 use skep_api::{Object, format};
 
 /// The released formats, with their differences from the one before in `formats/N.txt`: a line adds a member, or removes it after `- `.
-const RELEASED: [u32; 18] = [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19];
+const RELEASED: [u32; 19] = [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20];
 
 /// The program's version when each format came. Members and upgrades distinguish programs by it.
 const VERSIONS: [(u32, &str); 15] = [

@@ -27,7 +27,7 @@ fn variables_come_from_one_source() {
         document,
         &expect![[r#"
             Invalid spec.containers[0].env[1].valueFrom: may not be set along with value
-            Required spec.containers[0].env[2].valueFrom: needs one of configMapKeyRef, secretKeyRef, fieldRef, resourceFieldRef
+            Required spec.containers[0].env[2].valueFrom: needs one of configMapKeyRef, secretKeyRef, fieldRef, resourceFieldRef, fileKeyRef
             Invalid spec.containers[0].env[3].valueFrom: has configMapKeyRef and secretKeyRef; only one of them may be set
             Required spec.containers[0].env[3].valueFrom.configMapKeyRef.key: is missing
             NotSupported spec.containers[0].env[4].valueFrom.fieldRef.fieldPath: `spec.hostname` is not supported: write one of metadata.name, metadata.namespace, metadata.uid, spec.host, spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP, status.podIPs, metadata.labels['KEY'], metadata.annotations['KEY']
