@@ -4,16 +4,16 @@ use std::{sync::Arc, time::Duration};
 
 use serde_json::{Value, json};
 use skep_api::{
-    Kind, NamedRuleWithOperations, ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec, custom::Catalog,
-    schema,
+    Kind, NamedRuleWithOperations, ObjectKey, ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec,
+    custom::Catalog, schema,
 };
-use skep_state::{Change, Precondition};
+use skep_state::{Change, Precondition, State, StateEvent};
 
 use crate::{
     failure::Failure,
     replica::Replica,
     tasks::{
-        queue::{KeyedQueue, Requeue, When},
+        queue::{KeyedQueue, Requeue, WakeFilter},
         runner::Task,
     },
 };
@@ -28,29 +28,60 @@ impl Task for PolicyTypes {
     const NAME: &'static str = "policy-types";
     const DEBOUNCE: Duration = Duration::from_millis(200);
 
-    type Queue = KeyedQueue<When>;
+    type Queue = KeyedQueue<Unchecked>;
 
     fn queue(&self) -> Self::Queue {
-        KeyedQueue::new(When(|event| {
-            matches!(
-                event.kind,
-                Kind::ValidatingAdmissionPolicy | Kind::CustomResourceDefinition
-            )
-        }))
+        KeyedQueue::new(Unchecked)
     }
 
-    /// A refused change has lost against another write, which causes another call.
-    async fn reconcile(&self, (): ()) -> Result<Requeue, Failure> {
+    async fn reconcile(&self, name: String) -> Result<Requeue, Failure> {
         let state = self.0.view();
-        let policies = Vec::from_iter(state.list::<ValidatingAdmissionPolicy>(None));
-        for policy in policies {
-            if let Some(change) = status_change(state.catalog(), policy) {
-                self.0.propose("", vec![change]).await?;
-            }
-            tokio::task::yield_now().await;
+        let check = move || status_change(state.catalog(), state.get(&ObjectKey::cluster(name))?);
+        let change = tokio::task::spawn_blocking(check).await;
+        if let Some(change) = change.map_err(|error| Failure::Internal(error.to_string()))? {
+            // A refused change has lost against another write, which causes another call.
+            self.0.propose("", vec![change]).await?;
         }
         Ok(Requeue::OnChange)
     }
+}
+
+/// Wakes a policy when it changes, or a definition of one of its API groups.
+pub(super) struct Unchecked;
+
+impl WakeFilter for Unchecked {
+    type Key = String;
+
+    fn all(&self, state: &State) -> Vec<String> {
+        names(state, |_| true)
+    }
+
+    fn woken_by(&self, state: &State, event: &StateEvent) -> Vec<String> {
+        match (event.kind, event.key.name.split_once('.')) {
+            (Kind::ValidatingAdmissionPolicy, _) => vec![event.key.name.clone()],
+            (Kind::CustomResourceDefinition, Some((_, group))) => {
+                names(state, |spec| uses_group(spec, group))
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+fn names(state: &State, is_wanted: impl Fn(&ValidatingAdmissionPolicySpec) -> bool) -> Vec<String> {
+    let policies = state.list::<ValidatingAdmissionPolicy>(None);
+    policies
+        .filter(|policy| is_wanted(&policy.spec))
+        .map(|policy| policy.metadata.name.clone())
+        .collect()
+}
+
+fn uses_group(spec: &ValidatingAdmissionPolicySpec, group: &str) -> bool {
+    let rules = spec.match_constraints.iter().flat_map(|all| &all.resource_rules);
+    rules.flat_map(|rule| &rule.api_groups).any(|one| one == group)
+        || spec
+            .param_kind
+            .as_ref()
+            .is_some_and(|named| named.api_version.starts_with(group))
 }
 
 fn status_change(catalog: &Catalog, policy: &ValidatingAdmissionPolicy) -> Option<Change> {
