@@ -102,6 +102,11 @@ impl Controller for MirrorController {
 fn mirrored(endpoints: &Endpoints) -> Vec<Group> {
     let mut groups = Vec::new();
     for subset in &endpoints.subsets {
+        // In a slice, clients rely on every port having a name, if only the empty one.
+        let mut ports = subset.ports.clone();
+        for port in &mut ports {
+            port.name.get_or_insert_default();
+        }
         let ready = subset.addresses.iter().map(|address| (address, true));
         let others = subset.not_ready_addresses.iter().map(|address| (address, false));
         for (address, is_ready) in ready.chain(others) {
@@ -113,7 +118,7 @@ fn mirrored(endpoints: &Endpoints) -> Vec<Group> {
             arrange::add(
                 &mut groups,
                 address_type,
-                subset.ports.clone(),
+                ports.clone(),
                 endpoint(address, is_ready),
             );
         }

@@ -23,6 +23,9 @@ pub fn document(object: &Object) -> Value {
             for (key, value) in added_labels(job) {
                 document["spec"]["template"]["metadata"]["labels"][key] = value.into();
             }
+            if job.spec.backoff_limit_per_index.is_some() && job.status.start_time.is_some() {
+                document["status"]["failedIndexes"] = job.status.failed_indexes.as_str().into();
+            }
         }
         Object::StatefulSet(set) => {
             for index in 0..set.spec.volume_claim_templates.len() {
