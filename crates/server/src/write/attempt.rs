@@ -15,6 +15,7 @@ use super::{
     converted::Converted,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
+    formerly_dropped,
     steps::Admission,
     view::{View, check_subresource},
 };
@@ -111,7 +112,9 @@ impl<'a> Attempt<'a> {
         };
         let decoded = self.decode(document, validation).await?;
         let mut new = decoded.object;
-        let mut warnings = warnings.unwrap_or(decoded.warnings);
+        let mut of_result = decoded.warnings;
+        of_result.retain(|text| warnings.is_none() || formerly_dropped::is_warning(text));
+        let mut warnings = [warnings.unwrap_or_default(), of_result].concat();
         if let Some(live) = self
             .view
             .live

@@ -4,6 +4,13 @@ use std::collections::BTreeSet;
 
 use skep_api::{Object, PodSpec};
 
+const DROPPED: &str = "is dropped, since the object was created without it; delete it and create it again";
+
+/// True for a warning of [`drop_again`], which the check of a manifest by itself cannot give.
+pub(super) fn is_warning(text: &str) -> bool {
+    text.ends_with(DROPPED)
+}
+
 /// Removes such fields where the live object lacks them, and returns a warning for each.
 pub(super) fn drop_again(live: &Object, new: &mut Object) -> Vec<String> {
     let (live_spec, new_spec) = match (live, new) {
@@ -14,10 +21,7 @@ pub(super) fn drop_again(live: &Object, new: &mut Object) -> Vec<String> {
     if *live_spec == *new_spec {
         return Vec::new();
     }
-    let kind = live.kind().singular();
-    let warning = |field| {
-        format!("{field}: is dropped, since the {kind} was created without it; delete it and create it again")
-    };
+    let warning = |field| format!("{field}: {DROPPED}");
     of_spec(live_spec, new_spec).into_iter().map(warning).collect()
 }
 
@@ -45,7 +49,7 @@ fn of_spec(live: &PodSpec, new: &mut PodSpec) -> BTreeSet<&'static str> {
             dropped.extend(clear(&old.stop_signal, &mut new.stop_signal, "stopSignal"));
         }
     }
-    for volume in new.volumes.iter_mut() {
+    for volume in &mut new.volumes {
         let old = live.volumes.iter().find(|old| old.name == volume.name);
         if let (Some(old), Some(new)) = (old.and_then(|old| old.ephemeral.as_ref()), &mut volume.ephemeral) {
             let old = &old.volume_claim_template.spec.volume_attributes_class_name;
