@@ -7,13 +7,11 @@ use skep_api::Time;
 use crate::{
     Caller, Credential, Source, User,
     jwt::{Claims, TokenError},
+    user::GROUPS_OMITTED,
 };
 
 /// Names and groups that only the cluster assigns.
 const RESERVED: [&str; 2] = ["system:", "skep:"];
-
-/// In a user's `extra`: the name of the claim whose groups the provider has left out of the token.
-pub(crate) const GROUPS_OMITTED: &str = "skep.io/groups-omitted";
 
 /// The trusted provider, and the meaning of its claims.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

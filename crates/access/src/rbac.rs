@@ -65,7 +65,7 @@ pub fn authorize<'a>(state: &'a State, user: &'a User, request: &'a Attributes) 
     find(state, user, request).ok_or_else(|| {
         let object = forbidden(request);
         let hint = hint(state, user, request);
-        let omitted = if user.extra.contains_key(crate::oidc::GROUPS_OMITTED) {
+        let omitted = if user.extra.contains_key(crate::user::GROUPS_OMITTED) {
             "; the identity provider has left the user's groups out of the token, as Entra ID does above 200: have it send \
              only the groups that are assigned to the application, or use its roles as the groups claim"
         } else {

@@ -14,6 +14,9 @@ pub const UNAUTHENTICATED: &str = "system:unauthenticated";
 /// The group of all service accounts.
 pub const SERVICE_ACCOUNTS: &str = "system:serviceaccounts";
 
+/// In a user's `extra`: the name of the claim whose groups the provider has left out of the token.
+pub(crate) const GROUPS_OMITTED: &str = "skep.io/groups-omitted";
+
 const ANONYMOUS: &str = "system:anonymous";
 const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 

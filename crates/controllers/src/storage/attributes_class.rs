@@ -67,12 +67,6 @@ fn of_volume(volume: &PersistentVolume) -> Option<&str> {
     volume.spec.volume_attributes_class_name.as_deref()
 }
 
-/// True if the volume's class keeps the claim from binding it. A volume that is reserved for the claim is modified afterwards.
-pub(super) fn differs(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
-    let is_reserved = volume.spec.claim_ref.is_some() || !claim.spec.volume_name.is_empty();
-    volume.external().is_some() && !is_reserved && of_volume(volume) != claim.spec.attributes_class()
-}
-
 /// The class in effect: the volume's at the binding, and from then on the one that the resizer reports.
 pub(super) fn current(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> Option<String> {
     let volume = volume?;

@@ -13,7 +13,7 @@ use skep_api::{
 use skep_state::{Change, State};
 
 use super::{
-    attributes_class, csi, external,
+    csi, external,
     provision::{Provision, check_topology, is_from_backup, is_populated},
     transaction, with_finalizer,
 };
@@ -303,7 +303,7 @@ fn mismatch(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Option<
             volume.spec.volume_mode
         ));
     }
-    if attributes_class::differs(volume, claim) {
+    if differs_in_attributes(volume, claim) {
         return Some(format!("volume {name} has another volumeAttributesClassName"));
     }
     let selector = spec
@@ -311,4 +311,12 @@ fn mismatch(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Option<
         .as_ref()
         .filter(|selector| !selector.matches(&volume.metadata.labels))?;
     Some(format!("volume {name} lacks the labels {selector}"))
+}
+
+/// True if the volume's attributes class keeps the claim from binding it. A volume that is reserved for the claim is modified afterwards.
+fn differs_in_attributes(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+    let is_reserved = volume.spec.claim_ref.is_some() || !claim.spec.volume_name.is_empty();
+    volume.external().is_some()
+        && !is_reserved
+        && volume.spec.volume_attributes_class_name.as_deref() != claim.spec.attributes_class()
 }
