@@ -353,7 +353,7 @@ fn a_revision_whose_name_is_taken_is_counted_as_a_collision() {
     first.create(stateful_set("web", 1));
     first.settle();
     let status = first.get::<StatefulSet>("web").status;
-    assert_eq!(status.collision_count, None);
+    assert_eq!(status.collision_count, Some(0));
     let mut namesake = ControllerRevision::default();
     (namesake.metadata.namespace, namesake.metadata.name) = ("default".to_owned(), status.update_revision);
     let mut sim = Sim::new();

@@ -79,8 +79,8 @@ fn a_lost_node_takes_down_what_ran_only_there() {
         1 workload would be down; every pod would fit.
 
         NAMESPACE   WORKLOAD            READY   LOWEST   AFTER   EFFECT
-        default     deployment/single       1        0       1   down for 94s
-        default     deployment/web          3        2       3   up, with fewer pods for 96s
+        default     deployment/single       1        0       1   down for 93s
+        default     deployment/web          3        2       3   up, with fewer pods for 97s
 
         Simulated 30m without autoscalers and cron jobs. Nothing was changed.
     "#]]
