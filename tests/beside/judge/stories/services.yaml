@@ -1,5 +1,7 @@
 # What the controllers of endpoints write.
 .steps:
+  # Kubernetes notes the time of only those changes that it sees in different seconds.
+  - &timing ["*.annotations"]
   - &slices {record: endpointslices}
   - &endpoints {record: endpoints}
 
@@ -18,15 +20,15 @@ selected-pod:
         readinessGates: [{conditionType: example.com/open}]
         containers: [{name: main, command: [sleep, "900"], ports: [{name: http, containerPort: 8080}]}]
   - {wait: pods/a, has: {status: {phase: Running}}}
-  - {<<: *slices, as: unready slices}
-  - {<<: *endpoints, as: unready endpoints}
+  - {<<: *slices, as: unready slices, without: *timing}
+  - {<<: *endpoints, as: unready endpoints, without: *timing}
   - {patch: pods/a/status, with: {status: {conditions: [{type: example.com/open, status: "True"}]}}}
   - {wait: pods/a, has: {status: {conditions: [{type: Ready, status: "True"}]}}}
-  - {<<: *slices, as: ready slices}
-  - {<<: *endpoints, as: ready endpoints}
+  - {<<: *slices, as: ready slices, without: *timing}
+  - {<<: *endpoints, as: ready endpoints, without: *timing}
   - {delete: pods/a}
-  - {<<: *slices, as: terminating slices}
-  - {<<: *endpoints, as: terminating endpoints}
+  - {<<: *slices, as: terminating slices, without: *timing}
+  - {<<: *endpoints, as: terminating endpoints, without: *timing}
   - {delete: pods/a, with: {gracePeriodSeconds: 0}}
   - {delete: services/a}
   - {wait: endpointslices, count: 1}
@@ -42,6 +44,6 @@ mirrored:
   - {<<: *slices, as: slices}
   - {record: services, as: services, spec: true}
   - {patch: endpoints/a, with: {subsets: [{notReadyAddresses: [{ip: 203.0.113.2}], ports: [{port: 8080}]}]}}
-  - {<<: *slices, as: updated}
+  - {<<: *slices, as: updated, without: ["*.generateName"]}
   - {delete: endpoints/a}
   - {wait: endpointslices, count: 0}
