@@ -85,9 +85,10 @@
 - {name: a forbidden transition, send: *valve, says: may only grow, body: {max: 2}}
 - {name: a forbidden transition of an item, send: *valve, says: 'failed rule: self == oldSelf', body: {pipes: [{id: 1, bore: 2}]}}
 - {name: a broken rule in a map, send: *valve, says: 'flows[in]', body: {flows: {in: 0}}}
-- {name: unknown embedded metadata, send: 'PATCH /apis/example.com/v1/valves/a?fieldValidation=Strict merge-patch+json', says: gauge.metadata.lables,
-    body: &gauge {gauge: {apiVersion: v1, kind: Pod, metadata: {name: a, lables: {a: a}}}}}
-- {name: pruned embedded metadata, send: *valve, body: {<<: *gauge, sizes: [1, 9]}}
+- {name: unknown embedded metadata, send: 'POST /apis/example.com/v1/valves?fieldValidation=Strict', says: gauge.metadata.lables,
+    body: {apiVersion: example.com/v1, kind: Valve, metadata: {name: b}, min: 1, max: 2, gauge: &gauge {apiVersion: v1, kind: Pod, metadata: {name: a, lables: {a: a}}}}}
+- {name: pruned embedded metadata, send: *valve, body: {gauge: *gauge, sizes: [1, 9]}}
+- {name: embedded metadata in an update, send: 'PATCH /apis/example.com/v1/valves/a?fieldValidation=Strict merge-patch+json', body: {gauge: *gauge}}
 - {name: a stricter set, send: PATCH /apis/apiextensions.k8s.io/v1/customresourcedefinitions/valves.example.com json-patch+json,
     body: [{op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties/sizes/items/maximum, value: 5}]}
 - {name: an old item in a changed set, send: &dry 'PATCH /apis/example.com/v1/valves/a?dryRun=All merge-patch+json', until: 422, body: {sizes: [1, 9, 2]}}

@@ -15,7 +15,7 @@ use super::{
     converted::Converted,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
-    formerly_dropped,
+    embedded_metadata, formerly_dropped,
     steps::Admission,
     view::{View, check_subresource},
 };
@@ -98,7 +98,7 @@ impl<'a> Attempt<'a> {
 
     pub(super) async fn prepare(mut self) -> Result<Prepared, Failure> {
         let Edited {
-            document,
+            mut document,
             ownership,
             warnings,
         } = self
@@ -110,11 +110,17 @@ impl<'a> Attempt<'a> {
         } else {
             self.editor.validation
         };
+        let was_stored =
+            self.view.live.is_some() || self.manager().name == skep_volume_backup::objects::MANAGER;
+        let schema = self.view.schema().filter(|_| was_stored);
+        let dropped = schema.map_or_else(Vec::new, |schema| {
+            embedded_metadata::drop_unknown(schema, &mut document)
+        });
         let decoded = self.decode(document, validation).await?;
         let mut new = decoded.object;
         let mut of_result = decoded.warnings;
         of_result.retain(|text| warnings.is_none() || formerly_dropped::is_warning(text));
-        let mut warnings = [warnings.unwrap_or_default(), of_result].concat();
+        let mut warnings = [warnings.unwrap_or_default(), dropped, of_result].concat();
         if let Some(live) = self
             .view
             .live

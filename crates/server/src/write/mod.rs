@@ -16,6 +16,7 @@ mod cuts;
 mod delete;
 mod edit;
 mod editor;
+mod embedded_metadata;
 mod evict;
 mod expressions;
 mod fingerprint;

@@ -28,6 +28,9 @@ const TRANSIENT: [&str; 14] = [
     "VolumeSnapshotContent",
 ];
 
+/// The field manager of a restored object until it has its own ones back, by this run or a repeated one.
+pub const MANAGER: &str = "skep-restore";
+
 /// Kinds whose controller creates them again.
 const DERIVED: [&str; 3] = ["EndpointSlice", "Job", "Pod"];
 

@@ -12,7 +12,7 @@ use skep_client::{
 use skep_proto::{Validation, WriteOptions};
 use skep_volume_backup::{
     Source,
-    objects::{REVISIONS, Restored, Stage, pool_addresses, remove},
+    objects::{MANAGER, REVISIONS, Restored, Stage, pool_addresses, remove},
 };
 
 use super::{Restore, RestoreCounts};
@@ -20,9 +20,6 @@ use crate::untyped::text;
 
 /// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
 const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
-
-/// The field manager of a restored object until it has its own ones back, by this run or a repeated one.
-const MANAGER: &str = "skep-restore";
 
 /// Kinds with CEL. Expressions that were stored without a check of their types and cost come back as they were.
 const WITH_EXPRESSIONS: [&str; 5] = [
