@@ -2,7 +2,7 @@
 //! [`CustomObject`]s, so they add no encoders to the program.
 //!
 //! Admission checks names and types against the schema as for any kind. The schema may refer to the Rust types of [`Borrowed`].
-//! `kinds/stored/generate.py` adds the fields of a new version of Kubernetes.
+//! `kinds/stored/extend.py` adds the fields of a new version of Kubernetes.
 //!
 //! | keyword | on | meaning |
 //! |---|---|---|

@@ -5,9 +5,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ContainerResourceClaim, ContainerRestartPolicy, ContainerRestartRule, ImagePullPolicy, Lifecycle,
-    ObjectFieldSelector, Probe, ResourceFieldSelector, ResourceList, SecurityContext, VolumeMount,
-    is_default,
+    ContainerResourceClaim, ContainerRestartPolicy, ContainerRestartRule, ContainerRestartRuleAction,
+    ImagePullPolicy, Lifecycle, ObjectFieldSelector, Probe, ResourceFieldSelector, ResourceList,
+    SecurityContext, VolumeMount, is_default,
 };
 
 /// One container of a pod.
@@ -97,6 +97,14 @@ pub struct Container {
     /// Restarts by exit code. The first rule that matches decides; if none does, the container's `restartPolicy`.
     #[serde(skip_serializing_if = "is_default")]
     pub restart_policy_rules: Vec<ContainerRestartRule>,
+}
+
+impl Container {
+    /// The action of the first restart rule that matches the exit code.
+    pub fn restart_action(&self, exit_code: i32) -> Option<ContainerRestartRuleAction> {
+        let mut rules = self.restart_policy_rules.iter();
+        rules.find(|rule| rule.matches(exit_code))?.action
+    }
 }
 
 impl Default for Container {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Container, Pod, is_default};
+use crate::is_default;
 
 /// Restart policy of a single container, overriding the pod's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,22 +63,9 @@ pub enum ContainerRestartRuleOperator {
 }
 
 impl ContainerRestartRule {
-    fn matches(&self, exit_code: i32) -> bool {
+    pub(super) fn matches(&self, exit_code: i32) -> bool {
         self.exit_codes.as_ref().is_some_and(|codes| {
             codes.values.contains(&exit_code) == (codes.operator == Some(ContainerRestartRuleOperator::In))
         })
     }
-}
-
-impl Container {
-    /// The action of the first restart rule that matches the exit code.
-    pub fn restart_action(&self, exit_code: i32) -> Option<ContainerRestartRuleAction> {
-        let mut rules = self.restart_policy_rules.iter();
-        rules.find(|rule| rule.matches(exit_code))?.action
-    }
-}
-
-impl Pod {
-    /// Condition of a pod from an exit with `RestartAllContainers` until its first container starts again.
-    pub const ALL_CONTAINERS_RESTARTING: &str = "AllContainersRestarting";
 }

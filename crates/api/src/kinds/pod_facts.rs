@@ -9,6 +9,9 @@ use crate::{
 };
 
 impl Pod {
+    /// Condition of a pod from an exit with `RestartAllContainers` until its first container starts again.
+    pub const ALL_CONTAINERS_RESTARTING: &str = "AllContainersRestarting";
+
     /// True if the condition Ready holds.
     pub fn is_ready(&self) -> bool {
         Condition::is_true(&self.status.conditions, "Ready")

@@ -208,13 +208,9 @@ fn restart_rules_need_a_policy_and_a_stop_signal_its_name() {
 }
 
 #[test]
-fn the_restart_policy_of_an_init_container_has_to_be_always() {
+fn only_the_policy_always_makes_an_init_container_a_sidecar() {
     let other =
         json!({ "spec": { "initContainers": [{ "name": "a", "image": "a:1", "restartPolicy": "Never" }] } });
-    refused(
-        with(pod(), &other),
-        &expect![[r#"
-            NotSupported spec.initContainers[0].restartPolicy: `Never` is not supported: write one of `Always`
-        "#]],
-    );
+    let decoded = accepted(with(pod(), &other));
+    assert!(!as_pod(&decoded.object).spec.init_containers[0].is_sidecar());
 }

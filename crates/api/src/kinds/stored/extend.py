@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Adds the fields of a version of Kubernetes to the schemas in this directory.
 
-    generate.py DIRECTORY
+    extend.py DIRECTORY
 
 DIRECTORY holds the module k8s.io/api. Names, types and the constraints that markers state come from its Go structs.
 Fields that a schema has already stay as they are, with the descriptions and rules that were added by hand.
@@ -121,7 +121,8 @@ class Package:
             # A zero is not stored, so a number cannot be required.
             if is_new and "required" in field.markers and known.get("type") != "integer" and "default" not in known:
                 schema.setdefault("required", []).append(field.name)
-            name = known.get("items", known.get("additionalProperties", known)).get("$ref", "").rpartition("/")[2]
+            element = known.get("items") or known.get("additionalProperties") or known
+            name = element.get("$ref", "").rpartition("/")[2]
             if field.element() in self.structs and (is_new or name in root.get("$defs", {})):
                 inner = root.setdefault("$defs", {}).setdefault(name, {"type": "object", "properties": {}})
                 self.extend(root, inner, field.element())
