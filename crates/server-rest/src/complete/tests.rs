@@ -11,11 +11,11 @@ fn empty(kind: Kind) -> Object {
     Object::from_value(json!({"apiVersion": kind.api_version(), "kind": kind.as_str()})).unwrap()
 }
 
-/// As admission does.
-fn drop_nulls(value: &mut Value) {
+/// As admission does with null, and with an empty word.
+fn drop_unset(value: &mut Value) {
     if let Value::Object(fields) = value {
-        fields.retain(|_, field| !field.is_null());
-        fields.values_mut().for_each(drop_nulls);
+        fields.retain(|_, field| !field.is_null() && *field != "");
+        fields.values_mut().for_each(drop_unset);
     }
 }
 
@@ -37,7 +37,7 @@ fn added_fields_decode_to_what_was_omitted() {
     for mut object in Kind::ALL.map(empty) {
         let mut read = document(&object);
         remove_additions(Some(&object), &mut read);
-        drop_nulls(&mut read);
+        drop_unset(&mut read);
         let mut read = Object::from_value(read).unwrap();
         default::apply(&mut object);
         default::apply(&mut read);
